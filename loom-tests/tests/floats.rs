@@ -10,14 +10,14 @@
 use loom_tests::Kind::{Counter, Float};
 use loom_tests::Start::{self, Idle, Shardless, Warm};
 use loom_tests::{
-    Message, Process, RACE, SCALARS, Series, Thread, assert_reachable, close, finish, models,
-    mutation_tests,
+    Message, Process, RACE, SCALARS, Series, Thread, assert_reachable, close, finish, group,
+    models, mutation_tests,
 };
 use tachometer_kernel::cut::Cut;
 use tachometer_kernel::record::{Access, try_observe};
 
-/// A thread makes two additions during a cut. An incomplete cut may omit finished additions, but a
-/// read through a handle must include them.
+/// A thread makes two additions during a cut. Even an incomplete cut includes the finished ones,
+/// and so does a read through a handle.
 fn counted_once(start: Start, cut: fn(&mut Process) -> Cut) {
     let (mut process, [float]) = Process::new(SCALARS, [Float]);
     let (progress, finished) = Message::pair();
@@ -28,14 +28,31 @@ fn counted_once(start: Start, cut: fn(&mut Process) -> Cut) {
         }
     });
     let finished = finished.receive();
-    let is_complete = cut(&mut process).is_complete();
+    cut(&mut process);
     let total = process.value(float);
     let latest = process.latest(float);
-    assert!(total >= finished || !is_complete, "a finished update is missing from the cut");
+    assert!(total >= finished, "a finished update is missing from the cut");
     assert!((finished.max(total)..=2).contains(&latest), "read {latest} of {finished} or more");
     finish(thread);
     assert_eq!(process.latest(float), 2, "lost or doubled before the next cut");
     process.assert_totals(&[(float, 2)]);
+}
+
+/// A thread is stuck in a group across two cuts. Both cuts have its earlier addition, and the
+/// additions that the main thread makes in the shared buffers.
+fn stuck_group() {
+    let (mut process, [float]) = Process::new(SCALARS, [Float]);
+    let mut thread = Thread::new(&mut process, Warm);
+    thread.run(|| float.increment());
+    let thread = thread.spawn(|| group(|_| ()));
+    loom::thread::yield_now();
+    for expected in 2..=3 {
+        float.increment();
+        assert_reachable("a cut gives up", !process.cut_without_waiting().is_complete());
+        assert_eq!(process.value(float), expected, "a finished update is missing or doubled");
+    }
+    finish(thread);
+    process.assert_totals(&[(float, 3)]);
 }
 
 /// Two shardless writers add to the same float cell in the shared buffer.
@@ -91,6 +108,7 @@ models! {
     an_incomplete_cut_loses_nothing: 2, counted_once(Warm, Process::cut_without_waiting);
     an_incomplete_cut_loses_nothing_of_a_shardless_writer:
         2, counted_once(Shardless, Process::cut_without_waiting);
+    a_stuck_group_hides_no_addition: 2, stuck_group();
     competing_shardless_writers_lose_nothing: 2, contended();
     sum_and_count_stay_together: 2, observations_are_atomic(Warm);
     sum_and_count_of_a_shardless_writer_stay_together: 2, observations_are_atomic(Shardless);
@@ -102,5 +120,6 @@ models! {
 mutation_tests! {
     fails_without_the_dirty_mark: Mark, "lost", 2, counted_once(Warm, Process::cut);
     fails_without_the_heavy_barrier: HeavyBarrier, RACE, 2, observations_are_atomic(Warm);
+    fails_if_an_incomplete_cut_skips_floats: PeekFloat, "missing", 2, stuck_group();
     fails_if_a_shared_addition_is_not_atomic: SharedFloat, "lost", 2, contended();
 }

@@ -3,9 +3,8 @@
 //! A *float cell* is a counter whose deltas and total are the bits of an `f64`. It is written and
 //! read like any other counter, so the claims in the [crate documentation](crate) hold for it.
 //!
-//! There is one exception. If a stuck thread keeps a cut from emptying a buffer, the cut adds that
-//! buffer's deltas to the totals provisionally, and they are subtracted again before the next cut.
-//! Float deltas are left out of this step, because the subtraction would not be exact.
+//! Float addition rounds, so a total depends on the order in which cuts read the buffers. A cut
+//! never lowers a total for that reason alone.
 
 use crate::slot_set::SlotSet;
 

@@ -66,7 +66,7 @@
 //! *Claim 4: every update is counted once.* Each update is written to one buffer. The cut empties a
 //! buffer before freeing it, and a thread acquires a buffer only when the buffer is free. If the
 //! cut stops waiting for a stuck thread, the contents of that thread's buffer are added to the
-//! totals provisionally, and subtracted again before the next cut.
+//! totals provisionally, and the next cut first restores the totals that lack them.
 //!
 //! *Claim 5: a group is in a complete cut as a whole, together with everything that happened before
 //! it closed.* When an unstaged group closes, it checks that the epoch has not flipped. If the

@@ -106,6 +106,11 @@ impl Staging {
         self.current.get().gauge_change(slot)
     }
 
+    /// The sum of the additions that are held back for a counter or float cell.
+    pub(crate) fn addition(&self, slot: u32) -> u64 {
+        self.current.get().addition(slot)
+    }
+
     #[cfg(any(test, tachometer_loom))]
     pub(crate) fn is_empty(&self) -> bool {
         self.current.get().is_empty()

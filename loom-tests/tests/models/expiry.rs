@@ -114,6 +114,37 @@ fn slot_is_reused(kind: Kind, start: Start, is_grouped: bool, cut: fn(&mut Proce
     assert_eq!(Arc::strong_count(&entry), 1, "the entry was never freed");
 }
 
+/// A thread has just created a series, which is removed before or during its update. The next cut
+/// gives the final value. The thread looks the series up again inside its update if `looks_again`
+/// is set, and records in a new series if it is gone.
+fn first_update(start: Start, looks_again: bool, cut: fn(&mut Process) -> Cut) {
+    let (mut process, [old, new]) = Process::new(SCALARS, [Counter; 2]);
+    let (table, entry) = (Arc::new(Table::new()), TableEntry::new(0, old));
+    table.insert(entry.clone());
+    let reader = table.clone();
+    let thread = Thread::new(&mut process, start).spawn(move || {
+        if !looks_again {
+            old.increment();
+        } else if !increment(&reader, 0) {
+            new.increment();
+        }
+    });
+    table.remove(&entry);
+    let final_value = cut(&mut process).is_settled().then(|| process.value(old));
+    finish(thread);
+    process.cut();
+    let final_value = final_value.unwrap_or(process.value(old));
+    assert_eq!(final_value + process.value(new), 1, "the update was lost or doubled");
+    assert_reachable("the update is in the final value", final_value == 1);
+    assert_reachable("the update is in a new series", final_value == 0);
+}
+
+#[test]
+fn fails_if_a_first_update_does_not_look_its_series_up_again() {
+    let model = || first_update(Warm, false, Process::cut);
+    loom_tests::assert_fails_if_weakened(loom_tests::Site::None, "lost", Some(2), model);
+}
+
 /// A slot is retired while a group has a staged update for it. The next series in that slot must
 /// not receive the update.
 fn slot_is_reused_after_staging(kind: Kind) {
@@ -130,6 +161,9 @@ fn slot_is_reused_after_staging(kind: Kind) {
 // Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
     lookups_succeed_while_the_table_grows: 2, table_grows();
+    a_removal_loses_no_first_update: 2, first_update(Warm, true, Process::cut);
+    a_removal_loses_no_first_update_of_a_stuck_shardless_writer:
+        2, first_update(Shardless, true, Process::cut_without_waiting);
     a_reused_counter_starts_empty: 2, slot_is_reused(Counter, Warm, false, Process::cut);
     a_reused_gauge_starts_empty: 2, slot_is_reused(Gauge, Warm, false, Process::cut);
     a_reused_histogram_starts_empty: 2, slot_is_reused(Histogram, Warm, false, Process::cut);

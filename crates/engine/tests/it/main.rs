@@ -3,6 +3,7 @@
 mod allocations;
 mod bad_input;
 mod barrier;
+mod blocked_floats;
 mod callbacks;
 mod clock;
 mod conveniences;

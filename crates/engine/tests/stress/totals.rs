@@ -5,7 +5,7 @@
 use super::while_running;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tachometer::{Engine, Registry, group};
+use tachometer::{Counter, Engine, Family, Registry, group};
 use test_support::loopback::NEVER;
 use test_support::run_isolated;
 
@@ -77,5 +77,79 @@ fn series_that_are_registered_again_lose_nothing() {
             let sizes = now.histogram("sizes").unwrap();
             assert_eq!((sizes.count(), sizes.sum()), (6, 642));
         });
+    });
+}
+
+/// An update counts either in the final value of the removed series, or in a new series.
+#[test]
+fn updates_that_race_with_a_removal_are_not_lost() {
+    run_isolated(|| {
+        let registry = Registry::new();
+        let engine = Engine::builder().registry(&registry).interval(NEVER).cut_timeout(NEVER);
+        let engine = engine.start().unwrap();
+        let sent: Family<Counter, 1> =
+            registry.metric("sent_total", "Messages.").family(["peer"]).unwrap();
+        let (mut last, mut seen) = (engine.refresh(), 0);
+        let mut take_snapshot = || {
+            let now = engine.refresh();
+            seen += now.since(&last).counter("sent_total").unwrap_or(0);
+            last = now;
+        };
+        let steps = while_running(200, &|| sent.at(["n2"]).inc(), |_| {
+            sent.remove(["n2"]);
+            std::thread::yield_now();
+            sent.remove(["n2"]);
+            take_snapshot();
+        });
+        (0..3).for_each(|_| take_snapshot());
+        assert_eq!(seen, steps);
+    });
+}
+
+/// Cuts give up at once, so many snapshots are incomplete.
+#[test]
+fn every_snapshot_has_the_finished_additions_to_floats() {
+    run_isolated(|| {
+        let registry = Registry::new();
+        let engine = Engine::builder().registry(&registry).interval(NEVER);
+        let engine = engine.cut_timeout(Duration::from_micros(1)).start().unwrap();
+        let spent = registry.metric("spent_total", "Cost of jobs.").float_counter().unwrap();
+        let step = || {
+            spent.add(0.25);
+            let _group = group();
+            std::thread::sleep(Duration::from_millis(1));
+        };
+        let total = || (4.0 * engine.refresh().float_counter("spent_total").unwrap()) as u64;
+        let mut before = 0;
+        let steps = while_running(100, &step, |finished| {
+            let now = total();
+            assert!(now >= finished.max(before), "{now} after {before}, with {finished} finished");
+            before = now;
+        });
+        assert_eq!(total(), steps);
+    });
+}
+
+/// Many of the groups open during a cut, and so hold their updates back until they close.
+#[test]
+fn a_handle_reads_the_updates_of_its_own_open_group() {
+    run_isolated(|| {
+        let registry = Registry::new();
+        let engine = Engine::builder().registry(&registry).interval(NEVER).start().unwrap();
+        let misses = AtomicU64::new(0);
+        let jobs = registry.counter("jobs_total", "Jobs.").unwrap();
+        let scores = registry.metric("scores", "Scores.").float_histogram(&[0.0]).unwrap();
+        let read = || [jobs.value(), scores.count(), scores.sum() as u64];
+        let steps = std::sync::Mutex::new(0);
+        let step = || {
+            let mut steps = steps.lock().unwrap();
+            let _group = group();
+            jobs.inc();
+            scores.record(1.0);
+            *steps += 1;
+            misses.fetch_add(u64::from(read() != [*steps; 3]), Ordering::Relaxed);
+        };
+        while_running(200, &step, |_| drop(engine.refresh()));
+        assert_eq!(misses.into_inner(), 0);
     });
 }

@@ -8,7 +8,7 @@
 
 use super::exemplars::Exemplar;
 use super::histograms::Histograms;
-use super::scalars::Scalars;
+use super::scalars::{Scalars, drained_total};
 use super::trim::Trimmer;
 use super::wait::{StampedBuffer, StuckThreads, Waiter};
 use crate::buffer::{Pool, ReadMode, journal};
@@ -201,6 +201,7 @@ impl Cutter {
 
             self.read_buffers(&round, is_last);
             if is_last {
+                self.scalars.end_cut();
                 self.finish_cut(&round, &mut cut);
                 break;
             }
@@ -444,8 +445,8 @@ impl Cutter {
     /// Moves `n` from the total of one counter to that of another. Call it right after a cut.
     pub fn transfer(&mut self, from: usize, to: usize, n: u64) {
         let scalars = &mut self.scalars;
-        scalars.set_drained_total(from, scalars.drained_total(from).wrapping_sub(n));
-        scalars.set_drained_total(to, scalars.drained_total(to).wrapping_add(n));
+        scalars.set_drained_total(from, drained_total(from).wrapping_sub(n));
+        scalars.set_drained_total(to, drained_total(to).wrapping_add(n));
     }
 
     /// Adds the values of one histogram to another of the same shape. Call it right after a cut.

@@ -11,13 +11,16 @@
 //! delta. The reader's loads see those stores or later ones. A reader that finds a buffer free has
 //! synchronized with the cut that drained the buffer, and so sees the versions of that cut's moves.
 //!
-//! A reader writes no buffer, so the recording protocol is unaffected. A move neither allocates nor
+//! A reader also adds the updates that its own staged group holds back, which are in no buffer yet.
+//!
+//! A reader changes no delta, so the recording protocol is unaffected. A move neither allocates nor
 //! blocks, so a reader waits only while the cutting thread is preempted during a move.
 
 use super::Cutter;
 use super::wait::StampedBuffer;
 use crate::domain::domain;
 use crate::floats;
+use crate::record::read_staged;
 use crate::shared::Shared;
 use crate::storage::layout::{SLOTS_PER_LINE, cell_offset};
 use crate::sync::weaken::{Site, is_weakened};
@@ -52,11 +55,15 @@ pub fn latest(slots: Range<usize>, buffers: Buffers) -> u64 {
             .map(|line| shared.version(line * SLOTS_PER_LINE).load(order))
             .try_fold(0_u64, |sum, version| (version % 2 == 0).then(|| sum.wrapping_add(version)))
     };
+    let staged = read_staged(|staging| {
+        sum_words(slots.start, slots.clone().map(|slot| staging.addition(slot as u32)))
+    });
     let mut attempts = 0;
     loop {
         if let Some(before) = version_sum(Ordering::Acquire) {
             let totals = slots.clone().map(|slot| shared.total(slot).load(Ordering::Relaxed));
-            let sum = sum_words(slots.start, totals.chain(deltas(shared, slots.clone(), buffers)));
+            let pending = deltas(shared, slots.clone(), buffers).chain(staged);
+            let sum = sum_words(slots.start, totals.chain(pending));
             // Pairs with the fence in `move_line`: if a load above has seen any part of a move, the
             // loads below see that move's version.
             fence(Ordering::Acquire);

@@ -14,10 +14,14 @@ use crate::slots::SINK;
 use crate::storage::ArenaPtr;
 use crate::storage::layout::SLOTS_PER_LINE;
 use crate::sync::Ordering;
+use crate::sync::weaken::{Site, is_weakened};
 use std::ops::Range;
 
 // `nonzero_gauges` has one byte for each line.
 const _: () = assert!(SLOTS_PER_LINE <= u8::BITS as usize);
+
+/// The largest relative error that adding up a float cell's deltas in another order can cause.
+const ROUNDING: f64 = 1e-12;
 
 /// Adds two words as floats if `slot` is a float cell (a counter that holds the bits of an `f64`),
 /// and otherwise as integers.
@@ -28,6 +32,13 @@ fn add(slot: usize, left: u64, right: u64) -> u64 {
     } else {
         left.wrapping_add(right)
     }
+}
+
+/// The total of a counter or float cell, excluding the deltas that are still in a buffer.
+pub(super) fn drained_total(slot: usize) -> u64 {
+    let shared = domain().shared_with_scalars(slot + 1);
+    // Relaxed: only the holder of the cutter writes totals.
+    shared.map_or(0, |shared| shared.total(slot).load(Ordering::Relaxed))
 }
 
 #[derive(Debug)]
@@ -42,8 +53,11 @@ pub(super) struct Scalars {
     /// For each line, whether it is in `marked`.
     is_marked: Vec<bool>,
     /// The slots and deltas that were added from buffers that could not be drained. The next cut
-    /// reads those buffers again, so it first subtracts these deltas.
+    /// reads those buffers again, so it first restores the [drained totals](drained_total).
     provisional: Vec<(usize, u64)>,
+    /// The float cells that the previous cut added to provisionally, with the values that it gave
+    /// them.
+    previous_floats: Vec<(usize, f64)>,
     pub(super) changes: Changes,
 }
 
@@ -55,17 +69,36 @@ impl Scalars {
             marked: Vec::new(),
             is_marked: Vec::new(),
             provisional: Vec::new(),
+            previous_floats: Vec::new(),
             changes: Changes::new(),
         }
     }
 
-    /// Starts a new list of changes, and subtracts the deltas that the last cut added
-    /// provisionally.
+    /// Starts a new list of changes, and undoes the provisional additions of the last cut.
     pub(super) fn begin_cut(&mut self) {
         self.changes.begin_cut();
-        for (slot, delta) in std::mem::take(&mut self.provisional) {
-            self.values[slot] = self.values[slot].wrapping_sub(delta);
+        let slots = std::mem::take(&mut self.provisional).into_iter().map(|(slot, _)| slot);
+        let floats = slots.clone().filter(|slot| floats::is_float(*slot));
+        self.previous_floats =
+            floats.map(|slot| (slot, f64::from_bits(self.values[slot]))).collect();
+        for slot in slots {
+            self.values[slot] = drained_total(slot);
             self.changes.push(slot);
+        }
+    }
+
+    /// Keeps float cells from falling by a rounding error, which readers would take for a reset.
+    /// That can happen when this cut has added the provisional deltas of the last in another order.
+    pub(super) fn end_cut(&mut self) {
+        for (slot, previous) in std::mem::take(&mut self.previous_floats) {
+            let fall = previous - f64::from_bits(self.values[slot]);
+            if fall > 0.0 && fall < ROUNDING * previous.abs() {
+                if self.provisional.iter().any(|(other, _)| *other == slot) {
+                    self.values[slot] = previous.to_bits();
+                } else {
+                    self.set_drained_total(slot, previous.to_bits());
+                }
+            }
         }
     }
 
@@ -114,10 +147,8 @@ impl Scalars {
     /// Adds the deltas of a line to the totals provisionally, and leaves them in `buffer`.
     fn peek_line(&mut self, buffer: ArenaPtr, first: usize) {
         for (slot, delta) in (first..).zip(scalars::read_line(buffer, first, ReadMode::Peek)) {
-            // A float addition cannot be undone exactly, so it is deferred until the buffer is
-            // drained.
-            if delta != 0 && !floats::is_float(slot) {
-                self.values[slot] = self.values[slot].wrapping_add(delta);
+            if delta != 0 && !(is_weakened(Site::PeekFloat) && floats::is_float(slot)) {
+                self.values[slot] = add(slot, self.values[slot], delta);
                 self.changes.push(slot);
                 self.provisional.push((slot, delta));
             }
@@ -159,23 +190,17 @@ impl Scalars {
 
     /// Adds the total of one counter or float cell to that of another of the same type.
     pub(super) fn merge(&mut self, from: usize, to: usize) {
-        self.set_drained_total(to, add(to, self.drained_total(to), self.value(from)));
+        self.set_drained_total(to, add(to, drained_total(to), self.value(from)));
     }
 
-    /// The total of a counter or float cell, excluding the deltas that are still in a buffer.
-    pub(super) fn drained_total(&self, slot: usize) -> u64 {
-        let provisional = self.provisional.iter().filter(|(other, _)| *other == slot);
-        provisional.fold(self.value(slot), |total, (_, delta)| total.wrapping_sub(*delta))
-    }
-
-    /// Replaces the [drained total](Scalars::drained_total) of a counter or float cell.
+    /// Replaces the [drained total](drained_total) of a counter or float cell.
     pub(super) fn set_drained_total(&mut self, slot: usize, total: u64) {
         let Some(shared) = domain().shared_with_scalars(slot + 1) else {
             return;
         };
         self.grow_to_line(slot / SLOTS_PER_LINE * SLOTS_PER_LINE);
-        let provisional = self.values[slot].wrapping_sub(self.drained_total(slot));
-        self.values[slot] = total.wrapping_add(provisional);
+        let provisional = self.provisional.iter().filter(|(other, _)| *other == slot);
+        self.values[slot] = provisional.fold(total, |total, (_, delta)| add(slot, total, *delta));
         move_line(shared, slot, || shared.total(slot).store(total, Ordering::Relaxed));
         self.changes.push(slot);
     }

@@ -8,6 +8,7 @@ use super::local::{ActiveBuffer, LOCAL, ShardlessGroups, leave, usable_slots};
 use crate::buffer::{Pool, buckets, exemplars, journal, scalars};
 use crate::domain::domain;
 use crate::shared::{SectionKind, Shared, Statistic};
+use crate::staging::Staging;
 use crate::storage::layout::{
     GAUGE_GATE, GROUP_FLAGS, GROUPED, HISTOGRAM_GATE, SCALAR_GATE, STAGED, STATE, SlotCounts, TORN,
     UPDATING,
@@ -139,13 +140,17 @@ pub fn apply(update: Update) {
 /// The latest bits of a gauge, including the changes that the calling thread has staged.
 pub fn gauge(slot: u32) -> u64 {
     let bits = domain().shared().map_or(0, |shared| shared.gauge(slot as usize));
-    let active =
-        LOCAL.with(|local| local.active()).filter(|active| active.buffer.load(STATE) == STAGED);
-    // Holding the access keeps signal handlers from touching the staged updates.
-    let access = active.map(|active| Access::join_group(active, STAGED));
-    let change = active.and_then(|active| active.shard.staging.gauge_change(slot));
-    drop(access);
+    let change = read_staged(|staging| staging.gauge_change(slot)).flatten();
     change.map_or(bits, |change| change.apply(bits))
+}
+
+/// Calls `read` with the updates that the calling thread holds back, if it has a staged group open.
+pub(crate) fn read_staged<T>(read: impl FnOnce(&Staging) -> T) -> Option<T> {
+    let active =
+        LOCAL.with(|local| local.active()).filter(|active| active.buffer.load(STATE) == STAGED)?;
+    // Holding the access keeps signal handlers from touching the staged updates.
+    let _access = Access::join_group(active, STAGED);
+    Some(read(&active.shard.staging))
 }
 
 /// Where a thread writes its updates while it is inside an epoch: to its own buffer if that has

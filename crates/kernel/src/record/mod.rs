@@ -16,6 +16,7 @@ mod prepare;
 mod sparse;
 
 pub use crate::update::{GaugeChange, TracedValue, Update};
+pub(crate) use access::read_staged;
 pub use access::{Access, apply, gauge};
 pub use fast::{
     FastAccess, record_all, try_add, try_add_float, try_add_leased, try_change_gauge, try_observe,

@@ -210,6 +210,12 @@ impl Log {
         Some(gauge_change(header.kind, self.entries[link].get()))
     }
 
+    /// The sum of the additions to a counter or float cell, or zero if there are none.
+    pub(super) fn addition(self, slot: u32) -> u64 {
+        let entry = self.find(Kind::Add, slot).or_else(|| self.find(Kind::AddFloat, slot));
+        entry.map_or(0, |(link, _)| self.entries[link].get())
+    }
+
     /// Passes each update to `each`, in the order of the entries, and empties the log.
     pub(super) fn drain(&mut self, mut each: impl FnMut(Update)) {
         let mut rest = &self.entries[..std::mem::take(&mut self.len)];

@@ -61,8 +61,10 @@ pub enum Site {
     SharedFloat,
     /// Reading the buffers that earlier cuts could not drain.
     EarlierBuffers,
-    /// Subtracting the deltas that an earlier cut added provisionally from undrained buffers.
+    /// Undoing the deltas that an earlier cut added provisionally from undrained buffers.
     RollBack,
+    /// Adding the deltas of float cells provisionally, like those of other counters.
+    PeekFloat,
     /// Adding all values that were read from journals before a cut ends.
     Flush,
     /// Updating both the current and the saved counts of a histogram when another histogram is

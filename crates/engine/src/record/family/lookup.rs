@@ -8,7 +8,7 @@ use crate::{Counter, Gauge, Histogram, Kind, UpDownCounter};
 use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;
-use tachometer_kernel::record::{Access, FastAccess, GaugeChange, TracedValue, Update};
+use tachometer_kernel::record::{Access, FastAccess, GaugeChange, TracedValue, Update, apply};
 use tachometer_kernel::sync::reentrancy::Busy;
 
 /// A series of a [`Family`](crate::Family) or a [`TypedFamily`](crate::TypedFamily), identified by
@@ -85,29 +85,36 @@ fn apply_slowly(
     reservation: SeriesReservation,
     update: &dyn Fn(u32) -> Update,
 ) {
-    let access = Access::enter();
-    // Discard the update if the application has removed the series since it was reserved.
-    if reservation.is_reserved()
-        && family.get(&access, hash, values).is_none()
-        && !family.may_create(reservation, hash)
-    {
-        return;
+    // A series can be removed between its creation and the update, and a snapshot can then take its
+    // final value. So the slot always comes from a lookup inside the update, which the snapshot
+    // waits for.
+    loop {
+        let access = Access::enter();
+        // Discard the update if the application has removed the series since it was reserved.
+        if reservation.is_reserved()
+            && family.get(&access, hash, values).is_none()
+            && !family.may_create(reservation, hash)
+        {
+            return;
+        }
+        if let Some(slot) = family.slot_for_update(&access, hash, values) {
+            return access.apply(update(slot));
+        }
+        if family.has_ended() {
+            return;
+        }
+        drop(access);
+        let Some(_busy) = Busy::begin() else {
+            // The thread is already inside the engine, so creating the series could deadlock. Use
+            // the overflow series, which is shared by all label values that have no series.
+            return apply(update(family.overflow_with_pending_export().slot() as u32));
+        };
+        let Some(guard) = family.get_or_overflow(values, Purpose::Update) else { return };
+        family.export_pending_overflow();
+        if family.is_overflow(&guard) {
+            return apply(update(guard.slot() as u32));
+        }
     }
-    if let Some(slot) = family.slot_for_update(&access, hash, values) {
-        return access.apply(update(slot));
-    }
-    if family.has_ended() {
-        return;
-    }
-    let Some(_busy) = Busy::begin() else {
-        // The thread is already inside the engine, so creating the series could deadlock. Use the
-        // overflow series, which is shared by all label values that have no series of their own.
-        return access.apply(update(family.overflow_with_pending_export().slot() as u32));
-    };
-    drop(access);
-    let Some(guard) = family.get_or_overflow(values, Purpose::Update) else { return };
-    Access::enter().apply(update(guard.slot() as u32));
-    family.export_pending_overflow();
 }
 
 impl<const N: usize> Lookup<'_, Counter, N> {

@@ -106,7 +106,9 @@ impl<M: FloatMetric> FloatFamily<M> {
     /// [`Family::remove`](crate::Family::remove).
     ///
     /// The next snapshot shows the series' final value. Its handles remain safe to use, but their
-    /// later updates are not exported.
+    /// later updates are not exported. That includes the handle that a concurrent
+    /// [`at`](FloatFamily::at) has just returned. To lose no update, use
+    /// [`forget`](FloatFamily::forget), which waits for handles.
     ///
     /// If label values come and go, prefer [`expire_after`](crate::MetricBuilder::expire_after),
     /// which removes idle series automatically.

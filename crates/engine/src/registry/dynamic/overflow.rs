@@ -14,6 +14,11 @@ use std::sync::atomic::Ordering;
 use tachometer_kernel::cut::Cutter;
 
 impl DynamicFamily {
+    /// Whether `guard` holds the overflow series.
+    pub(crate) fn is_overflow(&self, guard: &SlotGuard) -> bool {
+        guard.slot() == self.overflow.slot()
+    }
+
     /// Returns the overflow series without exporting it, for an update that must not wait for a
     /// lock. A later call of [`DynamicFamily::export_pending_overflow`] exports the series.
     pub(crate) fn overflow_with_pending_export(&self) -> &SlotGuard {
