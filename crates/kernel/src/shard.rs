@@ -132,6 +132,13 @@ impl Shard {
         }
     }
 
+    /// Clears the sampling state of a histogram that no thread uses any more.
+    pub(crate) fn reset_sampling(&self, slot: usize) {
+        if slot < self.arena.committed_histograms() {
+            self.sampling.take(8 * slot);
+        }
+    }
+
     pub(crate) fn is_prepared(&self) -> bool {
         self.is_prepared.load(Ordering::Relaxed)
     }

@@ -191,7 +191,7 @@ fn draw(slot: u32, one_in: u32) -> u32 {
 #[inline(never)]
 fn start_next_gap(slot: u32, one_in: u32, countdown: u64) -> u32 {
     // A simulation must be reproducible, so it times every call. Sampling could differ between two
-    // runs, because a sampling word keeps its countdown when another thread or histogram reuses it.
+    // runs, because a sampling word keeps its countdown when another thread reuses it.
     if cfg!(madsim) || timer_clock::is_installed() {
         return 1;
     }

@@ -223,3 +223,20 @@ fn a_timer_recreates_its_expired_series_even_if_another_series_was_removed() {
     timer.stop();
     assert_eq!(engine.refresh().histogram("m").unwrap().count(), 1);
 }
+
+#[test]
+fn a_new_histogram_does_not_inherit_the_sampling_of_a_removed_one() {
+    use std::num::NonZeroU32;
+    test_support::run_isolated(|| {
+        let registry = Registry::new();
+        let engine = manual_engine(&registry);
+        let removed = registry.histogram("old_seconds", "Latency.").unwrap();
+        removed.start_sampled(NonZeroU32::new(100_000).unwrap()).stop();
+        removed.unregister();
+        drop(removed);
+        (0..3).for_each(|_| drop(engine.refresh()));
+        let new = registry.histogram("new_seconds", "Latency.").unwrap();
+        (0..1_000).for_each(|_| new.start_sampled(NonZeroU32::MIN).stop());
+        assert_eq!(engine.refresh().histogram("new_seconds").unwrap().count(), 1_000);
+    });
+}

@@ -406,7 +406,10 @@ impl Cutter {
             for slot in range.slot..range.slot + range.len {
                 match range.class {
                     Class::Scalar => self.scalars.reset(shared, slot),
-                    Class::Histogram(_) => self.histograms.reset(slot),
+                    Class::Histogram(_) => {
+                        self.histograms.reset(slot);
+                        domain().shards.iter().for_each(|shard| shard.reset_sampling(slot));
+                    }
                 }
             }
             self.recycled.push(range);
