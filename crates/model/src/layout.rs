@@ -204,6 +204,11 @@ pub struct FamilyLayout {
 }
 
 impl FamilyLayout {
+    /// Returns the index of the exported bucket that contains `value`, in the recorded unit.
+    pub fn bucket_of(&self, value: u64) -> usize {
+        self.bounds.partition_point(|bound| *bound < value)
+    }
+
     /// Returns the series that has exactly `labels`.
     pub fn find(&self, labels: &Labels) -> Option<&SeriesLayout> {
         let found = self.series.binary_search_by(|series| series.labels.cmp(labels));

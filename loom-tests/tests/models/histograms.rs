@@ -166,7 +166,7 @@ fn exemplars(cut: fn(&mut Process) -> tachometer_kernel::cut::Cut) {
         }
     });
     let latest = |process: &mut Process| {
-        let exemplar = process.cutter.exemplars(series.slot as usize, Duration::ZERO)?[0];
+        let exemplar = process.cutter.exemplars(series.slot as usize, Duration::ZERO, |_| 0)?[0];
         let id = exemplar.value as u8;
         assert_eq!((exemplar.trace_id, exemplar.span_id), ([id; 16], [id; 8]), "half an exemplar");
         Some(id)

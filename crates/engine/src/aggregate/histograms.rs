@@ -206,7 +206,10 @@ fn read_changed(
             // A float histogram has no version of its own. Use the number of cuts (consistent reads
             // of all threads) so far.
             Some(_) => (cutter.cuts(), None),
-            None => (cutter.version(hdr_slot), cutter.exemplars(hdr_slot, now)),
+            None => {
+                let exemplars = cutter.exemplars(hdr_slot, now, |value| family.bucket_of(value));
+                (cutter.version(hdr_slot), exemplars)
+            }
         };
         columns.set(index, HistogramRow { histogram, version, extremes, exemplars });
     }

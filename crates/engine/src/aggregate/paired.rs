@@ -52,8 +52,8 @@ pub(super) fn row(
         extremes.widen(Extremes::new(scale(!unscaled.not_min), scale(unscaled.max)));
     }
 
-    let mut exemplars = cutter.exemplars(durations_slot, now);
-    if let Some(unscaled) = cutter.exemplars(slot, now) {
+    let mut exemplars = cutter.exemplars(durations_slot, now, |value| family.bucket_of(value));
+    if let Some(unscaled) = cutter.exemplars(slot, now, |value| family.bucket_of(scale(value))) {
         let scaled =
             unscaled.iter().map(|exemplar| Exemplar { value: scale(exemplar.value), ..*exemplar });
         let mut combined: Vec<_> =

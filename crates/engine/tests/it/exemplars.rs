@@ -351,3 +351,24 @@ fn a_thread_without_a_shard_drops_exemplars_and_counts_values() {
         assert_eq!(dropped_and_counted(1_000), (1_001, 1_001));
     });
 }
+
+/// 90 ms and 120 ms are in one power-of-two range, but only 55 ms and 90 ms are in one bucket.
+#[test]
+fn the_exemplar_of_a_bucket_never_gets_older() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+    let engine = manual_engine_with_clock(&registry, &clock);
+    let metric = registry.metric("call_seconds", "Calls.").unit(Unit::Nanoseconds);
+    let calls = metric.buckets(tachometer::Buckets::Fixed(&[0.01, 0.1])).histogram().unwrap();
+    let record = |millis: u64| {
+        calls.record_with_exemplar(millis * 1_000_000, [1; 16], [1; 8]);
+        clock.advance(Duration::from_secs(15));
+        let now = engine.refresh();
+        let exemplars = now.select("call_seconds", &[]).next().unwrap().exemplars().to_vec();
+        Vec::from_iter(exemplars.iter().map(|exemplar| exemplar.value / 1_000_000))
+    };
+    record(2);
+    record(55);
+    assert_eq!(record(90), [2, 55, 90]);
+    assert_eq!(record(95), [2, 55, 95]);
+    assert_eq!(record(120), [2, 120]);
+}

@@ -480,9 +480,14 @@ impl Cutter {
     }
 
     /// The latest exemplars of a histogram. Exemplars added since the last call get the timestamp
-    /// `now`.
-    pub fn exemplars(&mut self, slot: usize, now: Duration) -> Option<Arc<[Exemplar]>> {
-        self.histograms.exemplars(slot, now)
+    /// `now`. `bucket_of` returns the index of a value's exported bucket.
+    pub fn exemplars(
+        &mut self,
+        slot: usize,
+        now: Duration,
+        bucket_of: impl Fn(u64) -> usize,
+    ) -> Option<Arc<[Exemplar]>> {
+        self.histograms.exemplars(slot, now, bucket_of)
     }
 }
 

@@ -8,7 +8,9 @@ use std::time::Duration;
 ///
 /// A snapshot has the latest exemplar for each power-of-two range of a histogram's values. If
 /// several threads recorded an exemplar in the same range since the previous snapshot, the one with
-/// the largest value is kept. See `Histogram::record_with_exemplar` and `SeriesView::exemplars`.
+/// the largest value is kept. When an exemplar is replaced by one in another exported bucket, the
+/// older exemplars of its bucket are dropped, so the latest exemplar of a bucket never gets older.
+/// See `Histogram::record_with_exemplar` and `SeriesView::exemplars`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Exemplar {
     /// The exact value, in the recorded unit.
@@ -45,14 +47,27 @@ impl Exemplars {
 
     /// Returns the latest exemplar of each power-of-two range, in ascending order. Exemplars added
     /// since the last call get the timestamp `now`. Without new exemplars, the previous list is
-    /// returned.
-    pub(super) fn latest(&mut self, now: Duration) -> Option<Arc<[Exemplar]>> {
+    /// returned. `bucket_of` returns the index of a value's exported bucket.
+    pub(super) fn latest(
+        &mut self,
+        now: Duration,
+        bucket_of: impl Fn(u64) -> usize,
+    ) -> Option<Arc<[Exemplar]>> {
         if !self.pending.is_empty() {
             let previous = self.latest.as_deref().unwrap_or_default();
-            let is_replaced = |old: &&Exemplar| {
-                self.pending.iter().any(|new| magnitude(new.value) == magnitude(old.value))
+            let successor = |old: &Exemplar| {
+                self.pending.iter().find(|new| magnitude(new.value) == magnitude(old.value))
             };
-            let unchanged = previous.iter().filter(|old| !is_replaced(old)).copied();
+            // The bucket and time of each exemplar whose successor is in another bucket.
+            let vacated = Vec::from_iter(previous.iter().filter_map(|old| {
+                let bucket = bucket_of(old.value);
+                (bucket_of(successor(old)?.value) != bucket).then_some((bucket, old.unix_time))
+            }));
+            let is_outdated = |old: &Exemplar| {
+                let mut newer = vacated.iter().filter(|(_, time)| *time > old.unix_time);
+                successor(old).is_some() || newer.any(|(bucket, _)| *bucket == bucket_of(old.value))
+            };
+            let unchanged = previous.iter().filter(|old| !is_outdated(old)).copied();
             let added = self.pending.iter().map(|pending| pending.to_exemplar(now));
             let mut all: Vec<Exemplar> = unchanged.chain(added).collect();
             all.sort_unstable_by_key(|exemplar| exemplar.value);

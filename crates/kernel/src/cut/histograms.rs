@@ -228,7 +228,12 @@ impl Histograms {
             .unwrap_or_default()
     }
 
-    pub(super) fn exemplars(&mut self, slot: usize, now: Duration) -> Option<Arc<[Exemplar]>> {
-        self.by_slot.get_mut(slot)?.exemplars.as_mut()?.latest(now)
+    pub(super) fn exemplars(
+        &mut self,
+        slot: usize,
+        now: Duration,
+        bucket_of: impl Fn(u64) -> usize,
+    ) -> Option<Arc<[Exemplar]>> {
+        self.by_slot.get_mut(slot)?.exemplars.as_mut()?.latest(now, bucket_of)
     }
 }

@@ -319,7 +319,7 @@ fn exemplars_are_kept_unless_a_shardless_writer_records_them() {
         // All six values count (9, 9, 9, 5, 6 and 70), but the shardless writer's two exemplars are
         // dropped.
         assert_eq!((count_and_sum(slot), statistic(Statistic::DroppedExemplars)), ((6, 108), 2));
-        let found = locks::cutter().exemplars(slot as usize, now).unwrap();
+        let found = locks::cutter().exemplars(slot as usize, now, |_| 0).unwrap();
         let found: Vec<_> = found
             .iter()
             .map(|exemplar| (exemplar.value, exemplar.trace_id, exemplar.unix_time))
