@@ -25,7 +25,11 @@ const POOL_BYTES_PER_HISTOGRAM: usize = 512;
 const BUSY_HISTOGRAM_BYTES: usize = 10 << 10;
 /// The maximum size to which a shared pool is committed in advance, unless `Slots::prepare_thread`
 /// was called. The size is limited because a later `mlockall` makes all committed memory resident.
-const MAX_PRECOMMITTED_POOL_BYTES: usize = 16 << 20;
+///
+/// On the portable back end, committed memory is always resident. The limit is lower there, and
+/// also applies after `Slots::prepare_thread`.
+const MAX_PRECOMMITTED_POOL_BYTES: usize =
+    if cfg!(tachometer_portable) { 1 << 20 } else { 16 << 20 };
 
 /// The recording state of the process: its epoch, its shards and its shared storage.
 #[derive(Debug)]
@@ -156,7 +160,9 @@ impl Domain {
         let committed_bytes = shared.arena.committed_pool_bytes();
         // The extra quarter of `worst_case_bytes` covers the memory that is wasted when threads
         // race to allocate the same block of buckets. Pools grow in steps of 64 KiB.
-        let pool_bytes = if self.commits_worst_case.load(Ordering::Relaxed) {
+        let is_unlimited =
+            self.commits_worst_case.load(Ordering::Relaxed) && !cfg!(tachometer_portable);
+        let pool_bytes = if is_unlimited {
             grow(committed_bytes, worst_case_bytes + worst_case_bytes / 4, 1 << 16)
         } else {
             grow(committed_bytes, worst_case_bytes, 1 << 16).min(MAX_PRECOMMITTED_POOL_BYTES)

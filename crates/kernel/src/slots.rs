@@ -214,7 +214,7 @@ impl Slots {
     }
 
     /// Prepares the calling thread for every slot. From now on, enough of the shared pools is also
-    /// kept writable for every bucket of every histogram.
+    /// kept writable for every bucket of every histogram, except on the portable back end.
     pub fn prepare_thread(&mut self) -> Result<(), AllocError> {
         let shared = domain().create_shared().ok_or(AllocError::NoMemory)?;
         domain().commits_worst_case.store(true, Ordering::Relaxed);

@@ -314,3 +314,13 @@ fn a_registration_makes_only_its_own_cells_resident() {
         });
     });
 }
+
+#[test]
+#[cfg(tachometer_portable)]
+fn preparing_a_thread_allocates_little_shared_memory_on_the_portable_back_end() {
+    in_new_process(|| {
+        locks::setup().allocate(Class::Histogram(2), 5_000).unwrap();
+        locks::setup().prepare_thread().unwrap();
+        assert_eq!(domain().shared().unwrap().arena.committed_pool_bytes(), 1 << 20);
+    });
+}
