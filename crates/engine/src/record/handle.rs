@@ -107,8 +107,8 @@ impl RawHandle {
         }
     }
 
-    /// Returns the definition of a `static` handle. Returns `None` if a setter was ignored after
-    /// the handle was registered, because [`Metadata::ignore`] overwrites the help text.
+    /// Returns the definition of a `static` handle. Returns `None` for one series of a family, and
+    /// if a setter was ignored after registration: [`Metadata::ignore`] overwrites the help text.
     fn definition(&self, kind: Kind, buckets: Buckets) -> Option<Definition> {
         let (name, help) = (self.metadata.name(), self.metadata.help()?);
         let (unit, precision) = (self.metadata.unit(), self.metadata.precision());
@@ -200,10 +200,7 @@ impl RawHandle {
     /// Returns another handle that records through `route`, which must lead to one of the slots
     /// that this handle keeps alive.
     pub(crate) fn with_route(&self, route: Route) -> RawHandle {
-        Self::new(
-            route,
-            self.metadata.guard().map_or(Metadata::declared("", ""), Metadata::with_guard),
-        )
+        Self::new(route, self.metadata.for_series())
     }
 
     /// Clones the handle, which the caller must have [resolved](Self::resolve).

@@ -50,7 +50,7 @@ pub(super) struct Metadata {
     /// metric's name, a `&'static str` of [`NAME_LEN`] bytes.
     name_or_guard: *const u8,
     /// If any setter is [`IGNORED`], the `&'static Location` of the last ignored call. Otherwise
-    /// the help text, a `&'static str` of [`HELP_LEN`] bytes.
+    /// the help text, a `&'static str` of [`HELP_LEN`] bytes, or null if there is none.
     help_or_location: *const u8,
 }
 
@@ -85,6 +85,15 @@ impl Metadata {
             name_or_guard: guard.into_raw().cast(),
             help_or_location: "".as_ptr(),
         }
+    }
+
+    /// Returns the metadata for one series of this handle's family. It has no help text, so the
+    /// series is not registered as a metric of its own.
+    pub(super) fn for_series(&self) -> Metadata {
+        let mut metadata = self.clone();
+        metadata.set(IGNORED, 0);
+        metadata.help_or_location = std::ptr::null();
+        metadata
     }
 
     const fn get(&self, field: BitField) -> u32 {
@@ -139,10 +148,10 @@ impl Metadata {
         unsafe { text(self.name_or_guard, self.get(NAME_LEN)) }
     }
 
-    /// The declared help text, unless a setter was ignored.
+    /// The declared help text, unless a setter was ignored or this is one series of a family.
     pub(super) fn help(&self) -> Option<&'static str> {
-        let has_help = self.get(IGNORED) == 0;
-        // SAFETY: if no setter was ignored, `help_or_location` points to the help text.
+        let has_help = self.get(IGNORED) == 0 && !self.help_or_location.is_null();
+        // SAFETY: if no setter was ignored, `help_or_location` is null or points to the help text.
         has_help.then(|| unsafe { text(self.help_or_location, self.get(HELP_LEN)) })
     }
 

@@ -145,6 +145,22 @@ fn stages_can_be_built_from_static_handles() {
 }
 
 #[test]
+fn the_total_can_be_a_series_of_a_static_family() {
+    static TOTAL: EnumFamily<Histogram, SingleStage> =
+        EnumFamily::new("total_seconds", "Total.").unit(Unit::Nanoseconds);
+    static STAGES: EnumFamily<Histogram, Stage> =
+        EnumFamily::new("stage_seconds", "Stages.").unit(Unit::Nanoseconds);
+    run_isolated(|| {
+        let total = TOTAL.handle(SingleStage::Only);
+        total.register().unwrap();
+        finish(&Stages::new(&total, &STAGES).unwrap(), 9, 1_000);
+        let now = manual_engine(Registry::global()).refresh();
+        assert_eq!((now.slowest()[0].metric(), ids(&now)), ("total_seconds", vec![9]));
+        assert_eq!(now.select("total_seconds", &[]).count(), 1);
+    });
+}
+
+#[test]
 fn unsuitable_metrics_are_rejected() {
     let registry = Registry::new();
     let _writes = register_histograms(&registry);
