@@ -13,14 +13,16 @@ use super::callbacks::{Callback, Callbacks};
 use super::histograms;
 use super::periodic::is_periodic_snapshot;
 use super::sources::{Source, Sources};
+use crate::logging::{Level, log_message};
 use crate::peaks::HistogramPeaks;
 use crate::registry::layout::current_layout;
 use crate::registry::slowest::DrainedOperations;
 use crate::registry::{Registry, Rejected, idle};
 use crate::time::engine_clock::{Clock, Moment};
-use crate::{Error, Kind, Snapshot};
+use crate::{Definition, Error, Kind, Snapshot};
 use std::cell::RefCell;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tachometer_kernel::cut::{Cut, Cutter};
 use tachometer_kernel::{locks, statistic};
@@ -210,7 +212,9 @@ impl SnapshotBuilder {
                 }
                 ValueSource::External(external) => match external.index {
                     StoreIndex::Scalar(external_index) => {
-                        definition.bits_of(externals.values(external).scalars[external_index])
+                        let value = externals.values(external).scalars[external_index];
+                        warn_if_truncated(definition, value);
+                        definition.bits_of(value)
                     }
                     StoreIndex::Histogram(_) => continue,
                 },
@@ -255,6 +259,22 @@ impl SnapshotBuilder {
             ((handle.name.clone(), rejected_updates(cutter, handle)), handle.error.clone())
         };
         tables.rejected.iter().map(describe).unzip()
+    }
+}
+
+/// Logs a warning, once in the process, if the metric `definition` cannot hold the fraction of
+/// the external `value`.
+fn warn_if_truncated(definition: &Definition, value: f64) {
+    static WARNED: AtomicBool = AtomicBool::new(false);
+    let is_integer = definition.kind == Kind::Counter && definition.unit.divisor() == 1;
+    // Relaxed: the flag publishes no other data.
+    if is_integer && value.fract() > 0.0 && !WARNED.swap(true, Ordering::Relaxed) {
+        let message = format!(
+            "{} is registered as a counter of integers, so a collected series with the value \
+             {value} is exported without its fraction; register a float counter, or rename one",
+            definition.name
+        );
+        log_message(Level::Warn, message);
     }
 }
 

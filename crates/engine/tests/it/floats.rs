@@ -411,3 +411,25 @@ fn time_records_the_duration_of_a_closure_that_panics() {
     assert_eq!(integers.count(), 1);
     assert_eq!(floats.count(), 1);
 }
+
+#[test]
+fn a_fraction_that_an_integer_counter_cannot_hold_is_logged_once() {
+    use tachometer_engine::external::{CollectedFamily, CollectedValue, Publisher};
+    let Some(log) = test_support::process::isolated_stderr(|| {
+        let registry = Registry::new();
+        registry.counter("work_total", "Work.").unwrap();
+        let (engine, publisher) = (manual_engine(&registry), Publisher::new(&registry));
+        let series = vec![(vec![("of".into(), "a".into())], CollectedValue::Counter(2.5))];
+        let (name, help) = ("work_total".into(), "Work.".into());
+        publisher.publish(&[CollectedFamily { name, help, series }]);
+        engine.refresh();
+        assert_eq!(engine.refresh().counter("work_total"), Ok(2));
+    }) else {
+        return;
+    };
+    assert_eq!(
+        log.matches("work_total is registered as a counter of integers").count(),
+        1,
+        "{log}"
+    );
+}
