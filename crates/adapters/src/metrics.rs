@@ -74,6 +74,7 @@
 //! limit, takes a lock.
 
 mod compat;
+mod descriptions;
 mod handle;
 mod key;
 mod summaries;
@@ -84,6 +85,7 @@ pub use compat::{Matcher, PrometheusCompat};
 
 use super::cache::Cache;
 use super::registrar::{Labels, NativeMetric, Registrar};
+use descriptions::Descriptions;
 use handle::{Handle, RefusedHandle};
 use key::{AnyKey, Key};
 use std::collections::HashMap;
@@ -110,6 +112,7 @@ pub struct Recorder {
 #[derive(Debug)]
 struct SeriesStore {
     registrar: Arc<Registrar>,
+    descriptions: Descriptions,
     /// Unset if series do not expire.
     idle_timeout: OnceLock<Duration>,
     counters: HandleStore<Counter>,
@@ -149,6 +152,7 @@ impl Recorder {
         static NEXT_ID: AtomicU64 = AtomicU64::new(0);
         let series = SeriesStore {
             registrar: Arc::new(Registrar::new(registry, "metrics")?),
+            descriptions: Descriptions::new(),
             idle_timeout: OnceLock::new(),
             counters: HandleStore::new(),
             gauges: HandleStore::new(),

@@ -237,17 +237,21 @@ impl Registrar {
             && self.registry.upgrade().is_some_and(|registry| is_registered(&registry, &name))
     }
 
-    /// Stores the description of a metric, to be applied when the metric is first used.
+    /// Stores the description of a metric, to be applied when the metric is first used. Returns
+    /// whether the metric is in use already.
     pub(crate) fn describe(
         &self,
         kind: Kind,
         name: &str,
         help: &str,
         conversion: Option<Conversion>,
-    ) {
+    ) -> bool {
         let description =
             Description { help: truncate(help, MAX_HELP_BYTES).to_owned(), conversion };
-        self.table.lock().descriptions.insert((kind, self.normalized_name(name)), description);
+        let (key, mut table) = (self.normalized_name(name), self.table.lock());
+        let is_in_use = table.metrics.contains_key(&key);
+        table.descriptions.insert((kind, key), description);
+        is_in_use
     }
 
     /// Stores the bucket bounds of a histogram, to be applied when the histogram is first used.

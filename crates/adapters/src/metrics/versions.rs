@@ -1,10 +1,10 @@
 //! Implements the traits of each supported version of `metrics`. All versions share one set of
 //! series.
 
-use super::Recorder;
 use super::handle::{Handle, RefusedHandle};
 use super::summaries;
 use super::thread_cache;
+use super::{Recorder, SeriesStore};
 use crate::registrar::Conversion;
 use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram, Kind};
 
@@ -16,8 +16,9 @@ use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram, Kind};
 macro_rules! recorder_methods {
     ($describe:ident $register:ident $metric:ident $store_field:ident $($fallback:ident)?) => {
         fn $describe(&self, name: api::KeyName, unit: Option<api::Unit>, help: api::SharedString) {
-            let registrar = &self.series.registrar;
-            registrar.describe(Kind::$metric, name.as_str(), &help, unit.map(conversion_of_unit));
+            let SeriesStore { registrar, descriptions, .. } = &*self.series;
+            let conversion = unit.map(conversion_of_unit);
+            descriptions.describe(registrar, Kind::$metric, name.as_str(), &help, conversion);
         }
 
         #[inline]
