@@ -18,11 +18,14 @@
 //! `TACHOMETER_STRESS_SECONDS` sets the duration of the tests that call `stress_duration`. The
 //! default is three seconds.
 
+#[path = "stress/exiting.rs"]
+mod exiting;
 #[path = "stress/large_groups.rs"]
 mod large_groups;
 #[path = "stress/totals.rs"]
 mod totals;
 
+use exiting::drop_after_exit_hook;
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::mpsc;
@@ -157,21 +160,22 @@ fn updates_from_thread_local_destructors_are_counted() {
     for number in 0..THREADS {
         let handles = handles(&registry);
         let thread = std::thread::spawn(move || {
-            // The engine registers its exit hook at a thread's first update. Even threads make that
-            // update before they register the destructor of `ON_EXIT`, and odd threads afterwards.
             // Every third thread makes no update until `RecordOnDrop` runs.
-            if number % 2 == 0 && number % 3 != 0 {
+            if number % 3 != 0 {
                 handles.counter.inc();
             }
-            ON_EXIT.with(|cell| *cell.borrow_mut() = Some(RecordOnDrop(handles)));
-            if number % 2 == 1 && number % 3 != 0 {
-                handles.counter.inc();
+            if number % 2 == 0 {
+                ON_EXIT.with(|cell| *cell.borrow_mut() = Some(RecordOnDrop(handles)));
+            } else {
+                drop_after_exit_hook(RecordOnDrop(handles));
             }
         });
         thread.join().unwrap();
     }
     let now = engine.refresh();
     assert!(now.is_complete());
+    let shardless = tachometer_engine::resources::ShardUse::now().overflow_records;
+    assert!(shardless >= THREADS / 3, "only {shardless} updates followed the release of a shard");
     // Each destructor adds 11, and two thirds of the threads add 1 before they exit.
     assert_eq!(now.counter("count_total").unwrap(), 11 * THREADS + THREADS / 3 * 2);
     assert_eq!(now.up_down_counter("balance").unwrap(), -(THREADS as i64));
@@ -190,15 +194,14 @@ fn a_group_that_is_closed_by_a_thread_local_destructor_is_counted() {
         const THREADS: u64 = 200;
         for number in 0..THREADS {
             let thread = std::thread::spawn(move || {
-                if number % 2 == 0 {
-                    // Register this destructor before the engine's exit hook. On platforms that run
-                    // the two in reverse order, the group then outlives the thread's shard.
-                    OPEN_GROUP.with(|_| ());
-                }
                 let group = group();
                 group.add(counter, 3);
                 group.record(histogram, 1 << (number % 50));
-                OPEN_GROUP.with(|cell| *cell.borrow_mut() = Some(group));
+                if number % 2 == 0 {
+                    OPEN_GROUP.with(|cell| *cell.borrow_mut() = Some(group));
+                } else {
+                    drop_after_exit_hook(group);
+                }
                 // An update through the handle also joins the open group, which then adds 4 in all.
                 counter.inc();
             });
