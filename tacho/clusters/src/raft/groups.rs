@@ -103,8 +103,9 @@ impl Groups {
         anyhow::ensure!(
             config.metrics.is_none() || count <= MAX_GROUPS_WITH_METRICS,
             "{count} groups need {} histograms for their {NODES} replicas each, but a process has \
-             at most {MAX_HISTOGRAMS}; use at most {MAX_GROUPS_WITH_METRICS} groups, or --no-metrics",
-            count * NODES * HISTOGRAMS_PER_NODE
+             room for {}; use at most {MAX_GROUPS_WITH_METRICS} groups, or --no-metrics",
+            count * NODES * HISTOGRAMS_PER_NODE,
+            MAX_HISTOGRAMS as u64 - SPARE_HISTOGRAMS
         );
 
         let slowdown = u32::try_from(count)?.div_ceil(GROUPS_PER_HEARTBEAT);
