@@ -302,6 +302,6 @@ fn apply_to_process(
     if config.recording.settings() != Default::default() {
         config.recording.apply(registry).map_err(in_section("recording"))?;
     }
-    // `apply_changes` applies several sections. Any error is attributed to `[budget]`.
+    // `apply_changes` applies several sections, which have been checked. Only the budget can fail.
     shared.apply_changes().map_err(in_section("budget"))
 }

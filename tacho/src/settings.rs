@@ -3,7 +3,6 @@
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::Context;
 use tachometer::config::{
     AlertConfig, Config, HistoryConfig, SharedConfig, Span, service_variables,
 };
@@ -32,7 +31,11 @@ pub fn load(file: Option<&Path>) -> anyhow::Result<(Config, SharedConfig)> {
         ));
     }
     let (config, shared) = Config::load_all(file)?;
-    shared.apply().context("cannot apply [budget]")?;
+    if let Err(error) = shared.apply() {
+        // The full check reports the same problem with its key, file and line.
+        Config::load_checked(file, None)?;
+        return Err(error.into());
+    }
     Ok((config, shared))
 }
 

@@ -252,3 +252,16 @@ fn alerts_have_the_configured_external_labels() {
         assert!(request.contains(r#""region":"north""#), "{line}: {request}");
     }
 }
+
+#[test]
+fn an_invalid_process_wide_setting_is_reported_with_its_key_and_file() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("tacho.toml");
+    for (key, value) in [("peaks.window", "'0s'"), ("budget.memory", "1")] {
+        std::fs::write(&file, format!("{key} = {value}")).expect("the file is written");
+        let (output, printed) =
+            run(tacho("raft --log memory --for 1s --listen off --config", &file));
+        assert!(!output.status.success());
+        assert!(printed.contains(key) && printed.contains("tacho.toml"), "{printed}");
+    }
+}
