@@ -2,7 +2,7 @@
 
 use super::format::printf;
 use super::humanize::{humanize, to_float};
-use super::value::{Value, joined};
+use super::value::{Value, check_input_size, joined};
 use super::{TemplateInputs, time};
 use regex::RegexBuilder;
 use std::cmp::Ordering;
@@ -51,6 +51,14 @@ pub(crate) fn call(
         }
     };
     let with_context = |reason: String| format!("error calling {name}: {reason}");
+    // These functions only select or rearrange values, so they accept a query result of any size.
+    let keeps_values = matches!(
+        name,
+        "and" | "args" | "first" | "index" | "len" | "not" | "or" | "slice" | "sortByLabel"
+    );
+    if !keeps_values {
+        check_input_size(args).map_err(with_context)?;
+    }
     let result = match name {
         // The caller implements short-circuiting, and only calls this function if no earlier
         // argument has decided the result. The result is then the last argument.
@@ -95,7 +103,7 @@ pub(crate) fn call(
                 Value::Sample(labels, _) => labels.get(label_name).unwrap_or_default().to_owned(),
                 _ => String::new(),
             });
-            Ok(Value::List(items))
+            Ok(Value::List(items.into()))
         }
         "args" => {
             let named = args.iter().enumerate().map(|(i, arg)| (format!("arg{i}"), arg.clone()));
@@ -112,14 +120,8 @@ pub(crate) fn call(
         "toLower" => Ok(Value::Text(text(0)?.to_lowercase())),
         "safeHtml" => Ok(Value::Text(text(0)?.to_owned())),
         "match" => regex(text(0)?).and_then(|regex| Ok(Value::Bool(regex.is_match(text(1)?)))),
-        "reReplaceAll" => regex(text(0)?).and_then(|regex| {
-            let replaced = regex.replace_all(text(2)?, text(1)?).into_owned();
-            if replaced.len() <= MAX_TEMPLATE_BYTES {
-                Ok(Value::Text(replaced))
-            } else {
-                Err(format!("the output is longer than {MAX_TEMPLATE_BYTES} bytes"))
-            }
-        }),
+        "reReplaceAll" => regex(text(0)?)
+            .and_then(|regex| replace_all(&regex, text(2)?, text(1)?).map(Value::Text)),
         "stripPort" => Ok(Value::Text(split_host_port(text(0)?).0.to_owned())),
         "stripDomain" => Ok(Value::Text(strip_domain(text(0)?))),
         "parseDuration" => {
@@ -267,7 +269,7 @@ fn slice(args: &[Value]) -> Result<Value, String> {
         }
     }
     Ok(match &args[0] {
-        Value::List(items) => Value::List(items[from..to].to_vec()),
+        Value::List(items) => Value::List(items[from..to].into()),
         text => {
             let text = text.to_text();
             Value::Text(String::from_utf8_lossy(&text.as_bytes()[from..to]).into_owned())
@@ -279,6 +281,26 @@ fn regex(pattern: &str) -> Result<regex::Regex, String> {
     let limit = tachometer_support::limits::MAX_QUERY_REGEX_BYTES;
     let regex = RegexBuilder::new(pattern).size_limit(limit).dfa_size_limit(limit).build();
     regex.map_err(|error| format!("regular expression {pattern:?}: {error}"))
+}
+
+/// Replaces each match in `text`, and fails as soon as the result becomes too long.
+fn replace_all(regex: &regex::Regex, text: &str, replacement: &str) -> Result<String, String> {
+    let too_long = || Err(format!("the output is longer than {MAX_TEMPLATE_BYTES} bytes"));
+    let reference_count = replacement.matches('$').count();
+    let (mut out, mut end) = (String::new(), 0);
+    for captures in regex.captures_iter(text) {
+        let whole = captures.get(0).expect("group 0 is the match");
+        // Each reference can insert the whole match. Most insert only a part, so allow a margin.
+        let max_inserted = whole.len().saturating_mul(reference_count);
+        if out.len() > MAX_TEMPLATE_BYTES || max_inserted > 256 * MAX_TEMPLATE_BYTES {
+            return too_long();
+        }
+        out += &text[end..whole.start()];
+        captures.expand(replacement, &mut out);
+        end = whole.end();
+    }
+    out += &text[end..];
+    if out.len() > MAX_TEMPLATE_BYTES { too_long() } else { Ok(out) }
 }
 
 /// Capitalizes each word. A single punctuation mark between letters, as in `host.name` and `don't`,

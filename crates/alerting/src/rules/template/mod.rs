@@ -19,6 +19,8 @@ mod value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tachometer_query::{InstantSample, Labels, Sample};
+use tachometer_support::input::text::truncate;
+use tachometer_support::limits::MAX_TEMPLATE_BYTES;
 use tree::Item;
 
 /// A parsed template. Clones share the syntax tree.
@@ -67,7 +69,8 @@ impl Template {
 
     /// Expands the template. As in Prometheus, if that fails, the result is the error message.
     pub(crate) fn expand(&self, inputs: &TemplateInputs<'_>) -> String {
-        run::run(self, inputs)
-            .unwrap_or_else(|error| format!("<error expanding template: {error}>"))
+        run::run(self, inputs).unwrap_or_else(|error| {
+            format!("<error expanding template: {}>", truncate(&error, MAX_TEMPLATE_BYTES))
+        })
     }
 }

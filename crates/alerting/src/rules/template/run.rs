@@ -2,7 +2,7 @@
 
 use super::functions::Function;
 use super::tree::{Arg, ArgKind, Command, Item, Pipeline};
-use super::value::Value;
+use super::value::{Value, check_input_size};
 use super::{Template, TemplateInputs, functions, time};
 use std::mem;
 use tachometer_query::literal::unquote;
@@ -11,6 +11,9 @@ use tachometer_support::limits::{MAX_TEMPLATE_BYTES, MAX_TEMPLATE_LEVELS, MAX_TE
 /// The text that Prometheus puts before each template. Its length is added to the column of an
 /// error in the first line, so that the column matches the one that Prometheus reports.
 const PREFIX: &str = "{{$labels := .Labels}}{{$externalLabels := .ExternalLabels}}{{$externalURL := .ExternalURL}}{{$value := .Value}}";
+
+/// The maximum total size of the values that one expansion creates or copies.
+const MAX_VALUE_BYTES: usize = 64 << 20;
 
 /// The control flow after a list of items.
 enum Flow {
@@ -63,6 +66,8 @@ struct Expansion<'a> {
     out: String,
     /// The work done so far, which is limited to [`MAX_TEMPLATE_STEPS`].
     steps: usize,
+    /// What is left of [`MAX_VALUE_BYTES`].
+    available_bytes: usize,
 }
 
 /// Expands a template. Errors are worded as in Prometheus.
@@ -75,7 +80,15 @@ pub(crate) fn run(template: &Template, inputs: &TemplateInputs<'_>) -> Result<St
         ("value", Value::from(inputs.value)),
     ];
     let variables = variables.map(|(name, value)| (name.to_owned(), value)).to_vec();
-    let mut run = Expansion { template, inputs, depth: 0, variables, out: String::new(), steps: 0 };
+    let mut run = Expansion {
+        template,
+        inputs,
+        depth: 0,
+        variables,
+        out: String::new(),
+        steps: 0,
+        available_bytes: MAX_VALUE_BYTES,
+    };
     match run.run_nested(&template.items, &Value::Root) {
         Ok(_) => Ok(run.out),
         Err(ExecError { offset, start, end, reason, defined_template, is_call }) => {
@@ -107,6 +120,19 @@ impl Expansion<'_> {
         Ok(())
     }
 
+    /// Counts the memory of `value`, and fails if there is too much. A new list also counts with
+    /// its items, which its copies share.
+    fn count_bytes(&mut self, value: Value, is_new: bool) -> Result<Value, String> {
+        let available_bytes = match &value {
+            Value::List(_) if is_new => value.subtract_size(self.available_bytes),
+            _ => self.available_bytes.checked_sub(value.copied_bytes()),
+        };
+        self.available_bytes = available_bytes.ok_or_else(|| {
+            format!("the template's values need more than {MAX_VALUE_BYTES} bytes")
+        })?;
+        Ok(value)
+    }
+
     /// Appends `text` to the output. If the output becomes too long, the error is reported at the
     /// byte offset `start` of the template.
     fn print(&mut self, text: &str, start: usize) -> Result<Flow, ExecError> {
@@ -134,6 +160,8 @@ impl Expansion<'_> {
                 Item::Print(pipe) => {
                     let value = self.pipe(pipe, dot)?;
                     if pipe.variables.is_empty() {
+                        check_input_size(std::slice::from_ref(&value))
+                            .map_err(|reason| ExecError::new(pipe.start, pipe.start, reason))?;
                         let text =
                             if value == Value::Nil { "<no value>" } else { &value.to_text() };
                         self.print(text, pipe.start)?;
@@ -209,28 +237,28 @@ impl Expansion<'_> {
     ) -> Result<Flow, ExecError> {
         let end = pipe.commands.last().map_or(pipe.start, |command| command.end);
         let fail = |reason| Err(ExecError::new(pipe.start, end, reason));
-        let pairs: Vec<(Value, Value)> = match self.run_commands(pipe, dot)? {
-            Value::List(items) => (0..).map(Value::Int).zip(items).collect(),
+        let value = self.run_commands(pipe, dot)?;
+        let text = |text: &str| Value::Text(text.to_owned());
+        let pairs: Box<dyn Iterator<Item = (Value, Value)>> = match &value {
+            Value::List(items) => Box::new((0..).map(Value::Int).zip(items.iter().cloned())),
             Value::Map(labels) => {
-                let text = |text: &str| Value::Text(text.to_owned());
-                labels.iter().map(|(name, value)| (text(name), text(value))).collect()
+                Box::new(labels.iter().map(|(name, value)| (text(name), text(value))))
             }
             Value::Args(args) => {
-                args.into_iter().map(|(name, value)| (Value::Text(name), value)).collect()
+                Box::new(args.iter().map(|(name, value)| (text(name), value.clone())))
             }
             Value::Int(count) if pipe.variables.len() < 2 => {
-                // Allow one step beyond the limit, so that exceeding it is reported.
-                let count = count.clamp(0, MAX_TEMPLATE_STEPS as i64 + 1);
-                (0..count).map(|number| (Value::Nil, Value::Int(number))).collect()
+                Box::new((0..*count).map(|number| (Value::Nil, Value::Int(number))))
             }
-            Value::Nil => Vec::new(),
+            Value::Nil => Box::new(std::iter::empty()),
             Value::Int(count) => {
                 return fail(format!("can't use {count} to iterate over more than one variable"));
             }
             other => return fail(format!("range can't iterate over {}", other.to_text())),
         };
 
-        if pairs.is_empty() {
+        let mut pairs = pairs.peekable();
+        if pairs.peek().is_none() {
             return self.run_nested(otherwise, dot);
         }
         let outer_variable_count = self.variables.len();
@@ -322,6 +350,8 @@ impl Expansion<'_> {
             ));
         }
         let value = functions::call(&function.name, &args, self.inputs);
+        let is_new = matches!(function.name.as_str(), "query" | "slice" | "sortByLabel");
+        let value = value.and_then(|value| self.count_bytes(value, is_new));
         let value = value.and_then(|value| {
             first.fields.iter().try_fold(value, |value, name| self.field(&value, name))
         });
@@ -343,8 +373,9 @@ impl Expansion<'_> {
         let receiver = self.arg(&Arg { fields: fields.to_vec(), ..first.clone() }, dot)?;
         let mut args = rest.iter().map(|arg| self.arg(arg, dot)).collect::<Result<Vec<_>, _>>()?;
         args.extend(piped);
+        check_input_size(&args).map_err(|reason| ExecError::at_arg(first, reason))?;
         match time::call_method(&receiver, name, &args) {
-            Some(Ok(value)) => Ok(value),
+            Some(Ok(value)) => self.count_bytes(value, true).or_else(fail),
             Some(Err(reason)) if reason.starts_with("wrong number") => fail(reason),
             Some(Err(reason)) => Err(ExecError::at_arg(rest.last().unwrap_or(first), reason)),
             None => fail(format!("{name} has arguments but cannot be invoked as function")),
@@ -372,6 +403,7 @@ impl Expansion<'_> {
             }
         };
         let value = arg.fields.iter().try_fold(value, |value, name| self.field(&value, name));
+        let value = value.and_then(|value| self.count_bytes(value, false));
         value.map_err(|reason| ExecError::at_arg(arg, reason))
     }
 

@@ -49,3 +49,13 @@ fn calls_without_an_argument_count_towards_the_step_limit() {
     }
     assert!(expand(&text).contains("the template takes more than 100000 steps"));
 }
+
+#[test]
+fn a_replacement_stops_before_it_outgrows_the_output() {
+    // `$x` has 128 KiB of `$0`. Each replacement would produce gigabytes.
+    let text = r#"{{ $x := "$0" }}{{ range 16 }}{{ $x = print $x $x }}{{ end }}"#;
+    for args in [r#""" (urlquery $x) $x"#, r#"".+" $x $x"#] {
+        let expanded = expand(&format!("{text}{{{{ reReplaceAll {args} }}}}"));
+        assert!(expanded.contains("the output is longer than 65536 bytes"), "{expanded}");
+    }
+}

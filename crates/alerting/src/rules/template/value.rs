@@ -7,6 +7,10 @@ use std::sync::Arc;
 use tachometer_query::number::general;
 use tachometer_query::{Distribution, Labels, Sample};
 
+/// The maximum size of the values that one function or action converts to text or processes as
+/// text.
+const MAX_INPUT_BYTES: usize = 1 << 20;
+
 /// A value in a template.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Value {
@@ -20,7 +24,8 @@ pub(crate) enum Value {
     Map(Labels),
     /// The result of the `args` function.
     Args(BTreeMap<String, Value>),
-    List(Vec<Value>),
+    /// The result of a query. Copies share the items.
+    List(Arc<[Value]>),
     Histogram(Arc<Distribution>),
     /// A series' labels and value.
     Sample(Labels, Sample),
@@ -86,6 +91,39 @@ impl Value {
         }
     }
 
+    /// Estimates the memory that a copy of the value needs.
+    pub(crate) fn copied_bytes(&self) -> usize {
+        // A map allocates room for about ten entries at once.
+        const ENTRY_BYTES: usize = 128;
+        match self {
+            Value::Text(text) => text.len(),
+            Value::Args(args) => {
+                ENTRY_BYTES * args.len().max(10)
+                    + args.values().map(Value::copied_bytes).sum::<usize>()
+            }
+            _ => 0,
+        }
+    }
+
+    /// Subtracts an estimate of the value's size, including its shared parts, from `available`.
+    /// Returns `None` as soon as the value turns out to be larger.
+    pub(crate) fn subtract_size(&self, available: usize) -> Option<usize> {
+        const HISTOGRAM_BYTES: usize = 4 << 10;
+        let available = available.checked_sub(size_of::<Value>())?;
+        let subtract = |available, value: &Value| value.subtract_size(available);
+        match self {
+            Value::Text(text) => available.checked_sub(text.len()),
+            Value::Map(labels) => available.checked_sub(labels.bytes()),
+            Value::Args(args) => args.values().try_fold(available, subtract),
+            Value::List(items) => items.iter().try_fold(available, subtract),
+            Value::Histogram(_) => available.checked_sub(HISTOGRAM_BYTES),
+            Value::Sample(labels, value) => {
+                Value::from(value).subtract_size(available.checked_sub(labels.bytes())?)
+            }
+            _ => Some(available),
+        }
+    }
+
     /// Formats the value like Go's `%v`.
     pub(crate) fn to_text(&self) -> String {
         match self {
@@ -108,6 +146,15 @@ impl Value {
             Value::MonthOrWeekday(_, name) => name.clone(),
             Value::Root => "{}".to_owned(),
         }
+    }
+}
+
+/// Returns an error if `values` are too large to be processed as text. Formatting and escaping
+/// multiply the size of a text, so this is checked in advance.
+pub(crate) fn check_input_size(values: &[Value]) -> Result<(), String> {
+    match values.iter().try_fold(MAX_INPUT_BYTES, |bytes, value| value.subtract_size(bytes)) {
+        Some(_) => Ok(()),
+        None => Err(format!("the input has more than {MAX_INPUT_BYTES} bytes")),
     }
 }
 
