@@ -1,6 +1,7 @@
 //! Reloads the configured rule files when they change.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_alerting::rules::{RuleFile, RuleManager};
@@ -118,7 +119,12 @@ impl Reloader {
             return;
         }
 
-        let result = self.config.load();
+        // Opening a pipe would block this thread until something writes to it.
+        let is_special = |path: &PathBuf| path.exists() && !path.is_file();
+        let result = match self.config.paths().into_iter().find(is_special) {
+            Some(path) => Err(format!("{} is not a regular file", path.display())),
+            None => self.config.load().map_err(|error| error.to_string()),
+        };
         // If the files changed while they were being loaded, wait until they are stable again.
         if Fingerprint::read(&self.config) != current {
             return;

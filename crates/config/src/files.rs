@@ -1,13 +1,24 @@
 //! Resolves the file paths and wildcard patterns in a configuration.
 
 use super::schema::Shape;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use toml::de::{DeTable, DeValue};
+
+fn is_pattern(part: &str) -> bool {
+    part.contains(['*', '?'])
+}
+
+/// Returns the directory that precedes the first wildcard in `path`, or `None` if there is no
+/// wildcard.
+pub(super) fn wildcard_directory(path: &Path) -> Option<PathBuf> {
+    let has_wildcard = |part: Component<'_>| part.as_os_str().to_str().is_some_and(is_pattern);
+    let depth = path.components().position(has_wildcard)?;
+    Some(path.components().take(depth).collect())
+}
 
 /// Returns the existing files that match `path`, sorted. The components of `path` may contain `*`
 /// and `?`.
 pub(super) fn matching_files(path: &Path) -> Vec<PathBuf> {
-    let is_pattern = |part: &str| part.contains(['*', '?']);
     let mut paths = vec![PathBuf::new()];
     for part in path.components().map(|part| part.as_os_str()) {
         paths = match part.to_str().filter(|part| is_pattern(part)) {
@@ -52,7 +63,9 @@ fn matches_pattern(pattern: &str, name: &str) -> bool {
 
 /// Resolves the paths of the input files in `table` against the configuration file's `directory`.
 /// `shape` identifies the keys that hold such paths. If a path matches nothing in `directory`, it
-/// is left unchanged, and so stays relative to the working directory.
+/// is left unchanged, and so stays relative to the working directory. A wildcard that matches
+/// nothing in either place goes to `directory`, unless only the working directory has its fixed
+/// part.
 pub(super) fn resolve_paths(directory: &Path, shape: Shape, table: &mut DeTable<'_>) {
     for (key, value) in table.iter_mut() {
         if let Some(shape) = shape.get(key.get_ref()) {
@@ -71,7 +84,13 @@ fn resolve_value(directory: &Path, shape: Shape, value: &mut DeValue<'_>) {
         }
         (DeValue::String(path), Shape::InputFile) => {
             let joined = directory.join(&**path);
-            if !matching_files(&joined).is_empty() {
+            let expects_files = |fixed: PathBuf| {
+                matching_files(Path::new(&**path)).is_empty()
+                    && (directory.join(&fixed).exists() || !fixed.exists())
+            };
+            if !matching_files(&joined).is_empty()
+                || wildcard_directory(Path::new(&**path)).is_some_and(expects_files)
+            {
                 *path = joined.to_string_lossy().into_owned().into();
             }
         }

@@ -83,7 +83,7 @@ impl Config {
             load(Some(path.as_ref()), None, Inputs::Read)?;
         let description = config.describe(&shared, &variables);
         #[cfg(all(feature = "history", feature = "rules"))]
-        let description = description + &config.retention_warnings();
+        let description = description + &config.rule_warnings();
         Ok((config, description))
     }
 

@@ -2,14 +2,17 @@
 //! `rules` features.
 
 use super::error::KeyError;
-use super::files::matching_files;
+use super::files::{matching_files, wildcard_directory};
 use super::schema::set_if_some;
 use super::{Config, RulesConfig};
+use std::collections::HashSet;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use tachometer_alerting::rules::limits::MAX_RULE_FILES_EXPANDED_BYTES;
 use tachometer_alerting::rules::status::{beyond_retention, expanded_bytes};
 use tachometer_alerting::rules::{RuleFile, RuleManager, RuleManagerBuilder, RuleSettings};
 use tachometer_engine::Error;
+use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_support::input::text::{decoded, find_typographic_char};
 use tachometer_support::input::{Allowance, read_file};
 use tachometer_support::limits::MAX_RULE_FILE_BYTES;
@@ -37,23 +40,30 @@ impl RulesConfig {
         Ok(files)
     }
 
-    /// Returns the files that [`load`](Self::load) reads, with wildcards expanded.
+    /// Returns the files that [`load`](Self::load) reads, each once, with wildcards expanded.
     #[doc(hidden)]
     pub fn paths(&self) -> Vec<PathBuf> {
-        let paths = self.files.iter().flat_map(|path| match matching_files(path) {
-            // Keep a path that matches nothing, so that reading it reports an error.
-            matches if matches.is_empty() => vec![path.clone()],
-            matches => matches,
-        });
-        paths.collect()
+        let mut seen = HashSet::new();
+        let is_new =
+            |path: &PathBuf| seen.insert(path.canonicalize().unwrap_or_else(|_| path.clone()));
+        self.files.iter().flat_map(|path| expand(path)).filter(is_new).collect()
     }
 
-    /// Reads and parses all rule files.
+    /// Returns a warning for each wildcard that matches no file.
+    fn wildcard_warnings(&self) -> impl Iterator<Item = String> {
+        let unmatched = self.files.iter().filter(|path| expand(path).is_empty());
+        unmatched.map(|path| format!("no rule file matches {}", path.display()))
+    }
+
+    /// Reads and parses all rule files. Logs a warning if a wildcard matches no file.
     ///
     /// # Errors
     /// Returns an error if a file cannot be read or is not a valid rule file. The error lists each
     /// problem with its line number.
     pub fn load(&self) -> Result<Vec<RuleFile>, Error> {
+        for warning in self.wildcard_warnings() {
+            log_message(Level::Warn, warning);
+        }
         self.read_files().map_err(|error| error.into_setting_error("rules"))
     }
 
@@ -73,7 +83,7 @@ impl RulesConfig {
 /// Requires the `history` and `rules` features.
 impl Config {
     /// Reads the rule files in `[rules]`, and returns a manager builder with their rules and those
-    /// generated from `[alerts]`. Returns `None` if there are no rules.
+    /// generated from `[alerts]`. Returns `None` if neither section configures any.
     ///
     /// ```
     /// use tachometer::{Engine, ManualClock, Registry, config::Config};
@@ -92,7 +102,8 @@ impl Config {
     pub fn rule_manager(&self) -> Result<Option<RuleManagerBuilder>, Error> {
         let mut files = self.rules.load()?;
         files.extend(self.threshold_rules()?);
-        Ok((!files.is_empty()).then(|| self.rules.builder().files(files)))
+        let is_configured = !files.is_empty() || !self.rules.files.is_empty();
+        Ok(is_configured.then(|| self.rules.builder().files(files)))
     }
 
     /// Returns the rules generated from `[alerts]`, adapted to the engine's interval.
@@ -106,14 +117,18 @@ impl Config {
         Ok(Some(file.sampled_every(self.engine.interval.0)))
     }
 
-    /// Returns a warning line for each rule that needs older data than the history retains.
-    pub(super) fn retention_warnings(&self) -> String {
+    /// Returns a warning line for each wildcard without files, and for each rule that needs older
+    /// data than the history retains.
+    pub(super) fn rule_warnings(&self) -> String {
         // Errors are ignored here, because the caller has already checked that the history has a
         // tier and that the rules can be loaded.
         let retention = self.history.tiers.last().map(|tier| tier.span.0).unwrap_or_default();
-        let mut files = self.rules.load().unwrap_or_default();
+        let mut files = self.rules.read_files().unwrap_or_default();
         files.extend(self.threshold_rules().unwrap_or_default());
         let mut lines = String::new();
+        for warning in self.rules.wildcard_warnings() {
+            lines += &format!("warning: {warning}\n");
+        }
         for group in files.iter().flat_map(RuleFile::groups) {
             for rule in group.rules() {
                 if let Some(reason) = beyond_retention(group, rule, retention) {
@@ -125,13 +140,29 @@ impl Config {
     }
 }
 
+/// Returns the files that one entry of `files` stands for. As in Prometheus, a wildcard may stand
+/// for none.
+fn expand(path: &Path) -> Vec<PathBuf> {
+    let matches = matching_files(path);
+    // A directory that cannot be listed may well hold rules.
+    let is_known = |directory: PathBuf| match Path::new(".").join(directory).read_dir() {
+        Ok(_) => true,
+        Err(error) => error.kind() == ErrorKind::NotFound,
+    };
+    if matches.is_empty() && !wildcard_directory(path).is_some_and(is_known) {
+        // Keep the path, so that reading it reports an error.
+        return vec![path.to_owned()];
+    }
+    matches
+}
+
 fn read_rule_file(path: &Path) -> Result<RuleFile, String> {
     let name = path.display().to_string();
     // The limit applies to the decoded text. A file in UTF-16 can be twice that size, plus a
     // byte order mark of two bytes.
     let text = match read_file(path, 2 * (MAX_RULE_FILE_BYTES + 1)) {
         Ok(bytes) => decoded(&bytes),
-        Err(error) if error.kind() == std::io::ErrorKind::FileTooLarge => {
+        Err(error) if error.kind() == ErrorKind::FileTooLarge => {
             Err(format!("the file is larger than {MAX_RULE_FILE_BYTES} bytes"))
         }
         Err(error) => Err(error.to_string()),

@@ -119,9 +119,10 @@ fn relative_paths_resolve_against_the_configuration_directory_first() {
     assert_eq!(groups("\"rules/*/*.y*ml\", \"o?e.yml\"").unwrap(), ["two", "three", "one"]);
     let absolute_pattern = format!("{:?}", directory.join("o*.yml"));
     assert_eq!(groups(&absolute_pattern).unwrap(), ["elsewhere"]);
-    // A file or pattern that matches nothing is an error.
+    // A missing file is an error, but a pattern may match nothing.
     assert!(groups("\"two.yml\"").unwrap_err().to_string().contains("two.yml cannot be read"));
-    assert!(groups("\"x/*.yml\"").unwrap_err().to_string().contains("x/*.yml cannot be read"));
+    assert!(groups("\"x/*.yml\"").unwrap().is_empty());
+    assert!(groups("\"x/a.yml\"").unwrap_err().to_string().contains("x/a.yml cannot be read"));
     fs::remove_dir_all(directory).unwrap();
 }
 
