@@ -65,12 +65,12 @@ impl Peaks {
     /// by `*`.
     ///
     /// The gauge is the largest value within the window, in the exported unit, or 0 if there is
-    /// none. It appears one snapshot after the histogram's series.
+    /// none. It is in the same snapshot as the values that it describes.
     ///
     /// The maximum is exact, with two exceptions: a histogram that was recorded outside tachometer,
     /// and a float histogram with a value that its HDR buckets [omit](crate::HistogramSnapshot). In
     /// those cases the maximum is the upper bound of the value's bucket. For a value above all
-    /// bounds, it is the highest bound.
+    /// bounds, it is the highest bound, or the largest value in the HDR buckets if that is higher.
     pub fn histograms(mut self, patterns: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.histograms.extend(patterns.into_iter().map(Into::into));
         self

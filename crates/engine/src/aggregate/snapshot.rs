@@ -103,6 +103,7 @@ impl SnapshotBuilder {
         let reusable = if last_time <= moment.unix { self.layout.as_ref() } else { None };
         let previous = self.layout.as_ref().unwrap_or(&last_complete.columns().layout);
         let created_at = last_time.min(moment.unix);
+        self.peaks.register_gauges(&registry, previous.id, &cutter);
         let layout =
             current_layout(&registry, reusable, &self.constant_labels, previous, created_at);
         self.sources.set_layout(&layout);
@@ -128,7 +129,8 @@ impl SnapshotBuilder {
             rejection_errors,
         };
         let panics = self.read_gauges(&mut columns, callbacks);
-        self.peaks.update(&mut columns, moment.elapsed);
+        let earlier = self.last_complete.as_deref().map(Snapshot::columns);
+        self.peaks.update(&mut columns, earlier, moment.elapsed);
         columns.demand = self.demand.clone();
         // Precompute what encoders need only for a requested snapshot, because most periodic
         // snapshots are never encoded.

@@ -32,6 +32,7 @@ mod interner;
 mod labels;
 pub(crate) mod layout;
 mod list;
+pub(crate) mod maxima;
 pub(crate) mod registration;
 mod rejected;
 pub(crate) mod resume;

@@ -191,3 +191,73 @@ fn a_metric_that_conflicts_with_a_max_series_is_kept_and_reported() {
     assert_eq!(engine.refresh().gauge("size_max"), Ok(100.0));
     assert!(engine.handle().degradations()[0].what.contains("size_max"));
 }
+
+#[test]
+fn a_maximum_is_in_exactly_the_snapshots_that_have_its_histogram() {
+    let registry = Registry::new();
+    let jobs: Family<Histogram, 1> = registry.metric("job", "Jobs.").family(["result"]).unwrap();
+    let (engine, _) = start(&registry, "job");
+    jobs.at(["failed"]).record(4);
+    jobs.remove(["failed"]);
+    assert_eq!(engine.refresh().gauge_with("job_max", &[("result", "failed")]), Ok(4.0));
+    assert!(engine.refresh().is_empty());
+    jobs.at(["ok"]).record(9);
+    assert_eq!(engine.stop().gauge_with("job_max", &[("result", "ok")]), Ok(9.0));
+    // An engine without peaks exports only the histogram.
+    assert_eq!(test_support::manual_engine(&registry).refresh().len(), 1);
+}
+
+#[test]
+fn the_first_maximum_of_a_float_histogram_is_right_at_the_edges_of_its_range() {
+    let cases: [(&[f64], f64); 6] = [
+        (&[-12.0], -10.0),
+        (&[-12.0, -3.0], -0.5),
+        (&[-3.0, 0.0], 0.0),
+        (&[3.0], 3.0),
+        (&[5e12], 1e13),
+        (&[f64::INFINITY], 1e13),
+    ];
+    for (values, expected) in cases {
+        let registry = Registry::new();
+        let (engine, _) = start(&registry, "score");
+        let bounds = [-10.0, -0.5, 0.0, 10.0, 1e13];
+        let scores = registry.metric("score", "Scores.").float_histogram(&bounds).unwrap();
+        values.iter().for_each(|value| scores.record(*value));
+        assert_eq!(engine.refresh().gauge("score_max"), Ok(expected), "{values:?}");
+    }
+}
+
+#[test]
+fn a_negative_value_does_not_hide_a_maximum_above_all_bounds() {
+    let registry = Registry::new();
+    let (engine, _) = start(&registry, "score");
+    let scores = registry.metric("score", "Scores.").float_histogram(&[0.0, 10.0]).unwrap();
+    scores.record(-1.0);
+    scores.record(500.0);
+    assert_eq!(engine.refresh().gauge("score_max"), Ok(500.0));
+}
+
+#[test]
+fn the_values_of_an_earlier_engine_are_not_recent() {
+    let registry = Registry::new();
+    registry.histogram("size", "Sizes.").unwrap().record(9);
+    assert_eq!(start(&registry, "size").0.stop().gauge("size_max"), Ok(9.0));
+    assert_eq!(start(&registry, "size").0.stop().gauge("size_max"), Ok(0.0));
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn unregistered_peak_gauges_leave_no_memory_without_an_engine() {
+    test_support::run_isolated(|| {
+        let scope = Registry::new().scope([("group", "a")]).unwrap();
+        let cycle = |times| {
+            for _ in 0..times {
+                scope.metric("queue", "Jobs.").peak_gauge().unwrap();
+                scope.unregister();
+            }
+            test_support::process::resident_bytes()
+        };
+        let (before, after) = (cycle(3_000), cycle(10_000));
+        assert!(after < before + 800_000, "from {before} to {after} bytes");
+    });
+}

@@ -1,0 +1,103 @@
+//! Keeps a gauge `NAME_max` beside each series of the histograms that have [peaks](crate::peaks).
+//!
+//! The engine adds and removes these gauges between its cut and its layout, so a snapshot has the
+//! gauge of every histogram that has values in it. Their source is a placeholder, because the
+//! engine writes their values into the snapshot itself. Like other imported metrics, they give way
+//! to a metric of the application.
+
+use super::series_labels::Labelled as _;
+use super::{Registration, RegistryInner, Tables};
+use crate::{Definition, Error, Kind, Unit};
+use tachometer_kernel::cut::Cutter;
+use tachometer_model::definition::{DefinitionExt as _, is_histogram};
+use tachometer_model::layout::ValueSource;
+
+/// Returns the definition of the gauges for the histogram with this name.
+pub(crate) fn maximum_of(histogram: &str) -> Definition {
+    let help = format!("The largest recent value of {histogram}.");
+    Definition::new(&format!("{histogram}_max"), &help, Kind::Gauge, Unit::None)
+}
+
+impl RegistryInner {
+    /// Whether series were added or removed since the layout with this ID was built.
+    pub(crate) fn has_changed_since(&self, layout_id: u64, _locked: &Cutter) -> bool {
+        !self.lock().edits.is_empty_since(layout_id)
+    }
+
+    /// Gives each series of the selected histograms a gauge, and removes the gauges of series that
+    /// are gone. Returns the name and the error of a gauge that could not be registered.
+    pub(crate) fn update_maxima(
+        &self,
+        is_selected: impl Fn(&str) -> bool,
+        _locked: &Cutter,
+    ) -> Option<(String, Error)> {
+        let mut tables = self.lock();
+        let mut names = std::mem::take(&mut tables.histograms_with_maxima);
+        let selected = tables.families.iter();
+        let selected = selected
+            .filter(|(name, family)| is_histogram(family.definition.kind) && is_selected(name));
+        names.extend(selected.map(|(name, _)| name.clone()));
+        drop(tables);
+
+        let mut refusal = None;
+        for name in names {
+            let mut tables = self.lock();
+            let gauge = maximum_of(&name);
+            tables.remove_gauges(&gauge, Some(&name));
+            if let Err(error) = tables.add_gauges(&gauge, name) {
+                refusal = Some((gauge.name, error));
+            }
+        }
+        refusal
+    }
+}
+
+impl Tables {
+    /// Removes the gauges of all maxima.
+    pub(super) fn remove_maxima(&mut self) {
+        for name in std::mem::take(&mut self.histograms_with_maxima) {
+            self.remove_gauges(&maximum_of(&name), None);
+        }
+    }
+
+    /// Adds a series to `gauge` for each series of `histogram` that has none.
+    fn add_gauges(&mut self, gauge: &Definition, histogram: String) -> Result<(), Error> {
+        let family = self.families.get(&histogram);
+        let Some(family) = family.filter(|family| is_histogram(family.definition.kind)) else {
+            return Ok(());
+        };
+        gauge.check()?;
+        self.check_conflicts(gauge)?;
+        let gauges = self.families.get(&gauge.name);
+        let missing = family.series.iter().map(|series| series.labels());
+        let missing =
+            missing.filter(|labels| gauges.is_none_or(|all| all.series.get(*labels).is_none()));
+        let missing: Vec<_> = missing.map(|labels| labels.to_labels()).collect();
+        if gauges.is_none() && !missing.is_empty() {
+            self.family_unchecked(gauge).is_imported = true;
+            self.had_imported_series = true;
+        }
+        for labels in missing {
+            let definition = self.families[&gauge.name].definition.clone();
+            self.insert(&Registration::without_slot(definition, ValueSource::One, None, labels));
+        }
+        self.histograms_with_maxima.insert(histogram);
+        Ok(())
+    }
+
+    /// Removes the series that `add_gauges` gave to `gauge`, except those that `histogram` has.
+    fn remove_gauges(&mut self, gauge: &Definition, histogram: Option<&str>) {
+        let gauges = self.families.get(&gauge.name);
+        let Some(gauges) = gauges.filter(|family| *family.definition == *gauge) else { return };
+        let histogram = histogram.and_then(|name| self.families.get(name));
+        let histogram = histogram.filter(|family| is_histogram(family.definition.kind));
+        let unused = gauges.series.iter().filter(|series| {
+            matches!(series.source(), ValueSource::One)
+                && histogram.is_none_or(|family| family.series.get(series.labels()).is_none())
+        });
+        for registration in Vec::from_iter(unused.map(|series| series.registration.clone())) {
+            self.remove(&registration, registration.labels_at(0));
+        }
+        self.remove_family_if_unused(&gauge.name);
+    }
+}
