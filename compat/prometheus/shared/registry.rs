@@ -251,12 +251,17 @@ impl Registry {
         let mut collected: Vec<_> =
             custom.iter().flat_map(|collector| collector.collect()).collect();
 
+        // List the series on both sides of the cut; see `Totals::series_at_cut`.
+        let list = |native: &Native| (Arc::as_ptr(&native.desc), native.metric.series());
+        let earlier_metrics = self.native_metrics();
+        let mut earlier: HashMap<_, _> = earlier_metrics.iter().map(list).collect();
         let totals = Totals::of_all();
-        let tables = self.lock_tables();
-        let native: Vec<_> =
-            tables.collectors.values().filter_map(|entry| entry.native.clone()).collect();
-        drop(tables);
-        collected.extend(native.iter().map(|native| native.read(native.metric.series(), &totals)));
+        let later_metrics = self.native_metrics();
+        let later: Vec<_> = later_metrics.iter().map(list).collect();
+        for (native, (key, later)) in later_metrics.iter().zip(later) {
+            let series = totals.series_at_cut(earlier.remove(&key).unwrap_or_default(), later);
+            collected.push(native.read(series, &totals));
+        }
 
         let mut families = BTreeMap::new();
         for mut family in collected.into_iter().filter(|family| !family.get_metric().is_empty()) {
@@ -268,6 +273,11 @@ impl Registry {
             }
         }
         families.into_values().map(|family| self.sort_and_decorate(family)).collect()
+    }
+
+    /// Returns the collectors that are read from the engine's storage.
+    fn native_metrics(&self) -> Vec<Native> {
+        self.lock_tables().collectors.values().filter_map(|entry| entry.native.clone()).collect()
     }
 
     /// Sorts the series, and applies the prefix and the labels.

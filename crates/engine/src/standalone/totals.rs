@@ -26,8 +26,8 @@ pub(super) fn next_creation_number() -> u64 {
 
 /// A copy of the totals of one cut.
 ///
-/// To read a consistent set of series, take the totals first and list the series afterwards. A
-/// series that was created after the totals reads as zero.
+/// A series that was created after the cut reads as zero, so read only the series that were listed
+/// before it, or those of [`Totals::series_at_cut`].
 #[derive(Debug)]
 pub struct Totals {
     /// The slot whose total is `words[0]`.
@@ -67,14 +67,37 @@ impl Totals {
     }
 
     fn of_slots(slots: Range<usize>) -> Totals {
-        with_cut(|cutter, cut| Totals {
+        with_cut(|cutter, _| Totals {
             first_slot: slots.start,
             words: cutter.scalars(slots).to_vec(),
             created_series: CREATED_SERIES.load(Ordering::Relaxed),
-            // A cut is incomplete if a thread is stuck in an update. Read directly in that case:
-            // the cut lacks that thread's float additions, and is not consistent anyway.
-            reads_directly: !cut.is_complete(),
+            reads_directly: false,
         })
+    }
+
+    /// Returns the series that one metric had at the cut, given its series from just before and
+    /// from after the cut.
+    ///
+    /// A series that is only in `later` is included if the cut has an update of it, and then
+    /// replaces an earlier series with its labels. Otherwise it would show a zero that it may have
+    /// had for only a moment.
+    pub fn series_at_cut(
+        &self,
+        earlier: Vec<Arc<Series>>,
+        mut later: Vec<Arc<Series>>,
+    ) -> Vec<Arc<Series>> {
+        if earlier.iter().map(Arc::as_ptr).eq(later.iter().map(Arc::as_ptr)) {
+            return earlier;
+        }
+        later.retain(|series| {
+            // A series without slots is not part of the cut, and is read directly.
+            series.slots().is_empty() || series.slots().any(|slot| self.word(series, slot) != 0)
+        });
+        later.extend(earlier);
+        // The sort is stable, so the later of two series with the same labels comes first.
+        later.sort_by(|a, b| a.cmp_labels(b));
+        later.dedup_by(|a, b| a.cmp_labels(b).is_eq());
+        later
     }
 
     /// Returns the bits in `slot`, which is one of the slots of `series`.

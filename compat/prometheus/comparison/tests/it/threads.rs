@@ -139,3 +139,43 @@ fn no_scrape_shows_more_jobs_finished_than_started() {
         assert!([finished, work, newest, c, b, a].is_sorted(), "{totals:?}");
     }
 }
+
+#[test]
+fn gather_shows_no_zero_for_a_series_that_is_created_meanwhile() {
+    let registry = Registry::new();
+    // These are read first, which gives the other thread time to refill the vector.
+    for family in 0..10 {
+        let opts = opts!(format!("other_{family}"), "Help.");
+        let other = register_int_counter_vec_with_registry!(opts, &["k"], registry).unwrap();
+        (0..200).for_each(|k| other.with_label_values(&[k.to_string()]).inc());
+    }
+    let vectors = ["a", "b", "c", "d"].map(|name| {
+        let opts = opts!(format!("peer_{name}"), "Help.");
+        register_int_gauge_vec_with_registry!(opts, &["peer"], registry).unwrap()
+    });
+    let is_done = AtomicBool::new(false);
+    let pages: Vec<Vec<_>> = thread::scope(|scope| {
+        scope.spawn(|| {
+            while !is_done.load(Ordering::Relaxed) {
+                for vector in &vectors {
+                    vector.reset();
+                    (0..10).for_each(|peer| vector.with_label_values(&[peer.to_string()]).set(7));
+                }
+                thread::sleep(std::time::Duration::from_millis(1));
+            }
+        });
+        let peers = |family: &proto::MetricFamily| family.name().starts_with("peer_");
+        let pages =
+            std::iter::repeat_with(|| registry.gather().into_iter().filter(peers).collect());
+        let pages = pages.filter(|page: &Vec<_>| !page.is_empty()).take(50).collect();
+        is_done.store(true, Ordering::Relaxed);
+        pages
+    });
+    for family in pages.iter().flatten() {
+        let series = family.get_metric();
+        // As in the original, one series can be between its creation and its `set`.
+        let zeros = series.iter().filter(|series| series.get_gauge().value() == 0.0).count();
+        assert!(zeros <= 1, "{family:?}");
+        assert!(series.windows(2).all(|pair| pair[0].get_label() != pair[1].get_label()));
+    }
+}
