@@ -282,3 +282,24 @@ fn templates_are_limited_in_output_depth_and_steps() {
     assert!(!annotations.get("far").unwrap().contains("error"));
     assert!(annotations.get("turns").unwrap().contains("takes more than 100000 steps"));
 }
+
+#[test]
+fn templates_are_limited_in_memory() {
+    // Without a limit, each of these holds more than 100 MB, and expands to a short text.
+    let megabyte = r#"{{ $x := "x" }}{{ range 19 }}{{ $x = print $x $x }}{{ end }}"#;
+    let templates = [
+        r#"{{ $x := "x" }}{{ range 27 }}{{ $x = print $x $x }}{{ end }}"#.to_owned(),
+        r#"{{ $x := "x" }}{{ range 27 }}{{ $x = printf "%s%s" $x $x }}{{ end }}"#.to_owned(),
+        r#"{{ $x := 1 }}{{ range 17 }}{{ $x = args $x $x }}{{ end }}"#.to_owned(),
+        format!("{megabyte}{}", "{{ $y := $x }}".repeat(300)),
+        format!("{megabyte}{{{{ len (print {}) }}}}", "$x ".repeat(300)),
+    ];
+    for template in templates {
+        let mut rules = rules(&format!(
+            "groups: [{{name: g, rules: [{{alert: A, expr: '1', annotations: {{a: '{template}'}}}}]}}]"
+        ));
+        let evaluation = rules.evaluate(5_000, &history());
+        let text = evaluation.transitions[0].alert.annotations.get("a").unwrap_or_default();
+        assert!(text.contains("more than") && text.contains("bytes"), "{template}: {text}");
+    }
+}
