@@ -147,8 +147,6 @@ impl<'a> Delta<'a> {
             matches!(value, Value::Counter(_)) == (definition.kind == Kind::Counter)
         });
         earlier.or_else(|| match definition.kind {
-            // The interruption came after the earlier snapshot, and so did all values.
-            _ if series.resumes_series_newer_than(&self.earlier.columns().layout) => None,
             Kind::Counter => series.baseline_count(definition).map(Value::Counter),
             Kind::FloatCounter => series
                 .baseline_count(definition)
