@@ -24,12 +24,14 @@ pub(super) fn unless_served(condition: &str) -> String {
 
 /// Returns the condition of `RaftOftenUnavailable`. The time served is only known in full if the
 /// leaders' series were visible throughout. The alert therefore also requires that most voters were
-/// visible a minute ago, and either a leader that is still visible or an election since.
+/// visible before and early in the minute, that there is a recent sample, and either a leader that
+/// is still visible or an election since.
 fn often_unavailable() -> String {
     let nodes = format!("without ({NODE_LABELS})");
     format!(
         "sum {nodes} (rate(raft_serving_seconds_total[1m])) < 0.5 \
-         and 2 * count {nodes} (raft_member offset 1m == 1) > max {nodes} (raft_cluster_size offset 1m) \
+         and 2 * count {nodes} (raft_member offset 1m == 1 and last_over_time(raft_member[20s] offset 40s)) \
+         > max {nodes} (raft_cluster_size offset 1m) and count {nodes} (last_over_time(raft_member[20s])) \
          and max {nodes} (raft_isr_size > 0 and raft_isr_size offset 1m > 0 or changes(raft_current_term[1m]) > 0)"
     )
 }
