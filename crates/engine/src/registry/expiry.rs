@@ -67,7 +67,15 @@ impl RegistryInner {
 
 /// Registers `sweeper` to be called during each snapshot, until the sweeper is dropped.
 pub fn add_sweeper(registry: &Registry, sweeper: Weak<dyn Sweep>) {
-    registry.inner.with_tables(|tables| tables.sweepers.push(sweeper));
+    registry.inner.with_tables(|tables| {
+        let key = tables.sweepers.push(sweeper);
+        // Snapshots remove the dropped sweepers, but there may be no engine. Searching a list of
+        // length N about once in N calls takes constant time on average.
+        let entries = &mut tables.sweepers.entries;
+        if key.trailing_zeros() >= entries.len().ilog2() {
+            entries.retain(|_, sweeper| sweeper.strong_count() > 0);
+        }
+    });
 }
 
 /// Removes the series of `guard` immediately, unless another handle shares it. A series can be
