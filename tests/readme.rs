@@ -12,10 +12,16 @@ fn read(path: impl AsRef<Path>) -> String {
 #[test]
 fn ignored_snippets_are_copied_from_examples() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let mut examples: Vec<String> =
-        ["ways_in.rs", "openraft/main.rs", "other_libraries.rs", "raft/cluster.rs", "ways_out.rs"]
-            .map(|name| read(root.join("examples").join(name)))
-            .into();
+    let mut examples: Vec<String> = [
+        "ways_in.rs",
+        "openraft/main.rs",
+        "cluster/src/main.rs",
+        "other_libraries.rs",
+        "raft/cluster.rs",
+        "ways_out.rs",
+    ]
+    .map(|name| read(root.join("examples").join(name)))
+    .into();
     examples.push(read(root.join("src/monitor/start.rs")).replace("///", ""));
     let example_lines: HashSet<&str> =
         examples.iter().flat_map(|text| text.lines()).map(str::trim).collect();

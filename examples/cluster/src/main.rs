@@ -102,13 +102,13 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let probe = Probe::<Types>::register(Registry::global(), id)?;
     let (network, log) = (probe.network(network), probe.log(log));
     let raft = Raft::new(id, config, network, log, probe.state_machine(machine)).await?;
-    let raft = probe.follow(raft);
+    let probed = probe.follow(raft.clone());
 
     let listener = TcpListener::bind(args.listen).await?;
     if !args.bootstrap.is_empty() && !raft.is_initialized().await? {
         let voters: BTreeMap<u64, ()> = args.bootstrap.iter().map(|id| (*id, ())).collect();
         raft.initialize(voters).await?;
     }
-    let plain = args.plain_raft.then(|| (*raft).clone());
-    Ok(Server { raft, plain, values }.serve(listener).await?)
+    let plain = args.plain_raft.then_some(raft);
+    Ok(Server { raft: probed, plain, values }.serve(listener).await?)
 }
