@@ -59,8 +59,11 @@ fn a_measured_run_has_figures_in_its_summary() {
     let row = |name: &str| rows.iter().find(|row| row["name"] == name).expect(name);
     let commit = row("proposal to commit, sampled");
     assert_eq!(commit["unit"], "seconds");
-    // By default every commit is timed, but only one apply operation in 32.
-    assert_eq!((&commit["one_in"], &row("apply, sampled")["one_in"]), (&1.into(), &32.into()));
+    // By default every commit is timed, but only one append-entries request in 32.
+    assert_eq!(
+        (&commit["one_in"], &row("append_entries call, sampled")["one_in"]),
+        (&1.into(), &32.into())
+    );
     // Every write is timed, but the counts match only roughly: a retried proposal can commit twice.
     let acknowledged = summary["acknowledged"].as_f64().expect("a number");
     let ratio = commit["count"].as_f64().expect("a number") / acknowledged;

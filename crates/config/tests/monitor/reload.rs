@@ -70,6 +70,7 @@ fn alerts_keep_their_state_and_are_not_sent_again() {
 fn a_broken_or_missing_file_leaves_the_rules_running_and_degrades_health() {
     for (test, broken) in [("reload-broken", Some("groups: [")), ("reload-missing", None)] {
         let (config, file) = write_config_and_rules(test, &["Kept"]);
+        fs::write(&config, "rules.files = ['a.yml']").unwrap();
         let (builder, clock) = manual_builder(&Registry::new());
         let monitor = builder.config_file(config).start().unwrap();
         advance(&monitor, &clock, 2);
@@ -108,4 +109,57 @@ fn the_configuration_check_warns_of_a_rule_that_reads_beyond_the_retention() {
     // One week and five minutes are 10,085 minutes.
     let warning = "warning: rule Long: it reads 10085m back, but the history keeps only 1d";
     assert!(description.contains(warning), "{description}");
+}
+
+#[test]
+fn a_file_that_several_entries_match_is_loaded_once() {
+    let (config, _) = write_config_and_rules("listed-twice", &["Once"]);
+    fs::write(&config, "rules.files = ['a.yml', '*.yml', './a.yml']").unwrap();
+    assert_eq!(Config::load_all(Some(&config)).unwrap().0.rules.load().unwrap().len(), 1);
+}
+
+#[test]
+fn a_wildcard_without_files_stands_for_no_rules() {
+    let config = config_file("empty-wildcard", "rules.files = ['alert-rules/*.yml']");
+    let description = Config::check_file(&config).unwrap().1;
+    assert!(description.contains("warning: no rule file matches"), "{description}");
+    let (builder, clock) = manual_builder(&Registry::new());
+    let monitor = builder.config_file(&config).start().unwrap();
+    let group_count = || monitor.rules().unwrap().read(|rules| rules.status().count());
+    assert_eq!(group_count(), 0, "the rules of bundles do not take their place");
+    let directory = config.with_file_name("alert-rules");
+    fs::create_dir(&directory).unwrap();
+    fs::write(directory.join("a.yml"), rules(&["Added"])).unwrap();
+    advance(&monitor, &clock, 3);
+    assert_eq!(firing_names(&monitor), ["Added"]);
+    fs::remove_file(directory.join("a.yml")).unwrap();
+    advance(&monitor, &clock, 3);
+    assert_eq!((group_count(), monitor.health().status()), (0, HealthState::Healthy));
+
+    // A directory that cannot be listed may still hold rules.
+    fs::remove_dir(&directory).unwrap();
+    fs::write(&directory, "").unwrap();
+    advance(&monitor, &clock, 3);
+    assert_eq!(monitor.health().status(), HealthState::Warning);
+}
+
+#[test]
+#[cfg(unix)]
+fn a_file_that_was_briefly_a_pipe_is_reloaded() {
+    let (config, file) = write_config_and_rules("reload-pipe", &["Old"]);
+    let builder = Monitor::builder().registry(&Registry::new()).config_file(config);
+    let monitor = builder.start_without_listener().unwrap();
+    let next = file.with_file_name("next");
+    assert!(std::process::Command::new("mkfifo").arg(&next).status().unwrap().success());
+    fs::rename(&next, &file).unwrap();
+    // Leak the monitor, so that a failing test does not wait for a blocked thread.
+    let monitor = monitor.keep_running();
+    wait_until("the pipe is reported", || {
+        let degraded = monitor.health().report().degraded;
+        degraded.iter().any(|problem| problem.what.contains("a.yml is not a regular file"))
+    });
+    fs::write(&next, rules(&["New"])).unwrap();
+    fs::rename(&next, &file).unwrap();
+    wait_until("the new rule fires", || firing_names(monitor) == ["New"]);
+    monitor.stop();
 }

@@ -214,7 +214,7 @@ fn the_first_maximum_of_a_float_histogram_is_right_at_the_edges_of_its_range() {
         (&[-12.0, -3.0], -0.5),
         (&[-3.0, 0.0], 0.0),
         (&[3.0], 3.0),
-        (&[5e12], 1e13),
+        (&[5e12], 5e12),
         (&[f64::INFINITY], 1e13),
     ];
     for (values, expected) in cases {

@@ -144,7 +144,7 @@ fn json_report_contains_every_field() {
         },
     }]);
     let expected = json!({
-        "status": "critical", "state": "by hand", "why": "consensus has a warning, storage has a critical problem",
+        "diagnoses": [], "status": "critical", "state": "by hand", "why": "consensus has a warning, storage has a critical problem",
         "ready": true, "since": 1_700_000_000.0, "generated_at": 1_700_000_002.25, "generation": 3,
         "age_seconds": 0.25, "interval_seconds": 1.0,
         "rules": {

@@ -2,7 +2,7 @@
 
 use super::oracle;
 use tachometer::Registry;
-use tachometer::catalogue::raft::RaftMetrics;
+use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics};
 use tachometer::query::{Bucket, Distribution};
 use tachometer::rules::{AlertState, RAFT_RULES, RuleFile, RuleSettings, Rules};
 use test_support::manual_engine;
@@ -210,6 +210,7 @@ fn the_catalogue_has_every_metric_that_the_rules_read() {
     let registry = Registry::new();
     let raft = RaftMetrics::register(&registry).unwrap();
     let _peer = raft.peer("2");
+    let _condition = RaftConditionMetrics::register(&registry).unwrap();
     let snapshot = manual_engine(&registry).refresh();
     let metric_names: Vec<_> =
         snapshot.series().map(|series| series.definition.name.to_owned()).collect();

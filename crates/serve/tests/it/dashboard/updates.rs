@@ -229,7 +229,7 @@ fn update_groups_alerts_by_cause_and_lists_the_worst() {
     let worst = update("limit=2");
     assert_eq!(listed_groups(&worst), ["50", "49", "50", "49"]);
     let expected = json!([{
-        "node": "node 3", "state": "firing", "severity": "critical", "groups": 50,
+        "node": "node 3", "state": "firing", "severity": "critical", "groups": 50, "diagnosis": null,
         "since": "2023-11-14T22:13:21Z", "alerts": [0, 1, 2, 3],
         "rules": [{"name": "Lag", "firing": 50, "pending": 0}, {"name": "Room", "firing": 0, "pending": 50}],
     }]);
