@@ -58,7 +58,7 @@ fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds(
         broker.run(3);
     }
     assert_eq!(broker.seconds_since_stop(), 15);
-    let firing = format!("{NODE}[data-kind=firing][data-alert=RaftFollowerSilent] .line");
+    let firing = format!("{NODE}[data-kind=firing][data-alert=RaftFollowerLag] .line");
     let row = browser.wait("a firing row", |browser| on_first_screen(browser, &firing));
     assert!(row.contains("node 3") && row.contains("334 groups"), "{row}");
     assert_eq!(browser.count(".alert"), 1);
