@@ -6,7 +6,7 @@
 //! let raft = Raft::new(
 //!     node_id, config, probe.network(network), probe.log(log), probe.state_machine(machine),
 //! ).await?;
-//! let raft = probe.follow(raft); // counts incoming RPCs; use it instead of the original
+//! let raft = probe.follow(raft); // an optional wrapper, which also sees failed writes
 //! ```
 //!
 //! `examples/openraft` is a complete application. For openraft 0.10, enable `openraft-0-10`
@@ -32,7 +32,7 @@
 //! its series start from zero.
 //!
 //! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics) tracks the log
-//! writes, state machine updates and snapshot installations that are in progress. Its alert fires
+//! writes, state machine updates, snapshot builds and installations in progress. Its alert fires
 //! if such an operation hangs. If the log makes entries durable after `append` has returned, use an
 //! [`AppendTimer`] to track the log's writes.
 //!

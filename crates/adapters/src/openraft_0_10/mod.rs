@@ -6,7 +6,7 @@
 //! let raft = Raft::new(
 //!     node_id, config, probe.network(network), probe.log(log), probe.state_machine(machine),
 //! ).await?;
-//! let raft = probe.follow(raft); // counts incoming RPCs; use it instead of the original
+//! let raft = probe.follow(raft); // an optional wrapper, which also sees failed writes
 //! ```
 //!
 //! `examples/openraft_0_10` is a complete application. A [`Probe`] holds the metrics of one node,
@@ -25,8 +25,9 @@
 //! an entry counts as one command, and its size is the size of its type. Commit latency is then
 //! measured from the leader's append, which excludes the time in openraft's own queue.
 //!
-//! Only writes through [`ProbedRaft::client_write`] are counted in `raft_proposals_total`. Count
-//! other writes through [`Probe::metrics`]. If the application defines its own membership type, the
+//! Until [`ProbedRaft::client_write`] is first called, the leader counts and times the writes that
+//! it appends. From then on, only the calls of that method are counted; count other writes through
+//! [`Probe::metrics`]. If the application defines its own membership type, the
 //! adapter assumes that a quorum is a majority of the voters, and only the leader reports learners.
 //!
 //! The series of a member (`node_state{node}` and all series with a `peer` or `follower` label)
@@ -35,7 +36,7 @@
 //! its series start from zero.
 //!
 //! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics) tracks the log
-//! writes, state machine updates and snapshot installations that are in progress. Its alert fires
+//! writes, state machine updates, snapshot builds and installations in progress. Its alert fires
 //! if such an operation hangs. If the log makes entries durable after `append` has returned, use an
 //! [`AppendTimer`] to track the log's writes.
 //!

@@ -49,7 +49,8 @@
 //! done. If the loop reports the append and the apply with one call of `advance`, each duration
 //! includes the time of both steps.
 //!
-//! The leader also times the proposals of each `Ready` by [stage](WriteStage), from the first
+//! The leader also times the proposals of each `Ready` by
+//! [stage](tachometer_catalogue::raft::WriteStage), from the first
 //! proposal until the entries are applied. The adapter cannot see the response to a client.
 //!
 //! # Stalls and idle groups
