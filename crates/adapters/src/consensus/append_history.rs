@@ -49,6 +49,8 @@ pub(crate) struct AppendHistory {
     last_committed: u64,
     /// The number of committed entries that no latency sample represents yet.
     untimed_commits: u64,
+    /// The entries before this index are known to be durable.
+    durable_end: u64,
 }
 
 /// A summary of consecutive log entries.
@@ -166,6 +168,7 @@ impl AppendHistory {
     /// Removes the entries from index `from` on.
     pub fn truncate(&mut self, from: u64) {
         self.preexisting.end = self.preexisting.end.min(from);
+        self.durable_end = self.durable_end.min(from);
         while let Some(last) = self.runs.back_mut()
             && last.end() > from
         {
@@ -220,8 +223,20 @@ impl AppendHistory {
         self.appended_since_start(index)
     }
 
+    /// Called when all entries so far are known to be durable.
+    pub fn mark_durable(&mut self) {
+        self.durable_end = self.runs.back().map_or(0, Run::end);
+    }
+
+    /// Returns when the oldest entry that may not be durable was appended, if the log has reported
+    /// the entries up to `flushed` as durable. That report can fall below the durable entries when
+    /// the leader changes, because it covers only those that match the new leader's log.
+    pub fn unflushed_since(&self, flushed: u64) -> Option<Stamp> {
+        self.appended_since_start(self.durable_end.max(flushed + 1))
+    }
+
     /// Like [`AppendHistory::appended_at`], but skips the entries that were in the log at startup.
-    pub fn appended_since_start(&self, index: u64) -> Option<Stamp> {
+    fn appended_since_start(&self, index: u64) -> Option<Stamp> {
         let position = self.runs.partition_point(|run| run.end() <= index);
         let run = self.runs.get(position)?;
         Some(if index <= run.first { run.first_at } else { run.last_at })

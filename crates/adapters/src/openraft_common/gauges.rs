@@ -158,8 +158,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             }),
         });
         let history = self.append_history.lock();
-        let unflushed_since =
-            status.flushed.and_then(|index| history.appended_since_start(index + 1));
+        let unflushed_since = status.flushed.and_then(|index| history.unflushed_since(index));
         drop(history);
         let unflushed_age = Duration::from_nanos(unflushed_since.map_or(0, Stamp::elapsed_ns));
         self.condition.set_unflushed_age(unflushed_age);

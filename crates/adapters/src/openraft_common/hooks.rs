@@ -52,6 +52,8 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
 
     pub fn on_vote_saved(&self, vote: Vote<Id>) {
         if let Some(shared) = &self.shared {
+            // A log completes its writes in order, so the earlier appends are durable too.
+            shared.append_history.lock().mark_durable();
             shared.on_vote_saved(vote);
         }
     }

@@ -135,3 +135,16 @@ fn a_restart_keeps_the_runs_only_if_they_cover_the_log() {
         ((20, 200), Some(at(30 * RESOLUTION_NS)))
     );
 }
+
+#[test]
+fn entries_of_a_former_leader_do_not_become_unflushed_again() {
+    let (mut history, at) = (AppendHistory::default(), Stamp::from_bits(1));
+    history.append(1, 20, 0, at);
+    assert_eq!([15, 20].map(|flushed| history.unflushed_since(flushed)), [Some(at), None]);
+    history.mark_durable();
+    assert_eq!(history.unflushed_since(15), None);
+    // The new leader replaces the entries from 18 on.
+    history.truncate(18);
+    history.append(18, 1, 0, at);
+    assert_eq!([17, 18].map(|flushed| history.unflushed_since(flushed)), [Some(at), None]);
+}
