@@ -142,7 +142,10 @@ impl Plan {
 
         // Each kind strikes the leader in every other round of seeds.
         let round = seed / Kind::value_variants().len() as u64;
-        let needs_voter = matches!(kind, Kind::KillMajority | Kind::Removal | Kind::LeaderTransfer);
+        let needs_voter = matches!(
+            kind,
+            Kind::KillMajority | Kind::Removal | Kind::LeaderTransfer | Kind::LateSnapshot
+        );
         let needs_follower =
             matches!(kind, Kind::SnapshotTransfer | Kind::LeaderTransfer | Kind::LateSnapshot);
         let subject = match (newcomer, learner) {
