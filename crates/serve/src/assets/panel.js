@@ -227,6 +227,12 @@ export class Panel {
       if (!this.isLoading) this.load();
       return;
     }
+    // A failed query says nothing about its series. Reloading either fills the gap or shows the error.
+    const answers = [...this.targets().map(({ text }) => values.get(text)), this.columns && heatmaps.get(this.cells())];
+    if (answers.some((one) => one?.error)) {
+      this.isDue = !this.isLoading;
+      return;
+    }
     const keep = state.range;
     this.frame.advance(time, keep);
     this.targets().forEach(({ text }, index) => {
@@ -458,7 +464,7 @@ function isBeyond({ operator, value: bound }, value) {
 
 /** The series of an answer at one moment. */
 function series(answer) {
-  if (!answer || answer.error) return [];
+  if (!answer) return [];
   if (answer.resultType === "scalar") return [{ metric: {}, value: Number(answer.result[1]) }];
   return answer.result.filter(({ value }) => value).map(({ metric, value }) => ({ metric, value: Number(value[1]) }));
 }

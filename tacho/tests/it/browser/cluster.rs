@@ -146,6 +146,38 @@ fn a_fleet_has_a_row_for_each_node_even_if_it_is_dead() {
 
 #[test]
 #[ignore = "needs Chromium"]
+fn a_chart_is_reloaded_after_its_live_query_has_failed() {
+    let registry = Registry::new();
+    let (nodes, _up) = fleet(&registry);
+    let mut process = serve(&registry);
+    run(&mut process, &nodes, 40);
+    let browser = Browser::start(1440, 1000);
+    browser.go(&process.url());
+    let legend = format!("#overview {THROUGHPUT} .legend");
+    wait_for_text(&browser, &legend, "writes20/sfailed writes0/sentries10/s");
+
+    // From now on, every query in an update fails, as it does on a process that is overloaded.
+    browser.run(
+        "const parse = JSON.parse;
+        JSON.parse = (text) => {
+          const json = parse(text);
+          json.data?.values?.fill({ error: 'timed out' });
+          window.hasQueries ||= json.data?.values?.length > 0;
+          return json;
+        };",
+    );
+    browser.wait("an update", |browser| {
+        browser.run("return window.hasQueries").as_bool()?.then_some(())
+    });
+    for _ in 0..60 {
+        nodes[0].raft.proposals.at(Outcome::Ok).add(10);
+        run(&mut process, &nodes, 1);
+    }
+    wait_for_text(&browser, &legend, "writes30/sfailed writes0/sentries10/s");
+}
+
+#[test]
+#[ignore = "needs Chromium"]
 fn a_fleet_without_node_ids_has_a_row_for_each_instance() {
     let registry = Registry::new();
     let (mut nodes, up) = fleet(&registry);
