@@ -121,6 +121,7 @@ pub mod prefetch;
 pub mod publish;
 pub mod record;
 mod retired;
+pub mod ring;
 mod shard;
 mod shared;
 #[cfg(not(tachometer_loom))]

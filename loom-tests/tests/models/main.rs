@@ -14,6 +14,7 @@ mod merging;
 mod messages;
 mod operations;
 mod publish;
+mod ring;
 mod shards;
 mod slowest;
 mod totals;

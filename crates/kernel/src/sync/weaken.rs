@@ -87,6 +87,10 @@ pub enum Site {
     BindingPublish,
     /// The acquire load by which an update learns its slot.
     BindingLoad,
+    /// The release store that publishes a record of a ring.
+    RingPublish,
+    /// The fence before a ring's writer reuses a slot.
+    RingReuse,
     /// The compare-and-swap by which an operation claims its slot.
     OperationClaim,
     /// The swap that publishes the record of a slow operation.
