@@ -4,9 +4,27 @@
 //! other threads that use the same lock. Data behind these locks must therefore be valid wherever
 //! a panic can occur.
 
+use std::cell::Cell;
 use std::sync::{self, PoisonError, TryLockError};
 pub use std::sync::{MutexGuard, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
+
+thread_local! {
+    static LOCKS_TAKEN: Cell<u64> = const { Cell::new(0) };
+}
+
+#[inline]
+fn count_lock() {
+    if cfg!(debug_assertions) {
+        LOCKS_TAKEN.set(LOCKS_TAKEN.get() + 1);
+    }
+}
+
+/// Returns how often this thread has taken one of these locks, so that a test can show that some
+/// code takes none. Only a build with debug assertions counts them.
+pub fn locks_taken() -> u64 {
+    LOCKS_TAKEN.get()
+}
 
 /// A [`std::sync::Mutex`] that ignores poisoning.
 #[derive(Debug, Default)]
@@ -27,11 +45,13 @@ impl<T> Mutex<T> {
 impl<T: ?Sized> Mutex<T> {
     /// Blocks until the mutex is acquired.
     pub fn lock(&self) -> MutexGuard<'_, T> {
+        count_lock();
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Acquires the mutex, or returns `None` if it is locked.
     pub fn try_lock(&self) -> Option<MutexGuard<'_, T>> {
+        count_lock();
         match self.0.try_lock() {
             Ok(guard) => Some(guard),
             Err(TryLockError::Poisoned(error)) => Some(error.into_inner()),
@@ -57,11 +77,13 @@ impl<T> RwLock<T> {
 
     /// Blocks until shared access is acquired.
     pub fn read(&self) -> RwLockReadGuard<'_, T> {
+        count_lock();
         self.0.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Blocks until exclusive access is acquired.
     pub fn write(&self) -> RwLockWriteGuard<'_, T> {
+        count_lock();
         self.0.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
