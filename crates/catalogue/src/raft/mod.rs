@@ -118,10 +118,12 @@ bundle! {
         pub last_log_index: Gauge = "last_log_index"
             => asks("How many entries are waiting to be committed?"), titled("Logged, not committed"), combined(Sum),
                plots("raft_last_log_index - raft_commit_index", ""),
+               // A follower that has a leader may only be waiting for a snapshot. Its leader can tell.
                alert(Alert::when(
                        "RaftCommitsStalled",
                        unless_served("raft_last_log_index - raft_commit_index > 0 and changes(raft_commit_index[15s]) == 0 \
-                                      unless raft_member == 0"),
+                                      unless raft_member == 0 \
+                                      unless (raft_member and raft_isr_size == 0 and raft_current_leader >= 0)"),
                    )
                    .hold(Duration::from_secs(10))
                    .severity(Severity::Critical)

@@ -27,7 +27,10 @@ scenarios! {
     "RaftDataStale": {"raft_commit_index" "0+1x100"} / {"raft_commit_index" "0+1x200"};
     "RaftDataAbsent": {"up" "1x200"} / {"raft_commit_index" "0+1x200"};
     "RaftCommitsStalled": {"raft_last_log_index" "100x200"} {"raft_commit_index" "50x200"}
-        / {"raft_last_log_index" "10+1x200"} {"raft_commit_index" "0+1x200"};
+        / {"raft_last_log_index" "10+1x200"} {"raft_commit_index" "0+1x200"}
+        {"raft_last_log_index{group=\"follower\"}" "100x200"} {"raft_commit_index{group=\"follower\"}" "50x200"}
+        {"raft_member{group=\"follower\"}" "1x200"} {"raft_isr_size{group=\"follower\"}" "0x200"}
+        {"raft_current_leader{group=\"follower\"}" "2x200"};
     "RaftNoLeader": {"raft_current_leader" "-1x200"} {"raft_running" "1x200"}
         / {"raft_current_leader" "1x200"} {"raft_running" "1x200"};
     "RaftFollowerLagEntries": {"raft_follower_lag_entries{follower=\"2\"}" "20000x200"}
