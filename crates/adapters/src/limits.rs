@@ -6,7 +6,8 @@ pub const METRICS_THREAD_HANDLES: usize = 2_048;
 /// consecutive entries whose append times and sizes are summarized together.
 ///
 /// This many runs take 20 KiB. The age of an entry is estimated from its run. The estimate is never
-/// too high, and at most an eighth too low.
+/// too high, and at most an eighth too low. Under load it can be another 16 ms too low, or more if
+/// snapshots are over a second apart.
 pub const MAX_OPENRAFT_MARKS: usize = 512;
 /// Unused, because an openraft node's log is not read at startup. Kept for compatibility.
 pub const OPENRAFT_RESTORE_ENTRIES: u64 = 1_000;

@@ -7,11 +7,14 @@
 //!
 //! After a pause, a scrape can run before the thread does. A reader therefore makes the same check
 //! as the thread, under the same lock, and whichever comes first counts the pause.
+//!
+//! The Raft hooks must not lock, so each check also publishes its result for [`within_last`].
 
 use crate::usage::time_since_boot;
-use std::sync::{Arc, Weak};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, LazyLock, Weak};
 use std::time::Duration;
-use tachometer_engine::adapter::keep_while_running;
+use tachometer_engine::adapter::{Ring, keep_while_running};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{Registry, WeakRegistry};
 use tachometer_support::worker::{Mailbox, Worker};
@@ -19,6 +22,31 @@ use tachometer_support::worker::{Mailbox, Worker};
 const TICK: Duration = Duration::from_millis(100);
 /// The lateness that ordinary scheduling can cause.
 const TOLERANCE: Duration = Duration::from_millis(100);
+
+/// The time of the last check in nanoseconds since boot, or 0 while no thread watches.
+static CHECKED_AT: AtomicU64 = AtomicU64::new(0);
+/// The times of the checks before and after each recent pause.
+static RECENT: LazyLock<Ring<2, 16>> = LazyLock::new(Ring::default);
+
+/// Returns how many of the last `ns` nanoseconds the recent pauses may have taken, including one that
+/// the thread has not noticed yet. Returns 0 if pauses are not measured.
+#[cfg(any(feature = "openraft-base", feature = "openraft-0-10", feature = "raft-base"))]
+pub(crate) fn within_last(ns: u64) -> u64 {
+    // Acquire: a check initializes `RECENT`, and publishes the pause that it has found.
+    let checked_at = CHECKED_AT.load(Ordering::Acquire);
+    if checked_at == 0 {
+        return 0;
+    }
+    let now = time_since_boot().as_nanos() as u64;
+    let is_overdue = now.saturating_sub(checked_at) > (TICK + TOLERANCE).as_nanos() as u64;
+    let (mut paused, mut until) = (0, now);
+    for [start, end] in is_overdue.then_some([checked_at, now]).into_iter().chain(RECENT.newest()) {
+        // The watchers of several registries each report the same pause.
+        paused += end.min(until).saturating_sub(start.max(now.saturating_sub(ns)));
+        until = until.min(start);
+    }
+    paused
+}
 
 /// Watches for pauses while a registry has an engine.
 pub(crate) struct Pauses {
@@ -41,7 +69,7 @@ impl Pauses {
             return Duration::ZERO;
         };
         let mut ticks = watcher.0.mailbox().lock();
-        ticks.check(time_since_boot());
+        ticks.check_now();
         std::mem::take(&mut ticks.paused)
     }
 
@@ -50,7 +78,7 @@ impl Pauses {
         let run = |mailbox: &Mailbox<Ticks>| {
             let mut ticks = mailbox.lock();
             while !mailbox.is_stopping() {
-                ticks.check(time_since_boot());
+                ticks.check_now();
                 ticks = mailbox.wait_timeout(ticks, TICK);
             }
         };
@@ -78,6 +106,7 @@ struct Watcher(Worker<Ticks>);
 impl Drop for Watcher {
     fn drop(&mut self) {
         self.0.stop();
+        CHECKED_AT.store(0, Ordering::Relaxed);
     }
 }
 
@@ -89,6 +118,15 @@ struct Ticks {
 }
 
 impl Ticks {
+    fn check_now(&mut self) {
+        let (recent, now) = (&*RECENT, time_since_boot());
+        if now.saturating_sub(self.due) > TOLERANCE {
+            recent.push([self.due - TICK, now].map(|time| time.as_nanos() as u64));
+        }
+        CHECKED_AT.store(now.as_nanos() as u64, Ordering::Release);
+        self.check(now);
+    }
+
     fn check(&mut self, now: Duration) {
         let late = now.saturating_sub(self.due);
         if late > TOLERANCE {

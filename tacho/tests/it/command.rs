@@ -59,10 +59,10 @@ fn a_measured_run_has_figures_in_its_summary() {
     let row = |name: &str| rows.iter().find(|row| row["name"] == name).expect(name);
     let commit = row("proposal to commit, sampled");
     assert_eq!(commit["unit"], "seconds");
-    // By default every commit is timed, but only one append-entries request in 32.
+    // By default every commit and every append-entries request is timed.
     assert_eq!(
         (&commit["one_in"], &row("append_entries call, sampled")["one_in"]),
-        (&1.into(), &32.into())
+        (&1.into(), &1.into())
     );
     // Every write is timed, but the counts match only roughly: a retried proposal can commit twice.
     let acknowledged = summary["acknowledged"].as_f64().expect("a number");

@@ -1,7 +1,7 @@
 //! Tracks the append times and sizes of log entries in bounded memory.
 //!
 //! A Raft library reports how many entries a follower lacks. It does not report the age of those
-//! entries, the size of the log, or the time from append to commit. To compute these values, this
+//! entries, or the size of the log. To compute these values, this
 //! module divides the log into *runs* of consecutive entries, and keeps a summary of each run. A
 //! new run holds the entries that were appended within one millisecond.
 //!
@@ -11,6 +11,10 @@
 //!
 //! Entries that were in the log when the process started are not read. Their age is measured from
 //! startup, and their size is taken to be the mean size of the entries appended since then.
+
+mod shared;
+
+pub(crate) use shared::SharedHistory;
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -29,10 +33,7 @@ const AGE_DIVISORS: [u64; 2] = [16, 8];
 const RUNS_AFTER_MERGING: usize = MAX_RUNS * 7 / 8;
 
 /// The append times and sizes of one log's entries, as a list of runs.
-///
-/// The fields that every append updates come first, so that they share a cache line.
 #[derive(Debug, Default)]
-#[repr(C)]
 pub(crate) struct AppendHistory {
     runs: VecDeque<Run>,
     /// The number of entries appended since startup.
@@ -41,14 +42,8 @@ pub(crate) struct AppendHistory {
     appended_bytes: u64,
     /// The indexes of the entries that were in the log at startup. No run covers them.
     preexisting: Range<u64>,
-    /// The size of each preexisting entry, until an append provides a mean size.
-    assumed_entry_bytes: u64,
     /// The time of startup, which is used as the append time of the `preexisting` entries.
     started_at: Option<Stamp>,
-    /// The index of the last entry that was reported as committed.
-    last_committed: u64,
-    /// The number of committed entries that no latency sample represents yet.
-    untimed_commits: u64,
     /// The entries before this index are known to be durable.
     durable_end: u64,
 }
@@ -96,14 +91,8 @@ impl AppendHistory {
     /// Called when a node starts. `entries` is the range of indexes in its log.
     ///
     /// The runs from before a restart are kept if they cover all of `entries`. Otherwise, the
-    /// runs are discarded and `entries` become the preexisting entries. Until the first append,
-    /// each preexisting entry is assumed to be `assumed_entry_bytes` long.
-    pub fn start_with_entries(
-        &mut self,
-        entries: Range<u64>,
-        assumed_entry_bytes: u64,
-        now: Stamp,
-    ) {
+    /// runs are discarded and `entries` become the preexisting entries.
+    pub fn start_with_entries(&mut self, entries: Range<u64>, now: Stamp) {
         self.truncate(entries.end);
         if let Some(purged) = entries.start.checked_sub(1) {
             self.purge(purged);
@@ -113,7 +102,6 @@ impl AppendHistory {
             *self = Self {
                 appended_entries: self.appended_entries,
                 appended_bytes: self.appended_bytes,
-                assumed_entry_bytes,
                 preexisting: entries,
                 started_at: Some(now),
                 ..Self::default()
@@ -123,21 +111,13 @@ impl AppendHistory {
 
     /// Records an append at `now`. `first` is the index of the first new entry, `entries` is the
     /// number of new entries, and `bytes` is their total size.
-    #[inline]
-    pub fn append(&mut self, first: u64, entries: u64, bytes: u64, now: Stamp) {
-        self.appended_bytes += bytes;
+    fn append(&mut self, first: u64, entries: u64, bytes: u64, now: Stamp) {
+        self.appended_bytes = self.appended_bytes.wrapping_add(bytes);
         self.appended_entries += entries;
         let run = Run { first, entries, bytes, first_at: now, last_at: now };
         if !self.runs.back_mut().is_some_and(|last| last.try_merge(&run, RESOLUTION_NS - 1)) {
-            self.push_run(run);
+            self.runs.push_back(run);
         }
-    }
-
-    /// Adds a run. It is out of line to keep the common path of `append` small.
-    #[cold]
-    #[inline(never)]
-    fn push_run(&mut self, run: Run) {
-        self.runs.push_back(run);
         if self.runs.len() == MAX_RUNS {
             self.coarsen(run.last_at);
         }
@@ -180,7 +160,6 @@ impl AppendHistory {
             }
             self.runs.pop_back();
         }
-        self.last_committed = self.last_committed.min(from.saturating_sub(1));
     }
 
     /// Removes the entries up to and including index `upto`.
@@ -201,14 +180,17 @@ impl AppendHistory {
         }
     }
 
-    /// Returns the number of entries in the log, and their bytes.
-    pub fn entries_and_bytes(&self) -> (u64, u64) {
+    /// Returns the number of entries in the log, and their bytes. The bytes are unknown until an entry
+    /// with a size has been appended.
+    pub fn entries_and_bytes(&self) -> (u64, Option<u64>) {
         let sum = |field: fn(&Run) -> u64| self.runs.iter().map(field).sum::<u64>();
         let preexisting = self.preexisting.end.saturating_sub(self.preexisting.start);
         let preexisting_bytes = (u128::from(preexisting) * u128::from(self.appended_bytes))
             .checked_div(self.appended_entries.into())
-            .unwrap_or(preexisting.saturating_mul(self.assumed_entry_bytes).into());
-        (preexisting + sum(|run| run.entries), preexisting_bytes as u64 + sum(|run| run.bytes))
+            .unwrap_or(0);
+        let entries = preexisting + sum(|run| run.entries);
+        let is_known = entries == 0 || self.appended_bytes > 0;
+        (entries, is_known.then(|| preexisting_bytes as u64 + sum(|run| run.bytes)))
     }
 
     /// Returns when the entry at `index` was appended. If that entry is not tracked, as after a
@@ -240,47 +222,6 @@ impl AppendHistory {
         let position = self.runs.partition_point(|run| run.end() <= index);
         let run = self.runs.get(position)?;
         Some(if index <= run.first { run.first_at } else { run.last_at })
-    }
-
-    /// Called when entries up to and including `upto` are committed at `now`. Calls `record` with
-    /// each sampled append-to-commit latency in nanoseconds, and the number of entries that the
-    /// sample represents.
-    pub fn sample_commit_latencies(
-        &mut self,
-        upto: u64,
-        now: Stamp,
-        mut record: impl FnMut(u64, u64),
-    ) {
-        // Skip preexisting entries, whose append times are unknown.
-        if !self.preexisting.is_empty() {
-            self.last_committed = self.last_committed.max(self.preexisting.end - 1);
-        }
-        let from = self.last_committed + 1;
-        if upto < from {
-            return;
-        }
-        self.untimed_commits += upto - self.last_committed;
-        self.last_committed = upto;
-        // The first entry of each run is a sample, because its append time is exact. The untimed
-        // commits are divided evenly among the samples.
-        let first = self.runs.partition_point(|run| run.first < from);
-        let committed_runs = self.runs.range(first..).take_while(|run| run.first <= upto);
-        let mut remaining_samples = committed_runs.clone().count() as u64;
-        for run in committed_runs {
-            let weight = self.untimed_commits / remaining_samples;
-            self.untimed_commits -= weight;
-            remaining_samples -= 1;
-            if weight > 0 {
-                record(now.ns_since(run.first_at), weight);
-            }
-        }
-    }
-
-    /// Treats the entries up to and including `upto` as committed, without recording their
-    /// latency. Used, for example, on a node that is not the leader.
-    pub fn skip_commits(&mut self, upto: u64) {
-        self.last_committed = self.last_committed.max(upto);
-        self.untimed_commits = 0;
     }
 }
 

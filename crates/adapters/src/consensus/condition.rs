@@ -3,12 +3,12 @@
 
 use super::member::Peer;
 use super::members::Members;
-use super::writes::WriteRecorder;
+use super::stages::WriteRecorder;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_catalogue::raft::RaftConditionMetrics;
-use tachometer_engine::{Error, Gauge, Registry, Stamp, Unregister as _};
+use tachometer_catalogue::raft::{RaftConditionMetrics, WriteStage};
+use tachometer_engine::{Error, Gauge, Registry, Stages, Stamp, Unregister as _};
 use tachometer_support::sync::Mutex;
 
 /// A leader does not serve while a commit or a storage operation has been outstanding for longer.
@@ -75,7 +75,7 @@ impl<Id: Ord> Standing<'_, Id> {
 /// The condition of one node.
 pub(crate) struct Condition {
     metrics: RaftConditionMetrics,
-    writes: Arc<WriteRecorder>,
+    pub writes: Arc<WriteRecorder>,
     state: Mutex<State>,
 }
 
@@ -93,8 +93,9 @@ struct State {
 }
 
 impl Condition {
-    pub fn register(registry: &Registry, writes: Arc<WriteRecorder>) -> Result<Condition, Error> {
+    pub fn register(registry: &Registry, stages: Stages<WriteStage>) -> Result<Condition, Error> {
         let metrics = RaftConditionMetrics::register(registry)?;
+        let writes = Arc::new(WriteRecorder::new(stages, &metrics));
         Ok(Condition { metrics, writes, state: Mutex::default() })
     }
 
@@ -148,7 +149,7 @@ impl Condition {
         }
         drop(state);
         members.for_each_peer(|peer: &Peer| peer.publish_link(&self.metrics));
-        self.writes.publish_slowest(&self.metrics.slowest_write_stages);
+        self.writes.publish_slowest();
     }
 
     /// Called when the node stops. It keeps its ID and its membership.

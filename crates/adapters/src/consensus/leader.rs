@@ -46,7 +46,7 @@ impl Leader<'_> {
             // election, or before the follower's first response, assume that it is missing only the
             // entries appended since the election. Otherwise, assume that its log is empty, as on a
             // new member.
-            let is_progress_unknown = self.is_newly_elected || !peer.response_timer.has_responded();
+            let is_progress_unknown = self.is_newly_elected || !peer.link.timer.has_responded();
             let assumed_index = if is_progress_unknown { self.last_index_at_election } else { 0 };
             let replicated_index = matched.unwrap_or(assumed_index);
             let lag = self.last_index.saturating_sub(replicated_index);

@@ -1,5 +1,6 @@
 //! Measures how fast one follower responds to its leader, and how long commits wait for it.
 
+use super::response_timer::ResponseTimer;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use tachometer_catalogue::raft::RaftConditionMetrics;
 use tachometer_engine::{Counter, Gauge, Stamp};
@@ -13,8 +14,12 @@ const NONE: u64 = u64::MAX;
 
 /// The link from a leader to one follower.
 ///
-/// All accesses are relaxed, because the fields are statistics that synchronize no other data.
+/// All accesses are relaxed, because the fields are statistics that synchronize no other data. Those
+/// that a response updates share a cache line.
+#[repr(C, align(64))]
 pub(crate) struct Link {
+    /// How long the leader has waited for a response.
+    pub timer: ResponseTimer,
     /// The fastest round trip since the series were last set.
     fastest_ns: AtomicU64,
     /// The highest index that the follower has acknowledged to this leader.
@@ -35,11 +40,13 @@ struct Series {
 impl Link {
     pub fn new() -> Link {
         let (acked_index, acked_at, quorum_wait_ns, series) = Default::default();
-        Link { fastest_ns: AtomicU64::new(NONE), acked_index, acked_at, quorum_wait_ns, series }
+        let (timer, fastest_ns) = (ResponseTimer::new(), AtomicU64::new(NONE));
+        Link { timer, fastest_ns, acked_index, acked_at, quorum_wait_ns, series }
     }
 
     /// Called when the node becomes the leader.
     pub fn restart(&self) {
+        self.timer.restart();
         self.acked_index.store(0, Relaxed);
     }
 
@@ -52,9 +59,9 @@ impl Link {
 
     /// Called when the follower confirms that it has the entries up to `index`.
     #[inline]
-    pub fn on_acknowledged(&self, index: u64) {
+    pub fn on_acknowledged(&self, index: u64, now: Stamp) {
         if index > self.acked_index.load(Relaxed) {
-            self.acked_at.store(Stamp::now().to_bits(), Relaxed);
+            self.acked_at.store(now.to_bits(), Relaxed);
             self.acked_index.store(index, Relaxed);
         }
     }

@@ -2,7 +2,6 @@
 
 use super::append_history::AppendHistory;
 use super::link::Link;
-use super::response_timer::ResponseTimer;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -25,9 +24,7 @@ pub(crate) struct Member {
 pub(crate) struct Peer {
     name: String,
     pub metrics: PeerMetrics,
-    pub link: Link,
-    /// How long this node, as the leader, has waited for a response from the peer.
-    pub response_timer: Arc<ResponseTimer>,
+    pub link: Arc<Link>,
     /// Whether this node is the peer's leader. Accesses are relaxed, because the flag only decides
     /// what is exported.
     is_our_follower: AtomicBool,
@@ -62,9 +59,8 @@ impl Member {
         self.peer.get_or_init(|| Peer {
             name: name.to_string(),
             metrics: metrics.peer(&name.to_string()),
-            link: Link::new(),
+            link: Arc::new(Link::new()),
             is_voter: AtomicBool::new(false),
-            response_timer: Arc::new(ResponseTimer::new()),
             is_our_follower: AtomicBool::new(false),
             progress: Mutex::default(),
         })
@@ -81,7 +77,6 @@ impl Member {
 impl Peer {
     /// Called when this node becomes the leader.
     pub fn reset_for_new_leader(&self) {
-        self.response_timer.restart();
         self.link.restart();
         // Discard the saved append time, because another leader may have replaced that entry.
         self.progress.lock().oldest_missing = None;
@@ -142,7 +137,7 @@ impl Peer {
     /// metrics snapshot.
     pub fn publish_last_response(&self, now: Duration) {
         let responded_at = if self.is_our_follower.load(Ordering::Relaxed) {
-            now.saturating_sub(self.response_timer.duration())
+            now.saturating_sub(self.link.timer.duration())
         } else {
             Duration::ZERO
         };

@@ -4,12 +4,14 @@
 use super::NO_LEADER;
 use super::leader::publish_no_followers;
 use super::member::{Member, Peer};
+use super::timeline::QuorumWait;
+use arc_swap::ArcSwap;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tachometer_catalogue::raft::{ConfigChange, NodeState, RaftMetrics};
+use tachometer_engine::Stamp;
 use tachometer_engine::adapter::wall_time;
-use tachometer_engine::{Counter, Stamp};
-use tachometer_support::sync::{Mutex, RwLock};
+use tachometer_support::sync::Mutex;
 
 /// Shorter waits for a quorum are not charged to a follower, which keeps that search off the path
 /// of ordinary commits.
@@ -17,80 +19,74 @@ const MIN_QUORUM_WAIT_NS: u64 = 5_000_000;
 
 /// The known members of this node's Raft group.
 pub(crate) struct Members<Id> {
-    /// Searched linearly, because a group has few members.
-    list: RwLock<Vec<(Id, Arc<Member>)>>,
-    /// The sender of the last append-entries request, and the counter of its requests. Code that
-    /// needs both locks must lock `last_sender` before `list`.
-    last_sender: Mutex<Option<(Id, Counter)>>,
+    /// Searched linearly, because a group has few members. Reading it takes no lock.
+    list: ArcSwap<Vec<(Id, Arc<Member>)>>,
+    /// Held while `list` is replaced.
+    changing: Mutex<()>,
 }
 
 impl<Id> Default for Members<Id> {
     fn default() -> Self {
-        Self { list: RwLock::default(), last_sender: Mutex::default() }
+        Self { list: ArcSwap::default(), changing: Mutex::default() }
     }
 }
 
 impl<Id: Clone + PartialEq + ToString> Members<Id> {
     /// Returns the member `id`, and registers its series if it is new.
     pub fn get_or_register(&self, metrics: &RaftMetrics, id: &Id) -> Arc<Member> {
-        let has_id = |(other, _): &&(Id, _)| other == id;
-        if let Some((_, member)) = self.list.read().iter().find(has_id) {
-            return member.clone();
-        }
-        let mut members = self.list.write();
-        // Another thread may have added the member before this thread got the write lock.
-        if let Some((_, member)) = members.iter().find(has_id) {
+        let _changing = self.changing.lock();
+        let list = self.list.load();
+        if let Some((_, member)) = list.iter().find(|(other, _)| other == id) {
             return member.clone();
         }
         let member = Arc::new(Member::new(metrics, &id.to_string()));
-        members.push((id.clone(), member.clone()));
+        self.list.store(Arc::new([&list[..], &[(id.clone(), member.clone())]].concat()));
         member
     }
 
-    /// Counts an append-entries request from `sender`. The last sender's counter is cached, so
-    /// `list` is searched only when the sender changes.
+    /// Counts an append-entries request from `sender`.
     #[inline]
     pub fn count_append_from(&self, metrics: &RaftMetrics, sender: &Id) {
-        match &mut *self.last_sender.lock() {
-            Some((id, requests)) if id == sender => requests.inc(),
-            last_sender => {
-                let requests = self.appends_received(metrics, sender);
-                requests.inc();
-                *last_sender = Some((sender.clone(), requests));
-            }
+        let list = self.list.load();
+        match list.iter().find(|(id, _)| id == sender).and_then(|(_, member)| member.peer.get()) {
+            Some(peer) => peer.metrics.append_entries_received.inc(),
+            None => self.count_first_append_from(metrics, sender),
         }
     }
 
-    /// Returns the counter of the append-entries requests received from the member `id`.
     #[cold]
-    fn appends_received(&self, metrics: &RaftMetrics, id: &Id) -> Counter {
-        self.get_or_register(metrics, id).peer(metrics, id).metrics.append_entries_received.clone()
+    fn count_first_append_from(&self, metrics: &RaftMetrics, id: &Id) {
+        self.get_or_register(metrics, id).peer(metrics, id).metrics.append_entries_received.inc();
     }
 
     /// Returns all members.
     pub fn all(&self) -> Vec<(Id, Arc<Member>)> {
-        self.list.read().clone()
+        self.list.load().to_vec()
     }
 
     /// Calls `f` with each member that this node has had contact with.
     pub fn for_each_peer(&self, f: impl Fn(&Peer)) {
-        for peer in self.list.read().iter().filter_map(|(_, member)| member.peer.get()) {
+        for peer in self.list.load().iter().filter_map(|(_, member)| member.peer.get()) {
             f(peer);
         }
     }
 
-    /// Charges the wait for the commit of `index`, from `since` until `now`, to the follower whose
-    /// acknowledgement completed the quorum.
+    /// Charges the wait for the commit of `index` to the follower whose acknowledgement completed
+    /// the quorum.
     #[inline]
-    pub fn charge_quorum_wait(&self, index: u64, since: Stamp, now: Stamp) {
-        if now.ns_since(since) >= MIN_QUORUM_WAIT_NS {
-            self.charge_last_needed_follower(index, since);
+    pub fn charge_quorum_wait(&self, index: u64, wait: QuorumWait) {
+        if wait.duration_ns >= MIN_QUORUM_WAIT_NS {
+            self.charge_last_needed_follower(index, wait);
         }
     }
 
     #[cold]
-    fn charge_last_needed_follower(&self, index: u64, since: Stamp) {
-        let members = self.list.read();
+    fn charge_last_needed_follower(
+        &self,
+        index: u64,
+        QuorumWait { since, duration_ns }: QuorumWait,
+    ) {
+        let members = self.list.load();
         let peers = members.iter().filter_map(|(_, member)| member.peer.get());
         let voters = peers.filter(|peer| peer.is_voter());
         let needed = voters.clone().count().div_ceil(2);
@@ -102,7 +98,7 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
         if let Some((at, peer)) = acks.clone().filter(is_needed).max_by_key(|(at, _)| *at)
             && at.ns_since(since) >= MIN_QUORUM_WAIT_NS
         {
-            peer.link.add_quorum_wait(at.ns_since(since));
+            peer.link.add_quorum_wait(at.ns_since(since).min(duration_ns));
         }
     }
 
@@ -136,12 +132,11 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
     pub fn retain(&self, is_member: impl Fn(&Id) -> bool) {
         // An open connection holds a clone of the `Arc`, so a count of 1 means no connection.
         let has_left = |(id, member): &(_, _)| !is_member(id) && Arc::strong_count(member) == 1;
-        // The write lock blocks the threads that are recording, so take it only if a member has
-        // left.
-        if self.list.read().iter().any(has_left) {
-            self.list.write().retain(|entry| !has_left(entry));
-            // Drop the cached counter, which could keep a series of a removed member registered.
-            *self.last_sender.lock() = None;
+        let _changing = self.changing.lock();
+        let list = self.list.load();
+        if list.iter().any(has_left) {
+            self.list
+                .store(Arc::new(list.iter().filter(|entry| !has_left(entry)).cloned().collect()));
         }
     }
 }
@@ -182,9 +177,10 @@ mod tests {
                     let peer = member.peer(&metrics, &id);
                     peer.set_voter(id != 6);
                     clock.advance(std::time::Duration::from_millis(10));
-                    peer.link.on_acknowledged(7);
+                    peer.link.on_acknowledged(7, Stamp::now());
                 }
-                members.charge_quorum_wait(7, since, Stamp::now());
+                members
+                    .charge_quorum_wait(7, QuorumWait { since, duration_ns: since.elapsed_ns() });
                 for (id, member) in members.all() {
                     member.peer.get().unwrap().link.publish(&condition, &id.to_string(), true);
                 }

@@ -1,12 +1,18 @@
 //! Tracks the operations that a Raft node has in progress, such as log writes. For each kind of
 //! operation, gauges report the number in progress and the age of the oldest, which reveals stalls.
+//!
+//! The node's own tasks report their operations in its [`Timeline`]. An operation that can end on any
+//! thread is tracked by [`Operations`].
 
-use super::writes::WriteRecorder;
-use std::sync::Arc;
+use super::activity::InProgress;
+use super::stages::WriteRecorder;
+use super::timeline::Timeline;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
-use tachometer_catalogue::raft::RaftOperationMetrics;
+use tachometer_catalogue::raft::{RaftOperationMetrics, WriteStage};
 use tachometer_engine::adapter::{add_weak_collector, attached};
 use tachometer_engine::{Collector, Error, Gauge, Operations, Registry, Stages, Unregister as _};
+use tachometer_support::sync::Mutex;
 
 /// The maximum number of simultaneous operations of one kind whose age is tracked. Further
 /// operations are counted but not timed. They started after the timed ones, so the age of the
@@ -25,17 +31,43 @@ pub(crate) const READY: &str = "ready";
 pub(crate) struct NodeOperations<const N: usize> {
     metrics: RaftOperationMetrics,
     kinds: Arc<[KindMetrics; N]>,
+    timelines: Arc<Timelines>,
     /// The callback that sets the gauges of `kinds` before each metrics snapshot.
     collector: Collector,
 }
 
-/// The tracker and the gauges of one kind of operation.
+/// The timelines of all nodes that record into one registry scope.
+#[derive(Default)]
+struct Timelines(Mutex<Vec<Weak<Timeline>>>);
+
+/// The trackers and the gauges of one kind of operation.
 struct KindMetrics {
-    /// Whether a leader's writes wait for operations of this kind.
-    delays_writes: bool,
+    name: &'static str,
+    timelines: Arc<Timelines>,
     operations: Operations,
     in_progress: Gauge,
     oldest_age: Gauge,
+}
+
+impl KindMetrics {
+    /// Returns the part of `timeline` that holds this kind of operation.
+    fn part_of<'a>(&self, timeline: &'a Timeline) -> Option<&'a InProgress> {
+        match self.name {
+            LOG_WRITE => Some(&timeline.log_writes),
+            APPLY => Some(&timeline.applies),
+            READY => Some(&timeline.readies),
+            _ => None,
+        }
+    }
+
+    /// Returns the number of operations in progress, and the age of the oldest.
+    fn read(&self) -> (usize, Duration) {
+        let timelines = self.timelines.0.lock();
+        let parts =
+            timelines.iter().filter_map(|weak| Some(self.part_of(&*weak.upgrade()?)?.read()));
+        let tracked = (self.operations.count(), self.operations.oldest_age());
+        parts.fold(tracked, |(count, age), (more, other)| (count + more, age.max(other)))
+    }
 }
 
 impl<const N: usize> NodeOperations<N> {
@@ -43,36 +75,47 @@ impl<const N: usize> NodeOperations<N> {
     /// kind, in the same order. All callers that use the same registry scope share the trackers.
     pub fn register(
         registry: &Registry,
-        names: [&str; N],
+        names: [&'static str; N],
     ) -> Result<(Self, [Operations; N]), Error> {
         let metrics = RaftOperationMetrics::register(registry)?;
         let new_tracker = || Operations::with_capacity(MAX_TIMED_OPERATIONS);
+        let timelines = attached(registry, "", Timelines::default);
         let kinds = Arc::new(names.map(|name| KindMetrics {
-            delays_writes: ![SNAPSHOT_INSTALL, SNAPSHOT_BUILD].contains(&name),
+            name,
+            timelines: timelines.clone(),
             operations: Operations::clone(&attached(registry, name, new_tracker)),
             in_progress: metrics.in_progress.member([name]),
             oldest_age: metrics.oldest_age.member([name]),
         }));
         let collector = add_weak_collector(registry, &kinds, |kinds| {
-            for KindMetrics { operations, in_progress, oldest_age, .. } in kinds {
-                in_progress.set(operations.count() as f64);
-                oldest_age.set(operations.oldest_age().as_secs_f64());
+            for kind in kinds {
+                let (count, age) = kind.read();
+                kind.in_progress.set(count as f64);
+                kind.oldest_age.set(age.as_secs_f64());
             }
         });
         let trackers = kinds.each_ref().map(|kind| kind.operations.clone());
-        Ok((NodeOperations { metrics, kinds, collector }, trackers))
+        Ok((NodeOperations { metrics, kinds, timelines, collector }, trackers))
     }
 
     /// Returns a recorder for the stages of the node's writes.
-    pub fn write_recorder(&self) -> Result<Arc<WriteRecorder>, Error> {
-        let stages = Stages::new(&self.metrics.write_duration, &self.metrics.write_stages)?;
-        Ok(Arc::new(WriteRecorder::new(stages)))
+    pub fn write_stages(&self) -> Result<Stages<WriteStage>, Error> {
+        Stages::new(&self.metrics.write_duration, &self.metrics.write_stages)
+    }
+
+    /// Returns a timeline whose operations are reported for as long as it exists.
+    pub fn new_timeline(&self, recorder: Arc<WriteRecorder>) -> Arc<Timeline> {
+        let timeline = Arc::new(Timeline::new(recorder));
+        let mut timelines = self.timelines.0.lock();
+        timelines.retain(|timeline| timeline.strong_count() > 0);
+        timelines.push(Arc::downgrade(&timeline));
+        timeline
     }
 
     /// Returns the age of the oldest operation in progress that a leader's writes wait for.
     pub fn longest_delay(&self) -> Duration {
-        let kinds = self.kinds.iter().filter(|kind| kind.delays_writes);
-        kinds.map(|kind| kind.operations.oldest_age()).max().unwrap_or_default()
+        let kinds = self.kinds.iter().filter(|kind| [LOG_WRITE, APPLY, READY].contains(&kind.name));
+        kinds.map(|kind| kind.read().1).max().unwrap_or_default()
     }
 
     /// Sets the gauge that reports whether an error has stopped the node.

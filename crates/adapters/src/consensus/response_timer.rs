@@ -6,8 +6,9 @@
 //! To exclude those periods, the adapter reports each sign that the leader is still sending: a tick
 //! of its Raft timer, or a failed call. If there is no such sign for [`IDLE_TIMEOUT`], the waiting
 //! time stops growing. A request without a timeout can hang without ever failing, so the waiting
-//! time also grows for as long as such a request is open.
+//! time also grows for as long as such a request is open. A pause of the leader's process never counts.
 
+use super::running_ns;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tachometer_engine::Stamp;
@@ -15,10 +16,6 @@ use tachometer_engine::Stamp;
 /// How long the waiting time keeps growing after a response, a tick or a failed call. The value
 /// equals TiKV's tick interval, which is longer than the tick interval of most applications.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// The timer's resolution. If a call begins within this time of the last reset, its response need
-/// not reset the timer again.
-const RESOLUTION_NS: u64 = 10_000_000;
 
 /// The value of `requested_at` while no request is open.
 const NO_REQUEST: u64 = u64::MAX;
@@ -50,41 +47,28 @@ impl ResponseTimer {
 
     /// Called when the node becomes the leader.
     pub fn restart(&self) {
-        self.reset(false);
+        self.reset(false, Stamp::now());
     }
 
     /// Called when the follower responds.
-    pub fn on_response(&self) {
-        self.reset(true);
-    }
-
-    /// Like [`Self::on_response`], for a call that began at `started`. On a busy leader, this
-    /// usually avoids the clock read and the stores. Returns the duration of the call in
-    /// nanoseconds, if the clock was read.
     #[inline]
-    pub fn on_response_to_call(&self, started: Stamp) -> Option<u64> {
-        let is_already_reset = self.has_responded() && self.waited_ns.load(Relaxed) == 0;
-        if !is_already_reset || started.ns_since(self.counted_at()) > RESOLUTION_NS {
-            self.on_response();
-            Some(self.counted_at().ns_since(started))
-        } else {
-            self.close_request();
-            None
-        }
+    pub fn on_response(&self, now: Stamp) {
+        self.reset(true, now);
     }
 
     /// Called when the leader sends a request that may remain open without ever failing. Does
     /// nothing if an earlier request is still open.
+    #[inline]
     pub fn on_request_sent(&self, sent_at: Stamp) {
-        let _ = self.requested_at.compare_exchange(NO_REQUEST, sent_at.to_bits(), Relaxed, Relaxed);
+        if self.requested_at.load(Relaxed) == NO_REQUEST {
+            self.requested_at.store(sent_at.to_bits(), Relaxed);
+        }
     }
 
     /// Called when a request ends or is cancelled.
     #[inline]
     pub fn close_request(&self) {
-        if self.requested_at.load(Relaxed) != NO_REQUEST {
-            self.requested_at.store(NO_REQUEST, Relaxed);
-        }
+        self.requested_at.store(NO_REQUEST, Relaxed);
     }
 
     /// Called at each tick of the leader's Raft timer. Ticks make the leader send heartbeats.
@@ -110,7 +94,7 @@ impl ResponseTimer {
 
     /// Returns how long the leader has waited for a response.
     pub fn duration(&self) -> Duration {
-        let uncounted = Duration::from_nanos(self.counted_at().elapsed_ns());
+        let uncounted = Duration::from_nanos(running_ns(self.counted_at(), Stamp::now()));
         Duration::from_nanos(self.waited_ns.load(Relaxed))
             + uncounted.min(self.max_uncounted_wait())
     }
@@ -119,7 +103,8 @@ impl ResponseTimer {
     fn max_uncounted_wait(&self) -> Duration {
         match self.requested_at.load(Relaxed) {
             NO_REQUEST => IDLE_TIMEOUT,
-            bits => IDLE_TIMEOUT.max(Duration::from_nanos(Stamp::from_bits(bits).elapsed_ns())),
+            bits => IDLE_TIMEOUT
+                .max(Duration::from_nanos(running_ns(Stamp::from_bits(bits), Stamp::now()))),
         }
     }
 
@@ -132,14 +117,15 @@ impl ResponseTimer {
     fn add_waiting_time(&self, limit: Duration) {
         let now = Stamp::now();
         let last_counted_at = Stamp::from_bits(self.counted_at.swap(now.to_bits(), Relaxed));
-        let waited = Duration::from_nanos(now.ns_since(last_counted_at)).min(limit);
+        let waited = Duration::from_nanos(running_ns(last_counted_at, now)).min(limit);
         self.waited_ns.fetch_add(waited.as_nanos() as u64, Relaxed);
     }
 
-    fn reset(&self, has_responded: bool) {
+    #[inline]
+    fn reset(&self, has_responded: bool, now: Stamp) {
         self.close_request();
         self.waited_ns.store(0, Relaxed);
-        self.counted_at.store(Stamp::now().to_bits(), Relaxed);
+        self.counted_at.store(now.to_bits(), Relaxed);
         self.has_responded.store(has_responded, Relaxed);
     }
 }

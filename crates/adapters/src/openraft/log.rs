@@ -31,7 +31,7 @@ impl<C: RaftTypeConfig, L, K> ProbedLog<C, L, K> {
 
 debug_wrapper! { ProbedLog, log }
 
-impl_log_reader!(ProbedLog, RaftLogStorage, log);
+impl_log_reader!(ProbedLog, RaftLogStorage, log, hooks);
 
 impl<C, L, K> RaftLogStorage<C> for ProbedLog<C, L, K>
 where
@@ -60,13 +60,13 @@ where
 
     async fn truncate(&mut self, from: LogId<C::NodeId>) -> StorageResult<C, ()> {
         self.hooks.on_truncated(from.index);
-        let _write = self.hooks.start_log_write();
+        let _call = self.hooks.start_call();
         self.log.truncate(from).await
     }
 
     async fn purge(&mut self, upto: LogId<C::NodeId>) -> StorageResult<C, ()> {
         let index = upto.index;
-        let _write = self.hooks.start_log_write();
+        let _call = self.hooks.start_call();
         self.log.purge(upto).await.inspect(|()| self.hooks.on_purged(index))
     }
 }

@@ -8,7 +8,7 @@
 
 /// Implements `RaftLogReader` for a wrapper around an implementation of `$storage`.
 macro_rules! impl_log_reader {
-    ($wrapper:ident, $storage:ident, $inner:ident) => {
+    ($wrapper:ident, $storage:ident, $inner:ident, $hooks:ident) => {
         impl<C: RaftTypeConfig, S: $storage<C>, K: Contents<C>> RaftLogReader<C>
             for $wrapper<C, S, K>
         {
@@ -16,6 +16,7 @@ macro_rules! impl_log_reader {
                 &mut self,
                 range: R,
             ) -> StorageResult<C, Vec<C::Entry>> {
+                let _call = self.$hooks.start_call();
                 self.$inner.try_get_log_entries(range).await
             }
         }
@@ -28,16 +29,17 @@ macro_rules! log_methods {
         async fn get_log_state(&mut self) -> StorageResult<C, LogState<C>> {
             let state = self.$inner.get_log_state().await?;
             let [purged, last] = [&state.last_purged_log_id, &state.last_log_id].map(index_of);
-            self.$hooks.on_state_read(purged, last, size_of::<C::Entry>());
+            self.$hooks.on_state_read(purged, last);
             Ok(state)
         }
 
         async fn get_log_reader(&mut self) -> Self::LogReader {
+            let _call = self.$hooks.start_call();
             self.$inner.get_log_reader().await
         }
 
         async fn save_vote(&mut self, vote: &Vote<C::NodeId>) -> StorageResult<C, ()> {
-            let _write = self.$hooks.start_log_write();
+            let _call = self.$hooks.start_call();
             self.$inner.save_vote(vote).await?;
             self.$hooks.on_vote_saved(translate::vote(vote));
             Ok(())
@@ -49,8 +51,7 @@ macro_rules! log_methods {
         }
 
         async fn save_committed(&mut self, last: Option<LogId<C::NodeId>>) -> StorageResult<C, ()> {
-            self.$hooks.on_committed(index_of(&last).unwrap_or(0));
-            let _write = self.$hooks.start_log_write();
+            let _call = self.$hooks.on_committed(index_of(&last).unwrap_or(0));
             self.$inner.save_committed(last).await
         }
 
@@ -89,7 +90,11 @@ macro_rules! snapshot_methods {
         }
 
         async fn get_current_snapshot(&mut self) -> StorageResult<C, Option<Snapshot<C>>> {
-            self.$inner.get_current_snapshot().await
+            let snapshot = self.$inner.get_current_snapshot().await?;
+            self.$hooks.on_snapshot_read(
+                snapshot.as_ref().and_then(|own| index_of(&own.meta.last_log_id)),
+            );
+            Ok(snapshot)
         }
     };
 }

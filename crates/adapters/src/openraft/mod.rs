@@ -23,7 +23,7 @@
 //!
 //! The adapter cannot see an entry's size, how many application commands the entry contains, or
 //! when the commands were proposed. Implement [`Contents`] to provide this information. By default,
-//! an entry counts as one command, and its size is the size of its type. Commit latency is then
+//! an entry counts as one command, and no bytes are reported. Commit latency is then
 //! measured from the leader's append, which excludes the time in openraft's own queue.
 //!
 //! The series of a member (`node_state{node}` and all series with a `peer` or `follower` label)
@@ -38,15 +38,13 @@
 //!
 //! [`ProbedRaft::client_write`] times each successful write by
 //! [stage](tachometer_catalogue::raft::WriteStage), and each metrics snapshot includes the slowest
-//! writes. Timing a write reads the clock five times and takes a per-node lock four times, on the
-//! leader only.
+//! writes.
 //!
 //! # Cost
 //!
-//! Every append and apply is timed. Every RPC is counted, and one append-entries RPC in
-//! [`SAMPLE_EVERY`] is timed. Handles are cached, so no
-//! hook looks up labels. An append takes a per-node lock and reads the clock twice. A probe that is
-//! [`off`](Probe::off) costs one branch per hook.
+//! Every append, apply and RPC is timed. The hooks that a write passes take no lock and do not
+//! allocate; those for elections, membership changes, snapshots, truncations and purges do. A probe
+//! that is [`off`](Probe::off) costs one branch per hook.
 
 #[macro_use]
 mod methods;
@@ -79,6 +77,9 @@ pub use storage::ProbedStorage;
 
 use crate::openraft_common::{LogHooks, MachineHooks};
 use openraft::{self as api, Raft, RaftTypeConfig};
+
+/// Whether openraft does nothing else until an append is durable.
+const FLUSH_BLOCKS_NODE: bool = true;
 
 impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// Wraps a log to record its appends, votes and purges.

@@ -3,9 +3,7 @@
 #![allow(clippy::result_large_err, reason = "the errors are openraft's own")]
 
 use super::contents::Contents;
-use crate::openraft_common::{
-    ALWAYS_TIMED, Call, Connection, ProbeState, SAMPLE_EVERY, debug_wrapper,
-};
+use crate::openraft_common::{Call, Connection, ProbeState, debug_wrapper};
 use openraft::error::{
     Fatal, Infallible, InstallSnapshotError, RPCError, RaftError, ReplicationClosed, StreamingError,
 };
@@ -18,7 +16,7 @@ use openraft::{OptionalSend, RaftLogId as _, RaftTypeConfig, Snapshot, Vote};
 use std::error::Error;
 use std::sync::Arc;
 use tachometer_catalogue::raft::{Rpc, RpcError};
-use tachometer_engine::Sampler;
+use tachometer_engine::Stamp;
 
 type CallError<C, E> =
     RPCError<<C as RaftTypeConfig>::NodeId, <C as RaftTypeConfig>::Node, RaftErrorOf<C, E>>;
@@ -44,7 +42,7 @@ where
     async fn new_client(&mut self, target: C::NodeId, node: &C::Node) -> Self::Network {
         let link = self.network.new_client(target.clone(), node).await;
         let connection = self.shared.as_ref().map(|shared| Connection::new(shared, &target));
-        ProbedLink { link, connection, sampler: Sampler::one_in(SAMPLE_EVERY) }
+        ProbedLink { link, connection }
     }
 }
 
@@ -57,8 +55,6 @@ pub struct ProbedLink<C: RaftTypeConfig, N, K> {
     link: N,
     /// `None` if the probe is off.
     connection: Option<Connection<C::NodeId, K>>,
-    /// Chooses the append-entries requests to time.
-    sampler: Sampler,
 }
 
 debug_wrapper! { ProbedLink, link }
@@ -78,17 +74,16 @@ where
         let Some(connection) = recording else {
             return self.link.append_entries(request, option).await;
         };
-        let weight = self.sampler.draw();
         let contents = &connection.state.contents;
         let bytes = request.entries.iter().map(|entry| contents.bytes(entry)).sum();
         connection.count_append_sent(bytes);
-        let call = connection.start_call(Rpc::AppendEntries, option.hard_ttl(), weight);
+        let call = connection.start_call(Rpc::AppendEntries, option.hard_ttl());
         let last_index = request.entries.last().map(|entry| entry.get_log_id().index);
         let response = self.link.append_entries(request, option).await;
+        let now = finish_call::<C, K, _, _>(call, &response);
         if let (Ok(AppendEntriesResponse::Success), Some(index)) = (&response, last_index) {
-            connection.peer().link.on_acknowledged(index);
+            connection.link.on_acknowledged(index, now);
         }
-        finish_call::<C, K, _, _>(call, &response);
         response
     }
 
@@ -100,7 +95,7 @@ where
         let Some(connection) = &self.connection else {
             return self.link.vote(request, option).await;
         };
-        let call = connection.start_call(Rpc::Vote, option.hard_ttl(), ALWAYS_TIMED);
+        let call = connection.start_call(Rpc::Vote, option.hard_ttl());
         let term = request.vote.leader_id().term;
         let response = self.link.vote(request, option).await;
         finish_call::<C, K, _, _>(call, &response);
@@ -119,7 +114,7 @@ where
         let Some(connection) = &self.connection else {
             return self.link.install_snapshot(request, option).await;
         };
-        let call = connection.start_call(Rpc::InstallSnapshot, option.hard_ttl(), ALWAYS_TIMED);
+        let call = connection.start_call(Rpc::InstallSnapshot, option.hard_ttl());
         let response = self.link.install_snapshot(request, option).await;
         finish_call::<C, K, _, _>(call, &response);
         response
@@ -155,17 +150,17 @@ where
     }
 }
 
-/// Records the result of `call`, and classifies its error if it failed.
+/// Records the result of `call`, and classifies its error if it failed. Returns the current time.
 #[inline]
 fn finish_call<C: RaftTypeConfig, K: Contents<C>, T, E: Error>(
     call: Call<'_, C::NodeId, K>,
     response: &Result<T, RPCError<C::NodeId, C::Node, E>>,
-) {
+) -> Stamp {
     let contents = call.contents();
     call.finish(response.as_ref().map(drop).map_err(|error| match error {
         RPCError::Timeout(_) => RpcError::Timeout,
         RPCError::Unreachable(error) => contents.unreachable(error),
         RPCError::Network(_) => RpcError::Network,
         RPCError::PayloadTooLarge(_) | RPCError::RemoteError(_) => RpcError::Other,
-    }));
+    }))
 }

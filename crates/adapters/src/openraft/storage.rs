@@ -21,7 +21,7 @@ pub struct ProbedStorage<C: RaftTypeConfig, S, K> {
 
 debug_wrapper! { ProbedStorage, storage }
 
-impl_log_reader!(ProbedStorage, RaftStorage, storage);
+impl_log_reader!(ProbedStorage, RaftStorage, storage, log_hooks);
 
 impl<C, S, K> RaftStorage<C> for ProbedStorage<C, S, K>
 where
@@ -53,13 +53,13 @@ where
 
     async fn delete_conflict_logs_since(&mut self, from: LogId<C::NodeId>) -> StorageResult<C, ()> {
         self.log_hooks.on_truncated(from.index);
-        let _write = self.log_hooks.start_log_write();
+        let _call = self.log_hooks.start_call();
         self.storage.delete_conflict_logs_since(from).await
     }
 
     async fn purge_logs_upto(&mut self, upto: LogId<C::NodeId>) -> StorageResult<C, ()> {
         let index = upto.index;
-        let _write = self.log_hooks.start_log_write();
+        let _call = self.log_hooks.start_call();
         self.storage.purge_logs_upto(upto).await.inspect(|()| self.log_hooks.on_purged(index))
     }
 

@@ -40,9 +40,9 @@ pub(super) fn roles<Id: NodeId, N: Node>(membership: &Membership<Id, N>) -> Role
 /// Passes the last applied index and the membership, as read at startup, to `hooks`.
 pub(super) fn report_applied_state<C: RaftTypeConfig, K>(
     hooks: &MachineHooks<C::NodeId, K>,
-    (applied, membership): &AppliedState<C>,
+    (_, membership): &AppliedState<C>,
 ) {
-    hooks.on_state_read(index_of(applied).unwrap_or(0), roles(membership.membership()));
+    hooks.on_state_read(roles(membership.membership()));
 }
 
 /// Adds `entry` to an append in progress.

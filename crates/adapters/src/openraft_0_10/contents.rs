@@ -16,8 +16,7 @@ use tachometer_catalogue::raft::RpcError;
 pub trait Contents<C: RaftTypeConfig>: Send + Sync + 'static {
     /// Whether entries carry the time at which they were proposed (see [`Contents::proposed_at`]).
     ///
-    /// If `false`, commit latency is measured from the leader's append. One entry per millisecond
-    /// is timed, and its latency is recorded for all entries committed since the last timed entry.
+    /// If `false`, commit latency is measured from the leader's append.
     const STAMPED: bool = false;
 
     /// Returns the number of commands in a proposal. The default is 1.
@@ -36,13 +35,12 @@ pub trait Contents<C: RaftTypeConfig>: Send + Sync + 'static {
         })
     }
 
-    /// Returns the size of an entry in bytes. The default is the size of its type, excluding any
-    /// data it points to.
+    /// Returns the size of an entry in bytes. The default is 0, which stands for an unknown size.
     ///
     /// This is called for each appended entry. Entries that are already in the log when the node
     /// starts are assumed to have the mean size of the entries appended since then.
-    fn bytes(&self, entry: &C::Entry) -> u64 {
-        size_of_val(entry) as u64
+    fn bytes(&self, _entry: &C::Entry) -> u64 {
+        0
     }
 
     /// Reports when the commands of an entry were proposed, by calling [`Commit::proposed_at`].

@@ -50,24 +50,24 @@ where
         }
         let state = self.log.get_log_state().await?;
         let [purged, last] = [&state.last_purged_log_id, &state.last_log_id].map(index_of::<C>);
-        self.hooks.on_state_read(purged, last, size_of::<C::Entry>());
+        self.hooks.on_state_read(purged, last);
         Ok(state)
     }
 
     async fn get_log_reader(&mut self) -> Self::LogReader {
+        let _call = self.hooks.start_call();
         self.log.get_log_reader().await
     }
 
     async fn save_vote(&mut self, vote: &C::Vote) -> io::Result<()> {
-        let _write = self.hooks.start_log_write();
+        let _call = self.hooks.start_call();
         self.log.save_vote(vote).await?;
         self.hooks.on_vote_saved(translate::vote::<C>(vote));
         Ok(())
     }
 
     async fn save_committed(&mut self, committed: Option<LogIdOf<C>>) -> io::Result<()> {
-        self.hooks.on_committed(index_of::<C>(&committed).unwrap_or(0));
-        let _write = self.hooks.start_log_write();
+        let _call = self.hooks.on_committed(index_of::<C>(&committed).unwrap_or(0));
         self.log.save_committed(committed).await
     }
 
@@ -93,13 +93,13 @@ where
 
     async fn truncate_after(&mut self, last: Option<LogIdOf<C>>) -> io::Result<()> {
         self.hooks.on_truncated(index_of::<C>(&last).map_or(0, |index| index + 1));
-        let _write = self.hooks.start_log_write();
+        let _call = self.hooks.start_call();
         self.log.truncate_after(last).await
     }
 
     async fn purge(&mut self, upto: LogIdOf<C>) -> io::Result<()> {
         let index = upto.index();
-        let _write = self.hooks.start_log_write();
+        let _call = self.hooks.start_call();
         self.log.purge(upto).await.inspect(|()| self.hooks.on_purged(index))
     }
 }

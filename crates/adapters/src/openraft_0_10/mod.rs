@@ -22,7 +22,7 @@
 //!
 //! The adapter cannot see an entry's size, how many application commands the entry contains, or
 //! when the commands were proposed. Implement [`Contents`] to provide this information. By default,
-//! an entry counts as one command, and its size is the size of its type. Commit latency is then
+//! an entry counts as one command, and no bytes are reported. Commit latency is then
 //! measured from the leader's append, which excludes the time in openraft's own queue.
 //!
 //! Until [`ProbedRaft::client_write`] is first called, the leader counts and times the writes that
@@ -42,16 +42,14 @@
 //!
 //! [`ProbedRaft::client_write`] times each successful write by
 //! [stage](tachometer_catalogue::raft::WriteStage), and each metrics snapshot includes the slowest
-//! writes. Timing a write reads the clock five times and takes a per-node lock four times, on the
-//! leader only.
+//! writes.
 //!
 //! # Cost
 //!
-//! Every append and apply is timed. Every RPC is counted, and one append-entries RPC in
-//! [`SAMPLE_EVERY`] is timed. An append takes a per-node
-//! lock and reads the clock twice. An append-entries stream allocates when it is opened, and takes
-//! a lock of its own for each request and response. A probe that is [`off`](Probe::off) costs one
-//! branch per hook.
+//! Every append, apply and RPC is timed. The hooks that a write passes take no lock and do not
+//! allocate; those for elections, membership changes, snapshots, truncations and purges do. An
+//! append-entries stream allocates when it is opened. A probe
+//! that is [`off`](Probe::off) costs one branch per hook.
 
 mod contents;
 mod log;
@@ -76,6 +74,9 @@ pub use state_machine::{ProbedSnapshotBuilder, ProbedStateMachine};
 use crate::openraft_common::{LogHooks, MachineHooks};
 use openraft_0_10::storage::RaftStateMachine;
 use openraft_0_10::{self as api, Raft, RaftTypeConfig};
+
+/// Whether openraft does nothing else until an append is durable.
+const FLUSH_BLOCKS_NODE: bool = false;
 
 impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// Wraps a log to record its appends, votes and purges.

@@ -2,9 +2,9 @@
 
 use super::contents::Contents;
 use super::releases::{Response, StreamResponse};
-use super::stream::{AppendStream, RpcRecorder};
+use super::stream as tracked;
 use super::translate::{self, classify_error, index_of};
-use crate::openraft_common::{ALWAYS_TIMED, Connection, ProbeState, SAMPLE_EVERY, debug_wrapper};
+use crate::openraft_common::{Connection, ProbeState, debug_wrapper};
 use futures_util::{Stream, StreamExt as _, stream};
 use openraft_0_10::base::{BoxFuture, BoxStream};
 use openraft_0_10::entry::RaftEntry as _;
@@ -20,8 +20,6 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_catalogue::raft::{Rpc, RpcError};
-use tachometer_engine::Sampler;
-use tachometer_support::sync::Mutex;
 
 /// A network wrapper that records RPCs. Created by [`Probe::network`](super::Probe::network).
 pub struct ProbedNetwork<C: RaftTypeConfig, N, K> {
@@ -34,11 +32,9 @@ debug_wrapper! { ProbedNetwork, network }
 
 impl<C: RaftTypeConfig, N, K> ProbedNetwork<C, N, K> {
     fn wrap<T>(&self, transport: T, target: &C::NodeId) -> ProbedLink<C, T, K> {
-        let recorder = self.shared.as_ref().map(|shared| {
-            let sampler = Mutex::new(Sampler::one_in(SAMPLE_EVERY));
-            Arc::new(RpcRecorder { connection: Connection::new(shared, target), sampler })
-        });
-        ProbedLink { transport, recorder }
+        let connection =
+            self.shared.as_ref().map(|shared| Arc::new(Connection::new(shared, target)));
+        ProbedLink { transport, connection }
     }
 }
 
@@ -74,7 +70,7 @@ where
 pub struct ProbedLink<C: RaftTypeConfig, N, K> {
     transport: N,
     /// The metrics of the connection, or `None` if the probe is off.
-    recorder: Option<Arc<RpcRecorder<C::NodeId, K>>>,
+    connection: Option<Arc<Connection<C::NodeId, K>>>,
 }
 
 debug_wrapper! { ProbedLink, transport }
@@ -115,28 +111,24 @@ where
     where
         S: Stream<Item = AppendEntriesRequest<C>> + OptionalSend + Unpin + 'static,
     {
-        let Some(recorder) = &self.recorder else {
+        let Some(connection) = &self.connection else {
             return self.transport.stream_append(input, option);
         };
-        let tracker = Arc::new(AppendStream::new(recorder.clone(), option.hard_ttl()));
-        // `tracker` must be dropped when openraft drops the responses. A task of the transport may
-        // keep `input` for longer than that, so `input` holds only a weak reference.
-        let weak_tracker = Arc::downgrade(&tracker);
+        let (mut requests, mut tracker) = tracked::open(connection.clone(), option.hard_ttl());
         let input = input.map(move |request| {
-            if let Some(tracker) = weak_tracker.upgrade()
-                && !tracker.connection().state.is_paused()
-            {
-                let contents = &tracker.connection().state.contents;
+            if !requests.connection().state.is_paused() {
+                let contents = &requests.connection().state.contents;
                 let bytes = request.entries.iter().map(|entry| contents.bytes(entry)).sum();
                 let last_index = request.entries.last().map(|entry| entry.index());
                 // A request without entries ends at the preceding entry.
-                tracker.on_sent(last_index.or(index_of::<C>(&request.prev_log_id)), bytes);
+                requests.on_sent(last_index.or(index_of::<C>(&request.prev_log_id)), bytes);
             }
             request
         });
         let opening = self.transport.stream_append(input, option);
         Box::pin(async move {
-            let responses = opening.await.inspect_err(|error| record_failure(&tracker, error))?;
+            let responses =
+                opening.await.inspect_err(|error| record_failure(&mut tracker, error))?;
             tracker.on_opened();
             let responses: Responses<'s, C> = Box::pin(responses.map(move |response| {
                 match &response {
@@ -144,7 +136,7 @@ where
                     // The peer rejected the request. That ends the stream, but the RPC itself
                     // succeeded.
                     Ok(Err(_)) => tracker.on_ended(Ok(())),
-                    Err(error) => record_failure(&tracker, error),
+                    Err(error) => record_failure(&mut tracker, error),
                 }
                 response
             }));
@@ -157,14 +149,15 @@ where
         request: VoteRequest<C>,
         option: RPCOption,
     ) -> Result<VoteResponse<C>, RPCError<C>> {
-        let recorder = self.recorder.as_deref();
+        let connection = self.connection.as_deref();
         let term = translate::vote::<C>(&request.vote).term;
         let response =
-            record_vote(recorder, option.hard_ttl(), self.transport.vote(request, option)).await?;
+            record_vote(connection, option.hard_ttl(), self.transport.vote(request, option))
+                .await?;
         if response.vote_granted
-            && let Some(recorder) = recorder
+            && let Some(connection) = connection
         {
-            recorder.connection.state.on_vote_granted(term);
+            connection.state.on_vote_granted(term);
         }
         Ok(response)
     }
@@ -174,11 +167,11 @@ where
         request: VoteRequest<C>,
         option: RPCOption,
     ) -> Result<VoteResponse<C>, RPCError<C>> {
-        let recorder = self.recorder.as_deref();
-        if let Some(recorder) = recorder {
-            recorder.connection.state.elections.on_pre_vote_sent();
+        let connection = self.connection.as_deref();
+        if let Some(connection) = connection {
+            connection.state.elections.on_pre_vote_sent();
         }
-        record_vote(recorder, option.hard_ttl(), self.transport.pre_vote(request, option)).await
+        record_vote(connection, option.hard_ttl(), self.transport.pre_vote(request, option)).await
     }
 
     async fn full_snapshot(
@@ -189,7 +182,7 @@ where
         option: RPCOption,
     ) -> Result<SnapshotResponse<C>, StreamingError<C>> {
         let transfer =
-            self.recorder.as_ref().map(|recorder| recorder.connection.start_snapshot_transfer());
+            self.connection.as_ref().map(|connection| connection.start_snapshot_transfer());
         let result = self.transport.full_snapshot(vote, snapshot, cancel, option).await;
         if let Some(transfer) = transfer {
             let contents = transfer.contents();
@@ -218,19 +211,20 @@ where
 }
 
 fn record_failure<C: RaftTypeConfig, K: Contents<C>>(
-    stream: &AppendStream<C::NodeId, K>,
+    stream: &mut tracked::Responses<C::NodeId, K>,
     error: &RPCError<C>,
 ) {
-    stream.on_ended(Err(classify_error(&stream.connection().state.contents, error)));
+    let reason = classify_error(&stream.connection().state.contents, error);
+    stream.on_ended(Err(reason));
 }
 
 async fn record_vote<C: RaftTypeConfig, K: Contents<C>>(
-    recorder: Option<&RpcRecorder<C::NodeId, K>>,
+    connection: Option<&Connection<C::NodeId, K>>,
     timeout: Duration,
     rpc: impl Future<Output = Result<VoteResponse<C>, RPCError<C>>>,
 ) -> Result<VoteResponse<C>, RPCError<C>> {
-    let Some(RpcRecorder { connection, .. }) = recorder else { return rpc.await };
-    let call = connection.start_call(Rpc::Vote, timeout, ALWAYS_TIMED);
+    let Some(connection) = connection else { return rpc.await };
+    let call = connection.start_call(Rpc::Vote, timeout);
     let response = rpc.await;
     let contents = &connection.state.contents;
     call.finish(response.as_ref().map(drop).map_err(|error| classify_error(contents, error)));

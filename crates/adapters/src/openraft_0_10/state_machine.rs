@@ -37,7 +37,7 @@ where
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogIdOf<C>>, StoredMembershipOf<C>)> {
         let (applied, membership) = self.machine.applied_state().await?;
-        self.hooks.on_state_read(index_of::<C>(&applied).unwrap_or(0), roles::<C>(&membership));
+        self.hooks.on_state_read(roles::<C>(&membership));
         Ok((applied, membership))
     }
 
@@ -92,7 +92,10 @@ where
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf<C, M::SnapshotData>>> {
-        self.machine.get_current_snapshot().await
+        let snapshot = self.machine.get_current_snapshot().await?;
+        let last_index = snapshot.as_ref().and_then(|own| index_of::<C>(&own.meta.last_log_id));
+        self.hooks.on_snapshot_read(last_index);
+        Ok(snapshot)
     }
 }
 

@@ -2,112 +2,179 @@
 //!
 //! Responses arrive in order, but a transport may merge or split requests. A response therefore
 //! completes the oldest pending request, and any later requests up to the last acknowledged entry.
+//!
+//! The transport may read requests and responses on different tasks, which share a ring of the
+//! pending requests. While the ring is full, further requests are counted but not timed.
 
-use crate::openraft_common::{Connection, Request, UNTIMED};
-use std::collections::VecDeque;
+use crate::openraft_common::{Connection, Request};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_catalogue::raft::{Rpc, RpcError};
-use tachometer_engine::Sampler;
-use tachometer_support::sync::Mutex;
+use tachometer_engine::Stamp;
+use tachometer_engine::adapter::Ring;
 
-/// The state that the streams of one connection share.
-pub(super) struct RpcRecorder<Id, K> {
-    pub connection: Connection<Id, K>,
-    /// Chooses the requests to time.
-    pub sampler: Mutex<Sampler>,
-}
+/// The number of pending requests that are timed.
+const MAX_TIMED: u64 = 63;
 
-/// The pending requests of one stream. The transport may read requests and responses on different
-/// tasks.
-pub(super) struct AppendStream<Id, K> {
-    recorder: Arc<RpcRecorder<Id, K>>,
+/// Returns the two halves of a stream that is being opened.
+pub(super) fn open<Id, K>(
+    connection: Arc<Connection<Id, K>>,
     timeout: Duration,
-    pending: Mutex<PendingRequests>,
+) -> (Requests<Id, K>, Responses<Id, K>) {
+    let (sent, newest, next_record, is_closed, records) = Default::default();
+    let shared = Arc::new(Shared { connection, sent, newest, next_record, is_closed, records });
+    let opening = Some(Request::start(Rpc::AppendEntries, timeout));
+    let responses = Responses { shared: shared.clone(), timeout, opening, counted: 0, complete: 0 };
+    (Requests(shared), responses)
 }
 
-#[derive(Default)]
-struct PendingRequests {
-    /// The attempt to open the stream. It counts as a failed request if the stream fails before the
-    /// transport has read any request.
-    opening: Option<Request>,
-    /// The requests that are not fully acknowledged, each with the index of its last entry. The
-    /// `Request` is counted and replaced by `None` when its first response arrives.
-    requests: VecDeque<(Option<u64>, Option<Request>)>,
+#[repr(C)]
+struct Shared<Id, K> {
+    connection: Arc<Connection<Id, K>>,
+    /// The number of requests so far. Storing it releases `newest`.
+    sent: AtomicU64,
+    /// The index after the last entry of the newest request, and when that was sent.
+    newest: [AtomicU64; 2],
+    /// The oldest record whose request is not complete. Relaxed: a stale value only makes the ring
+    /// seem fuller, and the ring detects a record that is overwritten while it is read.
+    next_record: AtomicU64,
+    /// Set once openraft has dropped the responses. A task of the transport may read requests for
+    /// longer than that. Relaxed: the flag only decides what is recorded.
+    is_closed: AtomicBool,
+    /// The number of each timed request, followed by the same words as in `newest`.
+    records: Ring<3, { MAX_TIMED as usize + 1 }>,
 }
 
-impl<Id, K> AppendStream<Id, K> {
-    pub fn new(recorder: Arc<RpcRecorder<Id, K>>, timeout: Duration) -> Self {
-        let opening = Some(Request::start(Rpc::AppendEntries, timeout, UNTIMED));
-        let pending = Mutex::new(PendingRequests { opening, requests: VecDeque::new() });
-        AppendStream { recorder, timeout, pending }
-    }
+fn end_of(last_index: Option<u64>) -> u64 {
+    last_index.map_or(0, |index| index.saturating_add(1))
+}
 
+/// The half of a stream that sees its requests.
+pub(super) struct Requests<Id, K>(Arc<Shared<Id, K>>);
+
+impl<Id, K> Requests<Id, K> {
     pub fn connection(&self) -> &Connection<Id, K> {
-        &self.recorder.connection
-    }
-
-    /// Called when the transport has opened the stream.
-    pub fn on_opened(&self) {
-        self.pending.lock().opening = None;
+        &self.0.connection
     }
 
     /// Called when the transport reads a request that ends at `last_index` and has `bytes` of
     /// entries.
-    pub fn on_sent(&self, last_index: Option<u64>, bytes: u64) {
-        let weight = self.recorder.sampler.lock().draw();
-        let request = Request::start(Rpc::AppendEntries, self.timeout, weight);
-        self.connection().count_append_sent(bytes);
-        self.connection().peer().response_timer.on_request_sent(request.started);
-        let mut pending = self.pending.lock();
-        pending.opening = None;
-        pending.requests.push_back((last_index, Some(request)));
+    #[inline]
+    pub fn on_sent(&mut self, last_index: Option<u64>, bytes: u64) {
+        let Shared { connection, sent, newest, next_record, is_closed, records } = &*self.0;
+        if is_closed.load(Ordering::Relaxed) {
+            return;
+        }
+        let (number, end, now) = (sent.load(Ordering::Relaxed), end_of(last_index), Stamp::now());
+        connection.count_append_sent(bytes);
+        connection.link.timer.on_request_sent(now);
+        if records.next_number() < next_record.load(Ordering::Relaxed) + MAX_TIMED {
+            records.push([number, end, now.to_bits()]);
+        }
+        newest[0].store(end, Ordering::Relaxed);
+        newest[1].store(now.to_bits(), Ordering::Relaxed);
+        sent.store(number + 1, Ordering::Release);
+    }
+}
+
+/// The half of a stream that sees its responses. Dropping it abandons the pending requests.
+pub(super) struct Responses<Id, K> {
+    shared: Arc<Shared<Id, K>>,
+    timeout: Duration,
+    /// The attempt to open the stream. It counts as a failed request if the stream fails before the
+    /// transport has read any request.
+    opening: Option<Request>,
+    /// The number of requests that have had a response.
+    counted: u64,
+    /// The number of requests whose last entry is acknowledged.
+    complete: u64,
+}
+
+impl<Id, K> Responses<Id, K> {
+    pub fn connection(&self) -> &Connection<Id, K> {
+        &self.shared.connection
+    }
+
+    /// Called when the transport has opened the stream.
+    pub fn on_opened(&mut self) {
+        self.opening = None;
+    }
+
+    /// Returns the request `number` if it was sent, and the index after its last entry. A request
+    /// without a record has the values of the next one that is known, and is not timed.
+    #[inline]
+    fn pending(&self, number: u64) -> Option<(Request, u64)> {
+        let Shared { sent, newest, next_record, records, .. } = &*self.shared;
+        if number >= sent.load(Ordering::Acquire) {
+            return None;
+        }
+        let mut later = (next_record.load(Ordering::Relaxed)..).map_while(|at| records.get(at));
+        let [recorded, end, sent_at] =
+            later.find(|record| record[0] >= number).unwrap_or_else(|| {
+                [u64::MAX, newest[0].load(Ordering::Relaxed), newest[1].load(Ordering::Relaxed)]
+            });
+        let (started, is_timed) = (Stamp::from_bits(sent_at), recorded == number);
+        Some((Request { rpc: Rpc::AppendEntries, timeout: self.timeout, started, is_timed }, end))
+    }
+
+    #[inline]
+    fn complete_oldest(&mut self, is_timed: bool) {
+        self.complete += 1;
+        let next_record = &self.shared.next_record;
+        next_record
+            .store(next_record.load(Ordering::Relaxed) + u64::from(is_timed), Ordering::Relaxed);
     }
 
     /// Called for each successful response, with the index of the last entry that it acknowledges.
-    pub fn on_acknowledged(&self, index: Option<u64>) {
-        self.connection().peer().link.on_acknowledged(index.unwrap_or(0));
-        let mut pending = self.pending.lock();
-        while let Some((last_index, request)) = pending.requests.front_mut() {
-            let last_index = *last_index;
-            if let Some(request) = request.take() {
-                self.connection().finish(request, Ok(()));
+    #[inline]
+    pub fn on_acknowledged(&mut self, index: Option<u64>) {
+        let (acknowledged_end, now) = (end_of(index), Stamp::now());
+        self.connection().link.on_acknowledged(index.unwrap_or(0), now);
+        while let Some((request, end)) = self.pending(self.complete) {
+            let is_timed = request.is_timed;
+            if self.counted == self.complete {
+                self.counted += 1;
+                self.connection().finish(request, Ok(()), now);
             }
-            if last_index <= index {
-                pending.requests.pop_front();
+            // A request without a record ends at `end` or before.
+            if end <= acknowledged_end || !is_timed {
+                self.complete_oldest(is_timed);
             }
-            if last_index >= index {
+            if end > acknowledged_end || (end == acknowledged_end && is_timed) {
                 break;
             }
         }
         // `finish` has reset the response timer. Resume it if later requests have no response yet.
-        if let Some(request) = pending.requests.iter().find_map(|(_, request)| request.as_ref()) {
-            self.connection().peer().response_timer.on_request_sent(request.started);
+        if let Some((request, _)) = self.pending(self.counted) {
+            self.connection().link.timer.on_request_sent(request.started);
         }
     }
 
     /// Called when a rejection (`Ok`) or a transport error (`Err`) ends the stream. The result is
     /// recorded for the oldest pending request only. A rejection counts as a successful RPC.
-    pub fn on_ended(&self, result: Result<(), RpcError>) {
-        let oldest =
-            self.pending.lock().requests.iter_mut().find_map(|(_, request)| request.take());
-        if let Some(request) = oldest {
-            self.connection().finish(request, result);
-        } else if result.is_err() {
-            // A transport error counts as one failed RPC even if no request is pending.
-            let request = Request::start(Rpc::AppendEntries, self.timeout, UNTIMED);
-            self.connection().finish(request, result);
+    pub fn on_ended(&mut self, result: Result<(), RpcError>) {
+        let oldest = self.pending(self.counted).map(|(request, _)| request);
+        // A transport error counts as one failed RPC even if no request is pending.
+        let failure = || result.is_err().then(|| Request::start(Rpc::AppendEntries, self.timeout));
+        if let Some(request) = oldest.or_else(failure) {
+            self.connection().finish(request, result, Stamp::now());
         }
-        *self.pending.lock() = PendingRequests::default();
+        while let Some((request, _)) = self.pending(self.complete) {
+            self.complete_oldest(request.is_timed);
+        }
+        (self.opening, self.counted) = (None, self.complete);
     }
 }
 
-impl<Id, K> Drop for AppendStream<Id, K> {
+impl<Id, K> Drop for Responses<Id, K> {
     fn drop(&mut self) {
-        let PendingRequests { opening, requests } = std::mem::take(&mut *self.pending.lock());
-        for request in requests.into_iter().filter_map(|(_, request)| request).chain(opening) {
+        self.shared.is_closed.store(true, Ordering::Relaxed);
+        let opening = self.opening.take().filter(|_| self.pending(0).is_none());
+        let pending = (self.counted..).map_while(|number| Some(self.pending(number)?.0));
+        for request in pending.chain(opening) {
             self.connection().abandon(request);
-            self.connection().peer().response_timer.close_request();
+            self.connection().link.timer.close_request();
         }
     }
 }
@@ -116,54 +183,90 @@ impl<Id, K> Drop for AppendStream<Id, K> {
 mod tests {
     use super::*;
     use crate::openraft_common::ProbeState;
-    use std::num::NonZeroU32;
     use tachometer_engine::{ManualClock, Registry};
 
-    fn recorder(registry: &Registry) -> Arc<RpcRecorder<u64, ()>> {
-        let state = Arc::new(ProbeState::register(registry, 1, (), false).unwrap());
-        let sampler = Mutex::new(Sampler::one_in(NonZeroU32::MIN));
-        Arc::new(RpcRecorder { connection: Connection::new(&state, &2), sampler })
+    fn connect(registry: &Registry) -> Arc<Connection<u64, ()>> {
+        let state = Arc::new(ProbeState::register(registry, 1, (), false, false).unwrap());
+        Arc::new(Connection::new(&state, &2))
     }
 
-    /// Returns the number of requests that succeeded and that failed.
-    fn results(recorder: &RpcRecorder<u64, ()>) -> [u64; 2] {
-        let counters = recorder.connection.peer().metrics.requests(Rpc::AppendEntries);
+    /// Returns the numbers of successful and failed requests.
+    fn results(connection: &Connection<u64, ()>) -> [u64; 2] {
+        let counters = connection.peer().metrics.requests(Rpc::AppendEntries);
         [counters.ok.value(), counters.error.value()]
     }
 
     #[test]
     fn each_request_counts_once_when_the_transport_merges_or_splits_them() {
-        let registry = Registry::new();
-        let recorder = recorder(&registry);
-        let stream = AppendStream::new(recorder.clone(), Duration::MAX);
+        let connection = connect(&Registry::new());
+        let (mut requests, mut responses) = open(connection.clone(), Duration::MAX);
         for last_index in [10, 20, 20, 30, 40, 50] {
-            stream.on_sent(Some(last_index), 1);
+            requests.on_sent(Some(last_index), 1);
         }
         // The first request is split, the third has no entries, and the fourth and fifth are
         // merged.
         for (index, succeeded) in [(5, 1), (10, 1), (20, 2), (20, 3), (40, 5)] {
-            stream.on_acknowledged(Some(index));
-            assert_eq!(results(&recorder), [succeeded, 0], "after {index}");
+            responses.on_acknowledged(Some(index));
+            assert_eq!(results(&connection), [succeeded, 0], "after {index}");
         }
-        stream.on_ended(Err(RpcError::Network));
-        drop(stream);
-        assert_eq!(results(&recorder), [5, 1]);
+        responses.on_ended(Err(RpcError::Network));
+        drop(responses);
+        assert_eq!(results(&connection), [5, 1]);
+    }
+
+    #[test]
+    fn requests_beyond_the_ring_are_counted_and_their_timings_reported_as_dropped() {
+        let connection = connect(&Registry::new());
+        let (mut requests, mut responses) = open(connection.clone(), Duration::ZERO);
+        (1..=1_000).for_each(|index| requests.on_sent(Some(index), 1));
+        for index in 1..=500 {
+            responses.on_acknowledged(Some(index));
+            assert_eq!(results(&connection), [index, 0]);
+        }
+        (1_001..=1_100).for_each(|index| requests.on_sent(Some(index), 1));
+        responses.on_acknowledged(Some(1_010));
+        assert_eq!(results(&connection), [1_010, 0]);
+        let dropped = connection.state.timeline.recorder.dropped_timings.value();
+        assert_eq!(dropped, 1_000 - MAX_TIMED);
+        drop(responses);
+        assert_eq!(results(&connection), [1_010, 90]);
+    }
+
+    #[test]
+    fn every_request_counts_once_while_another_thread_sends() {
+        const REQUESTS: u64 = 200_000;
+        let connection = connect(&Registry::new());
+        let (mut requests, mut responses) = open(connection.clone(), Duration::ZERO);
+        let (sender, receiver) = std::sync::mpsc::sync_channel(100);
+        let thread = std::thread::spawn(move || {
+            for index in 1..=REQUESTS {
+                requests.on_sent(Some(index), 1);
+                sender.send(index).unwrap();
+            }
+        });
+        for index in receiver {
+            responses.on_acknowledged(Some(index));
+            assert_eq!(responses.counted, index);
+        }
+        thread.join().unwrap();
+        drop(responses);
+        assert_eq!(results(&connection), [REQUESTS, 0]);
     }
 
     #[test]
     fn a_stream_that_cannot_be_opened_is_one_failure() {
-        let registry = Registry::new();
-        let recorder = recorder(&registry);
-        AppendStream::new(recorder.clone(), Duration::ZERO).on_ended(Err(RpcError::Network));
-        assert_eq!(results(&recorder), [0, 1]);
-        drop(AppendStream::new(recorder.clone(), Duration::ZERO));
+        let connection = connect(&Registry::new());
+        let open = || open(connection.clone(), Duration::ZERO).1;
+        open().on_ended(Err(RpcError::Network));
+        assert_eq!(results(&connection), [0, 1]);
+        drop(open());
         assert_eq!(
-            results(&recorder),
+            results(&connection),
             [0, 2],
             "a stream that is dropped at its deadline has timed out"
         );
-        AppendStream::new(recorder.clone(), Duration::ZERO).on_opened();
-        assert_eq!(results(&recorder), [0, 2]);
+        open().on_opened();
+        assert_eq!(results(&connection), [0, 2]);
     }
 
     #[test]
@@ -171,25 +274,25 @@ mod tests {
         test_support::run_isolated(|| {
             let clock = ManualClock::at(Duration::ZERO);
             clock.drive_timers(|| {
-                let registry = Registry::new();
-                let recorder = recorder(&registry);
-                let stream = AppendStream::new(recorder.clone(), Duration::from_millis(50));
+                let connection = connect(&Registry::new());
+                let (mut requests, mut responses) =
+                    open(connection.clone(), Duration::from_millis(50));
                 let seconds_waited_after = |seconds| {
                     clock.advance(Duration::from_secs(seconds));
-                    recorder.connection.peer().response_timer.duration().as_secs()
+                    connection.link.timer.duration().as_secs()
                 };
                 // Without an open request, at most one second of waiting is counted.
                 assert_eq!(seconds_waited_after(100), 1, "an idle group does not wait");
-                stream.on_sent(Some(1), 0);
+                requests.on_sent(Some(1), 0);
                 assert_eq!(seconds_waited_after(20), 20);
-                stream.on_ended(Err(RpcError::Network));
+                responses.on_ended(Err(RpcError::Network));
                 assert_eq!(seconds_waited_after(0), 20);
-                stream.on_sent(Some(1), 0);
-                stream.on_acknowledged(Some(1));
+                requests.on_sent(Some(1), 0);
+                responses.on_acknowledged(Some(1));
                 assert_eq!(seconds_waited_after(100), 1);
-                stream.on_sent(Some(2), 0);
-                stream.on_sent(Some(3), 0);
-                stream.on_acknowledged(Some(2));
+                requests.on_sent(Some(2), 0);
+                requests.on_sent(Some(3), 0);
+                responses.on_acknowledged(Some(2));
                 assert_eq!(seconds_waited_after(20), 20, "a pipelined request is pending");
             });
         });

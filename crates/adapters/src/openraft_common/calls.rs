@@ -2,13 +2,13 @@
 
 use super::NodeId;
 use super::state::ProbeState;
+use crate::consensus::link::Link;
 use crate::consensus::member::{Member, Peer};
-use crate::consensus::response_timer::ResponseTimer;
-use std::num::NonZeroU32;
+use crate::consensus::running_ns;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_catalogue::raft::{Direction, Outcome, Rpc, RpcError};
-use tachometer_engine::{Counter, Stamp};
+use tachometer_engine::{Counter, Histogram, Stamp};
 
 /// The metrics of a connection to one peer. The peer's series stay registered while this exists.
 ///
@@ -19,45 +19,40 @@ pub(crate) struct Connection<Id, K> {
     member: Arc<Member>,
     // A successful append-entries request updates the handles below. They are copied from `member`,
     // where they are spread over several cache lines.
-    response_timer: Arc<ResponseTimer>,
+    pub link: Arc<Link>,
     appends_sent: Counter,
     append_bytes_sent: Counter,
     appends_succeeded: Counter,
+    append_durations: Histogram,
 }
-
-/// The number of operations that a sampled duration represents. `None` if the operation is not
-/// timed.
-pub(crate) type SampleWeight = Option<NonZeroU32>;
-
-/// The weight of RPCs that are rare enough to time every call.
-pub(crate) const ALWAYS_TIMED: SampleWeight = NonZeroU32::new(1);
-pub(crate) const UNTIMED: SampleWeight = None;
 
 /// A request in flight.
 pub(crate) struct Request {
-    rpc: Rpc,
-    timeout: Duration,
+    pub rpc: Rpc,
+    pub timeout: Duration,
     pub started: Stamp,
-    weight: SampleWeight,
+    /// If this is `false`, the request started at `started` or earlier.
+    pub is_timed: bool,
 }
 
 impl Request {
     #[inline]
-    pub fn start(rpc: Rpc, timeout: Duration, weight: SampleWeight) -> Request {
-        Request { rpc, timeout, started: Stamp::now(), weight }
+    pub fn start(rpc: Rpc, timeout: Duration) -> Request {
+        Request { rpc, timeout, started: Stamp::now(), is_timed: true }
     }
 }
 
 impl<Id: NodeId, K> Connection<Id, K> {
     pub fn new(state: &Arc<ProbeState<Id, K>>, target: &Id) -> Self {
         let member = state.members.get_or_register(&state.metrics, target);
-        let Peer { metrics, response_timer, .. } = member.peer(&state.metrics, target);
+        let Peer { metrics, link, .. } = member.peer(&state.metrics, target);
         Connection {
             state: state.clone(),
-            response_timer: response_timer.clone(),
+            link: link.clone(),
             appends_sent: metrics.append_entries_sent.clone(),
             append_bytes_sent: metrics.append_entries_sent_bytes.clone(),
             appends_succeeded: metrics.requests(Rpc::AppendEntries).ok.clone(),
+            append_durations: state.metrics.rpc_duration.handle(Rpc::AppendEntries),
             member,
         }
     }
@@ -83,60 +78,56 @@ impl<Id, K> Connection<Id, K> {
 
     /// Starts a request, and returns a guard for recording its result.
     #[inline]
-    pub fn start_call(&self, rpc: Rpc, timeout: Duration, weight: SampleWeight) -> Call<'_, Id, K> {
-        Call { connection: self, request: Some(Request::start(rpc, timeout, weight)) }
+    pub fn start_call(&self, rpc: Rpc, timeout: Duration) -> Call<'_, Id, K> {
+        Call { connection: self, request: Some(Request::start(rpc, timeout)) }
     }
 
     /// Starts the transfer of a whole Raft snapshot. The transport enforces the timeout.
     pub fn start_snapshot_transfer(&self) -> Call<'_, Id, K> {
-        self.start_call(Rpc::InstallSnapshot, Duration::MAX, ALWAYS_TIMED)
+        self.start_call(Rpc::InstallSnapshot, Duration::MAX)
     }
 
     /// Records the result of `request`. A duration is recorded only if the request succeeded.
     #[inline]
-    pub fn finish(&self, request: Request, result: Result<(), RpcError>) {
-        if request.rpc == Rpc::AppendEntries && request.weight == UNTIMED && result.is_ok() {
+    pub fn finish(&self, request: Request, result: Result<(), RpcError>, now: Stamp) {
+        if request.rpc == Rpc::AppendEntries && request.is_timed && result.is_ok() {
+            let duration_ns = running_ns(request.started, now);
             self.appends_succeeded.inc();
-            self.on_response(&request);
+            self.append_durations.record(duration_ns);
+            self.link.timer.on_response(now);
+            self.link.on_round_trip(duration_ns);
         } else {
-            self.finish_slow(request, result);
+            self.finish_slow(request, result, now);
         }
     }
 
-    #[inline]
-    fn on_response(&self, request: &Request) {
-        if let Some(duration_ns) = self.response_timer.on_response_to_call(request.started)
-            && request.rpc == Rpc::AppendEntries
-        {
-            self.peer().link.on_round_trip(duration_ns);
-        }
-    }
-
-    /// The slow path of `finish`, for errors, timed requests, and RPCs other than append-entries.
+    /// The slow path of `finish`, for errors, untimed requests, and RPCs other than append-entries.
     #[cold]
-    fn finish_slow(&self, request: Request, result: Result<(), RpcError>) {
+    fn finish_slow(&self, request: Request, result: Result<(), RpcError>, now: Stamp) {
         let counters = self.peer().metrics.requests(request.rpc);
-        match result {
-            Ok(()) => {
-                counters.ok.inc();
-                self.on_response(&request);
-                if let Some(weight) = request.weight {
-                    let durations = self.state.metrics.rpc_duration.at(request.rpc);
-                    durations.record_n(request.started.elapsed_ns(), weight.get().into());
-                }
-            }
-            Err(error) => {
-                counters.failed(error);
-                self.response_timer.on_call_failed();
-            }
+        if let Err(error) = result {
+            counters.failed(error);
+            return self.link.timer.on_call_failed();
+        }
+        counters.ok.inc();
+        self.link.timer.on_response(now);
+        if request.is_timed {
+            self.state
+                .metrics
+                .rpc_duration
+                .at(request.rpc)
+                .record(running_ns(request.started, now));
+        } else {
+            self.state.timeline.recorder.dropped_timings.inc();
         }
     }
 
     /// Called when openraft drops a request without a result. openraft enforces timeouts this way,
     /// so the request counts as timed out if its timeout has passed. Otherwise it is not counted.
     pub fn abandon(&self, request: Request) {
-        if Duration::from_nanos(request.started.elapsed_ns()) >= request.timeout {
-            self.finish(request, Err(RpcError::Timeout));
+        let now = Stamp::now();
+        if Duration::from_nanos(running_ns(request.started, now)) >= request.timeout {
+            self.finish(request, Err(RpcError::Timeout), now);
         }
     }
 }
@@ -153,11 +144,14 @@ impl<'a, Id, K> Call<'a, Id, K> {
         &self.connection.state.contents
     }
 
+    /// Records the result, and returns the current time.
     #[inline]
-    pub fn finish(mut self, result: Result<(), RpcError>) {
+    pub fn finish(mut self, result: Result<(), RpcError>) -> Stamp {
+        let now = Stamp::now();
         if let Some(request) = self.request.take() {
-            self.connection.finish(request, result);
+            self.connection.finish(request, result, now);
         }
+        now
     }
 
     /// Records the end of a snapshot transfer. `Err(None)` is a local failure, which is not counted
@@ -168,8 +162,8 @@ impl<'a, Id, K> Call<'a, Id, K> {
         match result {
             Ok(()) => self.finish(Ok(())),
             Err(Some(reason)) => self.finish(Err(reason)),
-            Err(None) => {}
-        }
+            Err(None) => return,
+        };
     }
 }
 

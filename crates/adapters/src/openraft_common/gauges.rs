@@ -125,7 +125,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         metrics.snapshot_index.set(status.snapshot_index as f64);
         metrics.purged_index.set(status.purged_index as f64);
         metrics.log_entries.set(log_entries as f64);
-        metrics.log_bytes.set(log_bytes as f64);
+        metrics.log_bytes.set(log_bytes.map_or(f64::NAN, |bytes| bytes as f64));
         let voters = status.roles.values().filter(|is_voter| **is_voter).count();
         metrics.cluster_size.set(voters as f64);
         self.publish_members(status, peer_timeout);
@@ -143,7 +143,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     ) {
         let silence = |id: &Id| match self.members.get_or_register(&self.metrics, id).peer.get() {
             Some(peer) if is_responsive(peer, peer_timeout) => None,
-            peer => Some(peer.map(|peer| peer.response_timer.duration()).unwrap_or_default()),
+            peer => Some(peer.map(|peer| peer.link.timer.duration()).unwrap_or_default()),
         };
         let last_index = status.last_log_index;
         self.condition.update(&Standing {
@@ -250,7 +250,7 @@ pub(crate) fn classify_failure(message: &str) -> Failure {
 }
 
 fn is_responsive(peer: &Peer, peer_timeout: Duration) -> bool {
-    peer.response_timer.has_responded() && peer.response_timer.duration() <= peer_timeout
+    peer.link.timer.has_responded() && peer.link.timer.duration() <= peer_timeout
 }
 
 /// Returns the highest index that is replicated to a majority of every set in `voter_sets`.

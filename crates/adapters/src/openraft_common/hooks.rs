@@ -7,11 +7,12 @@ use super::NodeId;
 use super::contents::Commit;
 use super::elections::Vote;
 use super::state::{ProbeState, state_if_recording};
-use super::writes::ClientWrites;
 use crate::consensus::members::Roles;
+use crate::consensus::stages::Moment;
+use crate::consensus::timeline::Timeline;
 use std::sync::Arc;
 use tachometer_catalogue::raft::{Direction, Outcome, SnapshotTrigger};
-use tachometer_engine::{Histogram, Operation, Operations, Stamp};
+use tachometer_engine::{Operation, Stamp};
 
 /// The hooks that a log wrapper calls. They do nothing if the probe is off. `K` is the
 /// application's implementation of `Contents`.
@@ -30,19 +31,16 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
 
     /// Called at startup with the indexes of the last purged entry and the last entry. Later calls
     /// are ignored.
-    ///
-    /// Each existing entry is assumed to be `entry_bytes` long, because reading the entries would
-    /// delay startup.
-    pub fn on_state_read(&mut self, purged: Option<u64>, last: Option<u64>, entry_bytes: usize) {
+    pub fn on_state_read(&mut self, purged: Option<u64>, last: Option<u64>) {
         if self.is_state_read {
             return;
         }
         self.is_state_read = true;
         let Some(shared) = &self.shared else { return };
-        shared.exclude_existing_entries(last.unwrap_or(0));
+        shared.exclude_existing_entries(last);
         let [start, end] = [purged, last].map(|index| index.map_or(0, |index| index + 1));
-        let mut history = shared.append_history.lock();
-        history.start_with_entries(start..end, entry_bytes as u64, Stamp::now());
+        shared.append_history.lock().start_with_entries(start..end, Stamp::now());
+        shared.timeline.on_following();
     }
 
     /// Returns `true` if the probe is on and `on_state_read` has not been called yet.
@@ -71,35 +69,27 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         }
     }
 
-    /// Called when the commit index advances.
+    /// Called when the commit index advances. Also starts the call that saves it.
     #[inline]
-    pub fn on_committed(&self, index: u64) {
-        let Some(shared) = &self.shared else { return };
-        shared.set_commit_index(index);
-        if let Some((since, now)) = shared.client_writes.on_committed(index) {
-            shared.members.charge_quorum_wait(index, since, now);
+    pub fn on_committed(&self, index: u64) -> Option<LogCall<'_, Id, K>> {
+        self.shared.as_ref()?.set_commit_index(index);
+        let (shared, now) = (state_if_recording(&self.shared)?, Stamp::now());
+        // If the entries carry no proposal time, the leader records the time from append to commit.
+        let record = |latency_ns, entries| {
+            if !shared.has_proposal_times && shared.elections.is_leader() {
+                shared.metrics.commit_latency.record_n(latency_ns, entries);
+            }
+        };
+        if let Some(wait) = shared.timeline.on_committed(index, now, record) {
+            shared.members.charge_quorum_wait(index, wait);
         }
-        if shared.has_proposal_times || shared.is_paused() {
-            return;
-        }
-
-        // The entries carry no proposal time, so the leader records the time from append to commit.
-        let mut history = shared.append_history.lock();
-        if shared.elections.is_leader() {
-            let latency = &shared.metrics.commit_latency;
-            history.sample_commit_latencies(index, Stamp::now(), |duration, weight| {
-                latency.record_n(duration, weight)
-            });
-        } else {
-            history.skip_commits(index);
-        }
+        Some(LogCall::start(shared, now))
     }
 
-    /// Starts a write to the log other than an append. The write counts as in progress until the
-    /// returned guard is dropped.
+    /// Starts a call of the log other than an append.
     #[inline]
-    pub fn start_log_write(&self) -> Option<Operation<'_>> {
-        Some(state_if_recording(&self.shared)?.log_writes.start())
+    pub fn start_call(&self) -> Option<LogCall<'_, Id, K>> {
+        Some(LogCall::start(state_if_recording(&self.shared)?, Stamp::now()))
     }
 
     /// Starts an append. Returns `None` if nothing is being recorded.
@@ -108,11 +98,14 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         let shared = state_if_recording(&self.shared)?;
         // Only a leader sends entries, so a node that appends has one.
         shared.elections.end_pre_vote();
+        let (is_leader, now) = (shared.elections.is_leader(), Stamp::now());
+        if self.times_itself {
+            shared.flushes.on_append(shared.timeline.next_append().filter(|_| is_leader));
+        }
         Some(Append {
-            shared,
-            write: shared.log_writes.start(),
-            started: Stamp::now(),
-            number: shared.client_writes.next_append(shared.elections.is_leader()),
+            call: LogCall::start(shared, now),
+            started: shared.timeline.moment(now),
+            is_leader,
             is_durable_on_return: !self.times_itself,
             first_index: None,
             entry_count: 0,
@@ -123,6 +116,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     pub fn on_truncated(&self, from: u64) {
         if let Some(shared) = &self.shared {
             shared.append_history.lock().truncate(from);
+            shared.timeline.on_following();
         }
     }
 
@@ -134,15 +128,36 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     }
 }
 
+/// A call of the log in progress. The node is blocked in its log until this is dropped.
+pub(crate) struct LogCall<'a, Id, K>(&'a ProbeState<Id, K>);
+
+impl<'a, Id, K> LogCall<'a, Id, K> {
+    #[inline]
+    fn start(shared: &'a ProbeState<Id, K>, now: Stamp) -> Self {
+        shared.timeline.log_writes.set(1, Some(now));
+        if shared.elections.is_leader() {
+            shared.flushes.stop_waiting();
+            shared.timeline.log.start(now);
+        }
+        LogCall(shared)
+    }
+}
+
+impl<Id, K> Drop for LogCall<'_, Id, K> {
+    #[inline]
+    fn drop(&mut self) {
+        self.0.timeline.log_writes.set(0, None);
+        if !self.0.flushes.is_awaited() {
+            self.0.timeline.log.stop(Stamp::now);
+        }
+    }
+}
+
 /// An append in progress.
 pub(crate) struct Append<'a, Id, K> {
-    shared: &'a ProbeState<Id, K>,
-    /// Counts the append as in progress until it is dropped.
-    write: Operation<'a>,
-    started: Stamp,
-    /// The sequence number by which `ClientWrites` tracks this append. `None` if no client write
-    /// was in progress, so there is nothing to track.
-    number: Option<u64>,
+    call: LogCall<'a, Id, K>,
+    started: Moment,
+    is_leader: bool,
     /// Whether the entries are durable when the log's `append` returns.
     is_durable_on_return: bool,
     first_index: Option<u64>,
@@ -156,122 +171,68 @@ impl<Id: NodeId, K> Append<'_, Id, K> {
     pub fn add_entry(&mut self, index: u64, bytes: impl FnOnce(&K) -> u64) {
         self.first_index.get_or_insert(index);
         self.entry_count += 1;
-        self.bytes += bytes(&self.shared.contents);
+        self.bytes += bytes(&self.call.0.contents);
     }
 
     #[inline]
     pub fn finish(self) {
-        let Append { shared, started, entry_count, .. } = self;
-        drop(self.write);
+        let Append { call: LogCall(shared), started, entry_count, is_leader, .. } = self;
+        let (timeline, started_at) = (&shared.timeline, Stamp::from_bits(started.at));
         let durable_at = self.is_durable_on_return.then(Stamp::now);
         if let Some(durable_at) = durable_at {
-            shared.metrics.log_append_duration.record(durable_at.ns_since(started));
+            timeline.log.stop(|| durable_at);
+            shared.metrics.log_append_duration.record(durable_at.ns_since(started_at));
         }
         let Some(first) = self.first_index else { return };
-        shared.append_history.lock().append(first, entry_count, self.bytes, started);
-        if let Some(number) = self.number {
-            let indexes = first..first + entry_count;
-            shared.client_writes.on_appended(number, indexes, started, durable_at);
+        shared.append_history.append(first, entry_count, self.bytes, started_at);
+        shared.direct_writes.on_appended(first, is_leader);
+        if !is_leader {
+            return timeline.on_following();
         }
-    }
-}
-
-/// Times appends from the request until the entries are durable. Created by
-/// `Probe::append_timer`.
-#[derive(Debug)]
-pub struct AppendTimer {
-    /// `None` if the probe is off.
-    metrics: Option<AppendMetrics>,
-}
-
-#[derive(Debug)]
-struct AppendMetrics {
-    durations: Histogram,
-    log_writes: Operations,
-    client_writes: Arc<ClientWrites>,
-}
-
-impl AppendTimer {
-    pub(crate) fn new<Id, K>(state: Option<&ProbeState<Id, K>>) -> AppendTimer {
-        let metrics = state.map(|state| AppendMetrics {
-            durations: state.metrics.log_append_duration.clone(),
-            log_writes: state.log_writes.clone(),
-            client_writes: state.client_writes.clone(),
-        });
-        AppendTimer { metrics }
-    }
-
-    /// Marks the start of an append, which then counts as in progress.
-    #[inline]
-    pub fn start(&mut self) -> Appending {
-        let Some(AppendMetrics { durations, log_writes, client_writes }) = &self.metrics else {
-            return Appending(None);
-        };
-        Appending(Some(BackgroundAppend {
-            durations: durations.clone(),
-            tracked_append: client_writes.current_append().map(|n| (client_writes.clone(), n)),
-            write: log_writes.start().into_owned(),
-        }))
-    }
-}
-
-/// An append in progress. Dropping it ends the append without recording its duration.
-#[derive(Debug)]
-pub struct Appending(Option<BackgroundAppend>);
-
-#[derive(Debug)]
-struct BackgroundAppend {
-    write: Operation<'static>,
-    durations: Histogram,
-    /// The tracker of the node's client writes, and the sequence number of this append. `None` if
-    /// no client write was in progress when the append started.
-    tracked_append: Option<(Arc<ClientWrites>, u64)>,
-}
-
-impl Appending {
-    /// Marks the entries as durable, and records the duration. Call this when the log's
-    /// durability guarantee is met, such as after `fsync`.
-    #[inline]
-    pub fn durable(self) {
-        let Some(BackgroundAppend { write, durations, tracked_append }) = self.0 else {
-            return;
-        };
-        if let Some((writes, number)) = tracked_append {
-            writes.on_durable(number);
+        // Each `ClientWrite` knows when it was proposed, and a direct write begins with its append.
+        let number = timeline.on_appended(first..first + entry_count, Some(started), started);
+        if let Some((number, durable_at)) = number.zip(durable_at) {
+            timeline.on_durable(number, durable_at);
         }
-        durations.record_duration(write.stop());
     }
 }
 
 /// The hooks that a state machine wrapper calls. They do nothing if the probe is off.
 pub(crate) struct MachineHooks<Id, K> {
     shared: Option<Arc<ProbeState<Id, K>>>,
+    /// The last index of the Raft snapshot that the state machine last returned.
+    own_snapshot: Option<u64>,
 }
 
 impl<Id: NodeId, K> MachineHooks<Id, K> {
     pub fn new(shared: Option<Arc<ProbeState<Id, K>>>) -> Self {
-        Self { shared }
+        Self { shared, own_snapshot: None }
     }
 
-    /// Called at startup with the last applied index and the membership of the state machine.
-    pub fn on_state_read(&self, applied: u64, roles: Roles<Id>) {
+    /// Called at startup with the membership of the state machine.
+    pub fn on_state_read(&self, roles: Roles<Id>) {
         if let Some(shared) = &self.shared {
             shared.set_initial_membership(roles);
-            shared.append_history.lock().skip_commits(applied);
         }
+    }
+
+    /// Called when the state machine has returned its Raft snapshot, which ends at `last_index`.
+    pub fn on_snapshot_read(&mut self, last_index: Option<u64>) {
+        self.own_snapshot = last_index;
     }
 
     /// Starts applying a batch. Returns `None` if nothing is being recorded.
     #[inline]
     pub fn start_apply(&mut self) -> Option<Apply<'_, Id, K>> {
         let shared = state_if_recording(&self.shared)?;
-        let is_leader = shared.elections.is_leader();
-        let committed_at = (is_leader && shared.has_proposal_times).then(Stamp::now);
+        let (is_leader, started) = (shared.elections.is_leader(), Stamp::now());
+        shared.timeline.applies.set(1, Some(started));
+        shared.timeline.machine.start(started);
         Some(Apply {
             shared,
-            apply: shared.applies.start(),
+            _in_progress: Applying(&shared.timeline),
+            started,
             is_leader,
-            committed_at,
             commands: 0,
             direct_commands: 0,
             last_index: None,
@@ -306,6 +267,11 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
         is_ok: bool,
     ) {
         let (Some(shared), Some(install)) = (&self.shared, install) else { return };
+        // A node that starts restores its state machine from its own snapshot. One from the leader
+        // is always newer.
+        if Some(last_index) <= self.own_snapshot {
+            return shared.set_initial_membership(roles);
+        }
         let outcome = if is_ok { Outcome::Ok } else { Outcome::Error };
         let group = tachometer_engine::group();
         group.add(shared.metrics.snapshot_transfers.at((Direction::Receive, outcome)), 1);
@@ -313,19 +279,28 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
             group.record(&shared.metrics.snapshot_apply_duration, install.stop().as_nanos() as u64);
             drop(group);
             shared.on_membership_applied(membership_index, roles);
-            shared.append_history.lock().skip_commits(last_index);
         }
+    }
+}
+
+/// Marks the state machine as idle when it is dropped.
+struct Applying<'a>(&'a Timeline);
+
+impl Drop for Applying<'_> {
+    #[inline]
+    fn drop(&mut self) {
+        self.0.applies.set(0, None);
+        self.0.machine.stop(Stamp::now);
     }
 }
 
 /// A batch of entries that is being applied.
 pub(crate) struct Apply<'a, Id, K> {
     shared: &'a ProbeState<Id, K>,
-    apply: Operation<'a>,
+    _in_progress: Applying<'a>,
+    started: Stamp,
     /// Only the leader records commits, so that each commit is counted once in the cluster.
     is_leader: bool,
-    /// The time of the commit. Set only on a leader whose entries have proposal timestamps.
-    committed_at: Option<Stamp>,
     commands: u64,
     /// The commands of the writes that did not pass through the wrapper of `Raft`.
     direct_commands: u64,
@@ -347,12 +322,13 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
         if self.is_leader {
             let commands = commands(&shared.contents);
             self.commands += commands;
-            if shared.client_writes.is_direct_write(index) {
+            if shared.direct_writes.contains(index) {
                 self.direct_commands += commands;
             }
-        }
-        if let Some(at) = self.committed_at {
-            proposed_at(&shared.contents, &Commit::new(&shared.metrics.commit_latency, at));
+            if shared.has_proposal_times {
+                let commit = Commit::new(&shared.metrics.commit_latency, self.started);
+                proposed_at(&shared.contents, &commit);
+            }
         }
     }
 
@@ -363,14 +339,18 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
 
     #[inline]
     pub fn finish(self) {
-        let Apply { shared, apply, commands, direct_commands, last_index, .. } = self;
+        let Apply { shared, started, commands, direct_commands, last_index, .. } = self;
+        let now = Stamp::now();
+        shared.timeline.machine.stop(|| now);
         if let Some(last_index) = last_index {
-            shared.client_writes.on_applied(last_index, direct_commands, &shared.metrics);
+            // Entries without commands, such as a new leader's first entry, are not writes.
+            shared.timeline.on_applied(last_index, now, direct_commands > 0);
+            shared.direct_writes.on_applied(direct_commands, &shared.metrics);
         }
         if commands > 0 {
             shared.metrics.commit_batch.record(commands);
         }
-        shared.metrics.apply_duration.record_duration(apply.stop());
+        shared.metrics.apply_duration.record(now.ns_since(started));
     }
 }
 

@@ -10,16 +10,19 @@
 mod calls;
 mod contents;
 mod elections;
+mod flushes;
 mod gauges;
 mod hooks;
 mod state;
+#[cfg(test)]
+mod tests;
 mod updater;
 mod writes;
 
 pub use contents::{Commit, Plain};
-pub use hooks::{AppendTimer, Appending};
+pub use flushes::{AppendTimer, Appending};
 
-pub(crate) use calls::{ALWAYS_TIMED, Call, Connection, Request, UNTIMED};
+pub(crate) use calls::{Call, Connection, Request};
 pub(crate) use elections::Vote;
 pub(crate) use gauges::{Report, Status, classify_failure};
 pub(crate) use hooks::{Append, Apply, LogHooks, MachineHooks, SnapshotBuild};
@@ -30,11 +33,8 @@ pub(crate) use writes::ClientWrite;
 use std::fmt::Display;
 use std::num::NonZeroU32;
 
-/// The sampling interval for timing append-entries RPCs.
-///
-/// One in `SAMPLE_EVERY` RPCs is timed. Its duration is recorded `SAMPLE_EVERY` times, to represent
-/// the untimed RPCs too.
-pub const SAMPLE_EVERY: NonZeroU32 = NonZeroU32::new(32).unwrap();
+/// One in this many append-entries RPCs is timed, which is every one.
+pub const SAMPLE_EVERY: NonZeroU32 = NonZeroU32::MIN;
 
 /// The trait bounds that both versions of openraft place on the ID of a node.
 pub(crate) trait NodeId: Clone + Ord + Display {}

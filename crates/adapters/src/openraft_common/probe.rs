@@ -6,10 +6,11 @@
 use super::api::{
     AsyncRuntime as _, Config, OptionalSend, OptionalSync, RaftTypeConfig, ServerState,
 };
-use super::{AppendTimer, Contents, Plain, ProbedNetwork};
+use super::{AppendTimer, Contents, FLUSH_BLOCKS_NODE, Plain, ProbedNetwork};
 #[allow(unused_imports, reason = "only used in a single-threaded build of openraft")]
 use crate::openraft_common::ThreadBound as _;
 use crate::openraft_common::{MaybeSend, ProbeState, Report, state_if_recording};
+use std::any::TypeId;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -48,8 +49,14 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// # Errors
     /// See [`RaftMetrics::register`].
     pub fn with_contents(registry: &Registry, node: C::NodeId, contents: K) -> Result<Self, Error> {
-        let shared = Arc::new(ProbeState::register(registry, node, contents, K::STAMPED)?);
-        Ok(Self { shared: Some(shared) })
+        let state = ProbeState::register(registry, node, contents, K::STAMPED, FLUSH_BLOCKS_NODE)?;
+        // `Plain` knows no sizes.
+        if TypeId::of::<K>() == TypeId::of::<Plain>() {
+            state.metrics.log_bytes.set(f64::NAN);
+            state.metrics.log_bytes.unregister();
+            state.metrics.append_entries_sent_bytes.unregister();
+        }
+        Ok(Self { shared: Some(Arc::new(state)) })
     }
 
     /// Creates a probe that records nothing, for applications in which metrics are optional.
@@ -93,7 +100,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// [`ProbedRaft::client_write`](super::ProbedRaft::client_write).
     pub fn metrics(&self) -> Option<&RaftMetrics> {
         let shared = self.shared.as_ref()?;
-        shared.client_writes.leave_counting_to_the_application();
+        shared.direct_writes.leave_counting_to_the_application();
         Some(&shared.metrics)
     }
 

@@ -3,15 +3,17 @@
 
 use super::NodeId;
 use super::elections::Elections;
+use super::flushes::Flushes;
 use super::updater::GaugeUpdates;
-use super::writes::ClientWrites;
+use super::writes::DirectWrites;
 use crate::consensus::NO_LEADER;
-use crate::consensus::append_history::AppendHistory;
+use crate::consensus::append_history::SharedHistory;
 use crate::consensus::condition::Condition;
 use crate::consensus::members::{Members, Roles, count_changes};
 use crate::consensus::operations::{
     APPLY, LOG_WRITE, NodeOperations, SNAPSHOT_BUILD, SNAPSHOT_INSTALL,
 };
+use crate::consensus::timeline::Timeline;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -31,18 +33,18 @@ pub(crate) struct ProbeState<Id, K> {
     is_paused: AtomicBool,
     /// Whether `contents` reports when entries were proposed.
     pub has_proposal_times: bool,
-    /// The client writes in progress.
-    pub client_writes: Arc<ClientWrites>,
-    pub log_writes: Operations,
-    pub applies: Operations,
+    pub timeline: Arc<Timeline>,
+    pub flushes: Arc<Flushes>,
     pub node: Id,
     pub contents: K,
     pub elections: Elections<Id>,
 
-    // Written for each entry or request.
+    pub direct_writes: DirectWrites,
     pub members: Members<Id>,
+
+    // Written for each entry.
     commit_index: AtomicU64,
-    pub append_history: Mutex<AppendHistory>,
+    pub append_history: SharedHistory,
 
     pub metrics: RaftMetrics,
     pub operations: NodeOperations<4>,
@@ -52,6 +54,8 @@ pub(crate) struct ProbeState<Id, K> {
     /// The roles in the last applied membership, and the log index of the latest membership whose
     /// changes were counted.
     applied_members: Mutex<(Roles<Id>, Option<u64>)>,
+    /// Whether a node has started with this probe.
+    has_started: AtomicBool,
     /// The index up to which this probe has counted committed entries. It starts at the last index
     /// that was in the log when the process started.
     last_counted_commit: AtomicU64,
@@ -68,22 +72,25 @@ pub(crate) struct ProbeState<Id, K> {
 }
 
 impl<Id: NodeId, K> ProbeState<Id, K> {
+    /// `flush_blocks_node` says whether this version of openraft waits for each append to be durable.
     pub fn register(
         registry: &Registry,
         node: Id,
         contents: K,
         has_proposal_times: bool,
+        flush_blocks_node: bool,
     ) -> Result<Self, Error> {
         let metrics = RaftMetrics::register(registry)?;
-        let (operations, [log_writes, applies, snapshot_installs, snapshot_builds]) =
+        let (operations, [log_writes, _, snapshot_installs, snapshot_builds]) =
             NodeOperations::register(
                 registry,
                 [LOG_WRITE, APPLY, SNAPSHOT_INSTALL, SNAPSHOT_BUILD],
             )?;
-        let recorder = operations.write_recorder()?;
-        let condition = Condition::register(registry, recorder.clone())?;
+        let condition = Condition::register(registry, operations.write_stages()?)?;
         condition.identify(&node);
-        let client_writes = Arc::new(ClientWrites::new(recorder));
+        let timeline = operations.new_timeline(condition.writes.clone());
+        let durations = metrics.log_append_duration.clone();
+        let flushes = Flushes::new(flush_blocks_node, timeline.clone(), log_writes, durations);
         metrics.current_leader.set(NO_LEADER);
         let members = Members::default();
         // Register the series of this node itself.
@@ -92,8 +99,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         Ok(Self {
             metrics,
             operations,
-            log_writes,
-            applies,
+            timeline,
+            flushes: Arc::new(flushes),
             condition,
             snapshot_installs,
             snapshot_builds,
@@ -102,8 +109,9 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             has_proposal_times,
             elections: Elections::default(),
             members,
-            append_history: Mutex::default(),
-            client_writes,
+            append_history: SharedHistory::default(),
+            direct_writes: DirectWrites::default(),
+            has_started: AtomicBool::new(false),
             applied_members: Mutex::default(),
             commit_index: AtomicU64::new(0),
             last_counted_commit: AtomicU64::new(0),
@@ -138,8 +146,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         }
         // Responses and commits are not timed during a pause. Restart both measurements, so that
         // the pause counts neither as waiting for a peer nor as commit latency.
-        self.members.for_each_peer(|peer| peer.response_timer.on_response());
-        self.append_history.lock().skip_commits(self.commit_index());
+        self.members.for_each_peer(|peer| peer.link.timer.on_response(Stamp::now()));
+        self.timeline.on_following();
         // Relaxed: see `is_paused`.
         self.is_paused.store(is_paused, Ordering::Relaxed);
     }
@@ -165,16 +173,14 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 
     /// Called when a node starts with entries up to `index` in its log. On the probe's first start,
-    /// these entries are excluded from the committed count: openraft reports them again, although
-    /// most were committed earlier.
-    pub fn exclude_existing_entries(&self, index: u64) {
-        // Relaxed: see `count_committed`.
-        let _ = self.last_counted_commit.compare_exchange(
-            0,
-            index,
-            Ordering::Relaxed,
-            Ordering::Relaxed,
-        );
+    /// these entries count neither as commits nor as changes of the membership: openraft reports
+    /// them again, although most were committed earlier.
+    pub fn exclude_existing_entries(&self, index: Option<u64>) {
+        // Relaxed: nodes start one after the other, and see `count_committed`.
+        if !self.has_started.swap(true, Ordering::Relaxed) {
+            self.last_counted_commit.fetch_max(index.unwrap_or(0), Ordering::Relaxed);
+            self.applied_members.lock().1 = index;
+        }
     }
 
     /// Returns the index of the last entry counted as committed, shared by all probes that observe
@@ -262,10 +268,10 @@ mod tests {
     #[test]
     fn resuming_a_probe_that_is_not_paused_changes_nothing() {
         let registry = Registry::new();
-        let state = ProbeState::<u64, ()>::register(&registry, 1, (), false).unwrap();
+        let state = ProbeState::<u64, ()>::register(&registry, 1, (), false, false).unwrap();
         let member = state.members.get_or_register(&state.metrics, &2);
         let peer = member.peer(&state.metrics, &2_u64);
         state.set_paused(false);
-        assert!(!peer.response_timer.has_responded());
+        assert!(!peer.link.timer.has_responded());
     }
 }

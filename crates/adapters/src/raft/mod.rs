@@ -64,6 +64,11 @@
 //!
 //! A group may stop ticking while it is idle. Time without ticks does not count as waiting for a
 //! follower's response, so an idle group fires no alert.
+//!
+//! # Cost
+//!
+//! The methods that a write passes take no lock. They allocate only while the backlog of requests or
+//! `Ready`s is longer than ever before. `tick`, elections and membership changes lock and allocate.
 
 mod node;
 mod observer;
@@ -72,13 +77,14 @@ mod requests;
 
 pub use node::ProbedNode;
 
+use crate::consensus::append_history::SharedHistory;
 use crate::consensus::condition::Condition;
 use crate::consensus::members::Members;
 use crate::consensus::operations::{APPLY, LOG_WRITE, NodeOperations, READY, SNAPSHOT_INSTALL};
-use crate::consensus::writes::WriteRecorder;
 use observer::{Observer, RetainedState};
 use raft::{RawNode, Storage};
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use tachometer_catalogue::raft::RaftMetrics;
 use tachometer_engine::Unregister as _;
 use tachometer_engine::adapter::add_weak_collector;
@@ -102,15 +108,13 @@ pub struct Probe {
 /// The state of a probe that outlives a restart of its node.
 struct Shared {
     retained: Mutex<RetainedState>,
+    /// The index of the last entry that was counted as committed. Relaxed: it guards no other data.
+    last_counted_commit: AtomicU64,
+    append_history: SharedHistory,
     members: Members<u64>,
     condition: Condition,
     operations: NodeOperations<4>,
-    /// Tracks the `Ready`s that are not advanced yet, and the calls into `RawNode` in progress.
-    readies: Operations,
-    log_writes: Operations,
-    applies: Operations,
     snapshot_installs: Operations,
-    writes: Arc<WriteRecorder>,
 }
 
 impl Shared {
@@ -134,18 +138,15 @@ impl Probe {
     pub fn register(registry: &Registry) -> Result<Probe, Error> {
         let metrics = RaftMetrics::register(registry)?;
         metrics.current_leader.set(crate::consensus::NO_LEADER);
-        let (operations, [readies, log_writes, applies, snapshot_installs]) =
+        let (operations, [.., snapshot_installs]) =
             NodeOperations::register(registry, [READY, LOG_WRITE, APPLY, SNAPSHOT_INSTALL])?;
-        let writes = operations.write_recorder()?;
         let shared = Arc::new(Shared {
-            condition: Condition::register(registry, writes.clone())?,
-            writes,
+            condition: Condition::register(registry, operations.write_stages()?)?,
+            last_counted_commit: AtomicU64::new(0),
+            append_history: SharedHistory::default(),
             retained: Mutex::default(),
             members: Members::default(),
             operations,
-            readies,
-            log_writes,
-            applies,
             snapshot_installs,
         });
         let collector = add_weak_collector(registry, &shared, Shared::publish);

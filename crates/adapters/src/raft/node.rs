@@ -9,6 +9,7 @@ use std::fmt;
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 use tachometer_catalogue::raft::SnapshotTrigger;
+use tachometer_engine::Stamp;
 
 /// A wrapper around `RawNode` that records its metrics. Created by
 /// [`Probe::follow`](super::Probe::follow).
@@ -23,15 +24,17 @@ pub struct ProbedNode<T: Storage> {
 impl<T: Storage> ProbedNode<T> {
     /// Advances the logical clock by one tick, and updates the gauges.
     pub fn tick(&mut self) -> bool {
-        let has_ready = self.observer.run_tracked(|| self.node.tick());
-        self.observer.on_tick(&mut self.node.raft);
+        let now = Stamp::now();
+        let has_ready = self.observer.run_tracked(now, || self.node.tick());
+        self.observer.on_tick(&mut self.node.raft, now);
         has_ready
     }
 
     /// Starts an election.
     pub fn campaign(&mut self) -> Result<()> {
-        let result = self.observer.run_tracked(|| self.node.campaign());
-        self.observer.record_changes(&mut self.node.raft);
+        let now = Stamp::now();
+        let result = self.observer.run_tracked(now, || self.node.campaign());
+        self.observer.record_changes(&mut self.node.raft, now);
         result
     }
 
@@ -41,9 +44,10 @@ impl<T: Storage> ProbedNode<T> {
             let entry_count = message.get_entries().len() as u64;
             return self.track_proposal(entry_count, |node| node.step(message));
         }
-        self.observer.on_message_received(&self.node.raft, &message);
-        let result = self.observer.run_tracked(|| self.node.step(message));
-        self.observer.record_changes(&mut self.node.raft);
+        let now = Stamp::now();
+        self.observer.on_message_received(&self.node.raft, &message, now);
+        let result = self.observer.run_tracked(now, || self.node.step(message));
+        self.observer.record_changes(&mut self.node.raft, now);
         result
     }
 
@@ -84,9 +88,10 @@ impl<T: Storage> ProbedNode<T> {
         propose: impl FnOnce(&mut RawNode<T>) -> Result<()>,
     ) -> Result<()> {
         let previous_last_index = self.node.raft.raft_log.last_index();
-        let result = self.observer.run_tracked(|| propose(&mut self.node));
+        let now = Stamp::now();
+        let result = self.observer.run_tracked(now, || propose(&mut self.node));
         match result {
-            Ok(()) => self.observer.on_proposal_accepted(&self.node.raft, previous_last_index),
+            Ok(()) => self.observer.on_proposal_accepted(&self.node.raft, previous_last_index, now),
             Err(_) => self.observer.on_proposal_refused(entry_count),
         }
         result
@@ -94,61 +99,65 @@ impl<T: Storage> ProbedNode<T> {
 
     /// Applies a committed change of the membership.
     pub fn apply_conf_change(&mut self, change: &impl ConfChangeI) -> Result<ConfState> {
-        let result = self.observer.run_tracked(|| self.node.apply_conf_change(change));
-        self.observer.on_reconfigured(&mut self.node.raft);
+        let result =
+            self.observer.run_tracked(Stamp::now(), || self.node.apply_conf_change(change));
+        self.observer.on_change_applied(&mut self.node.raft);
         result
     }
 
     /// Returns the work that the application has to do.
     pub fn ready(&mut self) -> Ready {
-        let ready = self.observer.run_tracked(|| self.node.ready());
+        let ready = self.observer.run_tracked(Stamp::now(), || self.node.ready());
         self.observer.on_ready(&mut self.node.raft, &ready);
         ready
     }
 
     /// Reports that `ready` is persisted and its committed entries are applied.
     pub fn advance(&mut self, ready: Ready) -> LightReady {
-        self.observer.on_advanced();
-        self.observer.on_persisted(ready.number());
-        let light_ready = self.observer.run_tracked(|| self.node.advance(ready));
-        self.observer.on_applied(&self.node.raft);
-        self.observer.on_light_ready(&self.node.raft, &light_ready);
+        let now = Stamp::now();
+        self.observer.on_advanced(|| now);
+        self.observer.on_persisted(ready.number(), now);
+        let light_ready = self.observer.run_tracked(now, || self.node.advance(ready));
+        self.observer.on_applied(&self.node.raft, || now);
+        self.observer.on_light_ready(&self.node.raft, &light_ready, now);
         light_ready
     }
 
     /// Reports that `ready` is persisted.
     pub fn advance_append(&mut self, ready: Ready) -> LightReady {
-        self.observer.on_advanced();
-        self.observer.on_persisted(ready.number());
-        let light_ready = self.observer.run_tracked(|| self.node.advance_append(ready));
-        self.observer.on_light_ready(&self.node.raft, &light_ready);
+        let now = Stamp::now();
+        self.observer.on_advanced(|| now);
+        self.observer.on_persisted(ready.number(), now);
+        let light_ready = self.observer.run_tracked(now, || self.node.advance_append(ready));
+        self.observer.on_light_ready(&self.node.raft, &light_ready, now);
         light_ready
     }
 
     /// Reports that the updates in `ready` can be read from the storage, and are being persisted in
     /// the background.
     pub fn advance_append_async(&mut self, ready: Ready) {
-        self.observer.on_advanced();
+        self.observer.on_advanced(Stamp::now);
         self.node.advance_append_async(ready);
     }
 
     /// Reports that the `Ready`s up to `number` are persisted, after `advance_append_async`.
     pub fn on_persist_ready(&mut self, number: u64) {
-        self.observer.on_persisted(number);
-        self.observer.run_tracked(|| self.node.on_persist_ready(number));
-        self.observer.record_changes(&mut self.node.raft);
+        let now = Stamp::now();
+        self.observer.on_persisted(number, now);
+        self.observer.run_tracked(now, || self.node.on_persist_ready(number));
+        self.observer.record_changes(&mut self.node.raft, now);
     }
 
     /// Reports that the application has applied all committed entries that it has received.
     pub fn advance_apply(&mut self) {
         self.node.advance_apply();
-        self.observer.on_applied(&self.node.raft);
+        self.observer.on_applied(&self.node.raft, Stamp::now);
     }
 
     /// Reports that the entries up to the index `applied` are applied.
     pub fn advance_apply_to(&mut self, applied: u64) {
         self.node.advance_apply_to(applied);
-        self.observer.on_applied(&self.node.raft);
+        self.observer.on_applied(&self.node.raft, Stamp::now);
     }
 
     /// Reports that the last message to the peer `id` could not be sent.

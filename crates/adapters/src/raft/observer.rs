@@ -4,29 +4,28 @@
 
 mod elections;
 mod gauges;
+mod work;
 
 use super::Probe;
 use super::proposals::Proposals;
 use super::requests::Requests;
-use crate::consensus::append_history::AppendHistory;
 use crate::consensus::member::Member;
 use crate::consensus::members::{Roles, count_changes};
-use crate::consensus::writes::Batches;
+use crate::consensus::stages::Moment;
+use crate::consensus::timeline::Timeline;
 use elections::{Campaign, ElectionState, Leadership};
-use raft::eraftpb::{Entry, Message, MessageType};
+use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 use raft::util::entry_approximate_size;
 use raft::{INVALID_ID, LightReady, Raft, Ready, SnapshotStatus, StateRole, Storage};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::ops::Range;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use tachometer_catalogue::raft::{Direction, Outcome, RaftMetrics, Rejection, Rpc, RpcError};
-use tachometer_engine::{Operation, Stamp};
+use tachometer_engine::Stamp;
+use work::Work;
 
 /// The default proposal timeout, in election timeouts.
 const ELECTION_TIMEOUTS_PER_PROPOSAL: u64 = 5;
-
-/// The maximum number of batches that are timed while they wait to be applied.
-const MAX_UNAPPLIED_BATCHES: usize = 1_024;
 
 /// The state that a [`Probe`] keeps across restarts of its node.
 #[derive(Default)]
@@ -34,11 +33,10 @@ pub(super) struct RetainedState {
     /// The number of nodes that the probe has followed. A new node may start before its predecessor
     /// is dropped, so an observer uses this number to tell whether its node is still the newest.
     nodes_started: u64,
-    /// The index of the last entry that was counted as committed.
-    last_counted_commit: u64,
     /// The last term for which a leader change was counted.
     last_leader_term: u64,
-    append_history: AppendHistory,
+    /// The membership changes up to this index were applied before the current node started.
+    last_applied_before: u64,
 }
 
 /// The series and the pending requests of one member of the group, which can be this node.
@@ -47,15 +45,6 @@ struct TrackedMember {
     requests: Requests,
     /// The tick of the member's last response.
     last_response_tick: Option<u64>,
-}
-
-/// A `Ready` that is not persisted yet.
-struct UnpersistedReady {
-    /// The value of `Ready::number`.
-    number: u64,
-    write: Operation<'static>,
-    /// The index of the last entry in the `Ready`, or `None` if the `Ready` has a snapshot.
-    last_entry: Option<u64>,
 }
 
 /// Records the events of one node, from `Probe::follow` until the node is dropped.
@@ -75,24 +64,22 @@ pub(super) struct Observer {
     campaign: Option<Campaign>,
     leadership: Option<Leadership>,
     proposals: Proposals,
-    /// The indexes and proposal times of the uncommitted entries that this node appended as the
-    /// leader. Used for the commit latency.
-    uncommitted: VecDeque<(Range<u64>, Stamp)>,
-    /// The stage times of the proposals that this node appended as the leader. They are kept until
-    /// the proposals are applied.
-    batches: Batches,
-    /// The time of the first proposal that is not in a `Ready` yet.
-    proposed_at: Option<Stamp>,
+    timeline: Arc<Timeline>,
+    work: Work,
+    /// The moment of the first proposal that is not in a `Ready` yet.
+    proposed: Option<Moment>,
+    /// The index after the last entry that a `Ready` has had.
+    log_end: u64,
+    /// The index of the last entry that the application has reported as applied.
+    applied_index: u64,
+    /// The membership changes up to this index are only replayed.
+    replayed_index: u64,
+    /// The number of replayed membership changes that the application has yet to apply.
+    replayed_changes: usize,
     /// The commit index when commits were last counted.
     commit_index: u64,
     /// The index of the last entry that was removed by compaction or replaced by a snapshot.
     purged_index: u64,
-    /// Counts the current `Ready` as in progress until the application advances it.
-    current_ready: Option<Operation<'static>>,
-    unpersisted: VecDeque<UnpersistedReady>,
-    /// The batches of committed entries that are not applied yet, each with its last index and the
-    /// operation that times it.
-    unapplied: VecDeque<(u64, Operation<'static>)>,
 }
 
 fn roles_of<T: Storage>(raft: &Raft<T>) -> Roles<u64> {
@@ -135,18 +122,20 @@ fn get_or_insert_member<'a>(
 impl Observer {
     pub(super) fn new<T: Storage>(probe: Probe, raft: &mut Raft<T>) -> Observer {
         let (first, last) = (raft.raft_log.first_index(), raft.raft_log.last_index());
-        let start_number = {
-            let mut retained = probe.shared.retained.lock();
+        let shared = &probe.shared;
+        let (start_number, replayed_index) = {
+            let mut retained = shared.retained.lock();
             if retained.nodes_started == 0 {
-                // Commits and leader changes from before the process started are not counted.
-                retained.last_counted_commit = last;
+                // Commits and changes from before the process started are not counted.
+                shared.last_counted_commit.store(last, Relaxed);
                 retained.last_leader_term = raft.term;
+                retained.last_applied_before = raft.raft_log.committed;
             }
-            let entry_bytes = size_of::<Entry>() as u64;
-            retained.append_history.start_with_entries(first..last + 1, entry_bytes, Stamp::now());
             retained.nodes_started += 1;
-            retained.nodes_started
+            (retained.nodes_started, retained.last_applied_before)
         };
+        shared.append_history.lock().start_with_entries(first..last + 1, Stamp::now());
+        let timeline = shared.operations.new_timeline(shared.condition.writes.clone());
         probe.shared.condition.identify(&raft.id);
         let mut observer = Observer {
             probe,
@@ -164,16 +153,17 @@ impl Observer {
             campaign: None,
             leadership: None,
             proposals: Proposals::default(),
-            uncommitted: VecDeque::new(),
-            batches: Batches::default(),
-            proposed_at: None,
+            work: Work::new(timeline.clone()),
+            timeline,
+            proposed: None,
+            log_end: last + 1,
+            applied_index: raft.raft_log.applied,
+            replayed_index,
+            replayed_changes: 0,
             commit_index: 0,
-            current_ready: None,
             purged_index: first - 1,
-            unpersisted: VecDeque::new(),
-            unapplied: VecDeque::new(),
         };
-        observer.record_changes(raft);
+        observer.record_changes(raft, Stamp::now());
         observer.publish(raft);
         observer
     }
@@ -182,17 +172,17 @@ impl Observer {
         &self.probe.metrics
     }
 
-    /// Runs a `RawNode` method, and counts it as a `ready` operation in progress. This reveals a
-    /// stall if the method hangs while reading the storage.
-    pub(super) fn run_tracked<R>(&self, call: impl FnOnce() -> R) -> R {
-        let _call = self.probe.shared.readies.start();
-        call()
+    /// Runs a `RawNode` method, and counts it as a `ready` operation in progress from `now` on. This
+    /// reveals a stall if the method hangs while reading the storage.
+    #[inline]
+    pub(super) fn run_tracked<R>(&self, now: Stamp, call: impl FnOnce() -> R) -> R {
+        self.work.run_call(now, call)
     }
 
     /// Called after each tick. Times out old proposals and requests, and sets the gauges.
-    pub(super) fn on_tick<T: Storage>(&mut self, raft: &mut Raft<T>) {
+    pub(super) fn on_tick<T: Storage>(&mut self, raft: &mut Raft<T>, now: Stamp) {
         self.tick += 1;
-        self.record_changes(raft);
+        self.record_changes(raft, now);
         let metrics = &self.probe.metrics;
         let election_ticks = raft.election_timeout() as u64;
         let proposal_timeout =
@@ -202,42 +192,31 @@ impl Observer {
             if let Some(peer) = series.peer.get() {
                 requests.expire(&peer.metrics, self.tick.saturating_sub(election_ticks));
                 if self.leadership.is_some() {
-                    peer.response_timer.on_tick();
+                    peer.link.timer.on_tick();
                 }
             }
         }
-        self.end_bypassed_operations(raft);
+        self.applied_index = raft.raft_log.applied;
+        self.work.end_bypassed(raft.raft_log.persisted, self.purged_index, self.applied_index, now);
         self.publish(raft);
-    }
-
-    /// Ends the operations whose completion the application reported directly to the `RawNode`,
-    /// bypassing the wrapper. These operations would otherwise look stalled.
-    fn end_bypassed_operations<T: Storage>(&mut self, raft: &Raft<T>) {
-        let log = &raft.raft_log;
-        self.current_ready = None;
-        let is_done = |ready: &UnpersistedReady| match ready.last_entry {
-            Some(last) => last <= log.persisted,
-            // The `Ready` has a snapshot, which ends at the index `self.purged_index`. If a later
-            // entry has been persisted, then so has the snapshot.
-            None => self.purged_index < log.persisted,
-        };
-        let done_count = self.unpersisted.iter().take_while(|ready| is_done(ready)).count();
-        self.unpersisted.drain(..done_count);
-        self.unapplied.drain(..self.unapplied.partition_point(|(last, _)| *last <= log.applied));
-        self.batches.drain_applied(log.applied, |_, _| ());
     }
 
     /// Records elections, leader changes and commits. Called after every method that can cause such
     /// an event, because a leader can commit entries and be deposed between two `Ready`s.
-    pub(super) fn record_changes<T: Storage>(&mut self, raft: &mut Raft<T>) {
+    pub(super) fn record_changes<T: Storage>(&mut self, raft: &mut Raft<T>, now: Stamp) {
         self.count_elections(raft);
         if raft.raft_log.committed > self.commit_index {
-            self.count_commits(raft);
+            self.count_commits(raft, now);
         }
     }
 
     /// Called before `message` is passed to `RawNode::step`.
-    pub(super) fn on_message_received<T: Storage>(&mut self, raft: &Raft<T>, message: &Message) {
+    pub(super) fn on_message_received<T: Storage>(
+        &mut self,
+        raft: &Raft<T>,
+        message: &Message,
+        now: Stamp,
+    ) {
         let metrics = &self.probe.metrics;
         let kind = message.get_msg_type();
         let from = message.from;
@@ -258,16 +237,17 @@ impl Observer {
         // still sends requests, such as vote requests.
         if is_response(kind) {
             member.last_response_tick = Some(self.tick);
-            peer.response_timer.on_response();
+            peer.link.timer.on_response(now);
         }
         if is_append {
             return peer.metrics.append_entries_received.inc();
         }
-        if let Some(duration_ns) = member.requests.on_received(message, metrics, &peer.metrics) {
+        if let Some(duration_ns) = member.requests.on_received(message, metrics, &peer.metrics, now)
+        {
             peer.link.on_round_trip(duration_ns);
         }
         if kind == MessageType::MsgAppendResponse && !message.reject && message.term == raft.term {
-            peer.link.on_acknowledged(message.index);
+            peer.link.on_acknowledged(message.index, now);
         }
         if let Some(campaign) = &mut self.campaign
             && kind == MessageType::MsgRequestVoteResponse
@@ -285,11 +265,12 @@ impl Observer {
         &mut self,
         raft: &Raft<T>,
         previous_last_index: u64,
+        now: Stamp,
     ) {
         let last_index = raft.raft_log.last_index();
         if last_index > previous_last_index {
             self.proposals.add(previous_last_index + 1..last_index + 1, raft.term, self.tick);
-            self.proposed_at.get_or_insert_with(Stamp::now);
+            self.proposed.get_or_insert_with(|| self.timeline.moment(now));
         }
     }
 
@@ -297,67 +278,81 @@ impl Observer {
         self.metrics().proposals.at(Outcome::Error).add(entries);
     }
 
+    /// Called when the application has applied a committed change of the membership.
+    pub(super) fn on_change_applied<T: Storage>(&mut self, raft: &mut Raft<T>) {
+        if self.replayed_changes > 0 {
+            self.replayed_changes -= 1;
+            self.roles = roles_of(raft);
+        }
+        self.on_reconfigured(raft);
+    }
+
     /// Called when the membership may have changed.
-    pub(super) fn on_reconfigured<T: Storage>(&mut self, raft: &mut Raft<T>) {
+    fn on_reconfigured<T: Storage>(&mut self, raft: &mut Raft<T>) {
         let old_roles = std::mem::replace(&mut self.roles, roles_of(raft));
         self.voter_sets = voter_sets_of(raft);
         count_changes(&self.probe.metrics, &old_roles, &self.roles);
-        self.record_changes(raft);
+        self.record_changes(raft, Stamp::now());
         self.publish(raft);
     }
 
     /// Called with each new `Ready`. Records its entries, snapshot and messages, and starts timing
     /// the work that the application has to do.
     pub(super) fn on_ready<T: Storage>(&mut self, raft: &mut Raft<T>, ready: &Ready) {
-        self.record_changes(raft);
         let now = Stamp::now();
+        self.record_changes(raft, now);
         let entries = ready.entries();
 
         let has_snapshot = !ready.snapshot().is_empty();
         if has_snapshot {
             let index = ready.snapshot().get_metadata().index;
             // The snapshot replaces the whole log, so the log is now empty.
-            self.probe.shared.retained.lock().append_history.start_with_entries(0..0, 0, now);
+            self.log_end = index + 1;
+            self.probe.shared.append_history.lock().start_with_entries(index + 1..index + 1, now);
             self.purged_index = index;
             self.metrics().snapshot_index.set(index as f64);
             self.on_reconfigured(raft);
         }
 
-        let has_proposals = self.proposed_at.is_some();
-        let proposed_at = self.proposed_at.take().unwrap_or(now);
+        let proposed = self.proposed.take();
+        let mut append = None;
         if let Some(first) = entries.first() {
-            let history = &mut self.probe.shared.retained.lock().append_history;
-            history.truncate(first.index);
+            let history = &self.probe.shared.append_history;
+            if first.index < self.log_end {
+                history.lock().truncate(first.index);
+            }
+            self.log_end = first.index + entries.len() as u64;
+            let proposed_at = proposed.map_or(now, |proposed| Stamp::from_bits(proposed.at));
             history.append(first.index, entries.len() as u64, bytes_of(entries), proposed_at);
             if raft.state == StateRole::Leader {
-                let indexes = first.index..first.index + entries.len() as u64;
-                if has_proposals {
-                    self.batches.append(ready.number(), indexes.clone(), proposed_at, now);
-                }
-                self.uncommitted.push_back((indexes, proposed_at));
+                let appended = self.timeline.moment(now);
+                append = self.timeline.on_appended(first.index..self.log_end, proposed, appended);
             }
         }
 
-        let shared = &self.probe.shared;
-        if has_snapshot || !entries.is_empty() {
-            let writes = if has_snapshot { &shared.snapshot_installs } else { &shared.log_writes };
-            let last_entry =
-                if has_snapshot { None } else { entries.last().map(|entry| entry.index) };
-            let number = ready.number();
-            let write = writes.start().into_owned();
-            self.unpersisted.push_back(UnpersistedReady { number, write, last_entry });
+        if has_snapshot {
+            let install = self.probe.shared.snapshot_installs.start().into_owned();
+            self.work.start_install(ready.number(), install);
+        } else {
+            let last_index = entries.last().map(|entry| entry.index);
+            self.work.start_ready(ready.number(), last_index, append, now);
         }
-        // Do not count a `Ready` with a snapshot as a `ready` operation. It may take much longer
-        // than other `Ready`s, and would look stalled.
-        self.current_ready = (!has_snapshot).then(|| shared.readies.start().into_owned());
         self.on_messages_sent(ready.messages(), now);
         self.on_messages_sent(ready.persisted_messages(), now);
-        self.record_entries_to_apply(raft, ready.committed_entries());
+        self.record_entries_to_apply(raft, ready.committed_entries(), now);
     }
 
-    pub(super) fn on_light_ready<T: Storage>(&mut self, raft: &Raft<T>, ready: &LightReady) {
-        self.on_messages_sent(ready.messages(), Stamp::now());
-        self.record_entries_to_apply(raft, ready.committed_entries());
+    /// `advanced_at` is when the call that returned `ready` began.
+    pub(super) fn on_light_ready<T: Storage>(
+        &mut self,
+        raft: &Raft<T>,
+        ready: &LightReady,
+        advanced_at: Stamp,
+    ) {
+        let is_empty = ready.messages().is_empty() && ready.committed_entries().is_empty();
+        let now = if is_empty { advanced_at } else { Stamp::now() };
+        self.on_messages_sent(ready.messages(), now);
+        self.record_entries_to_apply(raft, ready.committed_entries(), now);
     }
 
     /// Counts outgoing messages, and adds the requests among them to the pending requests.
@@ -381,14 +376,19 @@ impl Observer {
     }
 
     /// Records committed entries that the application is given to apply.
-    fn record_entries_to_apply<T: Storage>(&mut self, raft: &Raft<T>, entries: &[Entry]) {
-        self.count_commits(raft);
+    fn record_entries_to_apply<T: Storage>(
+        &mut self,
+        raft: &Raft<T>,
+        entries: &[Entry],
+        now: Stamp,
+    ) {
+        self.count_commits(raft, now);
         self.publish_indexes(raft);
         let Some(last) = entries.last() else { return };
-        // The queue must stay bounded even if the application never reports what it has applied.
-        if self.unapplied.len() < MAX_UNAPPLIED_BATCHES {
-            self.unapplied.push_back((last.index, self.probe.shared.applies.start().into_owned()));
-        }
+        self.work.start_apply(last.index, now);
+        let replayed = entries.iter().take_while(|entry| entry.index <= self.replayed_index);
+        self.replayed_changes +=
+            replayed.filter(|entry| entry.get_entry_type() != EntryType::EntryNormal).count();
         // Only the leader records batch sizes, so that each commit is counted once in the cluster.
         if raft.state == StateRole::Leader {
             self.metrics().commit_batch.record(entries.len() as u64);
@@ -396,67 +396,38 @@ impl Observer {
     }
 
     /// Counts the newly committed entries, and records the outcome and latency of their proposals.
-    fn count_commits<T: Storage>(&mut self, raft: &Raft<T>) {
-        let metrics = &self.probe.metrics;
+    fn count_commits<T: Storage>(&mut self, raft: &Raft<T>, now: Stamp) {
+        let Probe { metrics, shared, .. } = &self.probe;
         let log = &raft.raft_log;
         if log.committed > self.commit_index {
-            let last_counted_commit = &mut self.probe.shared.retained.lock().last_counted_commit;
-            metrics.entries_committed.add(log.committed.saturating_sub(*last_counted_commit));
-            *last_counted_commit = log.committed.max(*last_counted_commit);
-            if !self.batches.is_empty() {
-                let now = Stamp::now();
-                if let Some(since) = self.batches.on_committed(log.committed, now) {
-                    self.probe.shared.members.charge_quorum_wait(log.committed, since, now);
-                }
+            let counted = shared.last_counted_commit.load(Relaxed);
+            metrics.entries_committed.add(log.committed.saturating_sub(counted));
+            shared.last_counted_commit.store(log.committed.max(counted), Relaxed);
+            let record = |latency_ns, entries| metrics.commit_latency.record_n(latency_ns, entries);
+            if let Some(wait) = self.timeline.on_committed(log.committed, now, record) {
+                shared.members.charge_quorum_wait(log.committed, wait);
             }
+            self.proposals.count_outcomes(metrics, log.committed, |index| log.term(index).ok());
         }
         self.commit_index = log.committed;
-
-        self.proposals.count_outcomes(metrics, log.committed, |index| log.term(index).ok());
-        while let Some((indexes, proposed_at)) = self.uncommitted.front_mut()
-            && indexes.start <= log.committed
-        {
-            let end = indexes.end.min(log.committed + 1);
-            metrics.commit_latency.record_n(proposed_at.elapsed_ns(), end - indexes.start);
-            indexes.start = end;
-            if indexes.is_empty() {
-                self.uncommitted.pop_front();
-            }
-        }
     }
 
     /// Called when the application passes a `Ready` to one of the `advance` methods.
-    pub(super) fn on_advanced(&mut self) {
-        self.current_ready = None;
+    pub(super) fn on_advanced(&mut self, now: impl FnOnce() -> Stamp) {
+        self.work.end_ready(now);
     }
 
     /// Called when the `Ready`s up to `number` are persisted.
-    pub(super) fn on_persisted(&mut self, number: u64) {
-        if !self.batches.is_empty() {
-            self.batches.on_durable(number, Stamp::now());
-        }
-        let metrics = &self.probe.metrics;
-        let done_count = self.unpersisted.partition_point(|ready| ready.number <= number);
-        for ready in self.unpersisted.drain(..done_count) {
-            let duration = ready.write.stop();
-            if ready.last_entry.is_none() {
-                metrics.snapshot_transfers.at((Direction::Receive, Outcome::Ok)).inc();
-                metrics.snapshot_apply_duration.record_duration(duration);
-            } else {
-                metrics.log_append_duration.record_duration(duration);
-            }
-        }
+    pub(super) fn on_persisted(&mut self, number: u64, now: Stamp) {
+        self.work.on_persisted(number, now, &self.probe.metrics);
     }
 
     /// Called after the application reported entries as applied.
-    pub(super) fn on_applied<T: Storage>(&mut self, raft: &Raft<T>) {
-        let done_count = self.unapplied.partition_point(|(last, _)| *last <= raft.raft_log.applied);
-        for (_, apply) in self.unapplied.drain(..done_count) {
-            self.probe.metrics.apply_duration.record_duration(apply.stop());
+    pub(super) fn on_applied<T: Storage>(&mut self, raft: &Raft<T>, now: impl FnOnce() -> Stamp) {
+        if raft.raft_log.applied != self.applied_index {
+            self.applied_index = raft.raft_log.applied;
+            self.work.on_applied(self.applied_index, now(), Some(&self.probe.metrics));
         }
-        let writes = &self.probe.shared.writes;
-        self.batches
-            .drain_applied(raft.raft_log.applied, |times, index| writes.record(times, index));
         self.publish_indexes(raft);
     }
 
@@ -486,7 +457,10 @@ impl Drop for Observer {
         // Count all outstanding proposals as errors.
         self.proposals.expire(&self.probe.metrics, u64::MAX);
         // If the probe already follows a newer node, the gauges belong to that node.
-        if self.probe.shared.retained.lock().nodes_started == self.start_number {
+        let mut retained = self.probe.shared.retained.lock();
+        retained.last_applied_before = retained.last_applied_before.max(self.applied_index);
+        if retained.nodes_started == self.start_number {
+            self.work.clear();
             self.probe.shared.members.publish_stopped(&self.probe.metrics);
             self.probe.shared.condition.on_stopped();
             self.probe.shared.publish();

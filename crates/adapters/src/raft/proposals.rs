@@ -5,8 +5,13 @@ use std::ops::Range;
 use tachometer_catalogue::raft::{Outcome, RaftMetrics};
 
 /// The proposals without an outcome, oldest first.
-#[derive(Default)]
 pub(super) struct Proposals(VecDeque<Batch>);
+
+impl Default for Proposals {
+    fn default() -> Self {
+        Proposals(VecDeque::with_capacity(4))
+    }
+}
 
 /// Consecutive entries that were proposed in one term, during one tick of the node's logical clock.
 struct Batch {

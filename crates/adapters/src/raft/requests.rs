@@ -2,10 +2,12 @@
 //!
 //! Messages have no IDs, so a response is matched by the fields that it echoes from its request.
 //! Every lookup takes logarithmic time, because an outage under load leaves thousands of requests
-//! waiting.
+//! waiting. The requests are in sorted queues instead of trees, so that adding one does not allocate.
+//! Most are added at the back and removed from the front, which moves no others.
 
+use crate::consensus::running_ns;
 use raft::eraftpb::{Message, MessageType};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::VecDeque;
 use std::hash::BuildHasher as _;
 use tachometer_catalogue::raft::{PeerMetrics, RaftMetrics, Rpc, RpcError};
 use tachometer_engine::Stamp;
@@ -14,23 +16,34 @@ use tachometer_engine::Stamp;
 /// time out. Requests normally expire when the node ticks, so this bounds memory if ticks stop.
 const MAX_PENDING: usize = 1 << 17;
 
+/// The number of pending requests that fit without an allocation.
+const CAPACITY: usize = 16;
+
 /// How many appends are searched for the one that a follower rejected.
 const MAX_REJECTION_CANDIDATES: usize = 256;
 
 /// The requests to one peer that have no response yet. Each expires after an election timeout.
-#[derive(Default)]
 pub(super) struct Requests {
     /// The requests by sequence number. Sequence numbers are assigned in the order of sending.
-    pending: BTreeMap<u64, Request>,
-    /// The key and the sequence number of each pending request, for matching responses.
-    by_key: BTreeSet<(Key, u64)>,
+    pending: VecDeque<Request>,
+    /// The key and the sequence number of each pending request, in order, for matching responses.
+    by_key: VecDeque<(Key, u64)>,
     /// The last sequence number that was used.
     last_number: u64,
     /// The highest sequence number of a request that was matched to a response without guessing.
     last_matched: u64,
 }
 
+impl Default for Requests {
+    fn default() -> Self {
+        let (pending, by_key) =
+            (VecDeque::with_capacity(CAPACITY), VecDeque::with_capacity(CAPACITY));
+        Requests { pending, by_key, last_number: 0, last_matched: 0 }
+    }
+}
+
 struct Request {
+    number: u64,
     key: Key,
     /// For an append, the log index just before its first entry.
     prev_log_index: u64,
@@ -77,12 +90,12 @@ impl Requests {
             _ => return,
         };
         if self.pending.len() == MAX_PENDING {
-            self.fail(self.pending.keys().next().copied(), peer, RpcError::Timeout);
+            self.fail(self.pending.front().map(|oldest| oldest.number), peer, RpcError::Timeout);
         }
         self.last_number += 1;
-        let request = Request { key, prev_log_index: message.index, tick, sent_at: now };
-        self.pending.insert(self.last_number, request);
-        self.by_key.insert((key, self.last_number));
+        let (number, prev_log_index) = (self.last_number, message.index);
+        self.pending.push_back(Request { number, key, prev_log_index, tick, sent_at: now });
+        self.by_key.insert(self.position((key, number)), (key, number));
     }
 
     /// If `message` responds to a pending request, counts that request as successful. Returns the
@@ -92,6 +105,7 @@ impl Requests {
         message: &Message,
         metrics: &RaftMetrics,
         peer: &PeerMetrics,
+        now: Stamp,
     ) -> Option<u64> {
         let (number, is_exact_match) = match message.get_msg_type() {
             MessageType::MsgAppendResponse => match self.find_append_by_index(message) {
@@ -111,7 +125,7 @@ impl Requests {
         peer.requests(request.key.rpc()).ok.inc();
         is_exact_match.then(|| {
             self.last_matched = self.last_matched.max(number);
-            let duration_ns = request.sent_at.elapsed_ns();
+            let duration_ns = running_ns(request.sent_at, now);
             metrics.rpc_duration.at(request.key.rpc()).record(duration_ns);
             duration_ns
         })
@@ -129,15 +143,13 @@ impl Requests {
             // A rejection echoes the index before the append's first entry, but appends are keyed
             // by their last entry. Scan the appends that end at or after the echoed index. The
             // rejected append is near the start of that range.
-            let later_appends = self.by_key.range((key, 0)..=(Key::Append(u64::MAX), u64::MAX));
-            let numbers = later_appends.map(|(_, number)| *number);
-            let candidates = numbers.take(MAX_REJECTION_CANDIDATES);
-            candidates
-                .filter(|number| self.pending[number].prev_log_index == response.index)
+            let later_appends = self.numbers((key, 0), Key::Append(u64::MAX));
+            later_appends
+                .take(MAX_REJECTION_CANDIDATES)
+                .filter(|number| self.prev_log_index(*number) == Some(response.index))
                 .min_by_key(|number| (*number < self.last_matched, *number))
         } else {
-            let next = self.by_key.range((key, self.last_matched)..=(key, u64::MAX)).next();
-            next.map(|(_, number)| *number).or_else(|| self.newest(key))
+            self.numbers((key, self.last_matched), key).next().or_else(|| self.newest(key))
         }
     }
 
@@ -153,28 +165,45 @@ impl Requests {
         // newest append or heartbeat.
         if response.request_snapshot != raft::INVALID_INDEX || response.index == 0 {
             let mut newest = self.pending.iter().rev();
-            return newest
-                .find(|(_, request)| request.key.rpc() == Rpc::AppendEntries)
-                .map(|(number, _)| *number);
+            return Some(newest.find(|request| request.key.rpc() == Rpc::AppendEntries)?.number);
         }
         let key = (Key::Append(response.index), 0);
         // The response holds the follower's commit index. Prefer the last append that ends before
         // that index. Otherwise, choose the next append if it contains that index.
-        let preceding = if response.reject { None } else { self.by_key.range(..key).next_back() };
-        let next = self.by_key.range(key..=(Key::Append(u64::MAX), u64::MAX)).next();
-        let overlapping =
-            next.filter(|(_, number)| self.pending[number].prev_log_index < response.index);
-        preceding.or(overlapping).map(|(_, number)| *number)
+        let earlier = self.by_key.range(..self.position(key));
+        let preceding = earlier.map(|(_, number)| *number).next_back().filter(|_| !response.reject);
+        let next = self.numbers(key, Key::Append(u64::MAX)).next();
+        let overlaps = |number: &u64| self.prev_log_index(*number) < Some(response.index);
+        preceding.or(next.filter(overlaps))
     }
 
     /// Returns the sequence number of the newest pending request with `key`.
     fn newest(&self, key: Key) -> Option<u64> {
-        self.by_key.range((key, 0)..=(key, u64::MAX)).next_back().map(|(_, number)| *number)
+        self.numbers((key, 0), key).next_back()
+    }
+
+    /// Returns the position in `by_key` at which `entry` is or belongs.
+    fn position(&self, entry: (Key, u64)) -> usize {
+        self.by_key.partition_point(|other| *other < entry)
+    }
+
+    /// Returns the sequence numbers in `by_key`, from `first` to the last one with the key `last`.
+    fn numbers(&self, first: (Key, u64), last: Key) -> impl DoubleEndedIterator<Item = u64> {
+        let range = self.position(first)..self.position((last, u64::MAX));
+        self.by_key.range(range).map(|(_, number)| *number)
+    }
+
+    fn find(&self, number: u64) -> Option<usize> {
+        self.pending.binary_search_by_key(&number, |request| request.number).ok()
+    }
+
+    fn prev_log_index(&self, number: u64) -> Option<u64> {
+        Some(self.pending[self.find(number)?].prev_log_index)
     }
 
     fn remove(&mut self, number: u64) -> Option<Request> {
-        let request = self.pending.remove(&number)?;
-        self.by_key.remove(&(request.key, number));
+        let request = self.pending.remove(self.find(number)?)?;
+        self.by_key.remove(self.position((request.key, number)));
         Some(request)
     }
 
@@ -187,16 +216,23 @@ impl Requests {
     /// Called when the application reports the peer as unreachable. Counts the newest request as
     /// failed.
     pub(super) fn on_unreachable(&mut self, peer: &PeerMetrics) {
-        self.fail(self.pending.keys().next_back().copied(), peer, RpcError::Network);
+        self.fail(self.pending.back().map(|newest| newest.number), peer, RpcError::Network);
     }
 
     /// Counts the requests that were sent before `tick` as timed out.
     pub(super) fn expire(&mut self, peer: &PeerMetrics, tick: u64) {
-        while let Some((&number, oldest)) = self.pending.first_key_value()
-            && oldest.tick < tick
-        {
-            self.fail(Some(number), peer, RpcError::Timeout);
+        let expired = self.pending.partition_point(|request| request.tick < tick);
+        if expired == 0 {
+            return;
         }
+        for request in self.pending.drain(..expired) {
+            peer.requests(request.key.rpc()).failed(RpcError::Timeout);
+        }
+        let oldest = self.pending.front().map_or(u64::MAX, |oldest| oldest.number);
+        self.by_key.retain(|(_, number)| *number >= oldest);
+        // Return the memory that an outage has taken.
+        self.pending.shrink_to(CAPACITY.max(4 * self.pending.len()));
+        self.by_key.shrink_to(CAPACITY.max(4 * self.by_key.len()));
     }
 }
 
@@ -224,7 +260,7 @@ mod tests {
         }
         assert_eq!((requests.pending.len(), counters.error.value()), (MAX_PENDING, 3));
         requests.on_sent(&message(MessageType::MsgHeartbeat, 0), &peer, 1, now);
-        requests.on_received(&message(MessageType::MsgHeartbeatResponse, 0), &metrics, &peer);
+        requests.on_received(&message(MessageType::MsgHeartbeatResponse, 0), &metrics, &peer, now);
         requests.expire(&peer, 1);
         assert_eq!((counters.ok.value(), counters.error.value()), (1, MAX_PENDING as u64 + 3));
         assert!(requests.pending.is_empty() && requests.by_key.is_empty());

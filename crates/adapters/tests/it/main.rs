@@ -13,6 +13,7 @@ mod opentelemetry;
 mod paused_time;
 mod process;
 mod raft;
+mod raft_hooks;
 mod raft_stages;
 mod repeated;
 #[cfg(target_os = "linux")]

@@ -1,5 +1,5 @@
-//! Tests an openraft 0.10 node that a storage error stops, and one that is used without the wrapper
-//! of `Raft`. The tests in `tests/simulation` cover the rest of the adapter.
+//! Tests an openraft 0.10 node that a storage error stops, one that is used without the wrapper
+//! of `Raft`, and one whose process restarts. The tests in `tests/simulation` cover the rest of the adapter.
 
 #[path = "../../../../examples/openraft_0_10/network.rs"]
 #[allow(dead_code, reason = "these tests have one node")]
@@ -7,9 +7,14 @@ mod network;
 #[path = "../../../../examples/openraft_0_10/store.rs"]
 mod store;
 
+use futures_util::Stream;
 use network::Network;
-use openraft_0_10::storage::{IOFlushed, LogState, RaftLogStorage};
-use openraft_0_10::type_config::alias::{EntryOf, LogIdOf, VoteOf};
+use openraft_0_10::storage::{
+    EntryResponder, IOFlushed, LogState, RaftLogStorage, RaftStateMachine,
+};
+use openraft_0_10::type_config::alias::{
+    EntryOf, LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf, VoteOf,
+};
 use openraft_0_10::{Config, OptionalSend, Raft};
 use std::collections::BTreeMap;
 use std::io;
@@ -18,7 +23,7 @@ use std::time::Duration;
 use store::{Log, Machine, Types};
 use tachometer::catalogue::raft::Outcome;
 use tachometer::facade::openraft_0_10::Probe;
-use tachometer::{Engine, Registry};
+use tachometer::{Engine, Registry, Snapshot};
 use test_support::manual_engine;
 
 /// A log that cannot append if `fails` is set.
@@ -128,4 +133,95 @@ async fn write_without_the_wrapper(counts_itself: bool) -> (u64, u64) {
 async fn the_writes_of_a_plain_raft_are_timed_and_counted_once() {
     assert_eq!(write_without_the_wrapper(false).await, (5, 5));
     assert_eq!(write_without_the_wrapper(true).await, (5, 5));
+}
+
+/// Runs a node as a new process would, and returns its metrics after one write.
+async fn run_process(
+    log: &Log,
+    machine: impl RaftStateMachine<Types, SnapshotData = Vec<u8>>,
+) -> Arc<Snapshot> {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let probe = Probe::<Types>::register(&registry, 1).unwrap();
+    let (network, log) = (probe.network(Network::default()), probe.log(log.clone()));
+    let config = Arc::new(Config::default());
+    let raft = Raft::new(1, config, network, log, probe.state_machine(machine)).await.unwrap();
+    let raft = probe.follow(raft);
+    let is_new = raft.initialize(BTreeMap::from([(1, ())])).await.is_ok();
+    raft.wait(None).state(openraft_0_10::ServerState::Leader, "the election").await.unwrap();
+    while raft.client_write(1).await.is_err() {}
+    if is_new {
+        let index = raft.add_learner(2, (), false).await.unwrap().log_id.index;
+        raft.wait(None).applied_index_at_least(Some(index), "the apply").await.unwrap();
+        raft.trigger().snapshot().await.unwrap();
+        raft.wait(None).metrics(|now| now.snapshot.is_some(), "a snapshot").await.unwrap();
+    }
+    engine.refresh();
+    let snapshot = engine.refresh();
+    raft.shutdown().await.unwrap();
+    snapshot
+}
+
+/// A state machine that has lost its state, but not the snapshot of the first `Machine`.
+struct Restarted(Machine, Machine);
+
+impl RaftStateMachine<Types> for Restarted {
+    type SnapshotData = Vec<u8>;
+    type SnapshotBuilder = Machine;
+
+    async fn applied_state(
+        &mut self,
+    ) -> io::Result<(Option<LogIdOf<Types>>, StoredMembershipOf<Types>)> {
+        self.1.applied_state().await
+    }
+
+    async fn apply<S>(&mut self, entries: S) -> io::Result<()>
+    where
+        S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + OptionalSend,
+    {
+        self.1.apply(entries).await
+    }
+
+    async fn get_snapshot_builder(&mut self) -> Machine {
+        self.1.clone()
+    }
+
+    async fn install_snapshot(
+        &mut self,
+        meta: &SnapshotMetaOf<Types>,
+        data: Vec<u8>,
+    ) -> io::Result<()> {
+        self.1.install_snapshot(meta, data).await
+    }
+
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf<Types, Vec<u8>>>> {
+        self.0.get_current_snapshot().await
+    }
+}
+
+#[tokio::test]
+async fn a_restart_counts_neither_old_membership_changes_nor_its_own_snapshot() {
+    let counts = |snapshot: Arc<Snapshot>| {
+        let received = [("direction", "receive"), ("result", "ok")];
+        [
+            snapshot.counter_with("raft_config_changes_total", &[("change", "add_node")]).unwrap(),
+            snapshot.counter_with("raft_snapshot_transfers_total", &received).unwrap(),
+        ]
+    };
+    let (log, machine) = (Log::default(), Machine::default());
+    assert_eq!(counts(run_process(&log, machine.clone()).await), [2, 0]);
+    assert_eq!(counts(run_process(&log, Machine::default()).await), [0, 0], "from the log");
+    let mut restored = Machine::default();
+    let restarted = Restarted(machine, restored.clone());
+    assert_eq!(counts(run_process(&log, restarted).await), [0, 0], "from the snapshot");
+    assert!(restored.get_current_snapshot().await.unwrap().is_some(), "nothing was installed");
+}
+
+#[tokio::test]
+async fn no_bytes_are_exported_without_a_size_from_the_application() {
+    let snapshot = run_process(&Log::default(), Machine::default()).await;
+    assert_eq!(snapshot.gauge("raft_log_entries"), Ok(4.0));
+    for name in ["raft_log_bytes", "raft_append_entries_sent_bytes_total"] {
+        assert_eq!(snapshot.select(name, &[]).count(), 0, "{name}");
+    }
 }

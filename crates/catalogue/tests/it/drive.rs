@@ -249,7 +249,8 @@ pub fn record_all(registry: &Registry, recording: &mut Recording) {
             slowest_write_stages,
             unflushed_age,
             follower_round_trip,
-            quorum_wait
+            quorum_wait,
+            dropped_timings
         }
     );
     drive!(

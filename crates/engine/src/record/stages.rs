@@ -126,14 +126,27 @@ impl<S: LabelEnum> Stages<S> {
         }
         group.record(total, sum);
         drop(group);
+        self.offer(id, timer.start, sum, nanos);
+        Duration::from_nanos(sum)
+    }
+
+    #[inline]
+    fn offer(&self, id: u64, start: Stamp, sum: u64, nanos: &[u64]) {
         // Skip an operation whose series was unregistered. Snapshots cannot report it, and it could
         // displace another operation from the list of the slowest.
         if self.slowest.admits(sum) && !self.guard.as_ref().is_some_and(SlotGuard::is_unregistered)
         {
-            self.slowest.offer(total.slot, id, timer.start, sum, nanos);
+            self.slowest.offer(self.total.as_ref().slot, id, start, sum, nanos);
         }
-        Duration::from_nanos(sum)
     }
+}
+
+/// Like [`Stages::finish`], but only the slowest operations include the operation. The histogram
+/// and the stages' series do not.
+pub fn list_if_slow<S: LabelEnum>(stages: &Stages<S>, timer: StageTimer<S>, id: u64) {
+    let nanos = &timer.nanos[..S::VALUES.len()];
+    let sum = nanos.iter().fold(0u64, |sum, nanos| sum.wrapping_add(*nanos));
+    stages.offer(id, timer.start, sum, nanos);
 }
 
 impl<S: LabelEnum> fmt::Debug for Stages<S> {

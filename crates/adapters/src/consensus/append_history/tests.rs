@@ -21,14 +21,14 @@ fn at(ns: u64) -> Stamp {
 fn the_size_follows_appends_truncation_and_purges() {
     let mut history = history_with_entries(10);
     history.append(11, 4, 100, at(11 * RESOLUTION_NS));
-    assert_eq!(history.entries_and_bytes(), (14, 200));
+    assert_eq!(history.entries_and_bytes(), (14, Some(200)));
     // Truncation keeps two of the last four entries, which have 25 bytes each.
     history.truncate(13);
-    assert_eq!(history.entries_and_bytes(), (12, 150));
+    assert_eq!(history.entries_and_bytes(), (12, Some(150)));
     history.purge(11);
-    assert_eq!(history.entries_and_bytes(), (1, 25));
+    assert_eq!(history.entries_and_bytes(), (1, Some(25)));
     history.purge(20);
-    assert_eq!(history.entries_and_bytes(), (0, 0));
+    assert_eq!(history.entries_and_bytes(), (0, Some(0)));
     assert_eq!(history.appended_at(1), None);
 }
 
@@ -37,52 +37,28 @@ fn runs_are_bounded_and_cover_every_entry() {
     let entries = 20 * MAX_RUNS as u64;
     let mut history = history_with_entries(entries);
     assert!(history.runs.capacity() <= MAX_RUNS, "{}", history.runs.capacity());
-    assert_eq!(history.entries_and_bytes(), (entries, 10 * entries));
+    assert_eq!(history.entries_and_bytes(), (entries, Some(10 * entries)));
     history.purge(entries / 2);
-    assert_eq!(history.entries_and_bytes(), (entries / 2, 5 * entries));
-}
-
-#[test]
-fn timed_entries_represent_all_commits() {
-    let mut history = AppendHistory::default();
-    let (mut count, mut timed) = (0, 0);
-    // Append 100 batches of 7 entries in quick succession, so that they share runs. Each commit
-    // stops 2 entries short of the end of the log.
-    for batch in 0..100 {
-        history.append(1 + batch * 7, 7, 70, at(batch * RESOLUTION_NS / 100));
-        history.sample_commit_latencies(
-            5 + batch * 7,
-            at((batch + 1) * RESOLUTION_NS / 100),
-            |_, weight| {
-                count += weight;
-                timed += 1;
-            },
-        );
-    }
-    assert!(timed < 100, "{timed}");
-    assert_eq!(count + history.untimed_commits, 5 + 99 * 7);
-    // Skipping commits, as a follower does, records no latency and resets `untimed_commits`.
-    history.skip_commits(700);
-    history
-        .sample_commit_latencies(700, at(1), |_, _| panic!("skipped entries must not be recorded"));
-    assert_eq!(history.untimed_commits, 0);
+    assert_eq!(history.entries_and_bytes(), (entries / 2, Some(5 * entries)));
 }
 
 #[test]
 fn preexisting_entries_have_the_mean_size_of_appended_ones() {
     let mut history = AppendHistory::default();
-    // The 100 preexisting entries are first assumed to have 8 bytes each. After the append, they
+    // The size of the 100 preexisting entries is unknown at first. After the append, they
     // have the mean size of the new entries, which is 30 bytes.
-    history.start_with_entries(10..110, 8, at(0));
-    assert_eq!((history.entries_and_bytes(), history.appended_at(5)), ((100, 800), Some(at(0))));
+    history.start_with_entries(10..110, at(0));
+    assert_eq!((history.entries_and_bytes(), history.appended_at(5)), ((100, None), Some(at(0))));
     history.append(110, 2, 60, at(1));
-    assert_eq!(history.entries_and_bytes(), (102, 3_060));
-    history.sample_commit_latencies(110, at(2), |_, weight| assert_eq!(weight, 1));
+    assert_eq!(history.entries_and_bytes(), (102, Some(3_060)));
     history.purge(59);
     history.truncate(111);
-    assert_eq!((history.entries_and_bytes(), history.appended_at(110)), ((51, 1_530), Some(at(1))));
+    assert_eq!(
+        (history.entries_and_bytes(), history.appended_at(110)),
+        ((51, Some(1_530)), Some(at(1)))
+    );
     history.purge(110);
-    assert_eq!((history.entries_and_bytes(), history.appended_at(5)), ((0, 0), None));
+    assert_eq!((history.entries_and_bytes(), history.appended_at(5)), ((0, Some(0)), None));
 }
 
 #[test]
@@ -116,23 +92,23 @@ fn an_age_is_never_too_high_and_at_most_an_eighth_too_low() {
                 "{reported_age} for {age}"
             );
         }
-        assert_eq!(history.entries_and_bytes(), (20_000, 200_000));
+        assert_eq!(history.entries_and_bytes(), (20_000, Some(200_000)));
     }
 }
 
 #[test]
 fn a_restart_keeps_the_runs_only_if_they_cover_the_log() {
     let mut history = history_with_entries(10);
-    history.start_with_entries(3..9, 1, at(20 * RESOLUTION_NS));
+    history.start_with_entries(3..9, at(20 * RESOLUTION_NS));
     assert_eq!(
         (history.entries_and_bytes(), history.appended_at(3)),
-        ((6, 60), Some(at(3 * RESOLUTION_NS)))
+        ((6, Some(60)), Some(at(3 * RESOLUTION_NS)))
     );
     // If the log differs from the runs, its entries get the mean size of the earlier appends.
-    history.start_with_entries(1..21, 1, at(30 * RESOLUTION_NS));
+    history.start_with_entries(1..21, at(30 * RESOLUTION_NS));
     assert_eq!(
         (history.entries_and_bytes(), history.appended_at(3)),
-        ((20, 200), Some(at(30 * RESOLUTION_NS)))
+        ((20, Some(200)), Some(at(30 * RESOLUTION_NS)))
     );
 }
 

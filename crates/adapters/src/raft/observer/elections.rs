@@ -64,11 +64,11 @@ impl Observer {
             // Subtract the empty entry that a new leader has already appended for its term.
             let last_index_at_election = raft.raft_log.last_index().saturating_sub(1);
             self.leadership = Some(Leadership { elected_tick: self.tick, last_index_at_election });
+            self.timeline.prepare_to_lead();
             self.probe.shared.members.for_each_peer(Peer::reset_for_new_leader);
         }
         // Stop timing the entries of an earlier leadership, which another leader may replace.
-        self.uncommitted.clear();
-        self.batches.clear();
+        self.timeline.on_following();
         self.publish(raft);
     }
 

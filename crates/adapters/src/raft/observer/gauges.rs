@@ -24,9 +24,9 @@ impl Observer {
         let log = &raft.raft_log;
         let purged = log.first_index() - 1;
         let last = log.last_index();
-        let mut retained = self.probe.shared.retained.lock();
+        let mut history = self.probe.shared.append_history.lock();
         if purged > self.purged_index {
-            retained.append_history.purge(purged);
+            history.purge(purged);
             metrics.log_compactions.inc();
         }
         self.purged_index = purged;
@@ -41,9 +41,9 @@ impl Observer {
         // `purged`, even if the application has not reported that snapshot.
         metrics.snapshot_index.set(metrics.snapshot_index.value().max(purged as f64));
         metrics.log_entries.set(last.saturating_sub(purged) as f64);
-        let (_, log_bytes) = retained.append_history.entries_and_bytes();
-        metrics.log_bytes.set(log_bytes as f64);
-        drop(retained);
+        let (_, log_bytes) = history.entries_and_bytes();
+        metrics.log_bytes.set(log_bytes.map_or(f64::NAN, |bytes| bytes as f64));
+        drop(history);
         metrics.cluster_size.set(raft.prs().conf().voters().ids().len() as f64);
         self.publish_members(raft);
         let quorum_acked_index = self.publish_followers(raft);
@@ -55,8 +55,7 @@ impl Observer {
         let silence = |id: &u64| {
             let member = self.members.get(id)?;
             let peer = member.series.peer.get()?;
-            (!self.is_recent(raft, member.last_response_tick))
-                .then(|| peer.response_timer.duration())
+            (!self.is_recent(raft, member.last_response_tick)).then(|| peer.link.timer.duration())
         };
         let last_index = raft.raft_log.last_index();
         self.probe.shared.condition.update(&Standing {
@@ -120,7 +119,7 @@ impl Observer {
         let last_index = raft.raft_log.last_index();
         let voters = raft.prs().conf().voters();
         let leader = Leader {
-            append_history: &self.probe.shared.retained.lock().append_history,
+            append_history: &self.probe.shared.append_history.lock(),
             last_index,
             last_index_at_election,
             is_newly_elected: self.is_recent(raft, Some(elected_tick)),

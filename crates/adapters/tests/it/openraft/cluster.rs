@@ -188,8 +188,6 @@ pub fn is_state(state: NodeState) -> impl Fn(f64) -> bool {
 /// Waits until the gauges of `id` match the node's own metrics.
 pub async fn wait_for_matching_gauges(cluster: &Cluster, id: u64) {
     let index = |id: Option<openraft::LogId<u64>>| id.map_or(0, |id| id.index);
-    // By default, a probe takes the size of every entry to be the size of the `Entry` type.
-    let entry_bytes = size_of::<openraft::Entry<Types>>() as f64;
     cluster
         .wait_until(&format!("the gauges of {id} match"), || {
             let samples = cluster.scrape();
@@ -218,9 +216,7 @@ pub async fn wait_for_matching_gauges(cluster: &Cluster, id: u64) {
             let is_exported = |(name, expected_value): (&str, u64)| {
                 sample_value(&samples, id, name, &[]) == Some(expected_value as f64)
             };
-            let bytes = sample_value(&samples, id, "log_bytes", &[])?;
-            let has_expected_bytes = (bytes - entries as f64 * entry_bytes).abs() <= entry_bytes;
-            (expected.into_iter().all(is_exported) && has_expected_bytes).then_some(())
+            expected.into_iter().all(is_exported).then_some(())
         })
         .await;
 }

@@ -202,7 +202,8 @@ async fn the_metrics_of_three_nodes_stay_accurate_through_failures() {
     wait_for_matching_gauges(&cluster, current_leader).await;
 
     remove_recorded(&mut missing, &cluster);
-    assert!(missing.is_empty(), "never filled: {missing:?}");
+    // The probe is not told the sizes of entries.
+    assert_eq!(Vec::from_iter(missing), ["append_entries_sent_bytes_total", "log_bytes"]);
     check_last_response_times(&cluster).await;
     check_restart_with_new_probe(&mut cluster, current_leader).await;
 }

@@ -104,13 +104,11 @@ async fn a_probe_reports_the_log_size_without_reading_the_log_at_startup() {
             let started_at = Instant::now();
             let sample =
                 |name: &str| value(&parse(&render_text(&engine)), name, &[]).map(str::to_owned);
-            let expected = (ENTRIES * size_of::<Entry<Types>>() as u64).to_string();
-            while sample("raft_log_bytes") != Some(expected.clone()) {
-                assert!(started_at.elapsed() < TIMEOUT, "{:?}", sample("raft_log_bytes"));
+            while sample("raft_log_entries") != Some(ENTRIES.to_string()) {
+                assert!(started_at.elapsed() < TIMEOUT, "{:?}", sample("raft_log_entries"));
                 tokio::time::sleep(Duration::from_millis(20)).await;
                 engine.refresh();
             }
-            assert_eq!(sample("raft_log_entries"), Some(ENTRIES.to_string()));
         }
         node.shutdown().await.expect("the node shuts down");
     }

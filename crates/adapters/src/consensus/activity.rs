@@ -1,0 +1,86 @@
+//! What one task of a Raft node is doing. The task says so with plain stores, and any thread can
+//! read it.
+//!
+//! All accesses are relaxed, because the values are statistics that synchronize no other data.
+
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+use tachometer_engine::Stamp;
+
+/// A clock that runs only while a task is busy.
+///
+/// Its state is one word, so that a reader cannot see half of a change. The lowest bit is set while
+/// the clock runs. The other bits hold its reading, minus the current time while it runs.
+#[derive(Debug, Default)]
+pub(crate) struct BusyClock(AtomicU64);
+
+impl BusyClock {
+    /// Starts the clock, unless it is running.
+    #[inline]
+    pub fn start(&self, now: Stamp) {
+        let word = self.0.load(Relaxed);
+        if word & 1 == 0 {
+            self.0.store(word.wrapping_sub(now.to_bits() << 1) | 1, Relaxed);
+        }
+    }
+
+    /// Stops the clock, if it is running. Only then is `now` called.
+    #[inline]
+    pub fn stop(&self, now: impl FnOnce() -> Stamp) {
+        let word = self.0.load(Relaxed);
+        if word & 1 == 1 {
+            self.0.store(word.wrapping_add(now().to_bits() << 1) & !1, Relaxed);
+        }
+    }
+
+    /// Returns the ticks for which the clock has run.
+    #[inline]
+    pub fn read(&self, now: Stamp) -> u64 {
+        let word = self.0.load(Relaxed);
+        let running = if word & 1 == 1 { now.to_bits() } else { 0 };
+        ((word as i64 >> 1) as u64).wrapping_add(running)
+    }
+}
+
+/// The operations of one kind that a task has in progress.
+#[derive(Debug, Default)]
+pub(crate) struct InProgress {
+    count: AtomicU64,
+    /// The start of the oldest operation as the bits of a [`Stamp`], plus one. 0 if there is none.
+    oldest: AtomicU64,
+}
+
+impl InProgress {
+    #[inline]
+    pub fn set(&self, count: usize, oldest: Option<Stamp>) {
+        self.count.store(count as u64, Relaxed);
+        self.oldest.store(oldest.map_or(0, |start| start.to_bits().wrapping_add(1)), Relaxed);
+    }
+
+    /// Returns the number of operations, and the age of the oldest.
+    pub fn read(&self) -> (usize, Duration) {
+        // Read the clock first, so that an operation cannot seem older than it became.
+        let now = Stamp::now();
+        let oldest = self.oldest.load(Relaxed).checked_sub(1).map(Stamp::from_bits);
+        let age = Duration::from_nanos(oldest.map_or(0, |start| now.ns_since(start)));
+        (self.count.load(Relaxed) as usize, age)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_busy_clock_counts_overlapping_calls_once() {
+        let (clock, at) = (BusyClock::default(), |ticks: u64| Stamp::from_bits((1 << 61) + ticks));
+        clock.stop(|| unreachable!("the clock is not running"));
+        clock.start(at(10));
+        clock.start(at(15));
+        assert_eq!(clock.read(at(17)), 7);
+        clock.stop(|| at(20));
+        assert_eq!(clock.read(at(90)), 10);
+        clock.start(at(100));
+        assert_eq!(clock.read(at(105)), 15);
+    }
+}

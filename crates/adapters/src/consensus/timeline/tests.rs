@@ -1,0 +1,177 @@
+use super::*;
+use crate::consensus::condition::Condition;
+use crate::consensus::operations::NodeOperations;
+use std::cell::RefCell;
+use std::time::Duration;
+use tachometer_engine::{Engine, ManualClock, Registry};
+
+/// A leader on a manual clock.
+struct Leader {
+    timeline: Arc<Timeline>,
+    clock: ManualClock,
+    engine: Engine,
+    /// The commit latency of each entry, in milliseconds.
+    latencies: RefCell<Vec<u64>>,
+}
+
+fn with_leader(test: fn(&Leader)) {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_000)));
+    let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
+    let (operations, []) = NodeOperations::register(&registry, []).unwrap();
+    let condition = Condition::register(&registry, operations.write_stages().unwrap()).unwrap();
+    let timeline = operations.new_timeline(condition.writes.clone());
+    timeline.prepare_to_lead();
+    let leader = Leader { timeline, clock: clock.clone(), engine, latencies: RefCell::default() };
+    clock.drive_timers(|| test(&leader));
+}
+
+impl Leader {
+    fn wait(&self, millis: u64) -> Moment {
+        self.clock.advance(Duration::from_millis(millis));
+        self.timeline.moment(Stamp::now())
+    }
+
+    fn append(&self, indexes: Range<u64>, millis: u64) {
+        self.timeline.log.start(Stamp::now());
+        let appended = self.wait(0);
+        self.wait(millis);
+        self.timeline.log.stop(Stamp::now);
+        self.timeline.on_appended(indexes, Some(appended), appended);
+    }
+
+    fn commit(&self, index: u64) -> Option<u64> {
+        let record = |ns: u64, entries| {
+            self.latencies.borrow_mut().extend((0..entries).map(|_| ns / 1_000_000));
+        };
+        let wait = self.timeline.on_committed(index, Stamp::now(), record)?;
+        Some(wait.duration_ns / 1_000_000)
+    }
+
+    fn apply(&self, index: u64, millis: u64) {
+        self.timeline.machine.start(Stamp::now());
+        self.wait(millis);
+        self.timeline.machine.stop(Stamp::now);
+        self.timeline.on_applied(index, Stamp::now(), false);
+    }
+
+    /// Ends a write, and returns its ID and the milliseconds of its stages, if it is listed.
+    fn end(&self, proposed: Moment, index: Option<u64>) -> Option<(u64, Vec<u128>)> {
+        self.timeline.on_write_ended(proposed, index, Stamp::now());
+        let snapshot = self.engine.refresh();
+        let write = snapshot.slowest().first()?;
+        Some((write.id(), write.stages().map(|(_, time)| time.as_millis()).collect()))
+    }
+
+    fn dropped(&self) -> u64 {
+        self.engine.refresh().counter("raft_dropped_timings_total").unwrap()
+    }
+}
+
+#[test]
+fn a_commit_that_waits_for_the_next_append_waits_for_the_log() {
+    test_support::run_isolated(|| {
+        with_leader(|leader| {
+            let first = leader.wait(0);
+            leader.wait(1);
+            leader.append(10..12, 2);
+            let second = leader.wait(4);
+            leader.append(12..13, 300);
+            assert_eq!(leader.commit(10), Some(4));
+            leader.apply(10, 8);
+            assert_eq!(leader.commit(12), Some(8));
+            leader.apply(12, 16);
+            leader.wait(32);
+            assert_eq!(leader.end(first, Some(10)), Some((10, vec![1, 302, 4, 8, 48])));
+            assert_eq!(leader.end(first, Some(11)), Some((11, vec![1, 302, 12, 16, 32])));
+            assert_eq!(leader.end(second, Some(12)), Some((12, vec![0, 300, 8, 16, 32])));
+            assert_eq!(*leader.latencies.borrow(), [306, 314, 308]);
+        });
+    });
+}
+
+#[test]
+fn a_failed_write_is_listed_with_the_stage_that_it_reached() {
+    test_support::run_isolated(|| {
+        with_leader(|leader| {
+            assert_eq!(leader.end(leader.wait(0), None), None, "a refusal is not slow");
+            leader.append(1..2, 0);
+            let proposed = leader.wait(1);
+            leader.timeline.log.start(Stamp::now());
+            leader.wait(50);
+            assert_eq!(leader.end(proposed, None), Some((0, vec![0, 50, 0, 0, 0])));
+            leader.append(2..3, 0);
+            leader.wait(200);
+            assert_eq!(leader.end(proposed, None), Some((0, vec![0, 50, 200, 0, 0])));
+            leader.commit(2);
+            leader.wait(400);
+            assert_eq!(leader.end(proposed, None), Some((0, vec![0, 50, 200, 400, 0])));
+            let snapshot = leader.engine.refresh();
+            assert_eq!(snapshot.histogram("raft_write_duration_seconds").unwrap().count(), 0);
+        });
+    });
+}
+
+#[test]
+fn a_backlog_of_commits_keeps_its_oldest_marks_and_counts_every_entry() {
+    test_support::run_isolated(|| {
+        with_leader(|leader| {
+            let proposals = Vec::from_iter((1..=1_000).map(|index| {
+                let proposed = leader.wait(1);
+                leader.append(index..index + 1, 0);
+                proposed
+            }));
+            assert_eq!(leader.dropped(), 1_000 - MAX_PENDING);
+            leader.wait(1);
+            leader.commit(500);
+            leader.append(1_001..1_002, 0);
+            leader.commit(1_001);
+            leader.apply(1_001, 2);
+            assert_eq!(leader.end(proposals[0], Some(1)), Some((1, vec![0, 0, 1_000, 2, 0])));
+            assert_eq!(leader.end(proposals[899], Some(900)), Some((900, vec![0, 0, 101, 2, 0])));
+            let latencies = leader.latencies.borrow();
+            assert_eq!((latencies.len(), latencies[0], latencies[1_000]), (1_001, 1_000, 0));
+        });
+    });
+}
+
+#[test]
+fn a_backlog_of_applies_is_charged_to_the_state_machine() {
+    test_support::run_isolated(|| {
+        with_leader(|leader| {
+            let replicate = |index| {
+                let proposed = leader.wait(0);
+                leader.append(index..index + 1, 1);
+                leader.commit(index);
+                proposed
+            };
+            replicate(1);
+            leader.apply(1, 0);
+            leader.timeline.machine.start(Stamp::now());
+            let proposals = Vec::from_iter((2..=1_001).map(replicate));
+            leader.apply(1_001, 0);
+            // More batches are committed before the clients of the first ones run.
+            for index in 1_002..1_050 {
+                leader.append(index..index + 1, 0);
+                leader.commit(index);
+            }
+            assert_eq!(leader.end(proposals[0], Some(2)), Some((2, vec![0, 1, 0, 999, 0])));
+            assert_eq!(leader.end(proposals[900], Some(902)), Some((902, vec![0, 0, 0, 100, 0])));
+            assert_eq!(leader.dropped(), 1_000 - MAX_PENDING);
+        });
+    });
+}
+
+#[test]
+fn entries_of_an_earlier_leadership_are_not_timed() {
+    test_support::run_isolated(|| {
+        with_leader(|leader| {
+            leader.append(1..4, 1);
+            leader.timeline.on_following();
+            assert_eq!(leader.commit(2), None);
+            leader.wait(100);
+            leader.append(4..5, 7);
+            leader.commit(4);
+            assert_eq!(*leader.latencies.borrow(), [7]);
+        });
+    });
+}

@@ -1,0 +1,130 @@
+//! Times the appends of a log that makes entries durable in the background.
+
+use super::state::ProbeState;
+use crate::consensus::timeline::{AppendNumber, Timeline};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use tachometer_engine::adapter::started_at;
+use tachometer_engine::{Histogram, Operation, Operations, Stamp};
+
+/// The value of `Flushes::marked_append` if the append has no mark.
+const UNMARKED: u64 = u64::MAX;
+
+/// The state that a log's wrapper shares with its [`AppendTimer`]s.
+///
+/// All accesses are relaxed, because the values are statistics that synchronize no other data.
+#[derive(Debug)]
+#[repr(C)]
+pub(crate) struct Flushes {
+    /// The number of the latest append in the timeline.
+    marked_append: AtomicU64,
+    /// The start of the flush that the node is waiting for, as the bits of a [`Stamp`] plus one, or
+    /// 0 if there is none. The log's busy clock then runs until that flush ends.
+    awaited: AtomicU64,
+    /// Whether the node does nothing else until an append is durable, as openraft 0.9 does.
+    blocks_node: bool,
+    timeline: Arc<Timeline>,
+    in_progress: Operations,
+    durations: Histogram,
+}
+
+impl Flushes {
+    pub fn new(
+        blocks_node: bool,
+        timeline: Arc<Timeline>,
+        in_progress: Operations,
+        durations: Histogram,
+    ) -> Flushes {
+        let (marked_append, awaited) = (AtomicU64::new(UNMARKED), AtomicU64::new(0));
+        Flushes { marked_append, awaited, blocks_node, timeline, in_progress, durations }
+    }
+
+    /// Called before the log is given entries.
+    #[inline]
+    pub fn on_append(&self, number: Option<AppendNumber>) {
+        self.marked_append.store(number.map_or(UNMARKED, |number| number.0), Relaxed);
+    }
+
+    /// Called when the node calls its log, which shows that it is not waiting for a flush.
+    #[inline]
+    pub fn stop_waiting(&self) {
+        self.awaited.store(0, Relaxed);
+    }
+
+    #[inline]
+    pub fn is_awaited(&self) -> bool {
+        self.awaited.load(Relaxed) != 0
+    }
+}
+
+/// Times appends from the request until the entries are durable. Created by
+/// `Probe::append_timer`.
+#[derive(Debug)]
+pub struct AppendTimer {
+    /// `None` if the probe is off.
+    flushes: Option<Arc<Flushes>>,
+}
+
+impl AppendTimer {
+    pub(crate) fn new<Id, K>(state: Option<&ProbeState<Id, K>>) -> AppendTimer {
+        AppendTimer { flushes: state.map(|state| state.flushes.clone()) }
+    }
+
+    /// Marks the start of an append, which then counts as in progress.
+    #[inline]
+    pub fn start(&mut self) -> Appending {
+        let Some(flushes) = &self.flushes else { return Appending(None) };
+        let write = flushes.in_progress.start().into_owned();
+        let started = started_at(&write);
+        let number = Some(flushes.marked_append.load(Relaxed)).filter(|number| *number != UNMARKED);
+        if flushes.blocks_node && number.is_some() {
+            flushes.awaited.store(started.to_bits().wrapping_add(1), Relaxed);
+            flushes.timeline.log.start(started);
+        }
+        Appending(Some(Flush { flushes: flushes.clone(), write, number: number.map(AppendNumber) }))
+    }
+}
+
+/// An append in progress. Dropping it ends the append without recording its duration.
+#[derive(Debug)]
+pub struct Appending(Option<Flush>);
+
+#[derive(Debug)]
+struct Flush {
+    flushes: Arc<Flushes>,
+    write: Operation<'static>,
+    number: Option<AppendNumber>,
+}
+
+impl Appending {
+    /// Marks the entries as durable, and records the duration. Call this when the log's
+    /// durability guarantee is met, such as after `fsync`.
+    #[inline]
+    pub fn durable(self) {
+        let Some(flush) = self.0 else { return };
+        let now = Stamp::now();
+        if let Some(number) = flush.number {
+            flush.flushes.timeline.on_durable(number, now);
+        }
+        flush.release_node(|| now);
+        flush.flushes.durations.record(now.ns_since(started_at(&flush.write)));
+    }
+}
+
+impl Flush {
+    #[inline]
+    fn release_node(&self, now: impl FnOnce() -> Stamp) {
+        let Flushes { awaited, timeline, .. } = &*self.flushes;
+        if awaited.load(Relaxed) == started_at(&self.write).to_bits().wrapping_add(1) {
+            awaited.store(0, Relaxed);
+            timeline.log.stop(now);
+        }
+    }
+}
+
+impl Drop for Flush {
+    #[inline]
+    fn drop(&mut self) {
+        self.release_node(Stamp::now);
+    }
+}

@@ -1,0 +1,173 @@
+use super::*;
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer_catalogue::raft::Rpc;
+use tachometer_engine::{Engine, ManualClock, Registry};
+use tachometer_support::sync::locks_taken;
+use test_support::counting::{CountingAllocator, allocations};
+
+#[global_allocator]
+static ALLOCATOR: CountingAllocator = CountingAllocator;
+
+/// The hooks of one node.
+struct Node {
+    state: Arc<ProbeState<u64, ()>>,
+    log: LogHooks<u64, ()>,
+    timer: AppendTimer,
+    machine: MachineHooks<u64, ()>,
+}
+
+impl Node {
+    /// Starts a node of openraft 0.9 whose leader is node 1, and whose log flushes in the background.
+    fn start(registry: &Registry, id: u64) -> Node {
+        let scope = registry.scope([("replica", &*id.to_string())]).unwrap();
+        let state = Arc::new(ProbeState::register(&scope, id, (), false, true).unwrap());
+        let mut log = LogHooks::new(Some(state.clone()));
+        log.times_itself = true;
+        log.on_vote_saved(Vote { term: 1, candidate: Some(1), is_committed: true });
+        let (timer, machine) =
+            (AppendTimer::new(Some(&*state)), MachineHooks::new(Some(state.clone())));
+        Node { state, log, timer, machine }
+    }
+
+    fn append(&mut self, index: u64) -> Appending {
+        let mut append = self.log.start_append().unwrap();
+        let flush = self.timer.start();
+        append.add_entry(index, |()| 10);
+        append.finish();
+        flush
+    }
+
+    fn commit_and_apply(&mut self, index: u64) {
+        drop(self.log.on_committed(index));
+        let mut apply = self.machine.start_apply().unwrap();
+        apply.add_entry(index, |()| 1, |(), _| ());
+        apply.finish();
+    }
+}
+
+fn with_clock(test: fn(&Registry, &ManualClock, &Engine)) {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_000)));
+    let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
+    clock.drive_timers(|| test(&registry, &clock, &engine));
+}
+
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "locks are counted only in debug builds")]
+fn the_hooks_of_a_write_neither_lock_nor_allocate() {
+    test_support::run_isolated(|| {
+        with_clock(|registry, clock, engine| {
+            let [mut leader, mut follower] = [1, 2].map(|id| Node::start(registry, id));
+            let state = leader.state.clone();
+            let connection = Connection::new(&state, &2);
+            connection.peer().set_voter(true);
+            let mut locks = 0;
+            // Each write is the slowest so far, and waits long enough to be charged to the follower.
+            let mut write = |index: u64| {
+                let locks_before = locks_taken();
+                let write = ClientWrite::start(&state, 1);
+                leader.append(index).durable();
+                connection.count_append_sent(10);
+                let call = connection.start_call(Rpc::AppendEntries, Duration::MAX);
+                follower.state.on_append_received(&1);
+                follower.append(index).durable();
+                locks += locks_taken() - locks_before;
+                clock.advance(Duration::from_millis(5 + index));
+                let locks_before = locks_taken();
+                connection.link.on_acknowledged(index, call.finish(Ok(())));
+                leader.commit_and_apply(index);
+                follower.commit_and_apply(index);
+                if index.is_multiple_of(2) {
+                    write.succeeded(index);
+                } else {
+                    drop(write);
+                }
+                locks += locks_taken() - locks_before;
+                std::mem::take(&mut locks)
+            };
+            assert!(write(1) + write(2) > 0, "the first request registers its sender");
+            let mut locks = 0;
+            assert_eq!(allocations(|| locks = (3..=1_000).map(&mut write).sum()), 0);
+            assert_eq!(locks, 0);
+            let snapshot = engine.refresh();
+            let count = |name| snapshot.histogram_with(name, &[("replica", "1")]).unwrap().count();
+            assert_eq!(count("raft_write_duration_seconds"), 500);
+            assert_eq!(count("raft_commit_latency_seconds"), 1_000);
+        });
+    });
+}
+
+#[test]
+fn openraft_0_9_is_blocked_in_its_log_until_a_flush_ends() {
+    test_support::run_isolated(|| {
+        with_clock(|registry, clock, engine| {
+            let wait = |millis| clock.advance(Duration::from_millis(millis));
+            let mut leader = Node::start(registry, 1);
+            let state = leader.state.clone();
+            let write = ClientWrite::start(&state, 1);
+            let flush = leader.append(1);
+            wait(2);
+            flush.durable();
+            wait(4);
+            // The next entry's flush, and then a purge, keep the first entry from being committed.
+            let flush = leader.append(2);
+            wait(300);
+            flush.durable();
+            let purge = leader.log.start_call();
+            wait(50);
+            drop(purge);
+            wait(8);
+            leader.commit_and_apply(1);
+            write.succeeded(1);
+            let snapshot = engine.refresh();
+            let stages = snapshot.slowest()[0].stages().map(|(_, time)| time.as_millis());
+            assert_eq!(Vec::from_iter(stages), [0, 352, 12, 0, 0]);
+        });
+    });
+}
+
+#[test]
+#[cfg(all(feature = "process", target_os = "linux"))]
+fn a_pause_of_the_leader_is_not_charged_to_its_followers() {
+    test_support::run_isolated(|| {
+        let registry = Registry::new();
+        crate::process::register(&registry).unwrap();
+        let engine = Engine::builder().registry(&registry).start().unwrap();
+        // The first snapshot starts watching for pauses, and the second makes a check.
+        engine.refresh();
+        engine.refresh();
+        let scope = registry.scope([("replica", "1")]).unwrap();
+        let mut leader = Node::start(&registry, 1);
+        let state = leader.state.clone();
+        let connection = Connection::new(&state, &2);
+        connection.peer().set_voter(true);
+
+        let started = tachometer_engine::Stamp::now();
+        let write = ClientWrite::start(&state, 1);
+        leader.append(1).durable();
+        let call = connection.start_call(Rpc::AppendEntries, Duration::MAX);
+        connection.link.timer.on_request_sent(started);
+        let script = "kill -STOP $PPID; sleep 2; kill -CONT $PPID";
+        assert!(std::process::Command::new("sh").args(["-c", script]).status().unwrap().success());
+        let silence_ns = connection.link.timer.duration().as_nanos() as u64;
+        connection.link.on_acknowledged(1, call.finish(Ok(())));
+        leader.commit_and_apply(1);
+        write.succeeded(1);
+        let condition = tachometer_catalogue::raft::RaftConditionMetrics::register(&scope).unwrap();
+        connection.link.publish(&condition, "2", true);
+        let running_ns = started.elapsed_ns() - 1_500_000_000;
+
+        let snapshot = engine.refresh();
+        let sum = |name, labels: &[_]| snapshot.histogram_with(name, labels).unwrap().sum() as u64;
+        let charged_ns = [
+            silence_ns,
+            sum("raft_rpc_duration_seconds", &[("rpc", "append_entries")]),
+            snapshot.counter("raft_quorum_wait_seconds_total").unwrap(),
+            snapshot
+                .counter_with("raft_write_stage_seconds_total", &[("stage", "replication")])
+                .unwrap(),
+        ];
+        assert!(charged_ns.iter().all(|ns| *ns < running_ns), "{charged_ns:?} of {running_ns}");
+        assert!(sum("raft_write_duration_seconds", &[]) > 1_900_000_000, "the client did wait");
+    });
+}
