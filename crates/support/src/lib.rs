@@ -4,6 +4,7 @@
 #![warn(missing_docs)]
 
 pub mod input;
+pub mod labels;
 pub mod limits;
 pub mod sync;
 pub mod worker;

@@ -11,9 +11,7 @@ use tachometer::catalogue::raft::NodeState;
 use tachometer::limits::MAX_FAMILY_LIMIT;
 use tachometer::source::{SourceError, SourceStatus};
 use tachometer::{Family, Gauge, Registry, Snapshot, Value};
-
-/// The labels that identify a cluster. Nodes of different clusters are unrelated.
-const CLUSTER_LABELS: [&str; 4] = ["cluster", "job", "namespace", "region"];
+use tachometer_support::labels::CLUSTER_LABELS;
 
 type Cluster = [String; CLUSTER_LABELS.len()];
 

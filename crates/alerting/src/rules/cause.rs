@@ -26,6 +26,7 @@
 use super::AlertState;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use tachometer_query::Labels;
+use tachometer_support::labels::CLUSTER_LABELS;
 
 /// A group of alerts with a common cause.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,8 +67,6 @@ const ACCUSED_LABELS: [&str; 3] = ["peer", "follower", "validator"];
 const REPORTER_LABELS: [&str; 3] = ["replica", "node", "node_id"];
 /// The name of a node whose alerts have neither a node label nor a process label.
 const THIS_NODE: &str = "this node";
-/// Labels that identify a cluster. Nodes of different clusters are unrelated.
-pub(super) const CLUSTER_LABELS: [&str; 4] = ["cluster", "job", "namespace", "region"];
 /// Labels that identify a consensus group within a cluster.
 pub(super) const GROUP_LABELS: [&str; 3] = ["group", "shard", "partition"];
 /// Labels that name a process: `instance` in its own alerts, and `source` in a fleet monitor's.

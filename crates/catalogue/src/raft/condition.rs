@@ -11,15 +11,17 @@ use std::time::Duration;
 use tachometer_engine::Combine::{Max, Min, Omit};
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Unit, bundle};
+use tachometer_support::labels::{PROCESS_LABELS, REPLICA_LABELS};
 
-/// The labels that tell the replicas of one group apart. If replicas differ in any other label, they
+/// Returns the labels that tell the replicas of one group apart. If replicas differ in any other label, they
 /// are taken for different groups, and so no alert is suppressed.
-const NODE_LABELS: &str =
-    "instance, exported_instance, pod, host, rack, zone, replica, node, node_id";
+fn node_labels() -> String {
+    [&PROCESS_LABELS[..], &REPLICA_LABELS, &["node"]].concat().join(", ")
+}
 
 /// Restricts `condition` to the replicas whose group is not known to have a serving leader.
 pub(super) fn unless_served(condition: &str) -> String {
-    format!("{condition} unless ignoring ({NODE_LABELS}) raft_serving == 1")
+    format!("{condition} unless ignoring ({}) raft_serving == 1", node_labels())
 }
 
 /// Returns the condition of `RaftOftenUnavailable`. The time served is only known in full if the
@@ -27,7 +29,7 @@ pub(super) fn unless_served(condition: &str) -> String {
 /// visible before and early in the minute, that there is a recent sample, and either a leader that
 /// is still visible or an election since.
 fn often_unavailable() -> String {
-    let nodes = format!("without ({NODE_LABELS})");
+    let nodes = format!("without ({})", node_labels());
     format!(
         "sum {nodes} (rate(raft_serving_seconds_total[1m])) < 0.5 \
          and 2 * count {nodes} (raft_member offset 1m == 1 and last_over_time(raft_member[20s] offset 40s)) \
@@ -87,7 +89,7 @@ bundle! {
                    .action("Check that a majority of the voters is running, and that they can reach each other.")),
                alert(Alert::when(
                        "RaftNodeIsolated",
-                       format!("raft_quorum_absent_seconds > 2 and ignoring ({NODE_LABELS}) raft_serving == 1"),
+                       format!("raft_quorum_absent_seconds > 2 and ignoring ({}) raft_serving == 1", node_labels()),
                    )
                    .hold(Duration::from_secs(3))
                    .component("consensus")
@@ -113,7 +115,7 @@ bundle! {
                    .summary("Raft writes are failing")
                    .description("For 10 s, this node has been unable to commit writes, or over a tenth of its writes have failed.")
                    .action("Check the other alerts of this group for a stuck or failed node, and the timeouts of its clients.")),
-               alert(Alert::when("RaftGroupsMixed", format!("count without ({NODE_LABELS}) (raft_serving == 1) > 1"))
+               alert(Alert::when("RaftGroupsMixed", format!("count without ({}) (raft_serving == 1) > 1", node_labels()))
                    .hold(Duration::from_secs(15))
                    .component("metrics")
                    .summary("Several Raft groups have the same labels")

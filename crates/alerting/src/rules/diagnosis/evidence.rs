@@ -1,12 +1,9 @@
 //! Reads what the visible replicas and processes say about themselves and about each other.
 
-use crate::rules::cause::{CLUSTER_LABELS, GROUP_LABELS};
+use crate::rules::cause::GROUP_LABELS;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use tachometer_query::{Answer, Labels, METRIC_NAME, Query, QueryError, Settings, Source};
-
-/// The labels that tell the replicas of a group apart within one process, and across processes.
-const REPLICA_LABELS: [&str; 2] = ["replica", "node_id"];
-const PROCESS_LABELS: [&str; 6] = ["instance", "exported_instance", "pod", "host", "rack", "zone"];
+use tachometer_support::labels::{CLUSTER_LABELS, PROCESS_LABELS, REPLICA_LABELS};
 
 /// The ranges over which rates are taken. The first one that holds two samples is used.
 const WINDOWS: [&str; 2] = ["15s", "2m"];
