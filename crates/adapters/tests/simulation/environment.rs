@@ -40,6 +40,8 @@ pub enum Load {
     Heavy,
     /// Two writes and 40 linearizable reads per second.
     Reads,
+    /// 1,100 writes at once, shortly before each snapshot.
+    Bursts,
 }
 
 impl Load {
@@ -56,6 +58,7 @@ impl Load {
             Load::Light => (light_writes, 0),
             Load::Heavy => (15, 0),
             Load::Reads => (light_writes, 10),
+            Load::Bursts => (if offset_ms == 997 { 1_100 } else { 0 }, 0),
         }
     }
 }
@@ -71,12 +74,20 @@ pub enum NodeFault {
     Lossy(u64),
     /// Messages to the node take 40 ms longer.
     SlowLink,
+    /// Messages to the node take 210 ms longer.
+    DistantLink,
     /// Each write takes 260 ms.
     SlowDisk,
+    /// Applying a batch takes 300 ms.
+    SlowApply,
     /// Writes do not finish until the fault ends.
     HungDisk,
     /// The state machine does not finish a batch until the fault ends.
     HungApply,
+    /// Appends fail.
+    BrokenDisk,
+    /// Applies fail.
+    BrokenApply,
 }
 
 /// The clock, load and faults that all nodes of a run share.
@@ -92,7 +103,7 @@ pub struct Environment {
 
 impl Environment {
     /// The shortest time that a message takes.
-    pub const MIN_DELAY: Duration = Duration::from_micros(200);
+    const MIN_DELAY: Duration = Duration::from_micros(200);
 
     pub fn new(setup: Setup, clock: &ManualClock) -> Environment {
         let (clock, random) = (clock.clone(), Random::new(setup.seed));
@@ -128,7 +139,11 @@ impl Environment {
             self.disturb();
             return None;
         }
-        let extra = if self.has(to, NodeFault::SlowLink) { ms(40) } else { Duration::ZERO };
+        let extra = match self.faults.get(&to) {
+            Some(NodeFault::SlowLink) => ms(40),
+            Some(NodeFault::DistantLink) => ms(210),
+            _ => Duration::ZERO,
+        };
         Some(Self::MIN_DELAY + self.random_duration_below(ms(2)) + extra)
     }
 
@@ -142,8 +157,12 @@ impl Environment {
     }
 
     /// Draws the time to apply a batch. The caller handles [`NodeFault::HungApply`].
-    pub fn apply_time(&mut self) -> Duration {
-        Duration::from_micros(100) + self.random_duration_below(ms(1))
+    pub fn apply_time(&mut self, id: Id) -> Duration {
+        if self.has(id, NodeFault::SlowApply) {
+            ms(300)
+        } else {
+            Duration::from_micros(100) + self.random_duration_below(ms(1))
+        }
     }
 
     fn random_duration_below(&mut self, limit: Duration) -> Duration {

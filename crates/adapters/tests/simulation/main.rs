@@ -6,32 +6,44 @@
 //! bundles observe the nodes once per simulated second. A run is a list of *episodes*, each a
 //! period of normal operation or of one fault. Each run checks that:
 //!
-//! 1. every series has its documented value ([`truth`]);
-//! 2. no alert fires while the cluster is healthy ([`scenario`]);
-//! 3. each fault fires an alert for the right node in time, and that the alert resolves
-//!    ([`scenario`]).
+//! 1. every series has its documented value ([`truth`], [`histograms`], [`writes`], [`links`] and
+//!    [`condition`]);
+//! 2. an alert fires only during a fault that explains it ([`alerts`]);
+//! 3. each fault fires its alerts for the right node in time, and that they resolve ([`play`]).
 //!
 //! `SIMULATION_SEEDS=0..1000` selects the random runs, and `SIMULATION_HOURS=24` lengthens the
 //! longest run. The simulation is a separate test binary, because giving one thread's timers a
 //! manual clock also disturbs the timers that are running on all other threads.
 
+mod alerts;
+mod cluster;
+mod condition;
 mod environment;
+mod episode;
+mod histograms;
+mod links;
 mod monitor;
 mod open;
-mod scenario;
+mod play;
+mod run;
+mod stages;
+mod tally;
 mod tikv;
 mod truth;
+mod writes;
 
+use cluster::Cluster;
 use environment::{Load, Setup};
-use scenario::Episode::{self, *};
-use scenario::{Cluster, simulate};
+use episode::Episode::{self, *};
+use run::simulate;
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Mutex;
 use std::thread;
 
 /// Runs one simulation, and panics with a list of all the problems that it found, if any.
-fn check<C: Cluster>(setup: Setup, episodes: &[Episode]) {
-    let findings = simulate::<C>(setup, episodes);
+fn check<C: Cluster>(setup: Setup, episodes: &[Episode], alerts: &[&str]) {
+    let findings = simulate::<C>(setup, episodes, alerts);
     assert!(findings.is_empty(), "{setup:?}\n{episodes:?}\n{findings}");
 }
 
@@ -54,8 +66,8 @@ fn long_run() -> Vec<Episode> {
 /// Runs a random scenario for each seed, on all CPU cores, and panics if any of them fails.
 fn check_random_runs<C: Cluster>() {
     let fails = |seed: &u64| {
-        let (setup, episodes) = scenario::random(*seed);
-        let findings = simulate::<C>(setup, &episodes);
+        let (setup, episodes) = episode::random(*seed);
+        let findings = simulate::<C>(setup, &episodes, &[]);
         if !findings.is_empty() {
             println!("{} {setup:?}\n{episodes:?}\n{findings}", std::any::type_name::<C>());
         }
@@ -72,29 +84,47 @@ fn check_random_runs<C: Cluster>() {
     assert_eq!(failed, [0; 0], "these seeds failed");
 }
 
-/// Declares a module for each Raft library. It has one test per `name: setup, episodes;` entry,
-/// and a test of the random runs.
-macro_rules! for_each_library {
-    ($($name:ident: $setup:expr, $episodes:expr;)*) => {
-        for_each_library!(@for raft, tikv::Nodes, $($name: $setup, $episodes;)*);
-        for_each_library!(@for openraft_v0_9, open::Nodes<open::V0_9>, $($name: $setup, $episodes;)*);
-        for_each_library!(@for openraft_v0_10, open::Nodes<open::V0_10>, $($name: $setup, $episodes;)*);
+/// Declares one test for each of the given Raft libraries, or for all. Each test calls `$run` with
+/// the library's [`Cluster`] as its type parameter.
+macro_rules! for_libraries {
+    ([] $($call:tt)*) => { for_libraries!([raft, openraft_v0_9, openraft_v0_10] $($call)*); };
+    ([$($library:ident),+] $run:ident $arguments:tt) => {
+        $(#[test]
+        fn $library() {
+            $run::<for_libraries!($library)> $arguments;
+        })+
     };
-    (@for $module:ident, $cluster:ty, $($name:ident: $setup:expr, $episodes:expr;)*) => {
-        mod $module {
+    (raft) => { tikv::Nodes };
+    (openraft_v0_9) => { open::Nodes<open::V0_9> };
+    (openraft_v0_10) => { open::Nodes<open::V0_10> };
+}
+
+/// Declares a module of tests for each `name on libraries: setup, episodes => alerts;` entry.
+/// `libraries` defaults to all, and each of the optional `alerts` must fire.
+macro_rules! runs {
+    ($($name:ident $(on $($library:ident),+)?: $setup:expr, $episodes:expr $(=> $($alert:literal),+)?;)*) => {
+        /// The alerts that some run requires.
+        const REQUIRED_ALERTS: &[&str] = &[$($($($alert,)+)?)*];
+
+        $(mod $name {
             use super::*;
 
-            $(#[test]
-            fn $name() {
-                check::<$cluster>($setup, &$episodes);
-            })*
-
-            #[test]
-            fn random_runs_have_accurate_metrics_and_alerts() {
-                super::check_random_runs::<$cluster>();
-            }
-        }
+            for_libraries!([$($($library),+)?] check($setup, &$episodes, &[$($($alert),+)?]));
+        })*
     };
+}
+
+mod random_runs_have_accurate_metrics_and_alerts {
+    use super::*;
+
+    for_libraries!([] check_random_runs());
+}
+
+#[test]
+fn every_alert_must_fire_in_some_run() {
+    let bundles = monitor::bundles();
+    let alerts = bundles.iter().flat_map(|bundle| bundle.alerts()).map(|alert| alert.name);
+    assert_eq!(BTreeSet::from_iter(alerts), BTreeSet::from_iter(REQUIRED_ALERTS.iter().copied()));
 }
 
 const DEFAULT_SETUP: Setup = Setup {
@@ -106,13 +136,13 @@ const DEFAULT_SETUP: Setup = Setup {
     checks_quorum: true,
 };
 
-for_each_library! {
+runs! {
     lag_does_not_grow_with_the_log: Setup { compacts: false, ..DEFAULT_SETUP }, long_run();
     an_idle_group_reports_a_lost_quorum:
         Setup { voters: 5, load: Load::None, checks_quorum: false, ..DEFAULT_SETUP },
-        [QuorumLost];
-    an_isolated_follower_does_not_page: DEFAULT_SETUP, [FollowerIsolated];
-    a_dead_follower_is_not_in_sync: DEFAULT_SETUP, [FollowerDown];
+        [QuorumLost] => "RaftNoQuorum";
+    an_isolated_follower_does_not_page: DEFAULT_SETUP, [FollowerIsolated] => "RaftNodeIsolated";
+    a_dead_follower_is_not_in_sync: DEFAULT_SETUP, [FollowerDown] => "RaftFollowerSilent", "RaftFollowerLag";
     a_member_that_never_responds_is_reported_as_silent: DEFAULT_SETUP, [MemberNeverStarts];
     replacing_a_member_fires_no_alert: DEFAULT_SETUP, [ReplaceMember];
     an_idle_group_is_healthy: DEFAULT_SETUP, [Idle, Steady];
@@ -123,32 +153,53 @@ for_each_library! {
         [ShortOutage];
     the_stall_alert_names_the_hung_operation:
         Setup { voters: 1, ..DEFAULT_SETUP },
-        [HungDisk, HungApply];
+        [HungDisk, HungApply] => "RaftOperationStalled", "RaftWritesFailing";
     alerts_name_an_isolated_leader_as_the_cause:
         Setup { load: Load::None, checks_quorum: false, ..DEFAULT_SETUP },
         [LeaderIsolated];
     slow_disks_fire_the_commit_latency_alert:
         Setup { writes_in_background: true, ..DEFAULT_SETUP },
-        [SlowDisks];
+        [SlowDisks] => "RaftCommitLatencyHigh", "RaftWritesSlow", "RaftDiskSlow";
     a_removed_peer_fires_no_alert:
         Setup { seed: 5, voters: 5, ..DEFAULT_SETUP },
         [ShortOutage, ReplaceMember, Steady];
     occasional_losses_after_an_outage_fire_no_alert:
         Setup { seed: 825, load: Load::Heavy, checks_quorum: false, ..DEFAULT_SETUP },
-        [ReplaceMember, OccasionalLoss, QuorumLost, OccasionalLoss];
+        [ReplaceMember, OccasionalLoss, QuorumLost, OccasionalLoss] => "RaftLeaderIsolated";
     one_disk_stall_fires_no_latency_alert:
         DEFAULT_SETUP,
         [DiskStall, Steady, Steady, Steady, Steady];
     a_deposed_leader_times_its_last_commits:
         Setup { seed: 12, voters: 5, checks_quorum: false, ..DEFAULT_SETUP },
         [RequestSnapshot, ReplaceMember, HungDisk];
-}
-
-/// openraft 0.9 is not tested. It has no pre-votes, so a follower that receives nothing keeps
-/// starting elections, which depose the leader.
-#[test]
-fn a_follower_that_cannot_receive_is_reported_as_silent() {
-    let setup = Setup { load: Load::None, ..DEFAULT_SETUP };
-    check::<tikv::Nodes>(setup, &[FollowerCannotReceive]);
-    check::<open::Nodes<open::V0_10>>(setup, &[FollowerCannotReceive]);
+    a_follower_that_misses_a_burst_is_not_in_sync: DEFAULT_SETUP, [Burst];
+    a_distant_follower_is_reported_as_slow: DEFAULT_SETUP, [DistantFollower] => "RaftFollowerSlow";
+    a_slow_state_machine_is_named: DEFAULT_SETUP, [SlowApply] => "RaftApplySlow";
+    // openraft 0.9 has no pre-votes, so a follower that receives nothing keeps starting elections,
+    // which depose the leader.
+    a_follower_that_cannot_receive_is_reported_as_silent on raft, openraft_v0_10:
+        Setup { load: Load::None, ..DEFAULT_SETUP },
+        [FollowerCannotReceive];
+    a_fatal_error_is_reported_with_its_cause on openraft_v0_9, openraft_v0_10:
+        DEFAULT_SETUP,
+        [BrokenDisk, BrokenApply] => "RaftNodeFailed";
+    // Only a leader of `raft` steps down without a quorum.
+    a_leader_that_steps_down_reports_its_waiting_entries on raft:
+        DEFAULT_SETUP,
+        [LongOutage] => "RaftNoLeader", "RaftCommitsStalled";
+    // The other runs cover the series of these alerts, so the fastest library is enough.
+    a_follower_that_misses_many_entries_is_reported on raft:
+        DEFAULT_SETUP,
+        [FollowerFarBehind] => "RaftFollowerLagEntries";
+    a_long_outage_pages on raft:
+        Setup { checks_quorum: false, ..DEFAULT_SETUP },
+        [Steady, Steady, LongOutage] => "RaftOftenUnavailable";
+    heavy_losses_are_reported on raft: DEFAULT_SETUP, [HeavyLoss] => "RaftRpcErrors";
+    frequent_leader_changes_are_reported on raft: DEFAULT_SETUP, [Flapping] => "RaftLeaderFlapping";
+    groups_with_the_same_labels_are_reported on raft:
+        DEFAULT_SETUP,
+        [UnlabeledGroup] => "RaftGroupsMixed";
+    missing_snapshots_are_reported on raft:
+        Setup { voters: 1, ..DEFAULT_SETUP },
+        [EngineStops] => "RaftDataStale", "RaftDataAbsent";
 }

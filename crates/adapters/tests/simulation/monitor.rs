@@ -1,13 +1,12 @@
 //! Monitors a simulated cluster as an application would: with an engine, a history and the alert
 //! rules of the Raft bundles.
 
-use crate::environment::Id;
-use crate::truth::{Tally, series_of};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use tachometer::declare::Bundle;
 use tachometer::query::Labels;
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
-use tachometer::{Clock as _, Engine, History, ManualClock, Registry, catalogue};
+use tachometer::{Clock as _, Engine, History, ManualClock, Registry, Snapshot, catalogue};
 use test_support::manual_engine_with_clock;
 
 pub struct Monitor {
@@ -31,13 +30,14 @@ impl Monitor {
         Monitor { clock: clock.clone(), engine, history, rules }
     }
 
-    /// Takes a snapshot, evaluates the rules, and returns the series of each replica.
-    pub fn observe(&mut self) -> BTreeMap<Id, Tally> {
-        let snapshot = self.engine.refresh();
+    pub fn take_snapshot(&self) -> Arc<Snapshot> {
+        self.engine.refresh()
+    }
+
+    pub fn evaluate_rules(&mut self) {
         let evaluation =
             self.rules.evaluate(self.clock.now().unix.as_millis() as i64, &self.history);
         assert_eq!(evaluation.failures, 0, "{:?}", self.rules.status().collect::<Vec<_>>());
-        series_of(&snapshot)
     }
 
     /// Returns the name and the labels of each alert in `state`.

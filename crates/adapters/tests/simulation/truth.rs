@@ -1,30 +1,12 @@
 //! Compares the series of a snapshot with the values that the simulation knows to be true.
 
-use crate::environment::{Environment, Id};
-use foldhash::fast::FixedState;
-use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::fmt::{self, Display, Write as _};
+use crate::environment::Id;
+use crate::tally::{Exported, Tally};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::{self, Display};
 use std::time::Duration;
+use tachometer::SlowOperation;
 use tachometer::catalogue::raft::NodeState;
-use tachometer::{Snapshot, Unit, Value};
-
-/// Calls `action` with the key of a series, such as `rpc_requests_total 2,ok,vote`.
-///
-/// `name` is the metric name without `raft_`. Throughout this module, `labels` holds the values of
-/// the labels other than `replica`, ordered by label name and joined by commas. The count, sum and
-/// maximum of a histogram have `count`, `sum` and `max` as their last label value.
-///
-/// A run looks up hundreds of thousands of keys, so all keys are built in one reused buffer.
-fn with_key<T>(name: &str, labels: impl Display, action: impl FnOnce(&str) -> T) -> T {
-    thread_local!(static KEY: RefCell<String> = const { RefCell::new(String::new()) });
-    KEY.with_borrow_mut(|key| {
-        key.clear();
-        key.extend([name, " "]);
-        write!(key, "{labels}").unwrap();
-        action(key)
-    })
-}
 
 /// The problems of a run. Maps each kind of problem to its first example and its count.
 #[derive(Default)]
@@ -46,116 +28,42 @@ impl fmt::Display for Findings {
     }
 }
 
-/// The values of one node's series, by key (see [`with_key`]). A tally holds either the events that
-/// the simulation counted, or the series that the adapter exported.
-#[derive(Default)]
-pub struct Tally(HashMap<String, f64, FixedState>);
-
-impl Tally {
-    fn update(&mut self, name: &str, labels: impl Display, change: impl FnOnce(f64) -> f64) {
-        with_key(name, labels, |key| match self.0.get_mut(key) {
-            Some(value) => *value = change(*value),
-            None => _ = self.0.insert(key.to_owned(), change(0.0)),
-        });
-    }
-
-    pub fn add(&mut self, name: &str, labels: impl Display, amount: u64) {
-        self.update(name, labels, |sum| sum + amount as f64);
-    }
-
-    /// Adds an observation to a histogram.
-    pub fn observe(&mut self, name: &str, value: f64) {
-        self.add(name, "count", 1);
-        self.update(name, "sum", |sum| sum + value);
-        self.update(name, "max", |max| max.max(value));
-    }
-
-    /// Returns the value of a series, or 0 if it does not exist.
-    pub fn get(&self, name: &str, labels: impl Display) -> f64 {
-        with_key(name, labels, |key| self.0.get(key).copied().unwrap_or(0.0))
-    }
-
-    /// Counts each addition or promotion as `add_node`, and each removal or demotion as
-    /// `remove_node`.
-    pub fn count_membership_changes(&mut self, before: &Membership, after: &Membership) {
-        for id in before.keys().chain(after.keys()).collect::<BTreeSet<_>>() {
-            match (before.get(id), after.get(id)) {
-                (None, _) | (Some(false), Some(true)) => {
-                    self.add("config_changes_total", "add_node", 1)
-                }
-                (_, None) | (Some(true), Some(false)) => {
-                    self.add("config_changes_total", "remove_node", 1)
-                }
-                _ => {}
-            }
-        }
-    }
-}
-
 /// The members of a group, and whether each votes.
 pub type Membership = BTreeMap<Id, bool>;
-
-/// The series of a snapshot, by replica.
-pub fn series_of(snapshot: &Snapshot) -> BTreeMap<Id, Tally> {
-    let mut replicas = BTreeMap::<Id, Tally>::new();
-    let empty = || Tally(HashMap::with_capacity_and_hasher(200, FixedState::default()));
-    let mut labels = String::new();
-    for series in snapshot.series() {
-        let Some(id) = series.label("replica") else { continue };
-        let exported = replicas.entry(id.parse().unwrap()).or_insert_with(empty);
-        let name = series.definition.name.strip_prefix("raft_").unwrap();
-        let other_labels = series.labels.iter().filter(|(label, _)| label != "replica");
-        labels.clear();
-        for (_, value) in other_labels {
-            labels.extend([value.as_str(), ","]);
-        }
-        match series.value {
-            Value::Counter(value) => exported.add(name, labels.trim_end_matches(','), value),
-            Value::Gauge(value) => exported.update(name, labels.trim_end_matches(','), |_| value),
-            Value::Histogram(histogram) => {
-                let scale = if histogram.unit() == Unit::Nanoseconds { 1e-9 } else { 1.0 };
-                let (sum, max) = (histogram.sum() as f64, histogram.max().unwrap_or(0) as f64);
-                let parts = [
-                    ("count", histogram.count() as f64),
-                    ("sum", sum * scale),
-                    ("max", max * scale),
-                ];
-                for (part, value) in parts {
-                    exported.update(name, format_args!("{labels}{part}"), |_| value);
-                }
-            }
-            _ => unreachable!("the Raft bundles have no other types"),
-        }
-    }
-    replicas
-}
 
 /// Compares one node's series in one snapshot with expected values. Mismatches go to `findings`.
 pub struct Check<'a> {
     pub id: Id,
     /// The time since the start of the run.
     pub now: Duration,
+    /// The time of the previous snapshot.
+    pub previous_at: Duration,
     /// The start time of the run, since the Unix epoch.
     pub epoch: Duration,
     /// The series that the adapter exported in this snapshot.
-    pub exported: &'a Tally,
+    pub exported: &'a Exported,
     /// The series of the previous snapshot.
-    pub previous: &'a Tally,
+    pub previous: &'a Exported,
+    /// The slowest operations of all nodes since the previous snapshot.
+    pub slowest: &'a [SlowOperation],
     pub findings: &'a mut Findings,
     /// The names of the metrics that were compared in this run.
     pub compared: &'a mut BTreeSet<&'static str>,
 }
 
 impl Check<'_> {
+    /// Reports a problem of the kind `kind`.
+    pub fn fail(&mut self, kind: &str, details: impl FnOnce() -> String) {
+        let (id, now) = (self.id, self.now);
+        self.findings.add(kind, || format!("at {now:?} on node {id}, {}", details()));
+    }
+
     /// Checks that a series is in `low..=high`. A series that does not exist counts as 0.
     pub fn within(&mut self, name: &'static str, labels: impl Display, low: f64, high: f64) {
         let value = self.exported.get(name, &labels);
         self.compared.insert(name);
         if !(low - 1e-6..=high + 1e-6).contains(&value) {
-            let (id, now) = (self.id, self.now);
-            self.findings.add(name, || {
-                format!("at {now:?}, {{{labels}}} of node {id} is {value}, not {low}..={high}")
-            });
+            self.fail(name, || format!("{{{labels}}} is {value}, not {low}..={high}"));
         }
     }
 
@@ -171,17 +79,36 @@ impl Check<'_> {
         }
     }
 
-    /// Checks that a series has the same value as in the previous snapshot.
-    pub fn unchanged(&mut self, name: &'static str, labels: &str) {
-        let before = self.previous.get(name, labels);
-        self.within(name, labels, before, before);
+    /// Returns how much a counter has grown since the previous snapshot.
+    pub fn increase(&self, name: &str, labels: impl Display) -> f64 {
+        self.exported.get(name, &labels) - self.previous.get(name, &labels)
+    }
+
+    /// Checks that a counter has grown by `low..=high` since the previous snapshot.
+    pub fn grew(&mut self, name: &'static str, labels: impl Display, low: f64, high: f64) {
+        let increase = self.increase(name, &labels);
+        self.compared.insert(name);
+        if !(low..=high).contains(&increase) {
+            self.fail(name, || format!("{{{labels}}} grew by {increase}, not {low}..={high}"));
+        }
     }
 
     /// Checks the metrics whose events the simulation can count exactly with every Raft library.
-    pub fn events(&mut self, tally: &Tally) {
+    pub fn events(&mut self, tally: &mut Tally) {
+        for name in [
+            "apply_duration_seconds",
+            "commit_batch_entries",
+            "commit_latency_seconds",
+            "election_duration_seconds",
+            "log_append_duration_seconds",
+            "snapshot_apply_duration_seconds",
+            "snapshot_create_duration_seconds",
+            "snapshot_size_bytes",
+        ] {
+            self.histogram(name, "", tally.take(name));
+        }
         self.matches_tally(tally, "leader_changes_total", &[""]);
         self.matches_tally(tally, "elections_total", &["won", "lost"]);
-        self.matches_tally(tally, "election_duration_seconds", &["count", "sum"]);
         self.matches_tally(tally, "config_changes_total", &["add_node", "remove_node"]);
         self.matches_tally(
             tally,
@@ -189,93 +116,11 @@ impl Check<'_> {
             &["stale_term", "log_inconsistency"],
         );
         self.matches_tally(tally, "snapshots_created_total", &["size", "manual"]);
-        self.matches_tally(tally, "snapshot_size_bytes", &["count", "sum"]);
-        self.matches_tally(tally, "snapshot_create_duration_seconds", &["count", "sum"]);
-        self.matches_tally(tally, "snapshot_apply_duration_seconds", &["count", "sum"]);
         self.matches_tally(
             tally,
             "snapshot_transfers_total",
             &["receive,ok", "send,ok", "send,error"],
         );
-    }
-
-    /// Checks that the stages of writes add up to the total write duration, and that the
-    /// `log_write` and `apply` stages are not implausibly short.
-    ///
-    /// `unflushed` is the number of writes that did not wait for the node's log, and so have no
-    /// `log_write` stage.
-    pub fn write_stages(&mut self, unflushed: u64) {
-        let (name, exported) = ("write_stage_seconds_total", self.exported);
-        let [count, sum] =
-            ["count", "sum"].map(|part| exported.get("write_duration_seconds", part));
-        let other_stages_ns =
-            ["waiting", "log_write", "replication", "apply"].map(|part| exported.get(name, part));
-        // The stages are in nanoseconds, but `sum` is in seconds. Allow 1 µs for rounding.
-        let response_ns = sum * 1e9 - other_stages_ns.iter().sum::<f64>();
-        self.within(name, "response", response_ns - 1e3, response_ns + 1e3);
-        let flushed = count - unflushed as f64;
-        // A simulated log write takes at least 1 ms, and applying a batch at least 0.1 ms. As a
-        // margin, a tenth of the writes plus another ten may fall short of these minimums.
-        for (stage, shortest_ns, count) in [("log_write", 1e6, flushed), ("apply", 1e5, count)] {
-            self.within(name, stage, shortest_ns * (0.9 * count - 10.0), sum * 1e9 + 1e3);
-        }
-    }
-
-    /// Checks the series of a running node's condition.
-    ///
-    /// `has_quorum` is `None` if the adapter may report either. `is_member` is `None` during a joint
-    /// membership change.
-    pub fn condition(&mut self, is_member: Option<bool>, leads: bool, has_quorum: Option<bool>) {
-        let (exported, previous, now) = (self.exported, self.previous, self.now.as_secs_f64());
-        self.equals("node_info", self.id, 1);
-        self.equals("failure_cause", "", 0);
-        if let Some(is_member) = is_member {
-            self.equals("member", "", (is_member || leads).into());
-        }
-        if has_quorum == Some(true) {
-            self.equals("quorum_absent_seconds", "", 0);
-        }
-        if !leads || has_quorum == Some(false) {
-            self.equals("serving", "", 0);
-        }
-        if exported.get("serving", "") == 0.0 {
-            self.unchanged("serving_seconds_total", "");
-        } else if previous.get("serving", "") == 1.0 && !std::ptr::eq(previous, exported) {
-            // Snapshots are a second apart. A restart in between begins the count anew.
-            let before = previous.get("serving_seconds_total", "");
-            if exported.get("serving_seconds_total", "") > before {
-                self.within("serving_seconds_total", "", before + 0.9e9, before + 1.1e9);
-            }
-        }
-        // An entry is unflushed only while the log is writing.
-        let writing = exported.get("operations_in_progress", "log_write");
-        self.within("unflushed_age_seconds", "", 0.0, now * writing.min(1.0));
-
-        // Each snapshot adds one of its writes, which is at least as slow as their mean.
-        let name = "slowest_write_stage_seconds_total";
-        let increase =
-            |name: &str, labels: &str| exported.get(name, labels) - previous.get(name, labels);
-        let stages = ["waiting", "log_write", "replication", "apply"];
-        let other_stages_ns: f64 = stages.iter().map(|stage| increase(name, stage)).sum();
-        let [count, sum] = ["count", "sum"].map(|part| increase("write_duration_seconds", part));
-        let max = exported.get("write_duration_seconds", "max").min(sum);
-        let [low, high] = [sum / count.max(1.0), max]
-            .map(|seconds| previous.get(name, "response") + seconds * 1e9 - other_stages_ns);
-        self.within(name, "response", low - 1e3, high + 1e3);
-    }
-
-    /// Checks a leader's measurements of the link to `follower`.
-    pub fn link(&mut self, follower: Id) {
-        let name = "follower_round_trip_seconds";
-        if self.exported.get(name, follower) > 0.0 {
-            let shortest = 2.0 * Environment::MIN_DELAY.as_secs_f64();
-            self.within(name, follower, shortest, self.now.as_secs_f64());
-        }
-        let replication_ns = self.exported.get("write_stage_seconds_total", "replication");
-        // Writes that fail have no stages, although their commits may have waited.
-        if self.exported.get("proposals_total", "error") == 0.0 {
-            self.within("quorum_wait_seconds_total", follower, 0.0, replication_ns + 1e9);
-        }
     }
 
     /// Checks the append-entries requests to and from `peer`.
@@ -293,31 +138,36 @@ impl Check<'_> {
         self.equals("follower_partitions", member, (state == NodeState::Follower).into());
     }
 
-    /// Checks the operations that are in progress, given when each began.
-    pub fn operations(&mut self, operation: &str, started_at: &[Duration]) {
-        let age = started_at.iter().min().map_or(0.0, |oldest| (self.now - *oldest).as_secs_f64());
+    /// Checks the operations that are in progress, given when each began. Returns the age of the
+    /// oldest.
+    pub fn operations(&mut self, operation: &str, started_at: &[Duration]) -> Duration {
+        let oldest = started_at.iter().min().map_or(Duration::ZERO, |oldest| self.now - *oldest);
+        let age = oldest.as_secs_f64();
         self.equals("operations_in_progress", operation, started_at.len() as u64);
         self.within("operations_oldest_age_seconds", operation, age, age);
+        oldest
     }
 
     /// Checks the progress of a follower that has confirmed the entries up to the index `matched`,
     /// while the leader's log ends at `last`.
     ///
     /// `missing_since` is when the first entry that the follower lacks was appended. If that entry
-    /// `is_purged` from the leader's log, only an upper bound of the lag in seconds is checked.
+    /// has been purged from the leader's log, the lag is at least the age of the first entry that
+    /// remains, which was appended at `retained_since`.
     pub fn progress(
         &mut self,
         follower: Id,
         (matched, last): (u64, u64),
         missing_since: Option<Duration>,
-        is_purged: bool,
+        retained_since: Option<Duration>,
     ) {
         self.equals("follower_matched_index", follower, matched);
         self.equals("follower_lag_entries", follower, last - matched);
-        let age = missing_since.map_or(0.0, |at| (self.now - at).as_secs_f64());
-        // The adapter stores append times approximately, so its age may be too low by up to an
+        let [age, retained_age] = [missing_since, retained_since]
+            .map(|since| since.map_or(0.0, |at| (self.now - at).as_secs_f64()));
+        // The adapter stores append times in bounded memory, so its age may be too low by up to an
         // eighth plus a millisecond.
-        let low = if is_purged { 0.0 } else { age * 7.0 / 8.0 - 0.001 };
+        let low = age.min(retained_age) * 7.0 / 8.0 - 0.001;
         self.within("follower_lag_seconds", follower, low, age);
         // Within one term, the count of replicated entries grows as much as the match index.
         let previous_matched = self.previous.get("follower_matched_index", follower);
@@ -331,6 +181,15 @@ impl Check<'_> {
                 counted as u64 + matched.saturating_sub(previous_matched as u64),
             );
         }
+    }
+
+    /// Checks the largest lag, given the index that each follower has confirmed, if any.
+    pub fn largest_lag(&mut self, matched: &[Option<u64>], last: u64) {
+        let [low, high] = [last, 0].map(|if_unknown| {
+            let lags = matched.iter().map(|index| last.saturating_sub(index.unwrap_or(if_unknown)));
+            lags.max().unwrap_or(0) as f64
+        });
+        self.within("max_follower_lag_entries", "", low, high);
     }
 
     /// Checks that the exported time of a follower's last response is in `earliest..=latest`, which
@@ -348,6 +207,7 @@ impl Check<'_> {
         for member in members.keys() {
             self.equals("follower_lag_entries", member, 0);
             self.equals("follower_lag_seconds", member, 0);
+            self.equals("follower_round_trip_seconds", member, 0);
             self.equals("follower_last_heartbeat_timestamp_seconds", member, 0);
         }
     }

@@ -13,8 +13,8 @@ mod v0_9;
 pub use v0_9::V0_9;
 pub use v0_10::V0_10;
 
+use crate::cluster::Cluster;
 use crate::environment::{Environment, Id, Load, SECOND, Setup, ms};
-use crate::scenario::Cluster;
 use crate::truth::{Check, Membership};
 use node_truth::{NodeTruth, Status};
 use runtime::{sleep, spawn_on, timeout};
@@ -35,6 +35,8 @@ const RETAINED_ENTRIES: u64 = 100;
 /// A version of openraft with its adapter.
 pub trait Version: Copy + Send + Sync + 'static {
     const CAN_TRANSFER_LEADERSHIP: bool;
+    /// Whether a node carries on while its log makes entries durable in the background.
+    const WORKS_DURING_FLUSH: bool;
     /// The adapter's object that records one node's metrics. It survives restarts of the node.
     type Probe: Clone + Send;
     /// A running Raft node, wrapped by the adapter.
@@ -50,6 +52,8 @@ pub trait Version: Copy + Send + Sync + 'static {
     fn start(handle: Handle<Self>, setup: Setup) -> impl Future<Output = Self::RaftNode> + Send;
     /// Returns `true` if the command succeeds.
     fn execute(node: Self::RaftNode, command: Command) -> impl Future<Output = bool> + Send;
+    /// Returns the index of the written entry, or `None` if the write fails.
+    fn write(node: Self::RaftNode) -> impl Future<Output = Option<u64>> + Send;
     /// Returns the term of the node if it is the leader.
     fn leading_term(node: &Self::RaftNode) -> Option<u64>;
     fn status(node: &Self::RaftNode) -> Status;
@@ -62,7 +66,6 @@ pub trait Version: Copy + Send + Sync + 'static {
 /// A request of a client or an operator to a node.
 pub enum Command {
     Initialize(BTreeSet<Id>),
-    Write,
     Read,
     AddLearners(BTreeMap<Id, ()>),
     RemoveLearners(BTreeSet<Id>),
@@ -134,25 +137,10 @@ impl<V: Version> Handle<V> {
     fn write(&self) {
         let handle = self.clone();
         self.spawn(|node| async move {
-            handle.with(|node| node.truth.open_writes += 1);
             let started_at = runtime::now();
-            let written = timeout(5 * SECOND, V::execute(node, Command::Write)).await;
-            let outcome = if written == Ok(true) { "ok" } else { "error" };
-            handle.with(|node| {
-                node.truth.open_writes -= 1;
-                node.truth.tally.add("proposals_total", outcome, 1);
-                if written == Ok(true) {
-                    let took = (runtime::now() - started_at).as_secs_f64();
-                    node.truth.tally.observe("write_duration_seconds", took);
-                    // If an earlier log write is still in progress, this write succeeded without
-                    // being durable on this node.
-                    let mut operations = node.truth.operations.iter();
-                    if operations.any(|(name, since)| *name == "log_write" && *since <= started_at)
-                    {
-                        node.truth.unflushed_writes += 1;
-                    }
-                }
-            });
+            handle.with(|node| node.truth.open_writes.push_back(started_at));
+            let index = timeout(5 * SECOND, V::write(node)).await.ok().flatten();
+            handle.with(|node| node.truth.write_ended(started_at, index));
         });
     }
 }
@@ -216,8 +204,8 @@ impl<V: Version> Cluster for Nodes<V> {
         runtime::run_until(start + SECOND);
     }
 
-    fn check(&self, check: &mut Check<'_>) {
-        if let Some(node) = self.world_handle.world().nodes.get(&check.id) {
+    fn check(&mut self, check: &mut Check<'_>) {
+        if let Some(node) = self.world_handle.world().nodes.get_mut(&check.id) {
             node.truth.check(node.running.as_ref().map(V::status), &node.disk, self.setup, check);
         }
     }

@@ -7,21 +7,29 @@ use super::node_truth::Vote;
 use super::runtime::{now, sleep, spawn_on};
 use super::{Handle, Version};
 use crate::environment::{NodeFault, ms};
+use crate::stages::Activity;
 use crate::truth::Membership;
 use std::collections::BTreeMap;
+use std::io;
 use std::ops::RangeBounds;
 use std::time::Duration;
 use tachometer::facade::openraft::AppendTimer;
+use tokio::sync::oneshot;
 
 pub const SNAPSHOT_BYTES: usize = 64;
+
+/// How long a log that does not write in the background takes to save the commit index.
+const COMMIT_TIME: Duration = Duration::from_micros(300);
 
 /// The state of the state machine: the ID of the last applied entry, and the membership. A snapshot
 /// contains nothing else.
 pub type State<V> = (Option<<V as Version>::LogId>, <V as Version>::Membership);
 
 pub struct Disk<V: Version> {
-    /// The entries by index, each with the time at which its append began.
-    pub log: BTreeMap<u64, (V::Entry, Duration)>,
+    /// The entries by index.
+    pub log: BTreeMap<u64, V::Entry>,
+    /// Closes when the latest write to the log has ended.
+    last_write: Option<oneshot::Receiver<()>>,
     /// The last entry that was purged.
     purged: Option<V::LogId>,
     pub vote: Option<V::Vote>,
@@ -34,7 +42,7 @@ pub struct Disk<V: Version> {
 impl<V: Version> Disk<V> {
     pub fn new() -> Self {
         let (log, state, members) = Default::default();
-        Disk { log, purged: None, vote: None, state, members, snapshot: None }
+        Disk { log, last_write: None, purged: None, vote: None, state, members, snapshot: None }
     }
 }
 
@@ -46,31 +54,58 @@ pub enum Effect<V: Version> {
 }
 
 impl<V: Version> Handle<V> {
-    /// Simulates `operation`, which hangs while the node has `fault`. Returns its duration in
-    /// seconds.
-    async fn perform(&self, operation: &'static str, fault: NodeFault) -> f64 {
-        let started_at = now();
-        self.with(|node| node.truth.operations.push((operation, started_at)));
-        let time = match &mut self.world().environment {
-            environment if fault == NodeFault::HungApply => environment.apply_time(),
-            environment => environment.write_time(self.id),
-        };
+    /// Runs `work` as an operation in progress, which is a part of `activity`. Returns its duration.
+    async fn perform(
+        &self,
+        operation: &'static str,
+        activity: Option<Activity>,
+        work: impl Future<Output = ()>,
+    ) -> Duration {
+        let open = (operation, activity, now());
+        self.with(|node| node.truth.begin(open));
+        work.await;
+        self.with(|node| node.truth.end(open));
+        now() - open.2
+    }
+
+    /// Waits for `time`, and then for as long as the node has `fault`.
+    async fn work(&self, time: Duration, fault: NodeFault) {
         sleep(time).await;
         while self.world().environment.has(self.id, fault) {
             sleep(ms(100)).await;
         }
-        self.with(|node| {
-            let operations = &mut node.truth.operations;
-            operations.remove(
-                operations.iter().position(|open| *open == (operation, started_at)).unwrap(),
-            );
-        });
-        (now() - started_at).as_secs_f64()
     }
 
-    async fn write_log(&self) {
-        let seconds = self.perform("log_write", NodeFault::HungDisk).await;
-        self.with(|node| node.truth.tally.observe("log_append_duration_seconds", seconds));
+    /// Simulates a write to the log, and returns its duration. Writes end in order.
+    async fn write_log(&self, activity: Option<Activity>) -> Duration {
+        let (_ends_when_dropped, end) = oneshot::channel();
+        let previous = self.with(|node| node.disk.last_write.replace(end));
+        let time = self.world().environment.write_time(self.id);
+        let work = async {
+            self.work(time, NodeFault::HungDisk).await;
+            if let Some(previous) = previous {
+                let _ = previous.await;
+            }
+        };
+        self.perform("log_write", activity, work).await
+    }
+
+    /// Makes the entries up to `last` durable.
+    async fn flush(&self, last: u64, activity: Option<Activity>) {
+        let took = self.write_log(activity).await;
+        self.with(|node| {
+            node.truth.tally.time("log_append_duration_seconds", took);
+            node.truth.writes.reached(last, |entry| &mut entry.durable, now());
+        });
+    }
+
+    /// Returns an error if the node has `fault`. The error stops the node.
+    fn fail_if(&self, fault: NodeFault) -> io::Result<()> {
+        if !self.world().environment.has(self.id, fault) {
+            return Ok(());
+        }
+        self.with(|node| node.truth.failure = Some(fault));
+        Err(io::Error::other("a simulated error"))
     }
 }
 
@@ -87,13 +122,13 @@ impl<V: Version> Log<V> {
 
     pub fn entries(&self, range: impl RangeBounds<u64>) -> Vec<V::Entry> {
         self.handle
-            .with(|node| node.disk.log.range(range).map(|(_, (entry, _))| entry.clone()).collect())
+            .with(|node| node.disk.log.range(range).map(|(_, entry)| entry.clone()).collect())
     }
 
     /// Returns the last purged entry and the last entry.
     pub fn bounds(&self) -> [Option<V::LogId>; 2] {
         self.handle.with(|node| {
-            let last = node.disk.log.values().next_back().map(|(entry, _)| V::log_id(entry));
+            let last = node.disk.log.values().next_back().map(V::log_id);
             [node.disk.purged, last.or(node.disk.purged)]
         })
     }
@@ -101,7 +136,7 @@ impl<V: Version> Log<V> {
     /// Saves a vote. `stored` is the vote in openraft's type, and `vote` is the same vote in the
     /// simulation's type.
     pub async fn write_vote(&mut self, stored: V::Vote, vote: Vote) {
-        self.handle.perform("log_write", NodeFault::HungDisk).await;
+        self.handle.write_log(Some(Activity::InLog)).await;
         self.handle.with(|node| {
             node.disk.vote = Some(stored);
             node.truth.voted(self.handle.id, vote);
@@ -109,8 +144,11 @@ impl<V: Version> Log<V> {
     }
 
     /// Records that the entries up to `last` are committed. The index is not stored on the disk.
-    pub fn commit(&self, last: Option<V::LogId>) {
-        self.handle.with(|node| node.truth.committed(last.map_or(0, V::index), &node.disk));
+    pub async fn commit(&mut self, last: Option<V::LogId>) {
+        self.handle.with(|node| node.truth.committed(last.map_or(0, V::index)));
+        if self.timer.is_none() {
+            self.handle.perform("log_write", Some(Activity::InLog), sleep(COMMIT_TIME)).await;
+        }
     }
 
     /// Appends `entries`, and calls `on_durable` once they are durable. If there is a `timer`, the
@@ -119,29 +157,34 @@ impl<V: Version> Log<V> {
         &mut self,
         entries: Vec<V::Entry>,
         on_durable: impl FnOnce() + Send + 'static,
-    ) {
-        let (handle, started_at) = (self.handle.clone(), now());
+    ) -> io::Result<()> {
+        let handle = self.handle.clone();
+        handle.fail_if(NodeFault::BrokenDisk)?;
+        let index = |entry: &V::Entry| V::index(V::log_id(entry));
+        let (first, last) = (index(&entries[0]), index(&entries[entries.len() - 1]));
+        handle.with(|node| node.truth.writes.appended(first..last + 1, now()));
         match self.timer.as_mut().map(AppendTimer::start) {
             Some(appending) => drop(spawn_on(handle.id, async move {
-                handle.write_log().await;
+                handle.flush(last, (!V::WORKS_DURING_FLUSH).then_some(Activity::AwaitingLog)).await;
                 appending.durable();
                 on_durable();
             })),
             None => {
-                handle.write_log().await;
+                handle.flush(last, Some(Activity::InLog)).await;
                 on_durable();
             }
         }
-        let entries =
-            entries.into_iter().map(|entry| (V::index(V::log_id(&entry)), (entry, started_at)));
+        let entries = entries.into_iter().map(|entry| (index(&entry), entry));
         self.handle.with(|node| node.disk.log.extend(entries));
+        Ok(())
     }
 
     pub fn remove_from(&self, index: u64) {
         self.handle.with(|node| node.disk.log.split_off(&index));
     }
 
-    pub fn remove_upto(&self, last: V::LogId) {
+    pub async fn remove_upto(&mut self, last: V::LogId) {
+        self.handle.write_log(Some(Activity::InLog)).await;
         self.handle.with(|node| {
             node.disk.log = node.disk.log.split_off(&(V::index(last) + 1));
             node.disk.purged = Some(last);
@@ -167,9 +210,12 @@ impl<V: Version> Machine<V> {
     pub async fn apply_batch(
         &self,
         batch: impl Future<Output = Vec<(V::LogId, Effect<V>)>>,
-    ) -> usize {
+    ) -> io::Result<usize> {
+        self.0.fail_if(NodeFault::BrokenApply)?;
         let leads = self.0.with(|node| node.truth.leads());
-        let seconds = self.0.perform("apply", NodeFault::HungApply).await;
+        let time = self.0.world().environment.apply_time(self.0.id);
+        let work = self.0.work(time, NodeFault::HungApply);
+        let took = self.0.perform("apply", Some(Activity::Applying), work).await;
         let batch = batch.await;
         let mut commands = 0;
         let entries = batch.len();
@@ -182,12 +228,14 @@ impl<V: Version> Machine<V> {
             }
         }
         self.0.with(|node| {
-            node.truth.tally.observe("apply_duration_seconds", seconds);
+            node.truth.tally.time("apply_duration_seconds", took);
+            let last = node.disk.state.0.map_or(0, V::index);
+            node.truth.writes.reached(last, |entry| &mut entry.applied, now());
             if leads && commands > 0 {
-                node.truth.tally.observe("commit_batch_entries", commands.into());
+                node.truth.tally.observe("commit_batch_entries", commands);
             }
         });
-        entries
+        Ok(entries)
     }
 
     /// Returns a builder for a snapshot of the current state.
@@ -201,11 +249,13 @@ impl<V: Version> Machine<V> {
 
     /// Installs a snapshot that was received from the leader.
     pub async fn install(&self, state: State<V>) {
-        let seconds = self.0.perform("snapshot_install", NodeFault::HungDisk).await;
+        let time = self.0.world().environment.write_time(self.0.id);
+        let work = self.0.work(time, NodeFault::HungDisk);
+        let took = self.0.perform("snapshot_install", None, work).await;
         self.apply_membership(state.1.clone());
         self.0.with(|node| {
             (node.disk.state.0, node.disk.snapshot) = (state.0, Some(state));
-            node.truth.tally.observe("snapshot_apply_duration_seconds", seconds);
+            node.truth.tally.time("snapshot_apply_duration_seconds", took);
             node.truth.tally.add("snapshot_transfers_total", "receive,ok", 1);
         });
     }
@@ -222,7 +272,7 @@ pub struct Builder<V: Version> {
 impl<V: Version> Builder<V> {
     /// Builds the snapshot in 7 ms of simulated time, and stores it if it is the node's newest.
     pub async fn build(&mut self) -> State<V> {
-        sleep(ms(7)).await;
+        let took = self.handle.perform("snapshot_build", None, sleep(ms(7))).await;
         let last = |state: &State<V>| state.0.map(V::index);
         self.handle.with(|node| {
             if node
@@ -234,8 +284,8 @@ impl<V: Version> Builder<V> {
                 node.disk.snapshot = Some(self.state.clone());
             }
             node.truth.tally.add("snapshots_created_total", self.trigger, 1);
-            node.truth.tally.observe("snapshot_size_bytes", SNAPSHOT_BYTES as f64);
-            node.truth.tally.observe("snapshot_create_duration_seconds", 0.007);
+            node.truth.tally.observe("snapshot_size_bytes", SNAPSHOT_BYTES as u64);
+            node.truth.tally.time("snapshot_create_duration_seconds", took);
         });
         self.state.clone()
     }

@@ -47,6 +47,7 @@ pub struct V0_10;
 
 impl Version for V0_10 {
     const CAN_TRANSFER_LEADERSHIP: bool = true;
+    const WORKS_DURING_FLUSH: bool = true;
     type Probe = Probe<Types>;
     type RaftNode = RaftNode;
     type Entry = EntryOf<Types>;
@@ -96,7 +97,6 @@ impl Version for V0_10 {
         // Membership changes share the call after the `match`. All other commands return early.
         let (change, keeps_old_voters) = match command {
             Command::Initialize(voters) => return node.initialize(voters).await.is_ok(),
-            Command::Write => return node.client_write(0).await.is_ok(),
             Command::Read => return node.ensure_linearizable(ReadPolicy::ReadIndex).await.is_ok(),
             Command::Lead(to) => return node.trigger().transfer_leader(to).await.is_ok(),
             Command::TakeSnapshot => {
@@ -117,6 +117,10 @@ impl Version for V0_10 {
             }
         };
         node.change_membership(change, keeps_old_voters).await.is_ok()
+    }
+
+    async fn write(node: Self::RaftNode) -> Option<u64> {
+        Some(Self::index(node.client_write(0).await.ok()?.log_id))
     }
 
     fn leading_term(node: &Self::RaftNode) -> Option<u64> {
@@ -303,7 +307,7 @@ impl RaftLogStorage<Types> for Log<V0_10> {
     }
 
     async fn save_committed(&mut self, committed: Option<LogIdOf<Types>>) -> io::Result<()> {
-        self.commit(committed);
+        self.commit(committed).await;
         Ok(())
     }
 
@@ -312,8 +316,7 @@ impl RaftLogStorage<Types> for Log<V0_10> {
         I: IntoIterator<Item = EntryOf<Types>> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        self.write(entries.into_iter().collect(), || callback.io_completed(Ok(()))).await;
-        Ok(())
+        self.write(entries.into_iter().collect(), || callback.io_completed(Ok(()))).await
     }
 
     async fn truncate_after(&mut self, last: Option<LogIdOf<Types>>) -> io::Result<()> {
@@ -322,7 +325,7 @@ impl RaftLogStorage<Types> for Log<V0_10> {
     }
 
     async fn purge(&mut self, upto: LogIdOf<Types>) -> io::Result<()> {
-        self.remove_upto(upto);
+        self.remove_upto(upto).await;
         Ok(())
     }
 }
@@ -361,8 +364,7 @@ impl RaftStateMachine<Types> for Machine<V0_10> {
                 }
             }
         };
-        self.apply_batch(entries.map(effect).collect()).await;
-        Ok(())
+        self.apply_batch(entries.map(effect).collect()).await.map(drop)
     }
 
     async fn get_snapshot_builder(&mut self) -> Builder<V0_10> {

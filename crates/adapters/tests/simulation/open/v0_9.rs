@@ -22,8 +22,8 @@ use openraft::raft::{
 use openraft::storage::{LogFlushed, LogState, RaftLogStorage, RaftStateMachine};
 use openraft::{
     ChangeMembers, Config, Entry, EntryPayload, LogId, OptionalSend, RPCTypes, Raft, RaftLogReader,
-    RaftSnapshotBuilder, Snapshot, SnapshotMeta, SnapshotPolicy, StorageError, StoredMembership,
-    Vote,
+    RaftSnapshotBuilder, Snapshot, SnapshotMeta, SnapshotPolicy, StorageError, StorageIOError,
+    StoredMembership, Vote,
 };
 use std::fmt::Debug;
 use std::io::{self, Cursor};
@@ -44,6 +44,7 @@ pub struct V0_9;
 
 impl Version for V0_9 {
     const CAN_TRANSFER_LEADERSHIP: bool = false;
+    const WORKS_DURING_FLUSH: bool = false;
     type Probe = Probe<Types>;
     type RaftNode = RaftNode;
     type Entry = Entry<Types>;
@@ -91,7 +92,6 @@ impl Version for V0_9 {
         // Membership changes share the call after the `match`. All other commands return early.
         let (change, keeps_old_voters) = match command {
             Command::Initialize(voters) => return node.initialize(voters).await.is_ok(),
-            Command::Write => return node.client_write(()).await.is_ok(),
             Command::Read => return node.ensure_linearizable().await.is_ok(),
             Command::Lead(_) => return node.trigger().elect().await.is_ok(),
             Command::TakeSnapshot => {
@@ -112,6 +112,10 @@ impl Version for V0_9 {
             }
         };
         node.change_membership(change, keeps_old_voters).await.is_ok()
+    }
+
+    async fn write(node: Self::RaftNode) -> Option<u64> {
+        Some(Self::index(node.client_write(()).await.ok()?.log_id))
     }
 
     fn leading_term(node: &Self::RaftNode) -> Option<u64> {
@@ -266,7 +270,7 @@ impl RaftLogStorage<Types> for Log<V0_9> {
     }
 
     async fn save_committed(&mut self, committed: Option<LogId<Id>>) -> StorageResult<()> {
-        self.commit(committed);
+        self.commit(committed).await;
         Ok(())
     }
 
@@ -275,8 +279,9 @@ impl RaftLogStorage<Types> for Log<V0_9> {
         I: IntoIterator<Item = Entry<Types>> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        self.write(entries.into_iter().collect(), || callback.log_io_completed(Ok(()))).await;
-        Ok(())
+        let written =
+            self.write(entries.into_iter().collect(), || callback.log_io_completed(Ok(())));
+        Ok(written.await.map_err(|error| StorageIOError::write_logs(&error))?)
     }
 
     async fn truncate(&mut self, from: LogId<Id>) -> StorageResult<()> {
@@ -285,7 +290,7 @@ impl RaftLogStorage<Types> for Log<V0_9> {
     }
 
     async fn purge(&mut self, upto: LogId<Id>) -> StorageResult<()> {
-        self.remove_upto(upto);
+        self.remove_upto(upto).await;
         Ok(())
     }
 }
@@ -316,11 +321,10 @@ impl RaftStateMachine<Types> for Machine<V0_9> {
                 (log_id, Effect::Membership(StoredMembership::new(Some(log_id), members)))
             }
         };
+        let applied = self.apply_batch(async move { entries.into_iter().map(effect).collect() });
+        let count = applied.await.map_err(|error| StorageIOError::write_state_machine(&error))?;
         // openraft expects one response for each applied entry.
-        Ok(vec![
-            ();
-            self.apply_batch(async move { entries.into_iter().map(effect).collect() }).await
-        ])
+        Ok(vec![(); count])
     }
 
     async fn get_snapshot_builder(&mut self) -> Builder<V0_9> {

@@ -2,26 +2,43 @@
 
 mod node;
 mod record;
+mod requests;
 mod storage;
 
+use crate::cluster::Cluster;
 use crate::environment::{Environment, Id, Load, SECOND, Setup, ms};
-use crate::scenario::Cluster;
 use crate::truth::{Check, Membership};
 use node::{Input, Node};
-use raft::eraftpb::{
-    ConfChangeSingle, ConfChangeType, ConfChangeV2, ConfState, Message, MessageType,
-};
-use raft::{SnapshotStatus, StateRole};
+use raft::eraftpb::{ConfChangeSingle, ConfChangeType, ConfChangeV2, ConfState, MessageType};
+use raft::storage::MemStorage;
+use raft::{Config, RawNode, SnapshotStatus, StateRole};
+use requests::Envelope;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use storage::Disk;
 use tachometer::Registry;
-use tachometer::facade::raft::Probe;
+use tachometer::facade::raft::{Probe, ProbedNode};
 
 const TICK: Duration = ms(100);
 const ELECTION_TICKS: u64 = 10;
 /// How long a snapshot takes to reach a follower.
 const SNAPSHOT_TRANSFER: Duration = ms(3_000);
+
+/// Starts the only voter of another group, whose series differ only in their `instance` label. It
+/// serves for as long as it exists.
+pub fn start_sole_voter(registry: &Registry) -> (Probe, ProbedNode<MemStorage>) {
+    let probe = Probe::register(&registry.scope([("instance", "other")]).unwrap()).unwrap();
+    let logger = slog::Logger::root(slog::Discard, slog::o!());
+    let storage = MemStorage::new_with_conf_state(([9], []));
+    let mut node = probe.follow(RawNode::new(&Config::new(9), storage, &logger).unwrap());
+    node.campaign().unwrap();
+    let ready = node.ready();
+    node.store().wl().append(ready.entries()).unwrap();
+    let _ = node.advance_append(ready);
+    node.advance_apply();
+    node.tick();
+    (probe, node)
+}
 
 pub struct Nodes {
     setup: Setup,
@@ -29,7 +46,7 @@ pub struct Nodes {
     environment: Environment,
     nodes: BTreeMap<Id, Node>,
     /// The messages in transit, by time of arrival and order of sending.
-    network: BTreeMap<(Duration, u64), Message>,
+    network: BTreeMap<(Duration, u64), Envelope>,
     /// The number of messages sent so far, which orders the messages that arrive at the same time.
     sent: u64,
     /// The last arrival time for each sender and receiver. A later message never arrives earlier,
@@ -81,12 +98,13 @@ impl Nodes {
 
     /// Schedules the arrival of a message, unless it is lost. Only the loss of a snapshot is
     /// reported to the sender.
-    fn send(&mut self, message: Message) {
+    fn send(&mut self, envelope: Envelope) {
+        let message = &envelope.message;
         let (from, to, now) = (message.from, message.to, self.environment.now());
         let is_snapshot = message.get_msg_type() == MessageType::MsgSnapshot;
         let arrival = match self.environment.transit(from, to) {
             None if is_snapshot => {
-                return self.enqueue(from, Input::SnapshotSent(to, SnapshotStatus::Failure));
+                return self.report_snapshot(&envelope, SnapshotStatus::Failure);
             }
             None => return,
             Some(_) if is_snapshot => now + SNAPSHOT_TRANSFER,
@@ -97,22 +115,34 @@ impl Nodes {
             }
         };
         self.sent += 1;
-        self.network.insert((arrival, self.sent), message);
+        self.network.insert((arrival, self.sent), envelope);
     }
 
     /// Puts a message in its receiver's inbox, or tells the sender that the receiver is down.
-    fn deliver(&mut self, message: Message) {
+    fn deliver(&mut self, envelope: Envelope) {
+        let message = &envelope.message;
         let (from, to) = (message.from, message.to);
         let is_up = self.nodes.get(&to).is_some_and(|node| node.raw().is_some());
         if message.get_msg_type() == MessageType::MsgSnapshot {
             let status = if is_up { SnapshotStatus::Finish } else { SnapshotStatus::Failure };
-            self.enqueue(from, Input::SnapshotSent(to, status));
+            self.report_snapshot(&envelope, status);
         }
         if is_up {
-            return self.enqueue(to, Input::Message(Box::new(message)));
+            return self.enqueue(to, Input::Message(Box::new(envelope)));
         }
         self.environment.disturb();
         self.enqueue(from, Input::Unreachable(to));
+    }
+
+    fn report_snapshot(
+        &mut self,
+        Envelope { message, request }: &Envelope,
+        status: SnapshotStatus,
+    ) {
+        self.enqueue(
+            message.from,
+            Input::SnapshotSent(message.to, status, request.unwrap().sent_at),
+        );
     }
 
     fn enqueue_at_leader(&mut self, input: Input) {
@@ -173,8 +203,8 @@ impl Cluster for Nodes {
         }
     }
 
-    fn check(&self, check: &mut Check<'_>) {
-        if let Some(node) = self.nodes.get(&check.id) {
+    fn check(&mut self, check: &mut Check<'_>) {
+        if let Some(node) = self.nodes.get_mut(&check.id) {
             node.check(&self.environment, check);
         }
     }

@@ -3,10 +3,12 @@
 
 use super::ELECTION_TICKS;
 use super::record::NodeTruth;
+use super::requests::{Envelope, is_response};
 use super::storage::{Disk, Store};
 use crate::environment::{Environment, Id, NodeFault, Setup, ms};
+use crate::stages::Activity;
 use crate::truth::Check;
-use raft::eraftpb::{ConfChangeV2, Entry, EntryType, Message};
+use raft::eraftpb::{ConfChangeV2, Entry, EntryType};
 use raft::{Config, RawNode, Ready, SnapshotStatus, Storage as _};
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -21,7 +23,7 @@ pub const PAYLOAD_BYTES: usize = 100;
 #[derive(Clone)]
 pub enum Input {
     Tick,
-    Message(Box<Message>),
+    Message(Box<Envelope>),
     Write,
     Read,
     Reconfigure(ConfChangeV2),
@@ -30,8 +32,8 @@ pub enum Input {
     RequestSnapshot,
     /// Reports that a message could not be delivered to the given node.
     Unreachable(Id),
-    /// Reports the result of sending a snapshot to the given node.
-    SnapshotSent(Id, SnapshotStatus),
+    /// Reports the result of sending a snapshot to the given node, and when that began.
+    SnapshotSent(Id, SnapshotStatus, Duration),
 }
 
 /// A `Ready` that is being written to the disk.
@@ -41,11 +43,12 @@ struct Write {
     started_at: Duration,
     /// When the write ends, unless the disk hangs.
     due: Duration,
-    has_entries: bool,
+    /// The index of the last entry, if there are entries.
+    last_entry: Option<u64>,
     /// The last index of the snapshot that is being installed, if any.
     snapshot: Option<u64>,
     /// The messages that may be sent only after the write.
-    messages: Vec<Message>,
+    messages: Vec<Envelope>,
     /// The `Ready` itself, if the loop waits for the write.
     awaited: Option<Ready>,
 }
@@ -108,12 +111,15 @@ impl Node {
         };
         let logger = slog::Logger::root(slog::Discard, slog::o!());
         let raw = self.probe.follow(RawNode::new(&config, self.store.clone(), &logger).unwrap());
-        self.truth.started(&raw.raft);
+        self.truth.started(&raw.raft, environment.now());
         self.raw = Some(raw);
     }
 
     pub fn stop(&mut self, environment: &mut Environment) {
         environment.disturb();
+        if self.is_blocked() {
+            self.truth.writes.timeline.end(Activity::AwaitingLog, environment.now());
+        }
         self.raw = None;
         self.inbox.clear();
         self.writes.clear();
@@ -159,7 +165,7 @@ impl Node {
     }
 
     /// Finishes the writes and batches that are due, then handles the inbox and each `Ready`.
-    pub fn work(&mut self, environment: &mut Environment, outbox: &mut Vec<Message>) {
+    pub fn work(&mut self, environment: &mut Environment, outbox: &mut Vec<Envelope>) {
         if self.raw.is_none() {
             return self.inbox.clear();
         }
@@ -185,14 +191,17 @@ impl Node {
         let raw = self.raw.as_mut().unwrap();
         let truth = &mut self.truth;
         let now = environment.now();
+        let (mut request, earlier_messages) = (None, raw.raft.msgs.len());
+        let is_tick = matches!(input, Input::Tick);
         match input {
             Input::Tick => {
                 raw.tick();
                 truth.ticked(now);
             }
-            Input::Message(message) => {
-                truth.receiving(&raw.raft, &message, now);
-                let _ = raw.step(*message);
+            Input::Message(envelope) => {
+                truth.receiving(&raw.raft, &envelope, now);
+                request = envelope.request;
+                let _ = raw.step(envelope.message);
             }
             Input::Write => {
                 let is_accepted = raw.propose(Vec::new(), vec![0; PAYLOAD_BYTES]).is_ok();
@@ -208,22 +217,31 @@ impl Node {
             }
             Input::Transfer(to) => raw.transfer_leader(to),
             Input::RequestSnapshot => drop(raw.request_snapshot()),
-            Input::Unreachable(id) => raw.report_unreachable(id),
-            Input::SnapshotSent(id, status) => {
+            Input::Unreachable(id) => {
+                raw.report_unreachable(id);
+                truth.requests.unreachable(id);
+            }
+            Input::SnapshotSent(id, status, sent_at) => {
+                truth.requests.snapshot_sent(id, status, now - sent_at);
                 raw.report_snapshot(id, status);
                 let outcome =
                     if status == SnapshotStatus::Finish { "send,ok" } else { "send,error" };
                 truth.tally.add("snapshot_transfers_total", outcome, 1);
             }
         }
+        let responses = raw.raft.msgs[earlier_messages..].iter().filter(|sent| is_response(sent));
+        truth.requests.answered.extend(responses.map(|_| request));
         truth.record_state(&raw.raft, environment);
+        if is_tick {
+            truth.record_quorum(&raw.raft, now);
+        }
     }
 
-    fn handle_ready(&mut self, environment: &mut Environment, outbox: &mut Vec<Message>) {
+    fn handle_ready(&mut self, environment: &mut Environment, outbox: &mut Vec<Envelope>) {
         let (raw, now) = (self.raw.as_mut().unwrap(), environment.now());
         let mut ready = raw.ready();
         self.truth.record_ready(&raw.raft, &ready, now);
-        outbox.extend(ready.take_messages());
+        outbox.extend(self.truth.send(ready.take_messages(), now));
         let snapshot =
             (!ready.snapshot().is_empty()).then(|| ready.snapshot().get_metadata().index);
         if snapshot.is_some() {
@@ -233,22 +251,23 @@ impl Node {
             }
         }
         let committed = ready.take_committed_entries();
-        let messages = ready.take_persisted_messages();
+        let messages = self.truth.send(ready.take_persisted_messages(), now);
         let needs_disk = ready.must_sync();
         let due = if needs_disk { now + environment.write_time(self.id) } else { now };
-        let (number, has_entries) = (ready.number(), !ready.entries().is_empty());
+        let (number, last_entry) = (ready.number(), ready.entries().last().map(|last| last.index));
         let awaited = if self.setup.writes_in_background {
             self.store.0.borrow_mut().write(&ready);
             raw.advance_append_async(ready);
             None
         } else {
+            self.truth.writes.timeline.begin(Activity::AwaitingLog, now);
             Some(ready)
         };
         self.writes.push_back(Write {
             number,
             started_at: now,
             due,
-            has_entries,
+            last_entry,
             snapshot,
             messages,
             awaited,
@@ -259,24 +278,28 @@ impl Node {
         }
     }
 
-    fn finish_write(&mut self, environment: &mut Environment, outbox: &mut Vec<Message>) {
+    fn finish_write(&mut self, environment: &mut Environment, outbox: &mut Vec<Envelope>) {
         let (raw, now) = (self.raw.as_mut().unwrap(), environment.now());
         let write = self.writes.pop_front().unwrap();
         let tally = &mut self.truth.tally;
-        let took = (now - write.started_at).as_secs_f64();
+        let took = now - write.started_at;
         if write.snapshot.is_some() {
-            tally.observe("snapshot_apply_duration_seconds", took);
+            tally.time("snapshot_apply_duration_seconds", took);
             tally.add("snapshot_transfers_total", "receive,ok", 1);
-        } else if write.has_entries {
-            tally.observe("log_append_duration_seconds", took);
+        } else if write.last_entry.is_some() {
+            tally.time("log_append_duration_seconds", took);
+        }
+        if let Some(index) = write.last_entry {
+            self.truth.writes.reached(index, |entry| &mut entry.durable, now);
         }
         outbox.extend(write.messages);
         let mut committed = Vec::new();
         if let Some(ready) = write.awaited {
             self.store.0.borrow_mut().write(&ready);
             let mut light = raw.advance_append(ready);
-            self.truth.record_output(&raw.raft, light.messages(), light.committed_entries());
-            outbox.extend(light.take_messages());
+            self.truth.writes.timeline.end(Activity::AwaitingLog, now);
+            self.truth.record_batch(&raw.raft, light.committed_entries());
+            outbox.extend(self.truth.send(light.take_messages(), now));
             committed = light.take_committed_entries();
         } else {
             raw.on_persist_ready(write.number);
@@ -284,9 +307,7 @@ impl Node {
         if let Some(index) = write.snapshot {
             raw.advance_apply_to(index);
             for batch in self.batches.drain(..) {
-                self.truth
-                    .tally
-                    .observe("apply_duration_seconds", (now - batch.started_at).as_secs_f64());
+                self.truth.tally.time("apply_duration_seconds", now - batch.started_at);
             }
         }
         self.truth.record_state(&raw.raft, environment);
@@ -298,7 +319,7 @@ impl Node {
             let started_at = environment.now();
             self.batches.push_back(Batch {
                 started_at,
-                due: started_at + environment.apply_time(),
+                due: started_at + environment.apply_time(self.id),
                 entries,
             });
         }
@@ -325,8 +346,9 @@ impl Node {
         self.store.0.borrow_mut().applied = last;
         raw.advance_apply_to(last);
         let took = environment.now() - batch.started_at;
-        self.truth.tally.observe("apply_duration_seconds", took.as_secs_f64());
+        self.truth.tally.time("apply_duration_seconds", took);
         self.truth.record_state(&raw.raft, environment);
+        self.truth.applied(last, environment.now());
         // Once the log has 400 applied entries, report a snapshot (8 bytes per entry, built in
         // 7 ms) and purge all but the last 100 of those entries.
         if self.setup.compacts && last >= self.store.first_index().unwrap() + 400 {
@@ -337,22 +359,24 @@ impl Node {
     }
 
     /// Compares the node's series with what really happened.
-    pub fn check(&self, environment: &Environment, check: &mut Check<'_>) {
+    pub fn check(&mut self, environment: &Environment, check: &mut Check<'_>) {
         // Returns the start times of the selected writes in progress.
         let writes = |select: fn(&Write) -> bool| -> Vec<_> {
             self.writes.iter().filter(|write| select(write)).map(|write| write.started_at).collect()
         };
-        check.operations(
+        let ready = check.operations(
             "ready",
             &writes(|write| write.awaited.is_some() && write.snapshot.is_none()),
         );
-        check.operations(
+        let log_write = check.operations(
             "log_write",
-            &writes(|write| write.has_entries && write.snapshot.is_none()),
+            &writes(|write| write.last_entry.is_some() && write.snapshot.is_none()),
         );
         check.operations("snapshot_install", &writes(|write| write.snapshot.is_some()));
         let batches = self.batches.iter().map(|batch| batch.started_at);
-        check.operations("apply", &batches.collect::<Vec<_>>());
-        self.truth.check(self.raw().map(|raw| &raw.raft), self.setup, environment, check);
+        let apply = check.operations("apply", &batches.collect::<Vec<_>>());
+        check.within("unflushed_age_seconds", "", 0.0, log_write.as_secs_f64());
+        let raft = self.raw.as_ref().map(|raw| &raw.raft);
+        self.truth.check(raft, ready.max(log_write).max(apply), self.setup, environment, check);
     }
 }
