@@ -59,8 +59,9 @@ pub fn explains(episode: Episode, name: &str) -> bool {
         HungApply => &[&["RaftOperationStalled", "RaftWritesFailing"]],
         UnlabeledGroup => &[&["RaftGroupsMixed"]],
         EngineStops => &[&["RaftDataStale", "RaftDataAbsent"]],
-        // `RaftLeaderFlapping` is justified by the number of leader changes, whatever caused them.
-        Flapping => &[],
+        // Each election can delay writes. `RaftLeaderFlapping` is justified by the number of leader
+        // changes, whatever caused them.
+        Flapping => &[&["RaftCommitLatencyHigh", "RaftWritesSlow"]],
         Steady | Unobserved(_) | SlowFollower | OccasionalLoss | ShortOutage | DiskStall | Idle
         | RestartFollower | RestartLeader | TransferLeadership | RequestSnapshot
         | ReplaceMember | Burst => &[],

@@ -161,13 +161,15 @@ impl NodeTruth {
     pub fn committed(&mut self, index: u64) {
         if self.leads() && index > self.highest_committed {
             let mut is_write = false;
-            for (nth, entry) in self.writes.entries.range(self.highest_committed + 1..=index) {
-                let took = now() - entry.appended;
-                // The adapter times only the first of the entries that are appended at about the
-                // same time, and divides the others among its samples.
+            let entries = self.writes.entries.range(self.highest_committed + 1..=index);
+            // The adapter times only the first of the entries that are appended at about the same
+            // time, and divides the others among its samples.
+            self.are_commits_sampled |= entries.clone().any(|(nth, entry)| {
                 let next = self.writes.appended_after(*nth);
-                self.are_commits_sampled |=
-                    next.is_some_and(|at| at - entry.appended < ms(1) + took / 8);
+                next.is_some_and(|at| at - entry.appended < ms(1) + (now() - entry.appended) / 8)
+            });
+            for (_, entry) in entries {
+                let took = now() - entry.appended;
                 let samples = self.tally.samples("commit_latency_seconds");
                 match self.are_commits_sampled {
                     true => samples.allow(took..=took + ms(1) + took / 7, 100),
