@@ -12,6 +12,9 @@ use tachometer_engine::{Counter, EnumFamily, LabelEnum as _, StageTimer, Stages,
 
 const STAGES: usize = WriteStage::ALL.len();
 
+/// The bits of a word that hold a duration, of up to 18 minutes.
+const NANOS: u64 = (1 << 40) - 1;
+
 /// A write that fails sooner, such as one that a follower refuses, is not listed as slow.
 const MIN_LISTED_FAILURE_NS: u64 = 1_000_000;
 
@@ -119,10 +122,10 @@ pub(super) fn to_ns(ticks: u64) -> u64 {
 #[derive(Debug)]
 pub(crate) struct WriteRecorder {
     stages: Stages<WriteStage>,
-    /// The duration of the slowest write, in ticks.
+    /// The duration of the slowest write in the [`NANOS`] bits. The bits above count the writes that
+    /// have been the slowest.
     slowest: AtomicU64,
-    /// The stages of the slowest write. Each word holds two `f32`s: the write's duration in its high
-    /// half, and the stage's in its low half. Positive floats are ordered like their bits, so
+    /// The stages of the slowest write, each with the same high bits as `slowest` had for it. So
     /// `fetch_max` leaves the same write in every word, in whichever order threads arrive.
     slowest_stages: [AtomicU64; STAGES],
     slowest_counters: EnumFamily<Counter, WriteStage>,
@@ -165,19 +168,20 @@ impl WriteRecorder {
             end += ticks;
             timer.end_stage_at(*stage, Stamp::from_bits(end));
         }
-        let duration = end - write.proposed.at;
-        if duration > self.slowest.load(Relaxed) {
-            self.offer_slowest(duration, stages);
+        let duration_ns = to_ns(end - write.proposed.at).min(NANOS);
+        if duration_ns > self.slowest.load(Relaxed) & NANOS {
+            self.offer_slowest(duration_ns, stages);
         }
         timer
     }
 
     #[cold]
-    fn offer_slowest(&self, duration: u64, stages: [u64; STAGES]) {
-        if self.slowest.fetch_max(duration, Relaxed) < duration {
-            let bits = |ticks: u64| u64::from((to_ns(ticks) as f32).to_bits());
+    fn offer_slowest(&self, duration_ns: u64, stages: [u64; STAGES]) {
+        let next_count = |word: u64| (word | NANOS).wrapping_add(1);
+        let replace = |word| (duration_ns > word & NANOS).then(|| next_count(word) | duration_ns);
+        if let Ok(before) = self.slowest.fetch_update(Relaxed, Relaxed, replace) {
             for (word, ticks) in self.slowest_stages.iter().zip(stages) {
-                word.fetch_max(bits(duration) << 32 | bits(ticks), Relaxed);
+                word.fetch_max(next_count(before) | to_ns(ticks).min(NANOS), Relaxed);
             }
         }
     }
@@ -185,10 +189,9 @@ impl WriteRecorder {
     /// Counts the stages of the slowest write since the last call. The stages of a write that ends
     /// during this call can be divided between it and the next.
     pub fn publish_slowest(&self) {
-        self.slowest.store(0, Relaxed);
+        self.slowest.fetch_and(!NANOS, Relaxed);
         for (stage, word) in WriteStage::ALL.iter().zip(&self.slowest_stages) {
-            let ns = f32::from_bits(word.swap(0, Relaxed) as u32);
-            self.slowest_counters.at(*stage).add(ns as u64);
+            self.slowest_counters.at(*stage).add(word.swap(0, Relaxed) & NANOS);
         }
     }
 }

@@ -11,6 +11,7 @@ use super::proposals::Proposals;
 use super::requests::Requests;
 use crate::consensus::member::Member;
 use crate::consensus::members::{Roles, count_changes};
+use crate::consensus::running_ns;
 use crate::consensus::stages::Moment;
 use crate::consensus::timeline::Timeline;
 use elections::{Campaign, ElectionState, Leadership};
@@ -45,6 +46,8 @@ struct TrackedMember {
     requests: Requests,
     /// The tick of the member's last response.
     last_response_tick: Option<u64>,
+    /// When the Raft snapshot that is on its way to the member was handed to the application.
+    snapshot_sent_at: Option<Stamp>,
 }
 
 /// Records the events of one node, from `Probe::follow` until the node is dropped.
@@ -116,6 +119,7 @@ fn get_or_insert_member<'a>(
         series: probe.shared.members.get_or_register(&probe.metrics, &id),
         requests: Requests::default(),
         last_response_tick: None,
+        snapshot_sent_at: None,
     })
 }
 
@@ -370,6 +374,8 @@ impl Observer {
             if matches!(kind, MessageType::MsgAppend | MessageType::MsgHeartbeat) {
                 peer.metrics.append_entries_sent.inc();
                 peer.metrics.append_entries_sent_bytes.add(bytes_of(message.get_entries()));
+            } else if kind == MessageType::MsgSnapshot {
+                member.snapshot_sent_at = Some(now);
             }
             member.requests.on_sent(message, &peer.metrics, self.tick, now);
         }
@@ -447,7 +453,15 @@ impl Observer {
         metrics.snapshot_transfers.at((Direction::Send, outcome)).inc();
         if let Some(member) = self.members.get_mut(&id) {
             let counters = member.series.peer(metrics, &id).metrics.requests(Rpc::InstallSnapshot);
-            if is_ok { counters.ok.inc() } else { counters.failed(RpcError::Other) }
+            if is_ok {
+                counters.ok.inc()
+            } else {
+                counters.failed(RpcError::Other)
+            }
+            if let Some(sent_at) = member.snapshot_sent_at.take().filter(|_| is_ok) {
+                let durations = metrics.rpc_duration.at(Rpc::InstallSnapshot);
+                durations.record(running_ns(sent_at, Stamp::now()));
+            }
         }
     }
 }
