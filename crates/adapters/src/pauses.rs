@@ -26,7 +26,7 @@ const TOLERANCE: Duration = Duration::from_millis(100);
 /// The time of the last check in nanoseconds since boot, or 0 while no thread watches.
 static CHECKED_AT: AtomicU64 = AtomicU64::new(0);
 /// The times of the checks before and after each recent pause.
-static RECENT: LazyLock<Ring<2, 16>> = LazyLock::new(Ring::default);
+static RECENT: LazyLock<Ring<2>> = LazyLock::new(|| Ring::new(16));
 
 /// Returns how many of the last `ns` nanoseconds the recent pauses may have taken, including one that
 /// the thread has not noticed yet. Returns 0 if pauses are not measured.

@@ -11,7 +11,7 @@ use tachometer_kernel::ring::Ring;
 
 /// The third record overwrites the first.
 fn overwriting() {
-    let ring = Arc::new(Ring::<2, 2>::default());
+    let ring = Arc::new(Ring::new(2));
     let writer = thread::spawn({
         let ring = ring.clone();
         move || (1..=3).for_each(|value| ring.push([value; 2]))

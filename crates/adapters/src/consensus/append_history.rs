@@ -205,6 +205,16 @@ impl AppendHistory {
         self.appended_since_start(index)
     }
 
+    /// Returns the entries from index `from` on that were appended since startup, as ranges with the
+    /// time that [`AppendHistory::appended_at`] gives them.
+    pub fn appends_from(&self, from: u64) -> impl Iterator<Item = (Range<u64>, Stamp)> {
+        let parts = self.runs.iter().flat_map(|run| {
+            [(run.first..run.first + 1, run.first_at), (run.first + 1..run.end(), run.last_at)]
+        });
+        let parts = parts.map(move |(indexes, at)| (indexes.start.max(from)..indexes.end, at));
+        parts.filter(|(indexes, _)| !indexes.is_empty())
+    }
+
     /// Called when all entries so far are known to be durable.
     pub fn mark_durable(&mut self) {
         self.durable_end = self.runs.back().map_or(0, Run::end);

@@ -2,27 +2,36 @@
 //!
 //! The task that calls the log writes the rings of appends and commits, and the task that calls the
 //! state machine writes the ring of applies. A client's task reads them when its write ends. None
-//! of them locks, waits or allocates, and none needs an engine.
+//! of them locks or waits, and none needs an engine.
 //!
-//! At most [`MAX_PENDING`] batches are marked while they wait for their commit, and as many while
-//! they wait to be applied. The marks of the oldest, and so of the slowest, are the ones that stay.
-//! A further batch takes the times of the one before it, and is counted as a dropped timing. The
-//! rings are twice that large, so that a mark outlasts the apply until its clients have run.
+//! The rings of appends and commits grow with the backlog, which is the only allocation, and happens
+//! at most three times. At the largest size, the marks of the oldest batches, and so of the slowest,
+//! are the ones that stay. A further batch takes the times of the one before it, and is counted as a
+//! dropped timing. At most half of a ring is pending, so that a mark outlasts the apply until its
+//! clients have run.
 //!
 //! The rings order their own records. All other accesses are relaxed: each field has one writer,
 //! and a stale value can only misplace the time of a write.
 
+mod marks;
+
 use super::activity::{BusyClock, InProgress};
 use super::stages::{Moment, Write, WriteRecorder, to_ns};
+use marks::{Batch, Marks};
 use std::ops::Range;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
+use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::sync::{Arc, OnceLock};
 use tachometer_catalogue::raft::WriteStage;
 use tachometer_engine::Stamp;
 use tachometer_engine::adapter::Ring;
 
-const MAX_PENDING: u64 = 64;
-const SLOTS: usize = 2 * MAX_PENDING as usize;
+/// The number of batches that can wait for their commit, and that can wait to be applied, for each
+/// size of the rings.
+const MAX_PENDING: [u64; 4] = [64, 256, 1_024, 4_096];
+
+/// The number of recent applies that are remembered.
+const APPLY_SLOTS: usize = 128;
 
 /// The value of a field that holds no number or time.
 const NONE: u64 = u64::MAX;
@@ -37,72 +46,33 @@ pub(crate) struct Timeline {
     pub machine: BusyClock,
     pub log_writes: InProgress,
     pub applies: InProgress,
-    /// The index after the last entry that this node appended as the leader, or 0 if it has since
-    /// appended as a follower.
+    /// The index after the last entry that this node appended as the leader, and still has.
     appended_end: AtomicU64,
     /// The index after the last of those entries that is committed.
     committed_end: AtomicU64,
     /// The index after the last applied entry, as of the last apply that was marked.
     applied_end: AtomicU64,
-    /// Allocated when the node first leads.
-    marks: OnceLock<Box<Marks>>,
-    pub readies: InProgress,
-    pub recorder: Arc<WriteRecorder>,
-}
-
-#[derive(Debug)]
-#[repr(C)]
-struct Marks {
+    /// The index at which an append would continue the marked ones, or [`NONE`].
+    next_index: AtomicU64,
     /// The number of the oldest append that is not fully committed.
     next_to_commit: AtomicU64,
     /// The number of the oldest commit that is not fully applied. [`NONE`] until the first apply,
     /// because the state machine may not be observed at all.
     next_to_apply: AtomicU64,
+    /// The numbers of the first append and commit from which on the indexes only rise.
+    first_append: AtomicU64,
+    first_commit: AtomicU64,
     /// The commit latency of the last entry that had a mark of its own.
     last_latency_ns: AtomicU64,
-    appends: Ring<7, SLOTS>,
-    /// When each append became durable, in the same slots. An earlier time is that of an older one.
-    durable_at: [AtomicU64; SLOTS],
-    /// The committed part of an append, followed by the moment of the commit.
-    commits: Ring<10, SLOTS>,
-    /// The index after the last applied entry, followed by the moment.
-    applies: Ring<4, SLOTS>,
-}
-
-/// Consecutive entries that were appended together.
-#[derive(Clone, Debug)]
-struct Batch {
-    indexes: Range<u64>,
-    /// The number of the append.
-    number: u64,
-    /// The time is [`NONE`] if no client waits for the entries.
-    proposed: Moment,
-    appended: Moment,
-}
-
-impl Batch {
-    #[inline]
-    fn to_words(&self) -> [u64; 7] {
-        let Batch { indexes, number, proposed, appended } = self;
-        [indexes.start, indexes.end, *number, proposed.at, proposed.log, appended.at, appended.log]
-    }
-
-    #[inline]
-    fn from_words([first, end, number, proposed_at, proposed_log, at, log]: [u64; 7]) -> Batch {
-        let proposed = Moment { at: proposed_at, log: proposed_log, machine: 0 };
-        Batch { indexes: first..end, number, proposed, appended: Moment { at, log, machine: 0 } }
-    }
-
-    #[inline]
-    fn to_commit(&self, Moment { at, log, machine }: Moment) -> [u64; 10] {
-        let [a, b, c, d, e, f, g] = self.to_words();
-        [a, b, c, d, e, f, g, at, log, machine]
-    }
-
-    #[inline]
-    fn from_commit([batch @ .., at, log, machine]: [u64; 10]) -> (Batch, Moment) {
-        (Batch::from_words(batch), Moment { at, log, machine })
-    }
+    /// The position in `sizes` of the rings in use.
+    size: AtomicUsize,
+    pub recorder: Arc<WriteRecorder>,
+    pub readies: InProgress,
+    /// The index after the last applied entry, followed by the moment. This and the first of `sizes`
+    /// are allocated when the node first leads.
+    applied: OnceLock<Ring<4>>,
+    /// The smaller rings stay, because a reader may still be using them.
+    sizes: [OnceLock<Marks>; MAX_PENDING.len()],
 }
 
 /// Identifies a marked append, so that it can be reported as durable.
@@ -117,36 +87,60 @@ pub(crate) struct QuorumWait {
 
 impl Timeline {
     pub fn new(recorder: Arc<WriteRecorder>) -> Timeline {
-        let (log, machine, log_writes, applies, readies, marks) = Default::default();
-        let [appended_end, committed_end, applied_end] = Default::default();
         Timeline {
-            log,
-            machine,
-            log_writes,
-            applies,
-            appended_end,
-            committed_end,
-            applied_end,
-            marks,
-            readies,
+            log: BusyClock::default(),
+            machine: BusyClock::default(),
+            log_writes: InProgress::default(),
+            applies: InProgress::default(),
+            appended_end: AtomicU64::new(0),
+            committed_end: AtomicU64::new(0),
+            applied_end: AtomicU64::new(0),
+            next_index: AtomicU64::new(NONE),
+            next_to_commit: AtomicU64::new(0),
+            next_to_apply: AtomicU64::new(NONE),
+            first_append: AtomicU64::new(0),
+            first_commit: AtomicU64::new(0),
+            last_latency_ns: AtomicU64::new(0),
+            size: AtomicUsize::new(0),
             recorder,
+            readies: InProgress::default(),
+            applied: OnceLock::new(),
+            sizes: Default::default(),
         }
     }
 
-    /// Called when the node becomes the leader.
-    pub fn prepare_to_lead(&self) {
-        self.marks.get_or_init(|| {
-            let (next_to_commit, last_latency_ns, appends, commits, applies) = Default::default();
-            Box::new(Marks {
-                next_to_commit,
-                next_to_apply: AtomicU64::new(NONE),
-                last_latency_ns,
-                appends,
-                durable_at: std::array::from_fn(|_| AtomicU64::new(0)),
-                commits,
-                applies,
-            })
-        });
+    /// Called when the node becomes the leader. Returns `true` if its log ends with marked entries.
+    pub fn prepare_to_lead(&self) -> bool {
+        self.applied.get_or_init(|| Ring::new(APPLY_SLOTS));
+        self.sizes[0].get_or_init(|| Marks::new(MAX_PENDING[0]));
+        self.next_index.load(Relaxed) != NONE
+    }
+
+    #[inline]
+    fn marks(&self) -> Option<&Marks> {
+        // Acquire: growing publishes the larger rings.
+        self.sizes[self.size.load(Acquire)].get()
+    }
+
+    /// Returns rings in which another record can join the `pending` ones, unless the largest are full.
+    #[inline]
+    fn marks_with_room(&self, pending: impl FnOnce(&Marks) -> u64) -> Option<&Marks> {
+        let marks = self.marks()?;
+        if pending(marks) < marks.max_pending { Some(marks) } else { self.grow(marks) }
+    }
+
+    #[cold]
+    fn grow(&self, marks: &Marks) -> Option<&Marks> {
+        let size = self.size.load(Relaxed) + 1;
+        let grown = self.sizes.get(size)?.get_or_init(|| marks.grown(MAX_PENDING[size]));
+        self.size.store(size, Release);
+        Some(grown)
+    }
+
+    #[inline]
+    fn marks_for_append(&self) -> Option<&Marks> {
+        let next = self.next_to_commit.load(Relaxed);
+        self.marks_with_room(|marks| marks.appends.next_number().saturating_sub(next))
     }
 
     #[inline]
@@ -163,9 +157,7 @@ impl Timeline {
     /// Returns the number that the next append will have, if it will be marked.
     #[inline]
     pub fn next_append(&self) -> Option<AppendNumber> {
-        let marks = self.marks.get()?;
-        let number = marks.appends.next_number();
-        (number < marks.next_to_commit.load(Relaxed) + MAX_PENDING).then_some(AppendNumber(number))
+        Some(AppendNumber(self.marks_for_append()?.appends.next_number()))
     }
 
     /// Called when a leader has passed the entries at `indexes` to its log. `proposed` is the moment
@@ -177,35 +169,43 @@ impl Timeline {
         proposed: Option<Moment>,
         appended: Moment,
     ) -> Option<AppendNumber> {
-        let marks = self.marks.get()?;
-        if indexes.start != self.appended_end.load(Relaxed) {
+        let marks = self.marks()?;
+        if indexes.start != self.next_index.load(Relaxed) {
             // The earlier marks are from another term, or from before a pause in recording.
-            marks.next_to_commit.store(marks.appends.next_number(), Relaxed);
+            self.next_to_commit.store(marks.appends.next_number(), Relaxed);
+            self.first_append.store(marks.appends.next_number(), Relaxed);
+            self.first_commit.store(marks.commits.next_number(), Relaxed);
             self.committed_end.store(indexes.start, Relaxed);
         }
         self.appended_end.store(indexes.end, Relaxed);
-        let Some(AppendNumber(number)) = self.next_append() else {
+        self.next_index.store(indexes.end, Relaxed);
+        let Some(Marks { appends, .. }) = self.marks_for_append() else {
             self.recorder.dropped_timings.inc();
             return None;
         };
         let proposed = proposed.unwrap_or(Moment { at: NONE, ..appended });
-        marks.appends.push(Batch { indexes, number, proposed, appended }.to_words());
+        let number = appends.next_number();
+        appends.push(Batch { indexes, number, proposed, appended }.to_words());
         Some(AppendNumber(number))
     }
 
-    /// Stops timing the entries of this node's leadership, because another leader may replace them.
+    /// Called when the log goes on with entries that are not marked.
     #[inline]
     pub fn on_following(&self) {
-        self.appended_end.store(0, Relaxed);
+        self.next_index.store(NONE, Relaxed);
+    }
+
+    /// Stops timing the entries from `index` on.
+    pub fn forget_from(&self, index: u64) {
+        self.on_following();
+        self.appended_end.fetch_min(index, Relaxed);
     }
 
     /// Called when an append is durable. Any thread may call this, also before `on_appended`.
     #[inline]
     pub fn on_durable(&self, AppendNumber(number): AppendNumber, now: Stamp) {
-        if let Some(marks) = self.marks.get()
-            && number >= marks.appends.numbers().start
-        {
-            marks.durable_at[number as usize % SLOTS].store(now.to_bits(), Relaxed);
+        if let Some(durable_at) = self.marks().and_then(|marks| marks.durable_at(number)) {
+            durable_at.store(now.to_bits(), Relaxed);
         }
     }
 
@@ -220,22 +220,26 @@ impl Timeline {
     ) -> Option<QuorumWait> {
         let end = self.appended_end.load(Relaxed).min(index.saturating_add(1));
         let mut first = self.committed_end.load(Relaxed);
-        let marks = self.marks.get().filter(|_| first < end)?;
+        if first >= end {
+            return None;
+        }
+        // If the rings grow in the loop, these still have all appends.
+        let marks = self.marks()?;
         let committed = self.moment(now);
         let mut last = None;
         while first < end {
             // Entries without a mark belong to the mark before them.
-            let number = marks.next_to_commit.load(Relaxed);
+            let number = self.next_to_commit.load(Relaxed);
             let next = marks.appends.get(number).map(Batch::from_words);
             let next_first = next.as_ref().map_or(end, |batch| batch.indexes.start);
             let (batch, part_end) = match next.filter(|_| next_first <= first) {
                 Some(batch) => {
                     let began_at = batch.proposed.at.min(batch.appended.at);
                     let latency_ns = now.ns_since(Stamp::from_bits(began_at));
-                    marks.last_latency_ns.store(latency_ns, Relaxed);
+                    self.last_latency_ns.store(latency_ns, Relaxed);
                     let part_end = batch.indexes.end.min(end);
                     if part_end == batch.indexes.end {
-                        marks.next_to_commit.store(number + 1, Relaxed);
+                        self.next_to_commit.store(number + 1, Relaxed);
                     }
                     (batch, part_end.max(first))
                 }
@@ -246,13 +250,13 @@ impl Timeline {
                     (Batch { proposed, ..batch }, next_first.min(end))
                 }
             };
-            record(marks.last_latency_ns.load(Relaxed), part_end - first);
+            record(self.last_latency_ns.load(Relaxed), part_end - first);
             let part = Batch { indexes: first..part_end, ..batch };
-            let limit = marks.next_to_apply.load(Relaxed).saturating_add(MAX_PENDING);
-            if marks.commits.next_number() < limit {
-                marks.commits.push(part.to_commit(committed));
-            } else {
-                self.recorder.dropped_timings.inc();
+            let applied = self.next_to_apply.load(Relaxed);
+            match self.marks_with_room(|marks| marks.commits.next_number().saturating_sub(applied))
+            {
+                Some(marks) => marks.commits.push(part.to_commit(committed)),
+                None => self.recorder.dropped_timings.inc(),
             }
             (first, last) = (part_end, Some(part));
         }
@@ -269,11 +273,14 @@ impl Timeline {
     /// batch is recorded as one write, for adapters that cannot tell when a client's write ends.
     #[inline]
     pub fn on_applied(&self, index: u64, now: Stamp, ends_writes: bool) {
-        let Some(marks) = self.marks.get().filter(|_| self.has_pending_entries()) else { return };
+        if !self.has_pending_entries() {
+            return;
+        }
+        let (Some(marks), Some(applies)) = (self.marks(), self.applied.get()) else { return };
         let (end, applied) = (index.saturating_add(1), self.moment(now));
         self.applied_end.store(end, Relaxed);
-        marks.applies.push([end, applied.at, applied.log, applied.machine]);
-        let next = Some(marks.next_to_apply.load(Relaxed)).filter(|next| *next != NONE);
+        applies.push([end, applied.at, applied.log, applied.machine]);
+        let next = Some(self.next_to_apply.load(Relaxed)).filter(|next| *next != NONE);
         let mut next = next.unwrap_or(0).max(marks.commits.numbers().start);
         while let Some((batch, committed)) = marks.commits.get(next).map(Batch::from_commit)
             && batch.indexes.end <= end
@@ -284,7 +291,7 @@ impl Timeline {
             }
             next += 1;
         }
-        marks.next_to_apply.store(next, Relaxed);
+        self.next_to_apply.store(next, Relaxed);
     }
 
     /// Records a client's write that has just ended. `index` is its log index if it succeeded.
@@ -313,18 +320,22 @@ impl Timeline {
     /// Returns `None` if the write was not appended. A write without an index is taken to be in the
     /// first append that began after its proposal.
     fn find_write(&self, proposed: Moment, index: Option<u64>, ended: Moment) -> Option<Write> {
-        let marks = self.marks.get()?;
-        let appends = || marks.appends.newest().map(Batch::from_words);
+        let marks = self.marks()?;
+        let first_append = self.first_append.load(Relaxed);
+        let append = |number| marks.appends.get(number).map(Batch::from_words);
         let index = index.or_else(|| {
-            let later = appends().take_while(|batch| batch.appended.at >= proposed.at);
-            Some(later.last()?.indexes.start)
+            let is_earlier = |words| Batch::from_words(words).appended.at < proposed.at;
+            Some(append(marks.appends.partition_point(first_append, is_earlier))?.indexes.start)
         })?;
         if index >= self.committed_end.load(Relaxed) {
-            let batch = appends().find(|batch| batch.indexes.start <= index)?;
+            let after = marks.appends.partition_point(first_append, |[first, ..]| first <= index);
+            let batch = append(after.checked_sub(1)?)?;
             return Some(marks.write(&batch, proposed, ended, ended, ended));
         }
-        let mut commits = marks.commits.newest().map(Batch::from_commit);
-        let Some((batch, committed)) = commits.find(|(batch, _)| batch.indexes.start <= index)
+        let first_commit = self.first_commit.load(Relaxed);
+        let after = marks.commits.partition_point(first_commit, |[first, ..]| first <= index);
+        let commit = marks.commits.get(after.wrapping_sub(1)).map(Batch::from_commit);
+        let Some((batch, committed)) = commit.filter(|(batch, _)| batch.indexes.start <= index)
         else {
             // So many batches have followed the apply that the client must have been late.
             self.recorder.dropped_timings.inc();
@@ -332,27 +343,9 @@ impl Timeline {
             return Some(Write { proposed, appended, durable_at: 0, committed, applied, ended });
         };
         // A state machine can respond to a client before it has applied the whole batch.
-        let applies = marks.applies.newest().take_while(|[end, ..]| index < *end);
+        let applies = self.applied.get()?.newest().take_while(|[end, ..]| index < *end);
         let applied = applies.last().map(|[_, at, log, machine]| Moment { at, log, machine });
         Some(marks.write(&batch, proposed, committed, applied.unwrap_or(ended), ended))
-    }
-}
-
-impl Marks {
-    #[inline]
-    fn write(
-        &self,
-        batch: &Batch,
-        proposed: Moment,
-        committed: Moment,
-        applied: Moment,
-        ended: Moment,
-    ) -> Write {
-        let durable_at = self.durable_at[batch.number as usize % SLOTS].load(Relaxed);
-        // Once the slot is reused, its time is that of a later append.
-        let is_current = batch.number >= self.appends.numbers().start;
-        let durable_at = if is_current { durable_at } else { 0 };
-        Write { proposed, appended: batch.appended, durable_at, committed, applied, ended }
     }
 }
 

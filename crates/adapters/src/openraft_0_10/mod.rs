@@ -46,8 +46,9 @@
 //!
 //! # Cost
 //!
-//! Every append, apply and RPC is timed. The hooks that a write passes take no lock and do not
-//! allocate; those for elections, membership changes, snapshots, truncations and purges do. An
+//! Every append, apply and RPC is timed. The hooks that a write passes take no lock, and allocate
+//! only for a backlog of over 64 batches. Those for elections, membership changes, snapshots,
+//! truncations and purges lock and allocate. An
 //! append-entries stream allocates when it is opened. A probe
 //! that is [`off`](Probe::off) costs one branch per hook.
 

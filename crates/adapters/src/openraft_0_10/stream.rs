@@ -22,7 +22,8 @@ pub(super) fn open<Id, K>(
     connection: Arc<Connection<Id, K>>,
     timeout: Duration,
 ) -> (Requests<Id, K>, Responses<Id, K>) {
-    let (sent, newest, next_record, is_closed, records) = Default::default();
+    let (sent, newest, next_record, is_closed) = Default::default();
+    let records = Ring::new(MAX_TIMED as usize + 1);
     let shared = Arc::new(Shared { connection, sent, newest, next_record, is_closed, records });
     let opening = Some(Request::start(Rpc::AppendEntries, timeout));
     let responses = Responses { shared: shared.clone(), timeout, opening, counted: 0, complete: 0 };
@@ -43,7 +44,7 @@ struct Shared<Id, K> {
     /// longer than that. Relaxed: the flag only decides what is recorded.
     is_closed: AtomicBool,
     /// The number of each timed request, followed by the same words as in `newest`.
-    records: Ring<3, { MAX_TIMED as usize + 1 }>,
+    records: Ring<3>,
 }
 
 fn end_of(last_index: Option<u64>) -> u64 {

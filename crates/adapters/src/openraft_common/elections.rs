@@ -154,7 +154,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     fn set_leader(&self, progress: &mut Progress<Id>, vote: Vote<Id>) {
         self.elections.is_leader.store(self.is_for_this_node(&vote), Ordering::Relaxed);
         if self.is_for_this_node(&vote) {
-            self.timeline.prepare_to_lead();
+            self.prepare_to_lead();
             self.members.for_each_peer(Peer::reset_for_new_leader);
         }
         if progress.leader_vote.as_ref() != Some(&vote) {

@@ -40,7 +40,11 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         shared.exclude_existing_entries(last);
         let [start, end] = [purged, last].map(|index| index.map_or(0, |index| index + 1));
         shared.append_history.lock().start_with_entries(start..end, Stamp::now());
-        shared.timeline.on_following();
+        shared.timeline.forget_from(0);
+        // A former leader can resume leading without an election.
+        if shared.elections.is_leader() {
+            shared.prepare_to_lead();
+        }
     }
 
     /// Returns `true` if the probe is on and `on_state_read` has not been called yet.
@@ -116,7 +120,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     pub fn on_truncated(&self, from: u64) {
         if let Some(shared) = &self.shared {
             shared.append_history.lock().truncate(from);
-            shared.timeline.on_following();
+            shared.timeline.forget_from(from);
         }
     }
 
@@ -135,7 +139,7 @@ impl<'a, Id, K> LogCall<'a, Id, K> {
     #[inline]
     fn start(shared: &'a ProbeState<Id, K>, now: Stamp) -> Self {
         shared.timeline.log_writes.set(1, Some(now));
-        if shared.elections.is_leader() {
+        if shared.elections.is_leader() || shared.timeline.has_pending_entries() {
             shared.flushes.stop_waiting();
             shared.timeline.log.start(now);
         }

@@ -52,7 +52,6 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
         let state = ProbeState::register(registry, node, contents, K::STAMPED, FLUSH_BLOCKS_NODE)?;
         // `Plain` knows no sizes.
         if TypeId::of::<K>() == TypeId::of::<Plain>() {
-            state.metrics.log_bytes.set(f64::NAN);
             state.metrics.log_bytes.unregister();
             state.metrics.append_entries_sent_bytes.unregister();
         }

@@ -13,6 +13,7 @@ use crate::consensus::members::{Members, Roles, count_changes};
 use crate::consensus::operations::{
     APPLY, LOG_WRITE, NodeOperations, SNAPSHOT_BUILD, SNAPSHOT_INSTALL,
 };
+use crate::consensus::stages::Moment;
 use crate::consensus::timeline::Timeline;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -44,6 +45,8 @@ pub(crate) struct ProbeState<Id, K> {
 
     // Written for each entry.
     commit_index: AtomicU64,
+    /// The highest `commit_index` so far, which does not fall when the node restarts.
+    highest_commit_index: AtomicU64,
     pub append_history: SharedHistory,
 
     pub metrics: RaftMetrics,
@@ -114,6 +117,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             has_started: AtomicBool::new(false),
             applied_members: Mutex::default(),
             commit_index: AtomicU64::new(0),
+            highest_commit_index: AtomicU64::new(0),
             last_counted_commit: AtomicU64::new(0),
             // `attached` returns the one value of this type that the registry's scope stores.
             counted_commits: attached(registry, "", CountedCommits::default),
@@ -147,7 +151,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         // Responses and commits are not timed during a pause. Restart both measurements, so that
         // the pause counts neither as waiting for a peer nor as commit latency.
         self.members.for_each_peer(|peer| peer.link.timer.on_response(Stamp::now()));
-        self.timeline.on_following();
+        self.timeline.forget_from(0);
         // Relaxed: see `is_paused`.
         self.is_paused.store(is_paused, Ordering::Relaxed);
     }
@@ -161,6 +165,20 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     pub fn set_commit_index(&self, index: u64) {
         // Relaxed: see `commit_index`.
         self.commit_index.store(index, Ordering::Relaxed);
+        let highest = self.highest_commit_index.load(Ordering::Relaxed);
+        self.highest_commit_index.store(highest.max(index), Ordering::Relaxed);
+    }
+
+    /// Called when the node becomes the leader. It will also commit the entries that it has inherited.
+    pub fn prepare_to_lead(&self) {
+        if self.timeline.prepare_to_lead() {
+            return;
+        }
+        let first = self.highest_commit_index.load(Ordering::Relaxed) + 1;
+        let now = self.timeline.moment(Stamp::now());
+        for (indexes, at) in self.append_history.lock().appends_from(first) {
+            self.timeline.on_appended(indexes, None, Moment { at: at.to_bits(), ..now });
+        }
     }
 
     /// Counts an append-entries request from `leader`.

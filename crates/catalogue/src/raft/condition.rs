@@ -196,7 +196,7 @@ bundle! {
         /// Waits shorter than 5 ms are not counted.
         pub quorum_wait: Family<Counter, 1> = "quorum_wait_seconds_total", unit(Unit::Nanoseconds), keys(["follower"])
             => asks("Which follower does the quorum wait for?"), titled("Time waited for each follower, per second");
-        /// Batches and requests that were counted but not timed on their own, because 64 others
+        /// Batches and requests that were counted but not timed on their own, because too many others
         /// were waiting before them.
         pub dropped_timings: Counter = "dropped_timings_total"
             => asks("Is the backlog too long to time each batch?"), titled("Timings dropped, per second");

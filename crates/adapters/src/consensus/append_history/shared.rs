@@ -16,7 +16,7 @@ const SPACING_NS: u64 = 16_000_000;
 /// An [`AppendHistory`] with one appending task.
 ///
 /// The atomics are relaxed, because only that task uses them.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 #[repr(C)]
 pub(crate) struct SharedHistory {
     total_entries: AtomicU64,
@@ -25,9 +25,25 @@ pub(crate) struct SharedHistory {
     last_at: AtomicU64,
     last_spaced_at: AtomicU64,
     /// Every append.
-    recent: Ring<6, 32>,
-    spaced: Ring<6, 64>,
+    recent: Ring<6>,
+    spaced: Ring<6>,
     history: Mutex<AppendHistory>,
+}
+
+impl Default for SharedHistory {
+    fn default() -> SharedHistory {
+        let (total_entries, total_bytes, last_at, last_spaced_at, history) = Default::default();
+        let (recent, spaced) = (Ring::new(32), Ring::new(64));
+        SharedHistory {
+            total_entries,
+            total_bytes,
+            last_at,
+            last_spaced_at,
+            recent,
+            spaced,
+            history,
+        }
+    }
 }
 
 impl SharedHistory {

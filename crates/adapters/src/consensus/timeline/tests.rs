@@ -112,24 +112,28 @@ fn a_failed_write_is_listed_with_the_stage_that_it_reached() {
 }
 
 #[test]
-fn a_backlog_of_commits_keeps_its_oldest_marks_and_counts_every_entry() {
+fn a_backlog_of_commits_is_exact_up_to_the_limit_and_every_entry_is_counted() {
     test_support::run_isolated(|| {
         with_leader(|leader| {
-            let proposals = Vec::from_iter((1..=1_000).map(|index| {
+            let proposals = Vec::from_iter((1..=5_000).map(|index| {
                 let proposed = leader.wait(1);
                 leader.append(index..index + 1, 0);
                 proposed
             }));
-            assert_eq!(leader.dropped(), 1_000 - MAX_PENDING);
+            assert_eq!(leader.dropped(), 5_000 - 4_096);
             leader.wait(1);
             leader.commit(500);
-            leader.append(1_001..1_002, 0);
-            leader.commit(1_001);
-            leader.apply(1_001, 2);
-            assert_eq!(leader.end(proposals[0], Some(1)), Some((1, vec![0, 0, 1_000, 2, 0])));
-            assert_eq!(leader.end(proposals[899], Some(900)), Some((900, vec![0, 0, 101, 2, 0])));
+            leader.append(5_001..5_002, 0);
+            leader.commit(5_001);
+            leader.apply(5_001, 2);
+            assert_eq!(leader.end(proposals[0], Some(1)), Some((1, vec![0, 0, 5_000, 2, 0])));
+            assert_eq!(
+                leader.end(proposals[4_899], Some(4_900)),
+                Some((4_900, vec![0, 0, 101, 2, 0]))
+            );
             let latencies = leader.latencies.borrow();
-            assert_eq!((latencies.len(), latencies[0], latencies[1_000]), (1_001, 1_000, 0));
+            assert_eq!(latencies[..4_096], Vec::from_iter((905..=5_000).rev()));
+            assert_eq!((latencies.len(), latencies[5_000]), (5_001, 0));
         });
     });
 }
@@ -147,16 +151,19 @@ fn a_backlog_of_applies_is_charged_to_the_state_machine() {
             replicate(1);
             leader.apply(1, 0);
             leader.timeline.machine.start(Stamp::now());
-            let proposals = Vec::from_iter((2..=1_001).map(replicate));
-            leader.apply(1_001, 0);
+            let proposals = Vec::from_iter((2..=5_001).map(replicate));
+            leader.apply(5_001, 0);
             // More batches are committed before the clients of the first ones run.
-            for index in 1_002..1_050 {
+            for index in 5_002..9_000 {
                 leader.append(index..index + 1, 0);
                 leader.commit(index);
             }
-            assert_eq!(leader.end(proposals[0], Some(2)), Some((2, vec![0, 1, 0, 999, 0])));
-            assert_eq!(leader.end(proposals[900], Some(902)), Some((902, vec![0, 0, 0, 100, 0])));
-            assert_eq!(leader.dropped(), 1_000 - MAX_PENDING);
+            assert_eq!(leader.end(proposals[0], Some(2)), Some((2, vec![0, 1, 0, 4_999, 0])));
+            assert_eq!(
+                leader.end(proposals[4_900], Some(4_902)),
+                Some((4_902, vec![0, 0, 0, 100, 0]))
+            );
+            assert_eq!(leader.dropped(), 5_000 - 4_096);
         });
     });
 }
@@ -166,7 +173,7 @@ fn entries_of_an_earlier_leadership_are_not_timed() {
     test_support::run_isolated(|| {
         with_leader(|leader| {
             leader.append(1..4, 1);
-            leader.timeline.on_following();
+            leader.timeline.forget_from(0);
             assert_eq!(leader.commit(2), None);
             leader.wait(100);
             leader.append(4..5, 7);

@@ -68,7 +68,7 @@ impl Observer {
             self.probe.shared.members.for_each_peer(Peer::reset_for_new_leader);
         }
         // Stop timing the entries of an earlier leadership, which another leader may replace.
-        self.timeline.on_following();
+        self.timeline.forget_from(0);
         self.publish(raft);
     }
 

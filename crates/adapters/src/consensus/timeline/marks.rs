@@ -1,0 +1,90 @@
+//! The records of a timeline's appends and commits, and the rings that hold them.
+
+use crate::consensus::stages::{Moment, Write};
+use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use tachometer_engine::adapter::Ring;
+
+/// The rings that the log's task writes, in one size.
+#[derive(Debug)]
+pub(super) struct Marks {
+    pub max_pending: u64,
+    pub appends: Ring<7>,
+    /// When each append became durable, in the same slots. An earlier time is that of an older one.
+    durable_at: Box<[AtomicU64]>,
+    /// The committed part of an append, followed by the moment of the commit.
+    pub commits: Ring<10>,
+}
+
+/// Consecutive entries that were appended together.
+#[derive(Clone, Debug)]
+pub(super) struct Batch {
+    pub indexes: Range<u64>,
+    /// The number of the append.
+    pub number: u64,
+    /// The time is [`NONE`](super::NONE) if no client waits for the entries.
+    pub proposed: Moment,
+    pub appended: Moment,
+}
+
+impl Batch {
+    #[inline]
+    pub fn to_words(&self) -> [u64; 7] {
+        let Batch { indexes, number, proposed, appended } = self;
+        [indexes.start, indexes.end, *number, proposed.at, proposed.log, appended.at, appended.log]
+    }
+
+    #[inline]
+    pub fn from_words([first, end, number, proposed_at, proposed_log, at, log]: [u64; 7]) -> Batch {
+        let proposed = Moment { at: proposed_at, log: proposed_log, machine: 0 };
+        Batch { indexes: first..end, number, proposed, appended: Moment { at, log, machine: 0 } }
+    }
+
+    #[inline]
+    pub fn to_commit(&self, Moment { at, log, machine }: Moment) -> [u64; 10] {
+        let [a, b, c, d, e, f, g] = self.to_words();
+        [a, b, c, d, e, f, g, at, log, machine]
+    }
+
+    #[inline]
+    pub fn from_commit([batch @ .., at, log, machine]: [u64; 10]) -> (Batch, Moment) {
+        (Batch::from_words(batch), Moment { at, log, machine })
+    }
+}
+
+impl Marks {
+    pub fn new(max_pending: u64) -> Marks {
+        let slots = 2 * max_pending as usize;
+        let durable_at = (0..slots).map(|_| AtomicU64::new(0)).collect();
+        Marks { max_pending, appends: Ring::new(slots), durable_at, commits: Ring::new(slots) }
+    }
+
+    pub fn grown(&self, max_pending: u64) -> Marks {
+        let slots = 2 * max_pending as usize;
+        // The old slots repeat, so each append finds its time in its new slot too.
+        let times = self.durable_at.iter().cycle().take(slots);
+        let durable_at = times.map(|time| AtomicU64::new(time.load(Relaxed))).collect();
+        let (appends, commits) = (self.appends.grown(slots), self.commits.grown(slots));
+        Marks { max_pending, appends, durable_at, commits }
+    }
+
+    /// Returns the time at which an append became durable, unless a later append has its slot.
+    #[inline]
+    pub fn durable_at(&self, number: u64) -> Option<&AtomicU64> {
+        let slot = number as usize & (self.durable_at.len() - 1);
+        (number >= self.appends.numbers().start).then(|| &self.durable_at[slot])
+    }
+
+    #[inline]
+    pub fn write(
+        &self,
+        batch: &Batch,
+        proposed: Moment,
+        committed: Moment,
+        applied: Moment,
+        ended: Moment,
+    ) -> Write {
+        let durable_at = self.durable_at(batch.number).map_or(0, |time| time.load(Relaxed));
+        Write { proposed, appended: batch.appended, durable_at, committed, applied, ended }
+    }
+}
