@@ -130,7 +130,7 @@ impl Timeline {
                     (Replication | Apply, State::Free) if durable.is_none() => &[step, LogWrite],
                     (_, State::Free) => &[step],
                     (_, State::AwaitingLog) | (Apply, State::InLogAndApplying) => &[step, LogWrite],
-                    (_, State::InLog | State::InLogAndApplying) => &[step, LogWrite],
+                    (_, State::InLog | State::InLogAndApplying) => &[LogWrite],
                 };
                 let time = (after[state as usize] - before[state as usize]).as_nanos() as u64;
                 for stage in causes {

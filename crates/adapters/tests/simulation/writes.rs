@@ -1,6 +1,7 @@
 //! The true course of a node's writes, and the checks of their durations, their stages and the
 //! list of the slowest.
 
+use crate::environment::SECOND;
 use crate::histograms::Samples;
 use crate::stages::{EntryTimes, STAGES, StageTimes, Timeline};
 use crate::truth::Check;
@@ -131,7 +132,8 @@ impl Writes {
         }
     }
 
-    /// Checks that each listed write happened, and that only slower ones displace a write.
+    /// Checks that each listed write happened, and that only slower ones displace a write. A failed
+    /// write must be listed if it took over a second.
     fn check_list(&self, check: &mut Check<'_>) {
         let (id, epoch, all) = (check.id.to_string(), check.epoch, check.slowest);
         let is_own = |listed: &&SlowOperation| listed.labels().any(|pair| pair == ("replica", &id));
@@ -158,6 +160,11 @@ impl Writes {
             let times = own.iter().filter(|listed| listed.id() == write.index).count();
             if times != 1 {
                 check.fail("a missing slowest write", || format!("{times} times: {write:?}"));
+            }
+        }
+        for &(start, took) in self.failed.iter().filter(|(_, took)| *took > cutoff.max(SECOND)) {
+            if !own.iter().any(|it| (it.start() - epoch, it.duration()) == (start, took)) {
+                check.fail("a missing failed write", || format!("from {start:?}, for {took:?}"));
             }
         }
     }

@@ -100,11 +100,10 @@ impl<V: Version> Link<V> {
         response.ok_or(Failure::Refused)
     }
 
-    /// Makes an append-entries call with `entry_count` entries. `serve` returns the response, and
-    /// the reason if the target rejected the request.
+    /// Makes an append-entries call. `serve` returns the response, and the reason if
+    /// the target rejected the request.
     pub async fn append<T, F>(
         &self,
-        entry_count: usize,
         deadline: Deadline,
         serve: impl FnOnce(V::RaftNode) -> F + Send + 'static,
     ) -> Result<T, Failure>
@@ -112,11 +111,7 @@ impl<V: Version> Link<V> {
         T: Send + 'static,
         F: Future<Output = Option<(T, Option<&'static str>)>> + Send + 'static,
     {
-        let bytes = (entry_count * size_of::<V::Entry>()) as u64;
-        self.handle.with(|node| {
-            node.truth.tally.add("append_entries_sent_total", self.target, 1);
-            node.truth.tally.add("append_entries_sent_bytes_total", self.target, bytes);
-        });
+        self.handle.with(|node| node.truth.tally.add("append_entries_sent_total", self.target, 1));
         let (from, target) = (self.handle.id, self.handle.for_node(self.target));
         let serve = move |node| async move {
             target.with(|node| {

@@ -4,7 +4,7 @@ mod checks;
 
 use super::runtime::now;
 use crate::condition::QuorumHistory;
-use crate::environment::{Id, NodeFault, ms};
+use crate::environment::{Id, NodeFault};
 use crate::histograms::{RPC_SAMPLE_WEIGHT, TIMES_EVERY_RPC};
 use crate::links::Links;
 use crate::stages::Activity;
@@ -66,7 +66,6 @@ pub struct NodeTruth {
     operations: Vec<Operation>,
     /// When each client write in progress began, oldest first.
     pub open_writes: VecDeque<Duration>,
-    are_commits_sampled: bool,
     /// The fault whose error has stopped the node.
     pub failure: Option<NodeFault>,
     /// Whether the next snapshot was requested explicitly, rather than caused by the log's size.
@@ -162,19 +161,8 @@ impl NodeTruth {
         if self.leads() && index > self.highest_committed {
             let mut is_write = false;
             let entries = self.writes.entries.range(self.highest_committed + 1..=index);
-            // The adapter times only the first of the entries that are appended at about the same
-            // time, and divides the others among its samples.
-            self.are_commits_sampled |= entries.clone().any(|(nth, entry)| {
-                let next = self.writes.appended_after(*nth);
-                next.is_some_and(|at| at - entry.appended < ms(1) + (now() - entry.appended) / 8)
-            });
             for (_, entry) in entries {
-                let took = now() - entry.appended;
-                let samples = self.tally.samples("commit_latency_seconds");
-                match self.are_commits_sampled {
-                    true => samples.allow(took..=took + ms(1) + took / 7, 100),
-                    false => samples.require(took.as_nanos() as u64),
-                }
+                self.tally.time("commit_latency_seconds", now() - entry.appended);
                 is_write = self.open_writes.front().is_some_and(|first| *first <= entry.appended);
             }
             self.links.committed(&self.writes, (self.highest_committed, index), is_write, now());

@@ -198,7 +198,6 @@ impl RaftNetworkV2<Types> for Link<V0_10> {
         request: AppendEntriesRequest<Types>,
         option: RPCOption,
     ) -> Reply<AppendEntriesResponse<Types>> {
-        let entry_count = request.entries.len();
         let limit = option.soft_ttl();
         let is_streamed = self.target.is_multiple_of(2);
         let serve = move |node: RaftNode| async move {
@@ -214,7 +213,7 @@ impl RaftNetworkV2<Types> for Link<V0_10> {
             });
             Some((result.into(), rejection))
         };
-        let response = self.append(entry_count, Deadline::Transport(limit), serve).await;
+        let response = self.append(Deadline::Transport(limit), serve).await;
         response.map_err(|failure| self.error(RPCTypes::AppendEntries, limit, failure))
     }
 

@@ -180,7 +180,6 @@ impl RaftNetwork<Types> for Link<V0_9> {
         request: AppendEntriesRequest<Types>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<Id>, CallError> {
-        let entry_count = request.entries.len();
         let deadline = Deadline::Caller(option.hard_ttl());
         let serve = |node: RaftNode| async move {
             let response = node.append_entries(request).await.ok()?;
@@ -191,7 +190,7 @@ impl RaftNetwork<Types> for Link<V0_9> {
             };
             Some((response, rejection))
         };
-        Ok(self.append(entry_count, deadline, serve).await.map_err(refused)?)
+        Ok(self.append(deadline, serve).await.map_err(refused)?)
     }
 
     async fn vote(

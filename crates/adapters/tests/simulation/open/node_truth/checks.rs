@@ -5,7 +5,6 @@ use crate::condition::Condition;
 use crate::environment::{Id, NodeFault, SECOND, Setup, ms};
 use crate::open::storage::Disk;
 use crate::open::{ELECTION_TIMEOUT_MS, HEARTBEAT_MS, Version};
-use crate::stages::Activity;
 use crate::truth::{Check, Membership, stored_by_majority};
 use std::time::Duration;
 use tachometer::catalogue::raft::NodeState;
@@ -93,7 +92,8 @@ impl NodeTruth {
         check.within("commit_index", "", current, highest);
         check.within("entries_committed_total", "", current, highest);
         check.equals("log_entries", "", disk.log.len() as u64);
-        check.equals("log_bytes", "", (disk.log.len() * size_of::<V::Entry>()) as u64);
+        // The application does not give the size of its entries.
+        check.equals("log_bytes", "", 0);
         check.equals(
             "cluster_size",
             "",
@@ -165,11 +165,7 @@ impl NodeTruth {
         let unflushed = self.writes.entries.values().rev().take_while(|it| it.durable.is_none());
         let age = unflushed.last().map_or(Duration::ZERO, |oldest| check.now - oldest.appended);
         let age = age.min(log_write).as_secs_f64();
-        // The adapter learns of a flush only when the node is no longer in its log.
-        let is_in_log =
-            self.operations.iter().any(|(_, activity, _)| *activity == Some(Activity::InLog));
-        let longest = if is_in_log { check.now.as_secs_f64() } else { age };
-        check.within("unflushed_age_seconds", "", if is_known { age } else { 0.0 }, longest);
+        check.within("unflushed_age_seconds", "", if is_known { age } else { 0.0 }, age);
         log_write.max(apply)
     }
 
