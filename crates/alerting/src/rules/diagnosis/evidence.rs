@@ -298,11 +298,16 @@ impl Evidence {
             "raft_follower_matched_index < ignoring (follower) group_left () raft_purged_index",
             |follower, _| follower.needs_snapshot = true,
         )?;
-        read(
-            "sum without (rpc, result) (irate(raft_rpc_requests_total{result=\"error\"}[2m]) > 0) \
-             / sum without (rpc, result) (irate(raft_rpc_requests_total[2m]))",
-            |follower, value| follower.error_ratio = value,
-        )?;
+        let error_ratio = |rate: &str, window: &str| {
+            format!(
+                "sum without (rpc, result) ({rate}(raft_rpc_requests_total{{result=\"error\"}}[{window}]) > 0) \
+                 / sum without (rpc, result) ({rate}(raft_rpc_requests_total[{window}]))"
+            )
+        };
+        // A lossy link can go without errors from one sample to the next.
+        let errors =
+            format!("{} > 0.05 or {}", error_ratio("irate", "2m"), error_ratio("rate", "5s"));
+        read(&errors, |follower, value| follower.error_ratio = value)?;
         let waits = recent(|window| format!("rate(raft_quorum_wait_seconds_total[{window}])"));
         read(&waits, |follower, value| follower.quorum_wait = value)
     }
