@@ -148,9 +148,15 @@ impl Timeline {
         Moment { at: now.to_bits(), log: self.log.read(now), machine: self.machine.read(now) }
     }
 
+    /// Returns `true` if this node has ever been the leader.
+    #[inline]
+    pub fn has_led(&self) -> bool {
+        self.sizes[0].get().is_some()
+    }
+
     /// Returns `true` if entries that this node appended as the leader are not applied yet.
     #[inline]
-    pub fn has_pending_entries(&self) -> bool {
+    fn has_pending_entries(&self) -> bool {
         self.applied_end.load(Relaxed) < self.appended_end.load(Relaxed)
     }
 

@@ -4,6 +4,7 @@ use super::state::ProbeState;
 use crate::consensus::timeline::{AppendNumber, Timeline};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
 use tachometer_engine::adapter::started_at;
 use tachometer_engine::{Histogram, Operation, Operations, Stamp};
 
@@ -49,6 +50,10 @@ impl Flushes {
     #[inline]
     pub fn stop_waiting(&self) {
         self.awaited.store(0, Relaxed);
+    }
+
+    pub fn oldest_age(&self) -> Duration {
+        self.in_progress.oldest_age()
     }
 
     #[inline]

@@ -125,7 +125,9 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         metrics.snapshot_index.set(status.snapshot_index as f64);
         metrics.purged_index.set(status.purged_index as f64);
         metrics.log_entries.set(log_entries as f64);
-        metrics.log_bytes.set(log_bytes.map_or(f64::NAN, |bytes| bytes as f64));
+        if self.has_sizes {
+            metrics.log_bytes.set(log_bytes.map_or(f64::NAN, |bytes| bytes as f64));
+        }
         let voters = status.roles.values().filter(|is_voter| **is_voter).count();
         metrics.cluster_size.set(voters as f64);
         self.publish_members(status, peer_timeout);
@@ -161,6 +163,9 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let unflushed_since = status.flushed.and_then(|index| history.unflushed_since(index));
         drop(history);
         let unflushed_age = Duration::from_nanos(unflushed_since.map_or(0, Stamp::elapsed_ns));
+        // The node reports no flush while it is in its log, so only the log's own timer can tell.
+        let is_in_log = status.flushed.is_some() && self.timeline.log_writes.read().0 > 0;
+        let unflushed_age = if is_in_log { self.flushes.oldest_age() } else { unflushed_age };
         self.condition.set_unflushed_age(unflushed_age);
         self.condition.publish(&self.members, self.operations.longest_delay());
     }

@@ -139,7 +139,8 @@ impl<'a, Id, K> LogCall<'a, Id, K> {
     #[inline]
     fn start(shared: &'a ProbeState<Id, K>, now: Stamp) -> Self {
         shared.timeline.log_writes.set(1, Some(now));
-        if shared.elections.is_leader() || shared.timeline.has_pending_entries() {
+        // The writes of a deposed leader can still be waiting.
+        if shared.timeline.has_led() {
             shared.flushes.stop_waiting();
             shared.timeline.log.start(now);
         }

@@ -49,9 +49,10 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// # Errors
     /// See [`RaftMetrics::register`].
     pub fn with_contents(registry: &Registry, node: C::NodeId, contents: K) -> Result<Self, Error> {
-        let state = ProbeState::register(registry, node, contents, K::STAMPED, FLUSH_BLOCKS_NODE)?;
-        // `Plain` knows no sizes.
-        if TypeId::of::<K>() == TypeId::of::<Plain>() {
+        let mut state =
+            ProbeState::register(registry, node, contents, K::STAMPED, FLUSH_BLOCKS_NODE)?;
+        state.has_sizes = TypeId::of::<K>() != TypeId::of::<Plain>();
+        if !state.has_sizes {
             state.metrics.log_bytes.unregister();
             state.metrics.append_entries_sent_bytes.unregister();
         }

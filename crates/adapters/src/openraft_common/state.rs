@@ -34,6 +34,8 @@ pub(crate) struct ProbeState<Id, K> {
     is_paused: AtomicBool,
     /// Whether `contents` reports when entries were proposed.
     pub has_proposal_times: bool,
+    /// Whether `contents` can know the sizes of entries.
+    pub has_sizes: bool,
     pub timeline: Arc<Timeline>,
     pub flushes: Arc<Flushes>,
     pub node: Id,
@@ -110,6 +112,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             node,
             contents,
             has_proposal_times,
+            has_sizes: true,
             elections: Elections::default(),
             members,
             append_history: SharedHistory::default(),

@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use store::{Log, Machine, Types};
 use tachometer::catalogue::raft::Outcome;
-use tachometer::facade::openraft_0_10::Probe;
+use tachometer::facade::openraft_0_10::{Contents, Probe};
 use tachometer::{Engine, Registry, Snapshot};
 use test_support::manual_engine;
 
@@ -224,4 +224,29 @@ async fn no_bytes_are_exported_without_a_size_from_the_application() {
     for name in ["raft_log_bytes", "raft_append_entries_sent_bytes_total"] {
         assert_eq!(snapshot.select(name, &[]).count(), 0, "{name}");
     }
+}
+
+/// Entries of 100 bytes.
+struct Hundred;
+
+impl Contents<Types> for Hundred {
+    fn bytes(&self, _: &EntryOf<Types>) -> u64 {
+        100
+    }
+}
+
+#[tokio::test]
+async fn the_sizes_from_the_application_are_exported() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let probe = Probe::with_contents(&registry, 1, Hundred).unwrap();
+    let (network, log) = (probe.network(Network::default()), probe.log(Log::default()));
+    let machine = probe.state_machine(Machine::default());
+    let raft = Raft::new(1, Arc::new(Config::default()), network, log, machine).await.unwrap();
+    let raft = probe.follow(raft);
+    raft.initialize(BTreeMap::from([(1, ())])).await.unwrap();
+    raft.wait(None).state(openraft_0_10::ServerState::Leader, "the election").await.unwrap();
+    raft.client_write(1).await.unwrap();
+    // The membership, the leader's empty entry and the write.
+    assert_eq!(engine.refresh().gauge("raft_log_bytes"), Ok(300.0));
 }

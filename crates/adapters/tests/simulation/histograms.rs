@@ -8,13 +8,6 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 use tachometer::HistogramSnapshot;
 
-/// Whether the adapters time every call. Otherwise, the openraft adapters time one append-entries
-/// request in [`RPC_SAMPLE_WEIGHT`], and the `raft` adapter does not time snapshots.
-pub const TIMES_EVERY_RPC: bool = false;
-
-/// The number of requests that a sampled duration represents.
-pub const RPC_SAMPLE_WEIGHT: u64 = 32;
-
 /// The true values of one histogram in one interval.
 #[derive(Debug, Default)]
 pub struct Samples {

@@ -95,6 +95,7 @@ impl Check<'_> {
 
     /// Checks the metrics whose events the simulation can count exactly with every Raft library.
     pub fn events(&mut self, tally: &mut Tally) {
+        self.grew("dropped_timings_total", "", 0.0, 0.0);
         for name in [
             "apply_duration_seconds",
             "commit_batch_entries",

@@ -4,8 +4,7 @@ mod checks;
 
 use super::runtime::now;
 use crate::condition::QuorumHistory;
-use crate::environment::{Id, NodeFault};
-use crate::histograms::{RPC_SAMPLE_WEIGHT, TIMES_EVERY_RPC};
+use crate::environment::{Id, NodeFault, ms};
 use crate::links::Links;
 use crate::stages::Activity;
 use crate::tally::Tally;
@@ -162,7 +161,14 @@ impl NodeTruth {
             let mut is_write = false;
             let entries = self.writes.entries.range(self.highest_committed + 1..=index);
             for (_, entry) in entries {
-                self.tally.time("commit_latency_seconds", now() - entry.appended);
+                let took = now() - entry.appended;
+                if self.leading_since.is_some_and(|since| since <= entry.appended) {
+                    self.tally.time("commit_latency_seconds", took);
+                } else {
+                    // An inherited entry has only an approximate age, like a follower's lag.
+                    let least = took.saturating_sub(ms(17) + took / 8);
+                    self.tally.samples("commit_latency_seconds").allow(least..=took, 1);
+                }
                 is_write = self.open_writes.front().is_some_and(|first| *first <= entry.appended);
             }
             self.links.committed(&self.writes, (self.highest_committed, index), is_write, now());
@@ -189,13 +195,8 @@ impl NodeTruth {
             *contact = Contact { last_success: Some((started_at, now())), failed: None };
             self.tally.add("rpc_requests_total", format_args!("{peer},ok,{rpc}"), 1);
             let (took, is_append) = (now() - started_at, rpc == "append_entries");
-            self.tally.add("calls", rpc, 1);
-            if TIMES_EVERY_RPC || !is_append {
-                self.tally.time(rpc, took);
-            } else {
-                self.tally.samples(rpc).allow(took..=took, RPC_SAMPLE_WEIGHT);
-            }
-            self.links.responded(peer, now(), took..=took, TIMES_EVERY_RPC && is_append);
+            self.tally.time(rpc, took);
+            self.links.responded(peer, now(), took..=took, is_append);
         }
     }
 }

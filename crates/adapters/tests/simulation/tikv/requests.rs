@@ -6,7 +6,6 @@
 
 use super::ELECTION_TICKS;
 use crate::environment::{Environment, Id};
-use crate::histograms::TIMES_EVERY_RPC;
 use crate::links::Links;
 use crate::tally::Tally;
 use crate::truth::Check;
@@ -206,10 +205,8 @@ impl Requests {
             format_args!("other,{id},install_snapshot"),
             (!is_ok).into(),
         );
-        match (is_ok, TIMES_EVERY_RPC) {
-            (true, true) => self.tally.time("install_snapshot", took),
-            (true, false) => self.tally.samples("install_snapshot").allow(took..=took, 1),
-            (false, _) => {}
+        if is_ok {
+            self.tally.time("install_snapshot", took);
         }
     }
 

@@ -180,12 +180,6 @@ impl NodeTruth {
         check.matches_tally(tally, "proposals_total", &["ok", "error"]);
         check.matches_tally(tally, "log_compactions_total", &[""]);
         check.equals("votes_received", "", self.votes);
-        // A sampled count is an estimate. The limits are far beyond its standard deviation.
-        let calls = tally.get("calls", "append_entries");
-        let count = check.exported.histogram(name, "append_entries").map_or(0, |all| all.count());
-        if (count as f64 - calls).abs() > 0.5 * calls + 1_000.0 {
-            check.fail(name, || format!("{count} durations stand for {calls} calls"));
-        }
     }
 
     /// Returns whether the adapter must consider a follower responsive. Returns `None` if the
