@@ -11,7 +11,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, Once};
 use tachometer_engine::adapter::{add_named_collector, attached, when_running};
 use tachometer_engine::external::{CollectedFamily, CollectedValue, Publisher};
-use tachometer_engine::standalone::{Description, Inclusion};
+use tachometer_engine::standalone::{Busy, Description, Inclusion};
 
 /// A target's state for one included registry. It is dropped with the target, or when the target's
 /// scope is unregistered.
@@ -45,6 +45,7 @@ impl Registry {
         let new_bridge = || Bridge { source: self.clone(), add_target_once: Once::new() };
         // The target owns the bridge, and keeps one bridge per included registry.
         let bridge = attached(target, &self.address().to_string(), new_bridge);
+        let _no_fork = Busy::enter();
         bridge.add_target_once.call_once(|| {
             let bridge = Arc::downgrade(&bridge);
             let registry = target.downgrade();

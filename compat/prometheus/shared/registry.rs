@@ -12,9 +12,9 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fmt;
 use std::ops::{Deref, DerefMut};
-use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, LazyLock};
 use tachometer_engine::WeakRegistry;
-use tachometer_engine::standalone::Totals;
+use tachometer_engine::standalone::{Busy, BusyMutexGuard, ForkLock, Totals};
 
 /// A set of collectors. Clones are the same registry.
 #[derive(Clone, Default)]
@@ -24,7 +24,7 @@ pub struct Registry(Arc<Inner>);
 struct Inner {
     /// The prefix and the labels that are added to each series.
     decoration: Decoration,
-    tables: Mutex<Tables>,
+    tables: ForkLock<Tables>,
 }
 
 #[derive(Default)]
@@ -43,7 +43,7 @@ struct Tables {
 
 /// The locked tables of a registry.
 struct TablesGuard<'a> {
-    tables: MutexGuard<'a, Tables>,
+    tables: BusyMutexGuard<'a, Tables>,
     /// Keeps the targets alive until `tables` is unlocked. A target's destructor locks the tables
     /// too, so running it earlier would deadlock.
     _targets: Vec<tachometer_engine::Registry>,
@@ -125,11 +125,11 @@ impl Registry {
         let mut labels: Vec<_> = labels.into_iter().flatten().collect();
         labels.sort();
         let decoration = Decoration { prefix, labels };
-        Ok(Registry(Arc::new(Inner { decoration, tables: Mutex::default() })))
+        Ok(Registry(Arc::new(Inner { decoration, tables: ForkLock::default() })))
     }
 
     fn lock_tables(&self) -> TablesGuard<'_> {
-        let tables = self.0.tables.lock().unwrap_or_else(PoisonError::into_inner);
+        let tables = self.0.tables.lock();
         let targets = tables.targets.iter().filter_map(|target| target.registry.upgrade());
         TablesGuard { _targets: targets.collect(), tables }
     }
@@ -331,7 +331,8 @@ pub fn default_registry() -> &'static Registry {
         registry.include_in(tachometer_engine::Registry::global());
         registry
     });
-    &DEFAULT
+    let _no_fork = Busy::enter();
+    LazyLock::force(&DEFAULT)
 }
 
 /// Adds a collector to the default registry; see [`Registry::register`].

@@ -5,6 +5,7 @@ use std::sync::{LazyLock, Once};
 use std::time::Duration;
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::runtime::{HAS_THREADS, Instant, spawn_thread};
+use tachometer_engine::standalone::Busy;
 
 const UPDATE_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -36,6 +37,7 @@ pub fn ensure_updater() {
     if !HAS_THREADS {
         return;
     }
+    let _no_fork = Busy::enter();
     STARTED.call_once(|| {
         let started = spawn_thread("time updater", || {
             loop {

@@ -7,8 +7,8 @@ use crate::{Error, Result};
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 use std::hash::BuildHasher;
-use std::sync::{Arc, PoisonError, RwLock};
-use tachometer_engine::standalone::{self, Series, SeriesMap, Totals, Type};
+use std::sync::Arc;
+use tachometer_engine::standalone::{self, ForkLock, Series, SeriesMap, Totals, Type};
 
 /// Creates the series of a [`MetricVec`].
 pub trait MetricVecBuilder: Send + Sync + Clone {
@@ -86,7 +86,7 @@ enum Storage<M> {
     Engine(Arc<SeriesMap>),
     /// Series that use another crate's builder or number type. They are stored separately, because
     /// that crate's code must not run during the engine's lookups.
-    Custom(RwLock<BTreeMap<Vec<String>, Arc<M>>>),
+    Custom(ForkLock<BTreeMap<Vec<String>, Arc<M>>>),
 }
 
 // No application code runs while a map is being changed, so a panic cannot corrupt it.
@@ -163,7 +163,7 @@ impl<T: MetricVecBuilder> MetricVec<T> {
             Some(Private(value_type)) => {
                 Storage::Engine(Arc::new(SeriesMap::new(value_type, desc.clone())))
             }
-            None => Storage::Custom(RwLock::default()),
+            None => Storage::Custom(ForkLock::default()),
         };
         Ok(MetricVec(Arc::new(Inner { series, desc, metric_type, builder: new_metric, opts })))
     }
@@ -179,8 +179,7 @@ impl<T: MetricVecBuilder> MetricVec<T> {
             Storage::Engine(map) => map.clear(),
             Storage::Custom(map) => {
                 // The series are dropped after the lock is released.
-                let _removed =
-                    std::mem::take(&mut *map.write().unwrap_or_else(PoisonError::into_inner));
+                let _removed = std::mem::take(&mut *map.lock());
             }
         }
     }
@@ -190,8 +189,7 @@ impl<T: MetricVecBuilder> MetricVec<T> {
             Storage::Engine(map) => map.remove(values),
             Storage::Custom(map) => {
                 // The series is dropped after the lock is released.
-                let removed =
-                    map.write().unwrap_or_else(PoisonError::into_inner).remove(&to_strings(values));
+                let removed = map.lock().remove(&to_strings(values));
                 removed.is_some()
             }
         }
@@ -205,8 +203,7 @@ impl<T: MetricVecBuilder> MetricVec<T> {
             }
             Storage::Custom(map) => {
                 let values = to_strings(values);
-                let entry =
-                    map.read().unwrap_or_else(PoisonError::into_inner).get(&values).cloned();
+                let entry = map.lock().get(&values).cloned();
                 // Clone the metric after unlocking, because its `clone` is the application's code.
                 entry.as_deref().cloned()
             }
@@ -223,7 +220,7 @@ impl<T: MetricVecBuilder> MetricVec<T> {
                 // Build outside the lock. If another thread inserts the series first, `new` is
                 // dropped after the lock is released.
                 let new = Arc::new(self.0.builder.build(&self.0.opts, &values)?);
-                let mut map = map.write().unwrap_or_else(PoisonError::into_inner);
+                let mut map = map.lock();
                 let series = map.entry(to_strings(&values)).or_insert_with(|| new.clone()).clone();
                 drop(map);
                 Ok(T::M::clone(&series))
@@ -274,7 +271,7 @@ impl<T: MetricVecBuilder> Collector for MetricVec<T> {
                 vec![native.read(series, &totals)]
             }
             Storage::Custom(map) => {
-                let map = map.read().unwrap_or_else(PoisonError::into_inner);
+                let map = map.lock();
                 let series: Vec<_> = map.values().cloned().collect();
                 drop(map);
                 let metrics = series.iter().map(|series| series.metric());

@@ -16,7 +16,7 @@ use std::fmt;
 use std::hash::{BuildHasherDefault, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use tachometer_support::sync::Mutex;
+use tachometer_support::sync::ForkLock;
 
 /// The number of partitions. Each change to the map copies one partition.
 const PARTITIONS: usize = 64;
@@ -29,7 +29,7 @@ pub(crate) const HASHER: foldhash::quality::FixedState =
 /// A map from `K` to `V` whose callers supply the hash of each key.
 pub(crate) struct Cache<K, V> {
     partitions: Box<[ArcSwap<Partition<K, V>>]>,
-    write_lock: Mutex<()>,
+    write_lock: ForkLock<()>,
     /// The number of entries. All accesses are relaxed, because the number is written only under
     /// `write_lock`, and no reader uses it to synchronize access to other data.
     len: AtomicUsize,
@@ -67,7 +67,7 @@ impl<K, V> fmt::Debug for Cache<K, V> {
 impl<K: Clone, V: Clone> Cache<K, V> {
     pub(crate) fn new() -> Self {
         let partitions = (0..PARTITIONS).map(|_| ArcSwap::default()).collect();
-        Cache { partitions, write_lock: Mutex::new(()), len: AtomicUsize::new(0) }
+        Cache { partitions, write_lock: ForkLock::new(()), len: AtomicUsize::new(0) }
     }
 
     /// The number of entries.
@@ -116,16 +116,17 @@ impl<K: Clone, V: Clone> Cache<K, V> {
         read: impl Fn(&V) -> R,
         create: impl FnOnce() -> Option<(V, Option<K>)>,
     ) -> Option<R> {
-        let _guard = self.write_lock.lock();
-        if let Some(result) = self.with(hash, is_key, &read) {
-            return Some(result);
-        }
-        let (value, key) = create()?;
-        let result = read(&value);
-        if let Some(key) = key {
-            self.update(hash, |entries| entries.push((key, value)));
-        }
-        Some(result)
+        let guard = self.write_lock.lock();
+        let value = self.with(hash, is_key, V::clone).or_else(|| {
+            let (value, key) = create()?;
+            if let Some(key) = key {
+                self.update(hash, |entries| entries.push((key, value.clone())));
+            }
+            Some(value)
+        });
+        // Unlock first, because an update cannot register or warn while the thread is busy.
+        drop(guard);
+        value.as_ref().map(read)
     }
 
     /// Adds a value. The caller ensures that the key is not in the map.

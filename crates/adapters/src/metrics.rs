@@ -96,7 +96,7 @@ use summaries::CompatSummaries;
 use tachometer_engine::adapter::{Sweep, SweepContext, add_sweeper};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{Counter, Error, FloatHistogram, Gauge, Histogram, Kind, Registry};
-use tachometer_support::sync::Mutex;
+use tachometer_support::sync::ForkLock;
 use thread_cache::ThreadCached;
 
 /// Records updates from the macros of the `metrics` crate into a [`Registry`]. See the [module
@@ -132,7 +132,7 @@ struct HandleStore<M> {
     cache: Cache<AnyKey, Arc<Handle<M>>>,
     /// Maps the name and sanitized labels of each series to its handle, so that equivalent keys
     /// share a handle. Locked while a series is created.
-    by_series: Mutex<HashMap<(String, Labels), StoredHandle<M>>>,
+    by_series: ForkLock<HashMap<(String, Labels), StoredHandle<M>>>,
 }
 
 #[derive(Debug)]
@@ -349,7 +349,7 @@ impl SeriesStore {
 
 impl<M: NativeMetric> HandleStore<M> {
     fn new() -> Self {
-        HandleStore { cache: Cache::new(), by_series: Mutex::default() }
+        HandleStore { cache: Cache::new(), by_series: ForkLock::default() }
     }
 
     /// Expires the series that have not been updated for `timeout`. Called for each snapshot.

@@ -49,7 +49,7 @@ use tachometer_engine::adapter::{attached, declare_bundle, when_running};
 use tachometer_engine::resources::Cgroup;
 use tachometer_engine::runtime::is_periodic_snapshot;
 use tachometer_engine::{Counter, Error, Gauge, Kind, Registry, Unit};
-use tachometer_support::sync::Mutex;
+use tachometer_support::sync::ForkLock;
 
 const PROC_SELF: &str = "/proc/self";
 /// The initial buffer size for a file. `net/netstat` has about 4 KB.
@@ -100,7 +100,7 @@ pub fn register_at(registry: &Registry, directory: &Path) -> Result<(), Error> {
 
 /// The directories that are read for one scope of a registry.
 #[derive(Default)]
-struct RegisteredDirectories(Mutex<Vec<PathBuf>>);
+struct RegisteredDirectories(ForkLock<Vec<PathBuf>>);
 
 /// Registers a series for each readable value, and a callback that updates the series before each
 /// snapshot.
@@ -130,7 +130,7 @@ fn add_collector(registry: &Registry, directory: &Path) -> Result<(), Error> {
     }
     let pauses = procfs.is_self.then(|| Pauses::new(registry));
     let state = ProcessSeries { procfs, pauses, pid: std::process::id(), handles };
-    let state = Arc::new(Mutex::new(state));
+    let state = Arc::new(ForkLock::new(state));
     let weak_state = Arc::downgrade(&state);
     registry.before_snapshots(move || state.lock().update());
     // Watch for pauses from the start, because the first snapshot may be a long time away.

@@ -33,7 +33,7 @@ use tachometer_engine::{
     Precision, Registry, Unit, UpDownCounter, WeakRegistry,
 };
 use tachometer_support::input::text::truncate;
-use tachometer_support::sync::Mutex;
+use tachometer_support::sync::ForkLock;
 
 /// One of tachometer's own metric types, into which an adapter records.
 pub(crate) trait NativeMetric: Sized + 'static {
@@ -90,7 +90,7 @@ pub(crate) struct Registrar {
     pub(crate) refused: RefusalCounters,
     /// Shared by all instances of the adapter in one scope of the registry, so that they agree on
     /// names and count the same series.
-    table: Arc<Mutex<Table>>,
+    table: Arc<ForkLock<Table>>,
 }
 
 /// The value of `Registrar::limit` until a limit is set.
@@ -169,7 +169,7 @@ impl Registrar {
                 limit: refused("limit")?,
                 value: refused("value")?,
             },
-            table: attached(registry, adapter, Mutex::default),
+            table: attached(registry, adapter, ForkLock::default),
         })
     }
 

@@ -24,7 +24,7 @@
 
 use tachometer_engine::adapter::attached;
 use tachometer_engine::{Counter, Error, Registry, Unit};
-use tachometer_support::sync::Mutex;
+use tachometer_support::sync::ForkLock;
 use tokio::runtime::{Handle, Id};
 
 /// Registers the metrics of the runtime that `handle` belongs to. Registering it again in the same
@@ -46,7 +46,7 @@ pub fn register(registry: &Registry, handle: &Handle) -> Result<(), Error> {
 
 /// The runtimes that are read for one scope of a registry.
 #[derive(Default)]
-struct RegisteredRuntimes(Mutex<Vec<Id>>);
+struct RegisteredRuntimes(ForkLock<Vec<Id>>);
 
 /// A counter that mirrors a cumulative total that the runtime reports.
 struct MirroredCounter {
@@ -79,7 +79,7 @@ fn add_collector(registry: &Registry, handle: &Handle) -> Result<(), Error> {
         let counters = [busy.unit(Unit::Nanoseconds).counter()?, parks.counter()?];
         totals.push(counters.map(|counter| MirroredCounter { counter, previous_total: 0 }));
     }
-    let totals = Mutex::new(totals);
+    let totals = ForkLock::new(totals);
     registry.before_snapshots(move || {
         workers.set(metrics.num_workers() as f64);
         tasks.set(metrics.num_alive_tasks() as f64);

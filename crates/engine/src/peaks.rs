@@ -13,7 +13,7 @@ pub(crate) use histograms::HistogramPeaks;
 use crate::Error;
 use crate::registry::settings::{check_pattern, error_in_setting};
 use std::time::Duration;
-use tachometer_support::sync::Mutex;
+use tachometer_support::sync::ForkLock;
 
 /// The default for [`Peaks::window`].
 const DEFAULT_PEAK_WINDOW: Duration = Duration::from_secs(60);
@@ -93,7 +93,7 @@ pub fn check_peaks(peaks: &Peaks) -> Result<(), Error> {
 }
 
 /// The window and the histograms from [`configure_peaks`].
-static CONFIGURED: Mutex<(Option<Duration>, Vec<String>)> = Mutex::new((None, Vec::new()));
+static CONFIGURED: ForkLock<(Option<Duration>, Vec<String>)> = ForkLock::new((None, Vec::new()));
 
 /// Configures all engines that this process starts afterwards. `window` replaces the builder's
 /// window, and `histograms` are added to the builder's list.

@@ -46,6 +46,11 @@ impl<T: Copy + PartialOrd> RecentMax<T> {
         }
     }
 
+    /// Forgets all values.
+    pub(crate) fn clear(&mut self) {
+        self.0.clear();
+    }
+
     /// Returns the largest value in the window.
     pub(crate) fn get(&self) -> Option<T> {
         self.0.front().map(|entry| entry.0)

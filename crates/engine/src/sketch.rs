@@ -95,6 +95,18 @@ impl Sketch {
         Some(group.get_or_init(empty_level)[range % FAN_OUT].get_or_init(new))
     }
 
+    /// Discards all values, without allocating.
+    pub(crate) fn clear(&self) {
+        let ranges =
+            initialized_entries(&self.ranges).flat_map(|(_, all)| initialized_entries(all));
+        for bucket in ranges.flat_map(|(_, buckets)| buckets).filter(|n| n.load(SeqCst) > 0) {
+            bucket.store(0, SeqCst);
+        }
+        self.unbucketed.store(0, SeqCst);
+        self.min.store(u64::MAX, SeqCst);
+        self.max.store(0, SeqCst);
+    }
+
     /// Moves all values to `slice`, and returns their number.
     fn drain(&self, slice: &mut Slice) -> u64 {
         let mut count = self.unbucketed.swap(0, SeqCst);
@@ -134,6 +146,26 @@ impl Slice {
     }
 }
 
+/// Which of the sorted values a quantile is.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Rank {
+    /// The smallest value that at least that fraction of the values does not exceed, as in a
+    /// histogram.
+    Nearest,
+    /// The lower of the two values around the quantile, as in `metrics-exporter-prometheus`.
+    Lower,
+}
+
+impl Rank {
+    /// Returns the index of the quantile `q` among `count` values. `count` is not zero.
+    fn position(self, q: f64, count: u64) -> u64 {
+        match self {
+            Rank::Nearest => ((q * count as f64).ceil() as u64).clamp(1, count) - 1,
+            Rank::Lower => ((q * (count - 1) as f64) as u64).min(count - 1),
+        }
+    }
+}
+
 /// The recent values of a series, in slices that expire as a whole.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Window {
@@ -168,7 +200,12 @@ impl Window {
 
     /// The value of each of `quantiles`, or `None` if the window is empty. Quantiles 0 and 1 are
     /// the exact extremes. `bucket_bits` is the sketch's [`Sketch::bucket_bits`].
-    pub(crate) fn quantiles(&self, bucket_bits: u32, quantiles: &[f64]) -> Option<Vec<f64>> {
+    pub(crate) fn quantiles(
+        &self,
+        bucket_bits: u32,
+        rank: Rank,
+        quantiles: &[f64],
+    ) -> Option<Vec<f64>> {
         let buckets = self.slices.iter().flat_map(|slice| &slice.buckets);
         let mut buckets: Vec<(u32, u64)> = buckets.map(|(index, n)| (*index, *n)).collect();
         buckets.sort_unstable();
@@ -192,7 +229,7 @@ impl Window {
         let max = extreme(self.slices.iter().map(|slice| slice.max).max()?, buckets.last()?.0);
 
         let value = |q: &f64| {
-            let position = ((q * (count - 1) as f64) as u64).min(count - 1);
+            let position = rank.position(*q, count);
             let bucket = buckets[buckets.partition_point(|bucket| bucket.1 <= position)].0;
             let value = from_ordered_bits(match position {
                 0 => min,
@@ -212,6 +249,7 @@ pub(crate) struct FinalQuantile {
     pub(crate) window: Arc<Window>,
     /// The [`Sketch::bucket_bits`] of the summary.
     pub(crate) bucket_bits: u32,
+    pub(crate) rank: Rank,
     pub(crate) quantile: f64,
 }
 
@@ -233,6 +271,6 @@ impl FinalQuantile {
             merged.min = merged.min.min(slice.min);
             merged.max = merged.max.max(slice.max);
         }
-        window.quantiles(self.bucket_bits, &[self.quantile])?.pop()
+        window.quantiles(self.bucket_bits, self.rank, &[self.quantile])?.pop()
     }
 }

@@ -9,7 +9,7 @@ use crate::{Definition, Error, Kind};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_model::names::{check_label_name, check_metric_name};
-use tachometer_support::sync::Mutex;
+use tachometer_support::sync::ForkLock;
 
 /// The default for [`Worst::hold`].
 pub const DEFAULT_WORST_HOLD: Duration = Duration::from_secs(5 * 60);
@@ -233,7 +233,7 @@ pub fn check_worst(worst: &Worst) -> Result<(), Error> {
 }
 
 /// The setting of [`configure_worst`].
-static CONFIGURED: Mutex<Option<Worst>> = Mutex::new(None);
+static CONFIGURED: ForkLock<Option<Worst>> = ForkLock::new(None);
 
 /// Applies `worst` to all engines that this process starts afterwards, in place of their own
 /// setting. With `None`, engines use their own setting again.

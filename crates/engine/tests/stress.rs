@@ -8,6 +8,7 @@
 //! - A thread that is stuck inside an update delays a reader by at most the cut timeout. The
 //!   affected snapshots are marked incomplete, and nothing is lost once the thread resumes.
 //! - Memory is bounded by the number of concurrent threads, however much they record.
+//! - A forked child finds no lock held, and `fork` waits for no callback (`forking`).
 //! - Large groups keep snapshots complete (`large_groups`).
 //! - Float metrics, reads through handles, and series that are registered again have exact totals
 //!   (`totals`).
@@ -20,6 +21,9 @@
 
 #[path = "stress/exiting.rs"]
 mod exiting;
+#[cfg(unix)]
+#[path = "stress/forking.rs"]
+mod forking;
 #[path = "stress/large_groups.rs"]
 mod large_groups;
 #[path = "stress/totals.rs"]

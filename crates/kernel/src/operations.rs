@@ -25,13 +25,26 @@
 //! - An operation that begins or ends during a reading may or may not be counted. Each start time
 //!   that is read belongs to an operation that was open at some moment of the reading.
 //!
-//! A slot publishes nothing but its own value, so every access is relaxed. `begin` makes one
-//! attempt on its preferred slot and then at most one per slot, so it is wait-free. The loom models
-//! are in `loom-tests/tests/models/operations.rs`.
+//! A slot publishes nothing but its own value, so every access is relaxed. `begin` makes a bounded
+//! number of attempts on each slot, so it is wait-free. The loom models are in
+//! `loom-tests/tests/models/operations.rs`.
+//!
+//! # Full tables
+//!
+//! A table fills up during a stall, when searching all of it for each operation would add to the
+//! load. So after a search has failed, operations try only a few slots until one with a slot ends.
+//! The *hint* that records this can be stale if an operation ended during the failed search. The
+//! next operations may then miss a free slot in a nearly full table. No claim above depends on the
+//! hint.
 
+use crate::sync::forking::{ResetInChild, forks};
 use crate::sync::weaken::{Site, is_weakened};
 use crate::sync::{AtomicU64, AtomicUsize, Ordering};
 
+/// The number of slots that an operation tries before it consults the hint.
+const SHORT_SEARCH: usize = if cfg!(tachometer_loom) { 0 } else { 16 };
+/// The hint of a table in which the last search found no free slot.
+const FULL: usize = usize::MAX;
 /// The value of a free slot. A start time of zero is therefore stored as one.
 const FREE: u64 = 0;
 
@@ -41,12 +54,18 @@ pub struct Table {
     slots: Box<[AtomicU64]>,
     /// The number of open operations that found no slot.
     untimed: AtomicUsize,
+    /// [`FULL`], or a slot that was free when few others were.
+    hint: AtomicUsize,
 }
 
 /// The token that ends one operation. It holds the operation's slot, or an out-of-range index if no
 /// slot was assigned.
 #[derive(Debug)]
-pub struct Ticket(usize);
+pub struct Ticket {
+    slot: usize,
+    /// The value of [`forks`] in the process that began the operation.
+    forks: u64,
+}
 
 /// The result of [`Table::read`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -63,7 +82,7 @@ impl Table {
     /// Creates a table with at least `capacity` slots.
     pub fn new(capacity: usize) -> Table {
         let slots = (0..capacity.next_power_of_two()).map(|_| AtomicU64::new(FREE)).collect();
-        Table { slots, untimed: AtomicUsize::new(0) }
+        Table { slots, untimed: AtomicUsize::new(0), hint: AtomicUsize::new(0) }
     }
 
     /// Returns the number of slots.
@@ -77,7 +96,8 @@ impl Table {
     pub fn begin(&self, start: u64, preferred: usize) -> Ticket {
         let start = start.max(FREE + 1);
         let slot = preferred & (self.slots.len() - 1);
-        if self.claim(slot, start) { Ticket(slot) } else { self.claim_any(start) }
+        let slot = if self.claim(slot, start) { slot } else { self.claim_any(start) };
+        Ticket { slot, forks: forks() }
     }
 
     /// Claims any free slot, or counts the operation as untimed if there is none.
@@ -85,17 +105,28 @@ impl Table {
     /// The search begins at a hash of `start`, so that one thread's operations do not form a
     /// cluster that every search must scan.
     #[inline(never)]
-    fn claim_any(&self, start: u64) -> Ticket {
+    fn claim_any(&self, start: u64) -> usize {
         // Fibonacci hashing: the multiplier is 2⁶⁴ divided by the golden ratio, and the high bits
         // of the product are the best mixed.
         let first = start.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 40;
         let slots = self.slots.len();
         let mut candidates = (0..slots).map(|step| (first as usize + step) & (slots - 1));
-        Ticket(candidates.find(|slot| self.claim(*slot, start)).unwrap_or_else(|| {
-            // Relaxed: a count that publishes nothing. `end` subtracts it again.
+        let claim = |slot: &usize| self.claim(*slot, start);
+        // Relaxed, here and below: the hint and the count publish nothing.
+        let hint = self.hint.load(Ordering::Relaxed);
+        let found = match candidates.by_ref().take(SHORT_SEARCH).find(claim) {
+            Some(slot) if hint != FULL => return slot,
+            None if hint != FULL => std::iter::once(hint).chain(candidates).find(claim),
+            found => found,
+        };
+        if found.unwrap_or(FULL) != hint {
+            self.hint.store(found.unwrap_or(FULL), Ordering::Relaxed);
+        }
+        found.unwrap_or_else(|| {
+            // `end` subtracts it again.
             self.untimed.fetch_add(1, Ordering::Relaxed);
             slots
-        }))
+        })
     }
 
     /// Stores `start` in `slot`. Returns `false`, and does nothing, if the slot is not free.
@@ -117,10 +148,18 @@ impl Table {
     /// Ends the operation for which this table returned `ticket`.
     #[inline]
     pub fn end(&self, ticket: Ticket) {
-        // Both accesses are relaxed; see the module's documentation.
-        match self.slots.get(ticket.0) {
-            Some(slot) => slot.store(FREE, Ordering::Relaxed),
-            None => _ = self.untimed.fetch_sub(1, Ordering::Relaxed),
+        // In a forked child, the table no longer has the operations of the parent.
+        if ticket.forks != forks() {
+            return;
+        }
+        // All accesses are relaxed; see the module's documentation.
+        let Some(slot) = self.slots.get(ticket.slot) else {
+            self.untimed.fetch_sub(1, Ordering::Relaxed);
+            return;
+        };
+        slot.store(FREE, Ordering::Relaxed);
+        if self.hint.load(Ordering::Relaxed) == FULL {
+            self.hint.store(ticket.slot, Ordering::Relaxed);
         }
     }
 
@@ -135,5 +174,34 @@ impl Table {
             reading.oldest = Some(reading.oldest.map_or(start, |oldest| oldest.min(start)));
         }
         reading
+    }
+}
+
+impl ResetInChild for Table {
+    fn reset_in_child(&self) {
+        // Relaxed: the child has one thread.
+        self.slots.iter().for_each(|slot| slot.store(FREE, Ordering::Relaxed));
+        self.untimed.store(0, Ordering::Relaxed);
+        self.hint.store(0, Ordering::Relaxed);
+    }
+}
+
+#[cfg(all(test, not(tachometer_loom)))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_table_is_searched_again_only_after_an_operation_has_ended() {
+        let table = Table::new(4_096);
+        let mut tickets = Vec::from_iter((1..=4_097).map(|start| table.begin(start, 0)));
+        assert_eq!((table.read().timed, table.read().untimed), (4_096, 1));
+        // Free a slot without telling the table. Only a long search can find it.
+        table.slots[1_000].store(FREE, Ordering::Relaxed);
+        table.end(table.begin(1, 0));
+        let _untimed = table.begin(1, 0);
+        assert_eq!((table.read().timed, table.read().untimed), (4_095, 2));
+        table.end(tickets.swap_remove(7));
+        let _timed = [1, 2].map(|start| table.begin(start, 0));
+        assert_eq!((table.read().timed, table.read().untimed), (4_096, 2));
     }
 }

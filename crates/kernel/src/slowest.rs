@@ -203,6 +203,13 @@ impl<const WORDS: usize> Table<WORDS> {
         // Relaxed: see `insert`.
         self.missed.swap(0, Ordering::Relaxed)
     }
+
+    /// Empties the table in a forked child, and frees the records of the parent's offers.
+    pub fn wipe(&self) {
+        self.take(|_| ());
+        // Relaxed: the child has one thread.
+        self.free.store(u64::MAX >> (64 - self.records.len()), Ordering::Relaxed);
+    }
 }
 
 #[cfg(all(test, not(tachometer_loom)))]

@@ -5,11 +5,11 @@ use crate::definition::check_bounds;
 use crate::limits::MAX_RECEIVED_BUCKET_LISTS;
 use crate::logging::{Level, log_message};
 use std::num::NonZeroU16;
-use std::sync::Once;
-use tachometer_support::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use tachometer_support::sync::ForkLock;
 
 /// The lists of bounds that other processes have sent.
-static RECEIVED_LISTS: Mutex<Vec<&'static [f64]>> = Mutex::new(Vec::new());
+static RECEIVED_LISTS: ForkLock<Vec<&'static [f64]>> = ForkLock::new(Vec::new());
 
 /// A list of bounds that another process has sent, as its one-based index in [`RECEIVED_LISTS`].
 #[derive(Clone, Copy, Debug)]
@@ -25,14 +25,15 @@ impl ReceivedBounds {
         let index = lists.iter().position(|stored| *stored == bounds).unwrap_or(lists.len());
         if index == MAX_RECEIVED_BUCKET_LISTS {
             drop(lists);
-            static WARNING: Once = Once::new();
-            WARNING.call_once(|| {
+            static WARNED: AtomicBool = AtomicBool::new(false);
+            // Relaxed: the flag publishes no other data.
+            if !WARNED.swap(true, Ordering::Relaxed) {
                 let message = format!(
                     "other processes have sent more than {MAX_RECEIVED_BUCKET_LISTS} different \
                      lists of bucket bounds; further histograms are exported with default bounds"
                 );
                 log_message(Level::Warn, message);
-            });
+            }
             return None;
         }
         if index == lists.len() {

@@ -15,7 +15,7 @@ use crate::unit::{NANOS_PER_SECOND, TIME_UNITS, unit_suffix};
 use std::collections::BTreeMap;
 use std::fmt;
 use tachometer_kernel::histogram::Shape;
-use tachometer_support::sync::Mutex;
+use tachometer_support::sync::ForkLock;
 
 /// The largest bound for which a float histogram's HDR buckets store billionths of its unit. With a
 /// larger bound they store whole units, because billionths would soon overflow 64 bits.
@@ -104,11 +104,8 @@ impl Buckets {
     ///
     /// Each distinct list is stored once and never freed.
     pub fn computed(bounds: &[f64]) -> Buckets {
-        static LISTS: Mutex<BTreeMap<Vec<u64>, &'static [f64]>> = Mutex::new(BTreeMap::new());
+        static LISTS: ForkLock<BTreeMap<Vec<u64>, &'static [f64]>> = ForkLock::new(BTreeMap::new());
         let bits = bounds.iter().map(|bound| bound.to_bits()).collect();
-        // Hold the process-wide setup lock while `LISTS` is locked. `fork` waits for the setup
-        // lock, so a child process never inherits `LISTS` in a locked state.
-        let _setup = tachometer_kernel::locks::setup();
         let mut lists = LISTS.lock();
         Buckets::Fixed(lists.entry(bits).or_insert_with(|| bounds.to_vec().leak()))
     }

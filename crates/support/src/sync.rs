@@ -8,6 +8,8 @@ use std::cell::Cell;
 use std::sync::{self, PoisonError, TryLockError};
 pub use std::sync::{MutexGuard, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
+pub use tachometer_kernel::sync::fork_lock::ForkLock;
+pub use tachometer_kernel::sync::reentrancy::Busy;
 
 thread_local! {
     static LOCKS_TAKEN: Cell<u64> = const { Cell::new(0) };

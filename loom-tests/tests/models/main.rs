@@ -5,6 +5,7 @@
 mod binding;
 mod causality;
 mod expiry;
+mod fork_gate;
 mod groups;
 mod histograms;
 mod incomplete;

@@ -46,6 +46,9 @@ fn stalled() {
     assert_eq!(table.read(), Reading { timed: 1, untimed: 0, oldest: Some(10) });
     table.end(stalled);
     assert_eq!(table.read(), Reading::default());
+    // An earlier search may have failed, but the end of `stalled` has cleared the hint.
+    let _open = [40, 50].map(|start| table.begin(start, 0));
+    assert_eq!(table.read(), Reading { timed: 2, untimed: 0, oldest: Some(40) });
 }
 
 // Each entry has the name of the test, the maximum number of preemptions, and the model.

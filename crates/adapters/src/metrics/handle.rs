@@ -21,7 +21,7 @@ use tachometer_engine::adapter::{
     ExpiryAction, IdleState, Lease, LeasedBuckets, SlotGuard, SweepContext,
 };
 use tachometer_engine::{Counter, FloatHistogram, Histogram, Kind};
-use tachometer_support::sync::Mutex;
+use tachometer_support::sync::ForkLock;
 
 /// The handle of one series of the type `M`.
 // Aligned, so that the fields that an update reads do not share a cache line with the reference
@@ -37,7 +37,7 @@ pub(super) struct Handle<M> {
     max_absolute: AtomicU64,
     registrar: Arc<Registrar>,
     pub(super) key: AnyKey,
-    registration: Mutex<Registration>,
+    registration: ForkLock<Registration>,
     metric: PhantomData<fn() -> M>,
 }
 
@@ -69,7 +69,7 @@ impl<M: NativeMetric> Handle<M> {
             max_absolute: AtomicU64::new(0),
             registrar,
             key,
-            registration: Mutex::new(Registration { slot: Some(resolved.metric), idle }),
+            registration: ForkLock::new(Registration { slot: Some(resolved.metric), idle }),
             metric: PhantomData,
         }
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::adapter::{Summaries, has_expired};
 use tachometer_engine::{Counter, Kind, Summary};
-use tachometer_support::sync::Mutex;
+use tachometer_support::sync::ForkLock;
 
 #[derive(Debug)]
 pub(super) struct CompatSummaries {
@@ -17,7 +17,7 @@ pub(super) struct CompatSummaries {
     cache: Cache<AnyKey, Arc<Handle>>,
     /// The same entries as in `cache`, listed here because a `Cache` cannot be iterated. Locked
     /// while an entry is added.
-    entries: Mutex<Vec<Entry>>,
+    entries: ForkLock<Vec<Entry>>,
 }
 
 #[derive(Debug)]
@@ -38,7 +38,7 @@ pub(super) struct Handle {
 
 impl CompatSummaries {
     pub(super) fn new(settings: PrometheusCompat) -> Self {
-        CompatSummaries { settings, cache: Cache::new(), entries: Mutex::default() }
+        CompatSummaries { settings, cache: Cache::new(), entries: ForkLock::default() }
     }
 
     /// The bounds of the histogram `name`, or `None` if it is a summary.

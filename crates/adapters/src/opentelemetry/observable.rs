@@ -15,7 +15,7 @@ use tachometer_engine::Kind;
 use tachometer_engine::adapter::{add_weak_collector, attached};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::external::{ExternalValue, Origin, SeriesKey, Table};
-use tachometer_support::sync::Mutex;
+use tachometer_support::sync::{Busy, ForkLock};
 
 /// While an instrument has more callbacks than this, it drops superseded callbacks. A callback is
 /// superseded if newer callbacks have overwritten all of its observations.
@@ -26,7 +26,7 @@ const MAX_CALLBACKS: usize = 16_384;
 
 /// A callback whose number type is erased. The second argument is the callback's own position in
 /// the instrument's list of callbacks.
-type AnyCallback = Box<dyn Fn(&ObservableInstrument, usize) + Send + Sync>;
+type AnyCallback = Arc<dyn Fn(&ObservableInstrument, usize) + Send + Sync>;
 
 /// One observable instrument, shared by all providers of a registry's scope.
 pub(super) struct ObservableInstrument {
@@ -37,16 +37,16 @@ pub(super) struct ObservableInstrument {
     register_collector: Once,
     /// Ensures that the warning about superseded callbacks is logged only once.
     warn_superseded: Once,
-    callbacks: Mutex<Callbacks>,
-    observations: Mutex<Observations>,
+    callbacks: ForkLock<Callbacks>,
+    observations: ForkLock<Observations>,
     /// The exported series, whose values are replaced before each snapshot.
-    table: Mutex<Table>,
+    table: ForkLock<Table>,
 }
 
 #[derive(Default)]
 struct Callbacks {
-    /// The callbacks that have run before, oldest first. The list is moved out while they run,
-    /// because a callback may build instruments.
+    /// The callbacks that have run before, oldest first. They run from a copy of the list,
+    /// because a callback may build instruments or fork.
     active: Vec<AnyCallback>,
     /// The callbacks added since the last snapshot, oldest first.
     added: VecDeque<AnyCallback>,
@@ -79,15 +79,16 @@ impl ObservableInstrument {
             name,
             register_collector: Once::new(),
             warn_superseded: Once::new(),
-            callbacks: Mutex::default(),
-            observations: Mutex::default(),
-            table: Mutex::new(Table::new(&registry, Origin::Observed)),
+            callbacks: ForkLock::default(),
+            observations: ForkLock::default(),
+            table: ForkLock::new(Table::new(&registry, Origin::Observed)),
         });
         for callback in callbacks {
-            instrument.add(Box::new(move |instrument, position| {
+            instrument.add(Arc::new(move |instrument, position| {
                 callback(&Observer { instrument, position, to_f64 });
             }));
         }
+        let _no_fork = Busy::enter();
         instrument
             .register_collector
             .call_once(|| _ = add_weak_collector(&registry, &instrument, Self::collect));
@@ -107,10 +108,14 @@ impl ObservableInstrument {
 
     /// Runs the callbacks and publishes what they observe.
     fn collect(&self) {
-        let Callbacks { active: mut callbacks, added } =
-            std::mem::take(&mut *self.callbacks.lock());
-        callbacks.extend(added);
-        self.observations.lock().live_counts = vec![None; callbacks.len()];
+        let mut callbacks = {
+            let Callbacks { active, added } = &mut *self.callbacks.lock();
+            active.extend(std::mem::take(added));
+            active.clone()
+        };
+        // A forked child may have inherited the observations of an unfinished run.
+        *self.observations.lock() =
+            Observations { values: HashMap::new(), live_counts: vec![None; callbacks.len()] };
         let mut panic = None;
         for (position, callback) in callbacks.iter().enumerate() {
             // Catch a panic, so that the other callbacks still run. The panic is resumed below, so
@@ -119,7 +124,9 @@ impl ObservableInstrument {
         }
         let Observations { values, live_counts } = std::mem::take(&mut *self.observations.lock());
         self.drop_superseded(&mut callbacks, &live_counts);
-        self.callbacks.lock().active = callbacks;
+        // Drop the superseded callbacks after unlocking; see `add`.
+        std::mem::swap(&mut self.callbacks.lock().active, &mut callbacks);
+        drop(callbacks);
         self.publish(&values);
         if let Some(panic) = panic {
             resume_unwind(panic);
@@ -138,6 +145,7 @@ impl ObservableInstrument {
             !is_dropped
         });
         if callbacks.len() < initial_len {
+            let _no_fork = Busy::enter();
             self.warn_superseded.call_once(|| {
                 let message = format!(
                     "the observable instrument {:?} has more than {RETAINED_CALLBACKS} callbacks, \

@@ -313,3 +313,28 @@ fn repeating_a_description_does_not_allocate() {
     });
     assert!(render_text(&manual_engine(&registry)).contains("# HELP votes_total Votes.\n"));
 }
+
+#[test]
+#[cfg(unix)]
+fn forking_is_safe_while_series_are_created() {
+    use std::sync::atomic::{AtomicBool, Ordering};
+    use test_support::forked::{ChildExit, run_forked};
+    run_isolated(|| {
+        let (_registry, recorder) = recorder();
+        let count = |peer: String| {
+            metrics::with_local_recorder(&recorder, || {
+                counter!("sent", "peer" => peer).increment(1)
+            });
+        };
+        let is_done = AtomicBool::new(false);
+        std::thread::scope(|scope| {
+            let _stop = test_support::causality::SetOnDrop(&is_done);
+            let peers = (0_u64..).take_while(|_| !is_done.load(Ordering::Relaxed));
+            scope.spawn(|| peers.for_each(|peer| count(peer.to_string())));
+            for _ in 0..20 {
+                std::thread::sleep(std::time::Duration::from_millis(2));
+                assert_eq!(run_forked(|| count("child".to_owned())), ChildExit::Returned);
+            }
+        });
+    });
+}

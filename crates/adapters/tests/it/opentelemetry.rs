@@ -367,3 +367,37 @@ fn bucket_boundaries_are_converted_to_the_exported_unit() {
     assert!(scrape_text.contains("rows_bucket{table=\"1\",le=\"1e+06\"} 1\n"), "{scrape_text}");
     assert!(scrape_text.contains("rows_count{overflow=\"true\"} 1\n"), "{scrape_text}");
 }
+
+#[test]
+#[cfg(unix)]
+fn a_child_that_is_forked_during_a_callback_still_observes() {
+    use std::sync::Barrier;
+    use test_support::forked::{ChildExit, run_forked};
+    test_support::run_isolated(|| {
+        let registry = Registry::new();
+        let meter = MeterProvider::new(&registry).unwrap().meter("pool");
+        let (barrier, calls) = (Arc::new(Barrier::new(2)), AtomicU64::new(0));
+        let shared = barrier.clone();
+        let gauge = meter.u64_observable_gauge("idle").with_callback(move |observer| {
+            let call = calls.fetch_add(1, Ordering::Relaxed);
+            observer.observe(7, &[KeyValue::new("call", call as i64)]);
+            if call == 0 {
+                shared.wait();
+                shared.wait();
+            }
+        });
+        let (_gauge, engine) = (gauge.build(), manual_engine(&registry));
+        let exit = std::thread::scope(|scope| {
+            scope.spawn(|| engine.refresh());
+            barrier.wait();
+            let exit = run_forked(|| {
+                let now = manual_engine(&registry).refresh();
+                assert_eq!(now.select("idle", &[]).count(), 1);
+                assert_eq!(now.gauge_with("idle", &[("call", "1")]), Ok(7.0));
+            });
+            barrier.wait();
+            exit
+        });
+        assert_eq!(exit, ChildExit::Returned);
+    });
+}

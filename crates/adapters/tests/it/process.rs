@@ -220,3 +220,26 @@ fn a_panic_before_a_snapshot_is_counted_and_stops_nothing() {
         assert_eq!(now.counter("tachometer_callback_panics_total").unwrap(), 1);
     });
 }
+
+#[test]
+fn forking_is_safe_while_the_process_is_read() {
+    use std::sync::atomic::{AtomicBool, Ordering};
+    use test_support::forked::{ChildExit, run_forked};
+    run_isolated(|| {
+        let registry = Registry::new();
+        process::register(&registry).unwrap();
+        let (engine, is_done) = (manual_engine(&registry), AtomicBool::new(false));
+        std::thread::scope(|scope| {
+            let _stop = test_support::causality::SetOnDrop(&is_done);
+            scope.spawn(|| {
+                while !is_done.load(Ordering::Relaxed) {
+                    engine.refresh();
+                }
+            });
+            for _ in 0..20 {
+                let exit = run_forked(|| drop(manual_engine(&registry).refresh()));
+                assert_eq!(exit, ChildExit::Returned);
+            }
+        });
+    });
+}

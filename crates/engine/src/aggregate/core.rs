@@ -121,7 +121,6 @@ impl Core {
         constant_labels: Labels,
         clock: Option<ManualClock>,
     ) -> Result<Core, Error> {
-        locks::install_fork_handlers();
         // Continue from the last complete snapshot of the registry's previous engine, if any.
         let last_complete = registry.inner.claim_engine()?;
 

@@ -1,7 +1,6 @@
 //! Measures the CPU time of the engine's threads by kind of work, and throttles work to fit a
 //! [`Budget`](crate::Budget). All values are process-wide.
 
-use super::lock_budget;
 use super::plan::{Plan, Task};
 use crate::LabelEnum as _;
 use std::array::from_fn;
@@ -50,7 +49,7 @@ static SPENT_NS: [AtomicU64; WORK_KINDS] = [const { AtomicU64::new(0) }; WORK_KI
 static RUNS_STARTED: [AtomicU64; WORK_KINDS] = [const { AtomicU64::new(0) }; WORK_KINDS];
 /// How many runs of each kind of work were due, including those that throttling skipped.
 static RUNS_REQUESTED: [AtomicU64; WORK_KINDS] = [const { AtomicU64::new(0) }; WORK_KINDS];
-pub(super) static PLANNER: ForkLock<Planner> = ForkLock::new(Planner::new());
+static PLANNER: ForkLock<Planner> = ForkLock::new(Planner::new());
 /// Whether a budget is set, so that queries need not lock [`PLANNER`] if there is none. Relaxed: a
 /// thread that misses a change sees it soon afterwards.
 static HAS_BUDGET: AtomicBool = AtomicBool::new(false);
@@ -186,7 +185,7 @@ pub(super) struct Planner {
 }
 
 fn planner() -> BusyMutexGuard<'static, Planner> {
-    lock_budget(&PLANNER)
+    PLANNER.lock()
 }
 
 /// Sets the CPU budget, as a fraction of one CPU, and fills the token bucket.

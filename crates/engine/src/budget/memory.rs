@@ -2,7 +2,6 @@
 //! [`Claim`] with its own limit. Requests share the remainder, each through a
 //! [`Reservation`]. A [`Cache`] releases its memory when a request needs it.
 
-use super::lock_budget;
 use crate::limits::DEFAULT_REQUESTS_BYTES;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::sync::{Arc, Weak};
@@ -49,7 +48,7 @@ pub(super) struct Ledger {
     caches: Vec<(u64, Weak<dyn Cache>)>,
 }
 
-pub(super) static LEDGER: ForkLock<Ledger> =
+static LEDGER: ForkLock<Ledger> =
     ForkLock::new(Ledger { total: None, claims: Vec::new(), caches: Vec::new() });
 
 /// The memory that requests have reserved. The low bits count steps of [`STEP_BYTES`], and the high
@@ -64,7 +63,7 @@ static CLIENT_STEPS: AtomicU64 = AtomicU64::new(0);
 static REQUESTS_LIMIT: AtomicUsize = AtomicUsize::new(DEFAULT_REQUESTS_BYTES);
 
 fn ledger() -> BusyMutexGuard<'static, Ledger> {
-    lock_budget(&LEDGER)
+    LEDGER.lock()
 }
 
 /// The bit position of the process tag in [`REQUEST_STEPS`] and its parts.

@@ -9,20 +9,6 @@ mod plan;
 
 use crate::Error;
 use crate::limits::{MIN_BUDGET_MEMORY, MIN_BUDGET_PROCESSOR};
-use tachometer_kernel::locks;
-use tachometer_kernel::sync::fork_lock::{AcrossForks, ForkLock};
-use tachometer_kernel::sync::reentrancy::BusyMutexGuard;
-
-/// The budget's locks. No thread holds more than one at a time.
-static BUDGET_LOCKS: [&dyn AcrossForks; 2] = [&memory::LEDGER, &cpu::PLANNER];
-
-/// Takes one of the [`BUDGET_LOCKS`]. `fork` waits for these locks, so a child process never
-/// inherits one that is held.
-fn lock_budget<T>(lock: &'static ForkLock<T>) -> BusyMutexGuard<'static, T> {
-    // Make `fork` wait for the budget's locks. Only the first call has an effect.
-    locks::hold_across_forks(&BUDGET_LOCKS);
-    lock.lock()
-}
 
 /// Limits on the memory and CPU time that tachometer uses in this process, across all engines and
 /// their components. `/stats` reports the current usage.

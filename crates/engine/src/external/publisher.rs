@@ -7,16 +7,14 @@ use crate::degraded::{Condition, Part, registry_condition};
 use crate::logging::Level;
 use std::sync::Arc;
 use tachometer_kernel::locks;
-use tachometer_support::sync::Mutex;
+use tachometer_support::sync::ForkLock;
 
 /// A [`Collected`] that threads can share, and that a forked child can keep using. It reports
 /// monitoring as degraded while the registry refuses any of its series.
 #[derive(Debug)]
 pub struct Publisher {
     registry: crate::WeakRegistry,
-    /// Locked only while [`locks::external`] is held. `fork` waits for that lock, so a child never
-    /// inherits this mutex in a locked state.
-    state: Mutex<State>,
+    state: ForkLock<State>,
 }
 
 #[derive(Debug)]
@@ -31,7 +29,7 @@ struct State {
 impl Publisher {
     /// Creates a publisher that holds a weak reference to `registry`.
     pub fn new(registry: &Registry) -> Publisher {
-        let state = Mutex::new(State {
+        let state = ForkLock::new(State {
             collected: Collected::new(registry),
             refusal_condition: None,
             is_closed: false,
@@ -39,13 +37,12 @@ impl Publisher {
         Publisher { registry: registry.downgrade(), state }
     }
 
-    /// Calls `change` under the locks, unless the publisher is closed or the registry was dropped.
+    /// Calls `change` under the lock, unless the publisher is closed or the registry was dropped.
     /// `change` must not log, because a logger may record metrics.
     fn with_state<T>(&self, change: impl FnOnce(&Registry, &mut State) -> T) -> Option<T> {
         // Dropping the last reference to a registry runs the application's destructors. `registry`
-        // is declared first, so that it is dropped after the locks are released.
+        // is declared first, so that it is dropped after the lock is released.
         let registry = self.registry.upgrade()?;
-        let _no_fork = locks::external();
         let mut state = self.state.lock();
         (!state.is_closed).then(|| change(&registry, &mut state))
     }

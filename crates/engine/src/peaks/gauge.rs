@@ -16,7 +16,8 @@ use crate::{Error, Histogram, Kind, MetricBuilder, Precision, Registry};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
-use tachometer_support::sync::Mutex;
+use tachometer_kernel::sync::forking::{ResetInChild, reset_in_children};
+use tachometer_support::sync::ForkLock;
 
 /// A gauge that also exports its smallest and largest recent value, as `NAME_min` and `NAME_max`.
 ///
@@ -64,9 +65,7 @@ struct Tracker {
     value: AtomicU64,
     /// The slot of the histogram: its index in the process-wide totals.
     slot: usize,
-    /// Locked only while a snapshot holds the lock on the process-wide totals. `fork` waits for
-    /// that lock, so a child never inherits this mutex in a locked state.
-    window: Mutex<Window>,
+    window: ForkLock<Window>,
     /// The bits of the value, minimum and maximum in the snapshot that is being taken. The engine
     /// ensures that the sweep writes them before the gauge callbacks read them.
     exported: [AtomicU64; 3],
@@ -135,6 +134,16 @@ impl Sweep for Tracker {
     }
 }
 
+impl ResetInChild for Tracker {
+    fn reset_in_child(&self) {
+        self.value.store(0, Relaxed);
+        let Window { last_value, negated_min, max } = &mut *self.window.lock();
+        *last_value = 0.0;
+        negated_min.clear();
+        max.clear();
+    }
+}
+
 impl MetricBuilder<'_> {
     /// Registers a [`PeakGauge`], which exists until its scope is unregistered.
     ///
@@ -149,9 +158,10 @@ impl MetricBuilder<'_> {
         let tracker = Arc::new(Tracker {
             value: AtomicU64::new(0),
             slot: values.slot(),
-            window: Mutex::default(),
+            window: ForkLock::default(),
             exported: Default::default(),
         });
+        reset_in_children(&tracker);
         let sweeper = Arc::downgrade(&tracker);
         add_sweeper(self.registry, sweeper);
         let values = values.into_handle().expect("registered as a histogram");

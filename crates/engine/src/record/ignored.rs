@@ -7,7 +7,6 @@ use crate::logging::{Level, log_message};
 use std::collections::BTreeSet;
 use std::panic::Location;
 use std::sync::Mutex;
-use tachometer_kernel::locks;
 use tachometer_kernel::sync::reentrancy::lock;
 
 /// A setter of a handle.
@@ -53,11 +52,7 @@ impl IgnoredSetters {
     pub(crate) fn warn(self, metric: &str) {
         static LOGGED: Mutex<BTreeSet<(&Location<'_>, String)>> = Mutex::new(BTreeSet::new());
         let Some(call) = self.last_call else { return };
-        let is_new = {
-            // The setup lock is held during `fork`, so a child never inherits `LOGGED` locked.
-            let _setup = locks::setup();
-            lock(&LOGGED).insert((call, metric.to_owned()))
-        };
+        let is_new = lock(&LOGGED).insert((call, metric.to_owned()));
         if is_new {
             let called = (0..).zip(NAMES).filter(|(bit, _)| self.setters >> bit & 1 == 1);
             let called: Vec<_> = called.map(|(_, name)| format!("`{name}`")).collect();

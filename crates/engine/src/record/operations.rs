@@ -10,6 +10,8 @@ use std::borrow::Cow;
 use std::sync::{Arc, Once};
 use std::time::Duration;
 use tachometer_kernel::operations::{Table, Ticket};
+use tachometer_kernel::sync::forking::reset_in_children;
+use tachometer_kernel::sync::reentrancy::Busy;
 
 /// Tracks how many operations of one kind are in progress, and the age of the oldest.
 ///
@@ -65,6 +67,7 @@ impl ExportedTracker {
         // An operation that started while the table was full is untimed: its age is unknown. It
         // stays untimed even after the count drops below the capacity.
         if untimed > 0 {
+            let _no_fork = Busy::enter();
             self.warning.call_once(|| {
                 let message = format!(
                     "{} has had more than {capacity} operations in progress, so the age of {untimed} is unknown; \
@@ -82,7 +85,9 @@ impl Operations {
     /// [`oldest_age`](Self::oldest_age), for example to set the gauges of a bundle [before
     /// snapshots](Registry::before_snapshots).
     pub fn with_capacity(capacity: u16) -> Operations {
-        Operations(Arc::new(Table::new(capacity.into())))
+        let table = Arc::new(Table::new(capacity.into()));
+        reset_in_children(&table);
+        Operations(table)
     }
 
     /// Creates a tracker that is exported as the gauges `{name}_in_progress` and

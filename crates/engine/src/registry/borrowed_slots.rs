@@ -12,7 +12,6 @@ use std::fmt::Debug;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use tachometer_kernel::cut::Cutter;
-use tachometer_kernel::locks;
 use tachometer_kernel::sync::reentrancy::{BusyMutexGuard, lock};
 use tachometer_model::layout::{Predecessor, ValueSource};
 
@@ -117,7 +116,6 @@ impl BorrowedSlots {
 /// The series of one standalone metric that a registry has refused or evicted.
 #[derive(Debug, Default)]
 pub(crate) struct RefusedSeries {
-    /// Locked only under [`locks::setup`] or [`locks::cutter`], which `fork` waits for.
     list: Mutex<Vec<Weak<dyn StandaloneSeries>>>,
     /// Whether `list` has entries. Relaxed: if a load misses a new entry, that series is only
     /// exported one snapshot later.
@@ -125,9 +123,10 @@ pub(crate) struct RefusedSeries {
 }
 
 impl RefusedSeries {
-    /// Adds `series`. The caller holds [`locks::setup`] or [`locks::cutter`].
+    /// Adds `series`.
     pub(crate) fn push(&self, series: Weak<dyn StandaloneSeries>) {
-        lock(&self.list).push(series);
+        let mut list = lock(&self.list);
+        list.push(series);
         self.has_series.store(true, Ordering::Relaxed);
     }
 
@@ -139,9 +138,9 @@ impl RefusedSeries {
     /// Removes the series that no longer exist or for which `keep` returns `false`. Returns the
     /// remaining series.
     pub(crate) fn retain<S: StandaloneSeries>(&self, keep: impl Fn(&S) -> bool) -> Vec<Arc<S>> {
-        let _setup = locks::setup();
         let mut remaining = Vec::new();
-        lock(&self.list).retain(|series| {
+        let mut list = lock(&self.list);
+        list.retain(|series| {
             let Some(series) = series.upgrade() else { return false };
             let series: Arc<dyn Any + Send + Sync> = series;
             let series: Arc<S> = series.downcast().expect("a metric's series have one type");

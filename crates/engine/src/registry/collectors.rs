@@ -144,14 +144,12 @@ impl RegistryInner {
     }
 
     /// Returns the collectors to call before a snapshot, and removes those whose owner has been
-    /// dropped. Takes [`locks::cutter`], unless the registry has never had a collector.
+    /// dropped.
     pub(crate) fn collectors(&self) -> Vec<CollectorHook> {
         if !self.had_collectors.load(Ordering::Relaxed) {
             return Vec::new();
         }
         let (mut live_hooks, mut orphaned_ids) = (Vec::new(), Vec::new());
-        // `fork` waits for this lock, so a child never inherits the registry's tables locked.
-        let no_fork = locks::cutter();
         self.visit_in_chunks(
             |tables| &mut tables.collectors,
             |id, hook| Some((id, hook.clone())),
@@ -163,7 +161,6 @@ impl RegistryInner {
                 }
             },
         );
-        drop(no_fork);
         for id in orphaned_ids {
             self.remove_collector(id);
         }

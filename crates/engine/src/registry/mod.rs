@@ -106,12 +106,7 @@ impl WeakRegistry {
 
 crate::debug! { WeakRegistry { scope } }
 
-static GLOBAL: Lazy<Registry> = Lazy::new(|| {
-    // Creating the registry allocates. Mark the thread as busy, so that a global allocator that
-    // records metrics does not try to register them in the unfinished registry.
-    let _busy = Busy::begin();
-    Registry::new()
-});
+static GLOBAL: Lazy<Registry> = Lazy::new(Registry::new);
 
 impl Default for Registry {
     fn default() -> Self {
@@ -127,7 +122,12 @@ impl Registry {
 
     /// Returns the registry in which `static` handles register on first use.
     pub fn global() -> &'static Registry {
-        &GLOBAL
+        Lazy::get(&GLOBAL).unwrap_or_else(|| {
+            // Neither a forked child nor a global allocator that records metrics may find the
+            // registry unfinished.
+            let _busy = Busy::enter();
+            Lazy::force(&GLOBAL)
+        })
     }
 
     /// Returns a view of the registry whose series get the labels of `self`, followed by `labels`.

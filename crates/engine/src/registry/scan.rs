@@ -1,7 +1,4 @@
 //! Reads a registry's tables in chunks, so that a registration waits for at most one chunk.
-//!
-//! The caller must hold the snapshot lock, [`locks::cutter`](tachometer_kernel::locks::cutter).
-//! `fork` waits for that lock, so a child process cannot inherit a locked registry.
 
 use super::list::List;
 use super::sorted_list::Keyed as _;

@@ -8,6 +8,8 @@ use std::cmp::Reverse;
 use std::sync::{Arc, Once};
 use std::time::Duration;
 use tachometer_kernel::slowest::Table;
+use tachometer_kernel::sync::forking::{ResetInChild, reset_in_children};
+use tachometer_kernel::sync::{Ordering, fence};
 use tachometer_model::layout::Layout;
 use tachometer_model::snapshot::slow::{SlowOperationParts, StagedMetric};
 
@@ -53,6 +55,12 @@ impl SlowestTable {
     }
 }
 
+impl ResetInChild for SlowestTable {
+    fn reset_in_child(&self) {
+        self.table.wipe();
+    }
+}
+
 /// The tables of the slowest operations in a registry, one for each metric.
 #[derive(Debug, Default)]
 pub(crate) struct SlowestTables(Vec<Arc<SlowestTable>>);
@@ -92,6 +100,7 @@ impl SlowestTables {
             table: Table::new(SLOWEST_OPERATIONS, TABLE_CAPACITY),
             warning: Once::new(),
         });
+        reset_in_children(&slowest);
         self.0.push(slowest.clone());
         Ok(slowest)
     }
@@ -100,7 +109,9 @@ impl SlowestTables {
     /// result includes the removed tables, so that their last operations are still reported.
     pub(crate) fn list_and_prune(&mut self) -> Vec<Arc<SlowestTable>> {
         let mut tables: Vec<_> =
-            self.0.extract_if(.., |table| Arc::get_mut(table).is_some()).collect();
+            self.0.extract_if(.., |table| Arc::strong_count(table) == 1).collect();
+        // Pairs with the release that drops a handle, so that its last operations are visible.
+        fence(Ordering::Acquire);
         tables.extend(self.0.iter().cloned());
         tables
     }

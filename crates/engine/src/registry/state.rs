@@ -55,8 +55,7 @@ impl Default for CreationTime {
     }
 }
 
-/// The tables of a registry. Locked only under [`locks::setup`] or [`locks::cutter`], which `fork`
-/// waits for.
+/// The tables of a registry.
 #[derive(Debug, Default)]
 pub(crate) struct Tables {
     /// The metrics, by name.
@@ -140,8 +139,7 @@ impl RegistryInner {
         lock(&self.tables)
     }
 
-    /// Calls `access` with the locked tables. It first takes [`locks::setup`], because `fork` waits
-    /// for that lock but not for the registry's.
+    /// Calls `access` with the locked tables. It first takes [`locks::setup`].
     pub(crate) fn with_tables<T>(&self, access: impl FnOnce(&mut Tables) -> T) -> T {
         let _setup = locks::setup();
         access(&mut self.lock())

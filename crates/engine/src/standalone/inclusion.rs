@@ -19,7 +19,6 @@ use crate::registry::standalone::EndReason;
 use crate::{Collector, Definition, Kind, Registry, Unit, WeakRegistry};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
-use tachometer_kernel::locks;
 use tachometer_kernel::slots::Slots;
 use tachometer_model::definition::{DefinitionExt as _, explicit_definition};
 use tachometer_support::input::text::truncate;
@@ -155,7 +154,6 @@ impl InclusionState {
             is_added = registry.widen_counter(&self.definition.name) && add();
         }
         if !is_added {
-            let _setup = locks::setup();
             self.refused.push(Arc::<Series>::downgrade(series));
         }
     }

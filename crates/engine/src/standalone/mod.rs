@@ -25,4 +25,6 @@ pub use inclusion::{Description, Inclusion};
 pub use local_buckets::LocalHdrBuckets;
 pub use metric::{Metric, SeriesMap, Type};
 pub use series::{HistogramValue, Series};
+pub use tachometer_kernel::sync::fork_lock::ForkLock;
+pub use tachometer_kernel::sync::reentrancy::{Busy, BusyMutexGuard};
 pub use totals::Totals;

@@ -29,6 +29,7 @@ use std::sync::{Arc, Mutex};
 use tachometer_kernel::cut::{Buffers, Cutter, latest};
 use tachometer_kernel::record::keep_across_forks;
 use tachometer_kernel::slots::{self, Class};
+use tachometer_kernel::sync::forking::{ResetInChild, reset_in_children};
 use tachometer_kernel::sync::reentrancy::{BusyMutexGuard, lock};
 use tachometer_kernel::table::Hashed;
 use tachometer_kernel::{locks, retire};
@@ -70,10 +71,29 @@ pub struct Series {
     pub(super) key: Box<[Field]>,
     pub(super) metric: Arc<MetricState>,
     /// The values of a series for which no slots were available.
-    locked_values: Option<Box<Mutex<Vec<u64>>>>,
+    locked_values: Option<Arc<LockedValues>>,
     /// Whether the series was removed from its `SeriesMap`. Relaxed: a stale `false` matters only
     /// if a registry refused the series, which then appears in one more snapshot.
     pub(super) is_removed: AtomicBool,
+}
+
+/// The values of a series that has no slots.
+struct LockedValues(Mutex<Vec<u64>>);
+
+impl LockedValues {
+    fn new(value_type: &Type) -> Arc<LockedValues> {
+        let values = Arc::new(LockedValues(Mutex::new(vec![0; value_type.slot_count()])));
+        if !value_type.is_gauge() {
+            reset_in_children(&values);
+        }
+        values
+    }
+}
+
+impl ResetInChild for LockedValues {
+    fn reset_in_child(&self) {
+        lock(&self.0).fill(0);
+    }
 }
 
 /// The contents of a histogram.
@@ -153,7 +173,7 @@ impl Series {
             hash: hash_of(values),
             key: key_of(values),
             metric: metric.clone(),
-            locked_values: range.is_none().then(|| Box::new(Mutex::new(vec![0; slot_count]))),
+            locked_values: range.is_none().then(|| LockedValues::new(value_type)),
             is_removed: AtomicBool::new(false),
         }
     }
@@ -198,7 +218,7 @@ impl Series {
 
     /// Locks and returns the values of a series without slots. Returns `None` if it has slots.
     pub(super) fn lock_values(&self) -> Option<BusyMutexGuard<'_, Vec<u64>>> {
-        self.locked_values.as_deref().map(lock)
+        self.locked_values.as_deref().map(|values| lock(&values.0))
     }
 
     #[inline(always)]

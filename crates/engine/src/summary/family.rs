@@ -10,16 +10,17 @@ use crate::registry::collectors::add_weak_collector;
 use crate::registry::expiry::add_sweeper;
 use crate::registry::idle::{Sweep, SweepContext};
 use crate::registry::{checked_labels, inherited_labels};
-use crate::sketch::{FinalQuantile, Sketch, Window};
+use crate::sketch::{FinalQuantile, Rank, Sketch, Window};
 use crate::{Definition, Error, Kind, Precision, Registry, Unit};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Once};
 use std::time::Duration;
-use tachometer_kernel::locks;
+use tachometer_kernel::sync::forking::{ResetInChild, reset_in_children};
+use tachometer_kernel::sync::reentrancy::{Busy, BusyMutexGuard};
 use tachometer_model::definition::DefinitionExt as _;
-use tachometer_support::sync::Mutex;
+use tachometer_support::sync::ForkLock;
 
 /// The number of time slices into which a summary's sliding window is divided.
 const SLICES: u32 = 3;
@@ -36,9 +37,8 @@ pub struct Summaries {
     time: Arc<SnapshotTime>,
     /// Ensures that `collect` and `time` are added to the registry's callbacks only once.
     hooks_added: Once,
-    /// Locked only under [`locks::external`], which `fork` waits for. Do not log while it is
-    /// locked, because a logger that records metrics could deadlock.
-    state: Mutex<State>,
+    /// Do not log while this is locked, because a logger that records metrics could deadlock.
+    state: ForkLock<State>,
     /// Raised while the registry refuses to publish a series.
     conflict: Condition,
 }
@@ -48,9 +48,16 @@ pub struct Summaries {
 struct Config {
     settings: SummarySettings,
     /// Whether to follow `metrics-exporter-prometheus`: the quantiles of an empty window are 0
-    /// instead of NaN, and a name that ends in `sum` or `count` does not get that suffix again.
+    /// instead of NaN, other quantiles use [`Rank::Lower`], and a name that ends in `sum` or
+    /// `count` does not get that suffix again.
     like_exporter: bool,
     expire_after: Option<Duration>,
+}
+
+impl Config {
+    fn rank(&self) -> Rank {
+        if self.like_exporter { Rank::Lower } else { Rank::Nearest }
+    }
 }
 
 /// The time of the last snapshot on the engine's clock, in nanoseconds, or [`NEVER`].
@@ -70,6 +77,8 @@ struct State {
     collected: Collected,
     /// Whether `series` has changed since `collected` was updated.
     is_stale: bool,
+    /// Whether the windows and totals are still those of the parent of this forked process.
+    is_inherited: bool,
 }
 
 #[derive(Debug)]
@@ -137,7 +146,12 @@ impl Summaries {
                 scope: registry.constant_labels().to_vec(),
                 time: Arc::new(SnapshotTime(AtomicU64::new(NEVER))),
                 hooks_added: Once::new(),
-                state: Mutex::new(State { series: BTreeMap::new(), collected, is_stale: false }),
+                state: ForkLock::new(State {
+                    series: BTreeMap::new(),
+                    collected,
+                    is_stale: false,
+                    is_inherited: false,
+                }),
                 conflict: registry_condition(registry, Part::Engine, recovery),
             }
         });
@@ -146,12 +160,28 @@ impl Summaries {
             return Err(Error::Conflict { existing, refused: describe(name, &config) });
         }
 
+        let _no_fork = Busy::enter();
         family.hooks_added.call_once(|| {
+            reset_in_children(&family);
             add_weak_collector(registry, &family, Summaries::collect);
             let sweep: Arc<dyn Sweep> = family.time.clone();
             add_sweeper(registry, Arc::downgrade(&sweep));
         });
         Ok(family)
+    }
+
+    /// Locks the state. The first call in a forked child discards what the parent has collected.
+    fn lock_state(&self) -> BusyMutexGuard<'_, State> {
+        let mut state = self.state.lock();
+        if std::mem::take(&mut state.is_inherited) {
+            for series in state.series.values_mut() {
+                (series.window, series.sum, series.count) = (Window::default(), 0.0, 0);
+                series.value = series.value.is_some().then(|| self.compute_value(series));
+            }
+            state.collected.table.discard();
+            state.is_stale = true;
+        }
+        state
     }
 
     /// Finds or creates the series with these sorted `labels`, and returns its handle and whether
@@ -165,8 +195,7 @@ impl Summaries {
         labels: LabelPairs,
         limit: usize,
     ) -> Result<Option<(Summary, bool)>, Error> {
-        let _no_fork = locks::external();
-        let state = &mut *self.state.lock();
+        let state = &mut *self.lock_state();
         if let Some(current) = state.series.get(&labels) {
             return Ok(Some((Summary(current.shared.clone()), false)));
         }
@@ -212,8 +241,7 @@ impl Summaries {
     fn collect(&self) {
         let now = self.time.get();
         let error = {
-            let _no_fork = locks::external();
-            let state = &mut *self.state.lock();
+            let state = &mut *self.lock_state();
             state.series.retain(|_, series| {
                 // Check for handles before reading the dirty flag: without handles, nothing can set
                 // the flag afterwards.
@@ -263,7 +291,8 @@ impl Summaries {
 
     fn compute_value(&self, series: &Series) -> CollectedValue {
         let requested = &self.config.settings.quantiles;
-        let values = series.window.quantiles(series.shared.sketch.bucket_bits, requested);
+        let bucket_bits = series.shared.sketch.bucket_bits;
+        let values = series.window.quantiles(bucket_bits, self.config.rank(), requested);
         let if_empty = std::iter::repeat(if self.config.like_exporter { 0.0 } else { f64::NAN });
         let values = values.into_iter().flatten().chain(if_empty);
         let quantiles = requested.iter().copied().zip(values).collect();
@@ -288,6 +317,17 @@ impl Summaries {
     }
 }
 
+impl ResetInChild for Summaries {
+    fn reset_in_child(&self) {
+        let mut state = self.state.lock();
+        state.is_inherited = true;
+        for Series { shared, .. } in state.series.values() {
+            shared.sketch.clear();
+            shared.sum.store(0, SeqCst);
+        }
+    }
+}
+
 /// Describes a summary for an error message.
 fn describe(name: &str, Config { settings, like_exporter, expire_after }: &Config) -> String {
     let mut text = format!("summary {name:?} with {settings:?}");
@@ -303,8 +343,7 @@ fn describe(name: &str, Config { settings, like_exporter, expire_after }: &Confi
 /// Publishes the final values and ends the series. This runs when the scope is unregistered.
 impl Drop for Summaries {
     fn drop(&mut self) {
-        // No other thread can reach the lock any more, so `fork` need not wait for it.
-        let State { series, collected, .. } = &mut *self.state.lock();
+        let State { series, collected, .. } = &mut *self.lock_state();
         for series in series.values_mut() {
             _ = self.update(series, self.time.get());
         }
@@ -316,7 +355,8 @@ impl Drop for Summaries {
             for &quantile in &self.config.settings.quantiles {
                 let key = SeriesKey { bound: Some(quantile), ..SeriesKey::new(&self.name, labels) };
                 let bucket_bits = series.shared.sketch.bucket_bits;
-                let values = FinalQuantile { window: window.clone(), bucket_bits, quantile };
+                let (window, rank) = (window.clone(), self.config.rank());
+                let values = FinalQuantile { window, bucket_bits, rank, quantile };
                 collected.table.keep_quantile_values(key, values);
             }
         }

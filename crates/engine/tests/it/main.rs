@@ -17,6 +17,7 @@ mod expiry;
 mod external;
 mod floats;
 mod fork;
+mod fork_state;
 mod full_arena;
 mod handles;
 mod hdr_log;

@@ -92,3 +92,21 @@ fn a_conflict_names_the_setting_that_differs() {
     let error = register(false, Some(Duration::from_secs(7))).unwrap_err().to_string();
     assert_eq!(error.matches("expires after 7s").count(), 1, "{error}");
 }
+
+#[test]
+fn quantiles_use_the_nearest_rank_unless_they_follow_the_exporter() {
+    let registry = Registry::new();
+    let settings = SummarySettings::new().quantiles(&[0.0, 0.5, 0.51, 0.999]);
+    for (name, like_exporter) in [("native", false), ("ported", true)] {
+        let family =
+            Summaries::register(&registry, name, "", settings.clone(), like_exporter, None);
+        let (summary, _) = family.unwrap().series(Vec::new(), 1).unwrap().unwrap();
+        assert!(summary.record(1.0) && summary.record(100.0));
+    }
+    let now = manual_engine(&registry).refresh();
+    let quantiles = |name| {
+        ["0", "0.5", "0.51", "0.999"].map(|q| now.gauge_with(name, &[("quantile", q)]).unwrap())
+    };
+    assert_eq!(quantiles("native"), [1.0, 1.0, 100.0, 100.0]);
+    assert_eq!(quantiles("ported"), [1.0; 4]);
+}

@@ -6,7 +6,9 @@
 //! to show that the model can fail.
 
 pub mod barrier;
+pub mod fork_gate;
 pub mod fork_lock;
+pub mod forking;
 pub mod reentrancy;
 #[cfg(tachometer_loom)]
 mod swap;

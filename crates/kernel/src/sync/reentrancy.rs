@@ -4,35 +4,36 @@
 //! metric, it re-enters the engine on the same thread, and must not wait for a lock that the thread
 //! already holds. Registering a metric takes such locks, so a metric's handle first calls
 //! [`Busy::begin`], and does not register while the thread is busy.
+//!
+//! `fork` [waits](super::fork_gate) until no other thread is busy.
 
-use std::cell::Cell;
+use super::forking;
+use std::marker::PhantomData;
 use std::ops::{Deref, DerefMut};
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
-thread_local! {
-    /// The number of `Busy` guards that the thread holds.
-    static DEPTH: Cell<usize> = const { Cell::new(0) };
-}
+use std::sync::{Mutex, MutexGuard, PoisonError, TryLockError};
 
 /// A guard that marks the calling thread as running the engine's internal code.
 #[derive(Debug)]
-pub struct Busy(());
+pub struct Busy {
+    not_send: PhantomData<MutexGuard<'static, ()>>,
+}
 
 impl Busy {
     /// Marks the thread as busy. Returns `None` if it already is.
     pub fn begin() -> Option<Busy> {
-        (DEPTH.get() == 0).then(Busy::enter_nested)
+        (!forking::has_entered()).then(Busy::enter)
     }
 
-    fn enter_nested() -> Busy {
-        DEPTH.set(DEPTH.get() + 1);
-        Busy(())
+    /// Marks the thread as busy, even if it already is.
+    pub fn enter() -> Busy {
+        forking::enter();
+        Busy { not_send: PhantomData }
     }
 }
 
 impl Drop for Busy {
     fn drop(&mut self) {
-        DEPTH.set(DEPTH.get() - 1);
+        forking::leave();
     }
 }
 
@@ -48,8 +49,19 @@ pub struct BusyMutexGuard<'a, T> {
 /// Locks `mutex`. Poisoning is ignored, because every holder keeps the value valid at each step,
 /// and so cannot break it by panicking.
 pub fn lock<T>(mutex: &Mutex<T>) -> BusyMutexGuard<'_, T> {
-    let busy = Busy::enter_nested();
+    let busy = Busy::enter();
     BusyMutexGuard { guard: mutex.lock().unwrap_or_else(PoisonError::into_inner), _busy: busy }
+}
+
+/// Like [`lock`], but returns `None` if `mutex` is locked.
+pub(super) fn try_lock<T>(mutex: &Mutex<T>) -> Option<BusyMutexGuard<'_, T>> {
+    let busy = Busy::enter();
+    let guard = match mutex.try_lock() {
+        Ok(guard) => guard,
+        Err(TryLockError::Poisoned(error)) => error.into_inner(),
+        Err(TryLockError::WouldBlock) => return None,
+    };
+    Some(BusyMutexGuard { guard, _busy: busy })
 }
 
 impl<T> Deref for BusyMutexGuard<'_, T> {

@@ -98,6 +98,14 @@ pub enum Site {
     /// Advancing the interval number in the table of slowest operations, which keeps one interval's
     /// minimum duration from applying to the next.
     SlowestInterval,
+    /// Keeping even an overdue thread from becoming busy while the gate is closed for a fork.
+    ForkClosed,
+    /// Letting a thread become busy after a fork has kept it waiting for long enough.
+    ForkOverdue,
+    /// The release by which a thread stops being busy.
+    ForkLeave,
+    /// The release that opens the gate after a fork.
+    ForkOpen,
 }
 
 #[cfg(tachometer_loom)]

@@ -3,7 +3,7 @@
 
 use super::*;
 use crate::platform::thread::Activity;
-use crate::sync::fork_lock::{AcrossForks, ForkLock};
+use crate::sync::fork_lock::ForkLock;
 use crate::sync::reentrancy::Busy;
 use crate::{Statistic, Usage, statistic};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -21,12 +21,31 @@ fn in_child(test: impl FnOnce()) {
     }
 }
 
+/// The holder of a lock waits for a thread that wants to become busy while a fork is waiting.
+#[test]
+fn a_waiting_fork_does_not_block_a_thread_that_a_busy_thread_waits_for() {
+    in_new_process(|| {
+        static LOCK: ForkLock<u8> = ForkLock::new(0);
+        let (locked, is_locked) = channel();
+        let holder = thread::spawn(move || {
+            let mut value = LOCK.lock();
+            locked.send(()).unwrap();
+            for _ in 0..3 {
+                thread::sleep(Duration::from_millis(5));
+                thread::spawn(|| drop(locks::setup())).join().unwrap();
+                *value += 1;
+            }
+        });
+        is_locked.recv().unwrap();
+        in_child(|| assert_eq!(LOCK.try_lock().as_deref(), Some(&3)));
+        holder.join().unwrap();
+    });
+}
+
 #[test]
 fn a_forked_child_starts_from_zero() {
     in_new_process(|| {
-        static REGISTERED_LOCK: ForkLock<u8> = ForkLock::new(7);
-        static LOCKS: [&dyn AcrossForks; 1] = [&REGISTERED_LOCK];
-        locks::hold_across_forks(&LOCKS);
+        static LOCK: ForkLock<u8> = ForkLock::new(7);
         let (counter, gauge, histogram) = (new_scalar(), new_scalar(), new_histogram());
         let record = move || {
             add(counter, 1);
@@ -57,7 +76,7 @@ fn a_forked_child_starts_from_zero() {
         });
         cut();
         in_child(|| {
-            assert_eq!((locks::forks(), *REGISTERED_LOCK.lock(), Usage::now().owned), (1, 7, 1));
+            assert_eq!((locks::forks(), *LOCK.lock(), Usage::now().owned), (1, 7, 1));
             assert_eq!((statistic(Statistic::OverflowRecords), locks::cutter().cuts()), (0, 2));
             assert!(Busy::begin().is_some());
             check(0);
@@ -72,7 +91,7 @@ fn a_forked_child_starts_from_zero() {
             worker.run(close_group);
         }
         assert!(cut().is_complete());
-        assert_eq!((locks::forks(), *REGISTERED_LOCK.lock()), (0, 7));
+        assert_eq!((locks::forks(), *LOCK.lock()), (0, 7));
         // The main thread recorded twice, and each worker once.
         check(4);
     });

@@ -104,11 +104,14 @@ fn histogram_quantiles(sorted: &[f64]) -> Vec<(Part, Allowed)> {
     extremes.into_iter().chain(quantiles).collect()
 }
 
-/// Returns the quantiles of a summary, which ranks its values as `metrics-exporter-prometheus`
-/// does. An empty summary reports zero through the `metrics` adapter, and NaN otherwise.
+/// Returns the quantiles of a summary. Through the `metrics` adapter, it ranks its values as
+/// `metrics-exporter-prometheus` does, and reports zero if it is empty. Otherwise it uses the
+/// nearest rank, and reports NaN.
 fn summary_quantiles(api: Api, sorted: &[f64]) -> [(Part, Allowed); SUMMARY_QUANTILES.len()] {
     SUMMARY_QUANTILES.map(|q| {
-        let allowed = match sorted.get((q * (sorted.len() as f64 - 1.0)) as usize) {
+        let count = sorted.len() as f64;
+        let index = if api == Api::Adapter { q * (count - 1.0) } else { (q * count).ceil() - 1.0 };
+        let allowed = match sorted.get(index as usize) {
             Some(value) if q == 0.0 || q == 1.0 => Allowed::exactly(*value),
             Some(value) => Allowed::near(*value),
             None => Allowed::exactly(if api == Api::Adapter { 0.0 } else { f64::NAN }),

@@ -179,3 +179,27 @@ fn gather_shows_no_zero_for_a_series_that_is_created_meanwhile() {
         assert!(series.windows(2).all(|pair| pair[0].get_label() != pair[1].get_label()));
     }
 }
+
+#[test]
+#[cfg(unix)]
+fn forking_is_safe_while_collectors_are_registered() {
+    use test_support::forked::{ChildExit, run_forked};
+    test_support::run_isolated(|| {
+        let (registry, _engine) = crate::engine::included_registry();
+        let counter = IntCounter::new("c", "Help.").unwrap();
+        let is_done = AtomicBool::new(false);
+        thread::scope(|scope| {
+            let _stop = test_support::causality::SetOnDrop(&is_done);
+            scope.spawn(|| {
+                while !is_done.load(Ordering::Relaxed) {
+                    registry.register(Box::new(counter.clone())).unwrap();
+                    registry.unregister(Box::new(counter.clone())).unwrap();
+                }
+            });
+            for _ in 0..20 {
+                thread::sleep(std::time::Duration::from_millis(2));
+                assert_eq!(run_forked(|| drop(registry.gather())), ChildExit::Returned);
+            }
+        });
+    });
+}

@@ -3,7 +3,6 @@
 use crate::{Definition, Kind};
 use std::collections::BTreeMap;
 use std::sync::Mutex;
-use tachometer_kernel::locks;
 use tachometer_kernel::sync::reentrancy::lock;
 use tachometer_model::definition::DefinitionExt as _;
 
@@ -90,8 +89,6 @@ impl Bounds {
             Mutex::new(BTreeMap::new());
         let bounds =
             if definition.kind == Kind::FloatHistogram { definition.bounds() } else { &[] };
-        // The setup lock is held during `fork`, so a child never inherits `TABLES` locked.
-        let _setup = locks::setup();
         let key = (bounds.as_ptr().addr(), bounds.len());
         lock(&TABLES).entry(key).or_insert_with(|| Box::leak(Box::new(Bounds::new(bounds))))
     }

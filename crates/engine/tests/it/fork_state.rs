@@ -1,0 +1,102 @@
+//! A forked child inherits no held lock and no recorded state from the parts of the engine that
+//! live on the heap.
+#![cfg(unix)]
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use tachometer::{
+    EnumFamily, Histogram, Operations, Registry, StageTimer, Stages, Stamp, SummarySettings, Unit,
+    labels,
+};
+use tachometer_engine::standalone::{HistogramHandle, Metric, SeriesMap, Type};
+use test_support::causality::SetOnDrop;
+use test_support::forked::{ChildExit, run_forked};
+use test_support::{manual_engine, run_isolated};
+
+#[test]
+fn forking_is_safe_while_standalone_series_are_added_and_removed() {
+    run_isolated(|| {
+        let (map, stop) = (SeriesMap::new(Type::Counter, ()), AtomicBool::new(false));
+        std::thread::scope(|scope| {
+            let _stop = SetOnDrop(&stop);
+            for peer in ["a", "b"] {
+                let (map, stop) = (&map, &stop);
+                scope.spawn(move || {
+                    while !stop.load(Ordering::Relaxed) {
+                        map.get_or_create(&[peer]);
+                        map.remove(&[peer]);
+                    }
+                });
+            }
+            for _ in 0..20 {
+                std::thread::sleep(Duration::from_millis(2));
+                assert_eq!(run_forked(|| drop(map.get_or_create(&["child"]))), ChildExit::Returned);
+            }
+        });
+    });
+}
+
+#[test]
+fn a_child_has_no_operations_of_its_parent_in_progress() {
+    run_isolated(|| {
+        let calls = Operations::with_capacity(1);
+        let mut inherited = Some([calls.start(), calls.start()]);
+        let end = run_forked(|| {
+            assert_eq!((calls.count(), calls.oldest_age()), (0, Duration::ZERO));
+            let _own = calls.start();
+            drop(inherited.take());
+            assert_eq!(calls.count(), 1);
+        });
+        assert_eq!((end, calls.count()), (ChildExit::Returned, 2));
+    });
+}
+
+#[test]
+fn a_child_starts_summaries_peak_gauges_and_slowest_operations_from_zero() {
+    labels! { enum Stage("stage") { Only = "only" } }
+    run_isolated(|| {
+        let registry = Registry::new();
+        let summary = registry.summary("size", "Sizes.", SummarySettings::new()).unwrap();
+        let queue = registry.metric("queue", "Jobs.").peak_gauge().unwrap();
+        let metric = |name| registry.metric(name, "Writes.").unit(Unit::Nanoseconds);
+        let stages: EnumFamily<Histogram, Stage> = metric("stage_seconds").enum_family().unwrap();
+        let writes = Stages::new(&metric("write_seconds").histogram().unwrap(), &stages).unwrap();
+        let record = || {
+            summary.record(900.0);
+            queue.add(900.0);
+            let mut timer = StageTimer::start_at(Stamp::from_bits(1));
+            timer.end_stage_at(Stage::Only, Stamp::from_bits(1_000_000));
+            writes.finish(timer, 1);
+        };
+        let engine = manual_engine(&registry);
+        record();
+        engine.refresh();
+        record();
+        let end = run_forked(|| {
+            summary.record(2.0);
+            queue.add(3.0);
+            let now = manual_engine(&registry).refresh();
+            assert_eq!((now.counter("size_count"), now.gauge("size_sum")), (Ok(1), Ok(2.0)));
+            assert_eq!(now.gauge_with("size", &[("quantile", "0.999")]), Ok(2.0));
+            assert_eq!((now.gauge("queue"), now.gauge("queue_max")), (Ok(3.0), Ok(3.0)));
+            assert!(now.slowest().is_empty());
+        });
+        assert_eq!((end, engine.refresh().counter("size_count")), (ChildExit::Returned, Ok(2)));
+    });
+}
+
+#[test]
+fn a_child_counts_a_series_without_slots_from_zero() {
+    run_isolated(|| {
+        // A histogram with this many buckets gets no slots.
+        let bounds = (0..70_000).map(f64::from).collect();
+        let sizes =
+            HistogramHandle::from(Metric::new_series(Type::Histogram(bounds), (), &[""; 0]));
+        sizes.observe(1.0);
+        let end = run_forked(|| {
+            sizes.observe(2.0);
+            assert_eq!((sizes.count(), sizes.histogram().sum), (1, 2.0));
+        });
+        assert_eq!(end, ChildExit::Returned);
+    });
+}
