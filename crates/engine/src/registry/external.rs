@@ -320,7 +320,7 @@ impl Tables {
     fn evict_family(&mut self, name: &str) {
         if let Some(family) = self.families.get_mut(name) {
             family.series = Default::default();
-            family.waiting.clear();
+            family.waiting = Default::default();
         }
         // These removals were not logged as edits, so the next layout must be built from scratch.
         self.edits.discard();

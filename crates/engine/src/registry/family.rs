@@ -5,10 +5,9 @@ use super::registration::Flag;
 use super::series::Series;
 use super::series_labels::{Labelled, SeriesLabels};
 use super::sorted_list::{Keyed, SortedList};
-use std::collections::BTreeMap;
+use super::waiting::Waiting;
 use std::sync::Arc;
 use tachometer_model::Definition;
-use tachometer_model::layout::Labels;
 
 /// One metric: its definition and all of its series, whether or not it has labels.
 #[derive(Debug)]
@@ -17,9 +16,9 @@ pub(crate) struct MetricFamily {
     /// The series that snapshots include. A series that was unregistered stays here until its final
     /// value has been published.
     pub(super) series: SortedList<Series>,
-    /// New series whose labels are still taken by an ended series, oldest first. They wait here
+    /// New series whose labels are still taken by an ended series. They wait here
     /// until the ended series is removed.
-    pub(super) waiting: BTreeMap<Labels, Vec<Series>>,
+    pub(super) waiting: Waiting,
     /// The lookup tables for labels whose values are only known at run time. There is one for each
     /// set of constant labels that the metric was registered with.
     pub(super) dynamic_families: SortedList<DynamicFamilyEntry>,
@@ -36,28 +35,12 @@ impl MetricFamily {
 
     /// All series, including the waiting series.
     pub(super) fn all_series(&self) -> impl Iterator<Item = &Series> {
-        self.series.iter().chain(self.waiting.values().flatten())
-    }
-
-    /// The waiting series that have `labels`, oldest first.
-    pub(super) fn waiting_with(&self, labels: SeriesLabels<'_>) -> &[Series] {
-        if self.waiting.is_empty() {
-            return &[];
-        }
-        self.waiting.get(&labels.to_labels()).map_or(&[], Vec::as_slice)
-    }
-
-    /// The series that have `labels`, oldest first. Snapshots show only the oldest.
-    pub(super) fn series_with<'a>(
-        &'a self,
-        labels: SeriesLabels<'_>,
-    ) -> impl Iterator<Item = &'a Series> + use<'a> {
-        self.series.get(labels).into_iter().chain(self.waiting_with(labels))
+        self.series.iter().chain(self.waiting.iter())
     }
 
     /// The series that has `labels` and has not ended.
     pub(super) fn live_series(&self, labels: SeriesLabels<'_>) -> Option<&Series> {
-        let newest = self.waiting_with(labels).last().or_else(|| self.series.get(labels));
+        let newest = self.waiting.newest(labels).or_else(|| self.series.get(labels));
         newest.filter(|series| !series.registration.has(Flag::Ended))
     }
 }

@@ -47,6 +47,7 @@ mod sorted_list;
 pub(crate) mod standalone;
 mod state;
 mod unregister;
+mod waiting;
 
 pub use settings::RegistrySettings;
 

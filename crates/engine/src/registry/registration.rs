@@ -157,10 +157,16 @@ impl Registration {
     /// Returns a non-zero ID that is unique in the process. A standalone counter gets a new ID when
     /// its value decreases.
     pub(super) fn id(&self) -> u64 {
+        let state = self.borrowed().and_then(BorrowedSlots::existing_state);
+        state.and_then(|state| state.restarted_id).unwrap_or(self.serial_number())
+    }
+
+    /// Returns the first [ID](Registration::id). Series are created and inserted under their
+    /// registry's lock, so a newer one has a higher number.
+    pub(super) fn serial_number(&self) -> u64 {
         let mut bytes = [0; 8];
         bytes[..self.id.len()].copy_from_slice(&self.id);
-        let state = self.borrowed().and_then(BorrowedSlots::existing_state);
-        state.and_then(|state| state.restarted_id).unwrap_or(u64::from_le_bytes(bytes))
+        u64::from_le_bytes(bytes)
     }
 
     #[inline]

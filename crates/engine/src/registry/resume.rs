@@ -175,7 +175,7 @@ impl Tables {
         // If the series has already been registered again, the new registration is waiting behind
         // `ended`. Resume it now.
         let Some(family) = self.families.get(&ended.definition.name) else { return };
-        for series in family.series_with(ended.labels_at(0)).skip(1) {
+        for series in family.waiting.starting_at(ended.labels_at(0), 0) {
             self.resume_state.resume(&series.registration);
         }
     }
@@ -213,7 +213,11 @@ impl Tables {
         let Some(old) = ended.borrowed() else { return };
         let Some(family) = self.families.get(&ended.definition.name) else { return };
         let labels = ended.labels_at(0);
-        let next = family.series_with(labels).skip_while(|series| !series.belongs_to(ended)).nth(1);
+        let exported = family.series.get(labels).filter(|series| series.belongs_to(ended));
+        let mut series =
+            exported.into_iter().chain(family.waiting.starting_at(labels, ended.serial_number()));
+        let next = series.next().filter(|series| series.belongs_to(ended)).and(series.next());
+        drop(series);
         let Some(new) = next.and_then(|series| series.registration.borrowed()) else { return };
         if Arc::ptr_eq(old.series(), new.series())
             || ended.has(Flag::Cleared) && new.series().continues(&**old.series(), cutter)

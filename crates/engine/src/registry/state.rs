@@ -311,7 +311,7 @@ impl Tables {
                 // published. External gauges wait too, because the `_sum` of a summary is an
                 // external gauge and must stay consistent with the `_count`.
                 Some(ended) if is_cumulative(definition.kind) || ended.is_external() => {
-                    family.waiting.entry(labels.to_labels()).or_default().push(series);
+                    family.waiting.push(series);
                 }
                 // For other kinds, only the latest value matters, so replace the ended series now.
                 Some(ended) => {
@@ -329,26 +329,17 @@ impl Tables {
         let name = &registration.definition.name;
         let Some(family) = self.families.get_mut(name) else { return };
         let Some(entry) = family.series.get_mut(labels) else { return };
-        let mut waiting = Vec::new();
-        if !family.waiting.is_empty() {
-            waiting = family.waiting.remove(&labels.to_labels()).unwrap_or_default();
+        if !entry.belongs_to(registration) {
+            return family.waiting.remove(labels, registration);
         }
 
-        if entry.belongs_to(registration) {
-            self.edits.push(|| Edit::remove(entry));
-            if waiting.is_empty() {
-                family.series.take(labels);
-            } else {
-                let next = waiting.remove(0);
-                let paired_definition = self.paired_histograms.get(name).and_then(Option::as_ref);
-                self.edits.push(|| Edit::add(&family.definition, paired_definition, &next));
-                entry.replace(next);
-            }
-        }
-
-        waiting.retain(|series| !series.belongs_to(registration));
-        if !waiting.is_empty() {
-            family.waiting.insert(labels.to_labels(), waiting);
-        }
+        self.edits.push(|| Edit::remove(entry));
+        let Some(next) = family.waiting.take_oldest(labels) else {
+            family.series.take(labels);
+            return;
+        };
+        let paired_definition = self.paired_histograms.get(name).and_then(Option::as_ref);
+        self.edits.push(|| Edit::add(&family.definition, paired_definition, &next));
+        entry.replace(next);
     }
 }

@@ -240,3 +240,16 @@ fn a_new_histogram_does_not_inherit_the_sampling_of_a_removed_one() {
         assert_eq!(engine.refresh().histogram("new_seconds").unwrap().count(), 1_000);
     });
 }
+
+/// Each removal leaves one more series that waits for the first one's final snapshot.
+#[test]
+fn many_removals_of_one_series_between_two_snapshots_add_up() {
+    let registry = Registry::new();
+    let (engine, sent) = (manual_engine(&registry), family::<Counter>(&registry, 1));
+    for _ in 0..20_000 {
+        sent.at(["a"]).inc();
+        assert!(sent.remove(["a"]));
+    }
+    sent.at(["a"]).add(7);
+    assert_eq!([lines(&engine), lines(&engine)], [[r#"m{k="a"} 20000"#], [r#"m{k="a"} 7"#]]);
+}

@@ -155,7 +155,7 @@ impl DynamicFamily {
             let (_, labels) = entry.guard.series();
             // Whether a newer series with the same labels is waiting to take the place of this one.
             let has_successor =
-                !tables.families[&self.definition.name].waiting_with(labels).is_empty();
+                tables.families[&self.definition.name].waiting.newest(labels).is_some();
             if has_successor || entry.guard.has_other_holders() || !member.lease.end() {
                 entry.cancel_removal();
                 continue;
