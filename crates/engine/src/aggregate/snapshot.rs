@@ -81,6 +81,7 @@ impl SnapshotBuilder {
         let moment = clock.now();
         let slowest = DrainedOperations::from_tables(&slowest_tables);
         let ended_count = registry.ended_count();
+        registry.hide_new_gauges();
         let cut = locks::cut(&mut cutter, self.cut_timeout);
 
         // `ended_count` registrations ended before the cut. Their series now have their final
@@ -104,8 +105,10 @@ impl SnapshotBuilder {
         let previous = self.layout.as_ref().unwrap_or(&last_complete.columns().layout);
         let created_at = last_time.min(moment.unix);
         self.peaks.register_gauges(&registry, previous.id, &cutter);
+        registry.show_late_gauges_with_values(&cutter);
         let layout =
             current_layout(&registry, reusable, &self.constant_labels, previous, created_at);
+        registry.stop_hiding_gauges();
         self.sources.set_layout(&layout);
 
         let callbacks = self.read_totals(&mut cutter, moment, last_complete, &mut columns);

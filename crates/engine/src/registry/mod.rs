@@ -30,6 +30,7 @@ mod hook;
 pub(crate) mod idle;
 mod interner;
 mod labels;
+mod late_gauges;
 pub(crate) mod layout;
 mod list;
 pub(crate) mod maxima;

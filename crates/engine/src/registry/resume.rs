@@ -210,7 +210,7 @@ impl Tables {
     /// Replaces `ended` with the next newer registration for the same labels, if that registration
     /// continues the series of `ended`.
     fn supersede(&mut self, ended: &Arc<Registration>, cutter: &Cutter) {
-        let Some(old) = ended.borrowed() else { return };
+        let Some(old) = ended.borrowed().filter(|_| !ended.is_recorded_gauge()) else { return };
         let Some(family) = self.families.get(&ended.definition.name) else { return };
         let labels = ended.labels_at(0);
         let exported = family.series.get(labels).filter(|series| series.belongs_to(ended));

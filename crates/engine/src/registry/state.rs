@@ -7,6 +7,7 @@ use super::family::MetricFamily;
 use super::hook::{CollectorHook, StartCallback};
 use super::idle::Sweep;
 use super::interner::Interner;
+use super::late_gauges::LateGauges;
 use super::list::List;
 use super::registration::{Registration, SlotGuard};
 use super::rejected::Rejected;
@@ -92,6 +93,8 @@ pub(crate) struct Tables {
     pub(super) needs_scrape_times: bool,
     /// The number of layout builds that were started, modulo 256.
     pub(super) build_number: u8,
+    /// `Some` from the start of a snapshot's cut until its layout is built.
+    pub(super) late_gauges: Option<LateGauges>,
     pub(crate) rejected: Vec<Rejected>,
     pub(crate) settings: Settings,
     /// The hooks that are called before each snapshot.
@@ -300,9 +303,17 @@ impl Tables {
         } else {
             None
         };
+        let mut late = self.late_gauges.as_mut().filter(|_| registration.is_recorded_gauge());
+        if let Some(late) = &mut late {
+            late.registrations.push(Arc::downgrade(registration));
+        }
+        let build_number = late.as_ref().map_or(self.build_number, |late| late.build_number);
         for (index, labels) in registration.labels().enumerate() {
-            let series = Series::new(registration, index, self.build_number);
+            let series = Series::new(registration, index, build_number);
             match family.series.get_mut(labels) {
+                // A late gauge enters a layout only when it is shown.
+                None if late.is_some() => family.series.insert(series),
+                Some(_) if late.is_some() => family.waiting.push(series),
                 None => {
                     self.edits.push(|| Edit::add(&family.definition, paired_definition, &series));
                     family.series.insert(series);

@@ -177,7 +177,11 @@ impl RegistryInner {
                     continue;
                 };
                 // A superseded series has no final value, because a later series continues it.
-                if family.waiting.is_empty() || registration.has(Flag::Superseded) {
+                // Neither has a gauge that was replaced.
+                if family.waiting.is_empty()
+                    || registration.has(Flag::Superseded)
+                    || registration.is_recorded_gauge()
+                {
                     continue;
                 }
 

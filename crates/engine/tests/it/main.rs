@@ -24,6 +24,7 @@ mod hdr_log;
 mod histogram_units;
 mod histograms;
 mod kinds;
+mod late_gauges;
 mod lifecycle;
 mod limits;
 mod logging;

@@ -109,10 +109,18 @@ fn apply_slowly(
             // the overflow series, which is shared by all label values that have no series.
             return apply(update(family.overflow_with_pending_export().slot() as u32));
         };
-        let Some(guard) = family.get_or_overflow(values, Purpose::Update) else { return };
+        let purpose = match update(0) {
+            Update::Gauge { change: GaugeChange::Set(bits), .. } => Purpose::Set(bits),
+            _ => Purpose::Update,
+        };
+        let Some(guard) = family.get_or_overflow(values, purpose) else { return };
         family.export_pending_overflow();
         if family.is_overflow(&guard) {
             return apply(update(guard.slot() as u32));
+        }
+        if purpose != Purpose::Update {
+            // The gauge was set under the lock that a removal takes.
+            return;
         }
     }
 }

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer_kernel::lease::Lease;
 use tachometer_kernel::locks;
+use tachometer_kernel::record::{GaugeChange, Update, apply};
 use tachometer_model::Definition;
 use tachometer_model::layout::Labels;
 
@@ -20,6 +21,8 @@ use tachometer_model::layout::Labels;
 pub(crate) enum Purpose {
     /// The caller makes one update.
     Update,
+    /// The member is a gauge that is set to these bits. That happens before a snapshot can list it.
+    Set(u64),
     /// The caller creates a handle, which keeps the member from expiring.
     Handle,
     /// The caller creates a handle, and the member is removed once all its handles are dropped.
@@ -74,7 +77,12 @@ impl DynamicFamily {
         values: &[Packed<'_>],
         purpose: Purpose,
     ) -> Option<SlotGuard> {
-        let creates_handle = purpose != Purpose::Update;
+        let creates_handle = matches!(purpose, Purpose::Handle | Purpose::OwningHandle);
+        let set_gauge = |guard: &SlotGuard| {
+            if let Purpose::Set(bits) = purpose {
+                apply(Update::Gauge { slot: guard.slot() as u32, change: GaugeChange::Set(bits) });
+            }
+        };
         let is_owned_by_handles = purpose == Purpose::OwningHandle;
         let registry = self.scope.registry()?;
         let mut slots = locks::setup();
@@ -100,6 +108,7 @@ impl DynamicFamily {
             }
             entry.had_handle |= creates_handle;
             entry.is_owned_by_handles |= is_owned_by_handles;
+            set_gauge(&entry.guard);
             return Some(entry.guard.clone());
         }
 
@@ -134,6 +143,7 @@ impl DynamicFamily {
 
         // Clear the flag, which may still be set from a time when the process had no free slots.
         self.is_full.store(false, Ordering::Relaxed);
+        set_gauge(&guard);
         let (registration, _) = guard.series();
         registration.set(Flag::Member);
         if is_adopted {
