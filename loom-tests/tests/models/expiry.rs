@@ -7,6 +7,7 @@
 
 use crate::{RACE, models, mutation_tests};
 use loom::cell::UnsafeCell;
+use loom::sync::atomic::{AtomicBool, Ordering};
 use loom_tests::Kind::{self, Counter, Gauge, Histogram};
 use loom_tests::Start::{self, Shardless, Warm};
 use loom_tests::{Process, SCALARS, Series, Thread, assert_reachable, close, finish, group};
@@ -145,6 +146,39 @@ fn fails_if_a_first_update_does_not_look_its_series_up_again() {
     loom_tests::assert_fails_if_weakened(loom_tests::Site::None, "lost", Some(2), model);
 }
 
+/// A thread has a handle to a series, which ends before or during the handle's first update. If the
+/// thread sees the end, it records in a new series. It must check for the end inside its update.
+fn first_update_through_a_handle(start: Start, checks_inside: bool) {
+    let (mut process, [old, new]) = Process::new(SCALARS, [Counter; 2]);
+    let has_ended = Arc::new(AtomicBool::new(false));
+    let flag = has_ended.clone();
+    let thread = Thread::new(&mut process, start).spawn(move || {
+        let series = || if flag.load(Ordering::Relaxed) { new } else { old };
+        if !checks_inside {
+            series().increment();
+        } else if let Some(access) = FastAccess::try_enter() {
+            access.apply(series().update());
+        } else {
+            let access = Access::enter();
+            access.apply(series().update());
+        }
+    });
+    has_ended.store(true, Ordering::Relaxed);
+    assert!(process.cut().is_settled());
+    let final_value = process.value(old);
+    finish(thread);
+    process.cut();
+    assert_eq!(final_value + process.value(new), 1, "the update was lost or doubled");
+    assert_reachable("the update is in the final value", final_value == 1);
+    assert_reachable("the update is in a new series", final_value == 0);
+}
+
+#[test]
+fn fails_if_a_handle_checks_for_the_end_before_its_update() {
+    let model = || first_update_through_a_handle(Warm, false);
+    loom_tests::assert_fails_if_weakened(loom_tests::Site::None, "lost", Some(2), model);
+}
+
 /// A slot is retired while a group has a staged update for it. The next series in that slot must
 /// not receive the update.
 fn slot_is_reused_after_staging(kind: Kind) {
@@ -164,6 +198,9 @@ models! {
     a_removal_loses_no_first_update: 2, first_update(Warm, true, Process::cut);
     a_removal_loses_no_first_update_of_a_stuck_shardless_writer:
         2, first_update(Shardless, true, Process::cut_without_waiting);
+    a_removal_loses_no_first_update_through_a_handle: 2, first_update_through_a_handle(Warm, true);
+    a_removal_loses_no_first_update_through_a_shardless_writers_handle:
+        2, first_update_through_a_handle(Shardless, true);
     a_reused_counter_starts_empty: 2, slot_is_reused(Counter, Warm, false, Process::cut);
     a_reused_gauge_starts_empty: 2, slot_is_reused(Gauge, Warm, false, Process::cut);
     a_reused_histogram_starts_empty: 2, slot_is_reused(Histogram, Warm, false, Process::cut);

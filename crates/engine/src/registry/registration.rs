@@ -32,7 +32,8 @@ pub(crate) struct Registration {
     /// The scope that the series were registered through. `None` for external, standalone and
     /// rejected series, and for a registration whose content is [`RareContent::Owners`].
     pub(super) scope: Option<Arc<Scope>>,
-    /// A set of [`Flag`]s. Relaxed: they are set and read under the registry's lock.
+    /// A set of [`Flag`]s. Relaxed: they are set and read under the registry's lock, and the cut
+    /// orders the read of [`Flag::Ended`] inside an update.
     flags: AtomicU8,
     content: Content,
 }

@@ -14,6 +14,7 @@
 use super::allocation::{NO_HDR_SLOT, width_of};
 use super::borrowed_slots::BorrowedSlots;
 use super::contents::ScopeContents;
+use super::dynamic::forget_last_lookup;
 use super::registration::Flag;
 use super::scan::CHUNK_LEN;
 use super::{
@@ -140,6 +141,7 @@ impl RegistryInner {
         &self,
         end: impl FnOnce(&mut Tables, &mut RemovedItems) -> T,
     ) -> T {
+        forget_last_lookup();
         let mut removed = RemovedItems::default();
         let setup = locks::setup();
         let mut tables = self.lock();

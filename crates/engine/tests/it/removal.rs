@@ -253,3 +253,58 @@ fn many_removals_of_one_series_between_two_snapshots_add_up() {
     sent.at(["a"]).add(7);
     assert_eq!([lines(&engine), lines(&engine)], [[r#"m{k="a"} 20000"#], [r#"m{k="a"} 7"#]]);
 }
+
+/// Calls `remove` on another thread, and takes the snapshot that has the final values.
+fn remove_elsewhere(engine: &Engine, remove: impl FnOnce() + Send) {
+    std::thread::scope(|scope| _ = scope.spawn(remove));
+    engine.refresh();
+}
+
+#[test]
+fn the_update_after_a_lookup_of_a_float_survives_a_removal_by_another_thread() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let scope = registry.scope([("group", "g")]).unwrap();
+    let spent = scope.metric("spent", "Cost.").float_counter_family(&["k", "empty"]).unwrap();
+    let scores = scope.metric("scores", "Scores.").float_histogram_family(&["k"], &[1.0]).unwrap();
+
+    let counter = spent.at(&["a", ""]);
+    remove_elsewhere(&engine, || assert!(spent.remove(&["a", ""])));
+    counter.add(0.5);
+    counter.add(100.0);
+    let histogram = scores.at(&["a"]);
+    remove_elsewhere(&engine, || scores.clear());
+    histogram.record(0.25);
+    histogram.record(100.0);
+
+    let now = engine.refresh();
+    assert_eq!(now.float_counter("spent"), Ok(0.5));
+    assert_eq!(now.histogram("scores").unwrap().max(), Some(250_000_000));
+    assert_eq!((spent.at(&["a", ""]).value(), scores.at(&["a"]).sum()), (0.5, 0.25));
+}
+
+#[test]
+fn a_float_handle_that_was_kept_does_not_bring_its_series_back() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let spent = registry.metric("spent", "Cost.").float_counter_family(&["k"]).unwrap();
+    let add_in_vain = |handle: tachometer::FloatCounter| {
+        handle.add(1.0);
+        engine.refresh();
+        assert_eq!(lines(&engine), [""; 0]);
+    };
+
+    let removed_here = spent.at(&["a"]);
+    spent.clear();
+    add_in_vain(removed_here);
+
+    let [earlier, used] = ["a", "b"].map(|value| spent.at(&[value]));
+    used.add(1.0);
+    remove_elsewhere(&engine, || spent.clear());
+    add_in_vain(earlier);
+    add_in_vain(used);
+
+    let unregistered = spent.at(&["a"]);
+    remove_elsewhere(&engine, || spent.unregister());
+    add_in_vain(unregistered);
+}

@@ -89,20 +89,33 @@ fn updates_that_race_with_a_removal_are_not_lost() {
         let engine = engine.start().unwrap();
         let sent: Family<Counter, 1> =
             registry.metric("sent_total", "Messages.").family(["peer"]).unwrap();
-        let (mut last, mut seen) = (engine.refresh(), 0);
+        let spent =
+            registry.metric("spent_total", "Cost.").float_counter_family(&["peer"]).unwrap();
+        let sizes = registry.metric("size", "Sizes.").float_histogram_family(&["peer"], &[1.0]);
+        let sizes = sizes.unwrap();
+        let (mut last, mut seen) = (engine.refresh(), [0; 3]);
         let mut take_snapshot = || {
             let now = engine.refresh();
-            seen += now.since(&last).counter("sent_total").unwrap_or(0);
+            let delta = now.since(&last);
+            seen[0] += delta.counter("sent_total").unwrap_or(0);
+            seen[1] += delta.counter("spent_total").unwrap_or(0);
+            seen[2] += delta.histogram("size").map_or(0, |sizes| sizes.count());
             last = now;
         };
-        let steps = while_running(200, &|| sent.at(["n2"]).inc(), |_| {
-            sent.remove(["n2"]);
+        let step = || {
+            sent.at(["n2"]).inc();
+            spent.at(&["n2"]).add(1.0);
+            sizes.at(&["n2"]).record(1.0);
+        };
+        let remove = || (sent.remove(["n2"]), spent.remove(&["n2"]), sizes.remove(&["n2"]));
+        let steps = while_running(200, &step, |_| {
+            remove();
             std::thread::yield_now();
-            sent.remove(["n2"]);
+            remove();
             take_snapshot();
         });
         (0..3).for_each(|_| take_snapshot());
-        assert_eq!(seen, steps);
+        assert_eq!(seen, [steps; 3]);
     });
 }
 

@@ -225,6 +225,11 @@ impl FastAccess {
         enter::<SCALAR_GATE>(0).map(|(buffer, _)| FastAccess { buffer, not_send: PhantomData })
     }
 
+    /// Makes an update of any kind, more slowly than [`FastAccess::try_apply`].
+    pub fn apply(&self, update: Update) {
+        write(update);
+    }
+
     /// Makes an update. Returns `false` without an effect if the thread must use an [`Access`].
     #[inline(always)]
     pub fn try_apply(&self, update: Update) -> bool {

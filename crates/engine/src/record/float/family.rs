@@ -2,6 +2,7 @@
 
 use super::bounds::Bounds;
 use super::handles::{FloatCounter, FloatHistogram};
+use super::route::Route;
 use crate::Kind;
 use crate::record::label_values::with_packed;
 use crate::registry::SlotGuard;
@@ -35,7 +36,7 @@ impl Sealed for FloatCounter {
 
     #[inline]
     fn from_series(Series(guard, _): Series) -> Self {
-        FloatCounter::new(guard)
+        FloatCounter::with_route(Route::unused(), guard)
     }
 }
 
@@ -44,7 +45,7 @@ impl Sealed for FloatHistogram {
 
     #[inline]
     fn from_series(Series(guard, bounds): Series) -> Self {
-        FloatHistogram::new(guard, bounds)
+        FloatHistogram::with_route(Route::unused(), guard, bounds)
     }
 }
 
@@ -96,19 +97,18 @@ impl<M: FloatMetric> FloatFamily<M> {
     /// not expire while a handle exists.
     #[inline]
     pub fn at(&self, values: &[impl AsRef<str>]) -> M {
-        M::from_series(Series(
-            with_packed(values, |values| self.family.acquire(values)),
-            self.bounds,
-        ))
+        let guard = with_packed(values, |values| self.family.acquire(values));
+        self.family.remember_lookup(&guard);
+        M::from_series(Series(guard, self.bounds))
     }
 
     /// Removes a series, and returns whether it existed; see
     /// [`Family::remove`](crate::Family::remove).
     ///
     /// The next snapshot shows the series' final value. Its handles remain safe to use, but their
-    /// later updates are not exported. That includes the handle that a concurrent
-    /// [`at`](FloatFamily::at) has just returned. To lose no update, use
-    /// [`forget`](FloatFamily::forget), which waits for handles.
+    /// later updates are not exported. An update on another thread that directly follows its
+    /// [lookup](FloatFamily::at), as in `at(..).add(..)`, is never lost: it counts in the final
+    /// value or in a new series.
     ///
     /// If label values come and go, prefer [`expire_after`](crate::MetricBuilder::expire_after),
     /// which removes idle series automatically.

@@ -2,6 +2,7 @@
 
 use super::bounds::Bounds;
 use super::cells::{BucketCells, accumulate};
+use super::route::Route;
 use crate::logging::warn_once;
 use crate::record::read::{current_total, with_cut};
 use crate::registry::SlotGuard;
@@ -9,7 +10,7 @@ use crate::{Kind, Stamp};
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use tachometer_kernel::cut::{self, Buffers};
-use tachometer_kernel::record::{Access, Update, apply, try_add_float};
+use tachometer_kernel::record::{Update, try_add_float};
 
 /// A total that only increases and can have a fraction, such as an amount of money or of CPU time.
 ///
@@ -26,16 +27,20 @@ use tachometer_kernel::record::{Access, Update, apply, try_add_float};
 /// ```
 #[derive(Clone, Debug)]
 pub struct FloatCounter {
-    /// The index of the series' storage.
-    slot: u32,
-    /// Keeps `slot` allocated.
+    route: Route,
+    /// Keeps the series' storage allocated.
     guard: SlotGuard,
 }
 
 impl FloatCounter {
     #[inline]
     pub(super) fn new(guard: SlotGuard) -> Self {
-        FloatCounter { slot: guard.slot() as u32, guard }
+        FloatCounter::with_route(Route::to(&guard), guard)
+    }
+
+    #[inline]
+    pub(super) fn with_route(route: Route, guard: SlotGuard) -> Self {
+        FloatCounter { route, guard }
     }
 
     /// Adds `value`. A value that is negative, infinite or NaN is ignored. The first such value
@@ -45,14 +50,21 @@ impl FloatCounter {
         if !(0.0..f64::INFINITY).contains(&value) {
             return warn_invalid(value);
         }
-        if !try_add_float(self.slot, value) {
-            apply(Update::AddFloat { slot: self.slot, value });
+        if !try_add_float(self.route.slot(), value) {
+            self.add_slowly(value);
         }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn add_slowly(&self, value: f64) {
+        self.route
+            .apply(&self.guard, |guard| [Update::AddFloat { slot: guard.slot() as u32, value }]);
     }
 
     /// Returns the current total; see [`Counter::value`](crate::Counter::value).
     pub fn value(&self) -> f64 {
-        f64::from_bits(current_total(self.slot))
+        f64::from_bits(current_total(self.guard.slot() as u32))
     }
 
     /// Unregisters the series, as described for
@@ -91,24 +103,33 @@ fn warn_invalid(value: f64) {
 /// ```
 #[derive(Clone, Debug)]
 pub struct FloatHistogram {
-    cells: BucketCells,
+    route: Route,
+    /// See [`BucketCells`] for these two.
+    hdr_slot: u32,
+    scale: f64,
     bounds: &'static Bounds,
-    /// Keeps the storage in `cells` allocated.
+    /// Keeps the series' storage allocated.
     guard: SlotGuard,
 }
 
 impl FloatHistogram {
     #[inline]
     pub(super) fn new(guard: SlotGuard, bounds: &'static Bounds) -> Self {
+        FloatHistogram::with_route(Route::to(&guard), guard, bounds)
+    }
+
+    #[inline]
+    pub(super) fn with_route(route: Route, guard: SlotGuard, bounds: &'static Bounds) -> Self {
         let scale = guard.definition().unit.divisor() as f64;
-        let cells = BucketCells { slot: guard.slot() as u32, hdr_slot: guard.hdr_slot(), scale };
-        FloatHistogram { cells, bounds, guard }
+        FloatHistogram { route, hdr_slot: guard.hdr_slot(), scale, bounds, guard }
     }
 
     /// Records `value`. A NaN is counted in the `+Inf` bucket, and makes the sum NaN.
     #[inline]
     pub fn record(&self, value: f64) {
-        if !self.cells.try_observe(self.bounds, value) {
+        let cells =
+            BucketCells { slot: self.route.slot(), hdr_slot: self.hdr_slot, scale: self.scale };
+        if !cells.try_observe(self.bounds, value) {
             self.record_n(value, 1);
         }
     }
@@ -116,9 +137,11 @@ impl FloatHistogram {
     /// Records `value` `n` times.
     #[inline(never)]
     pub fn record_n(&self, value: f64, n: u64) {
-        let access = Access::enter();
-        for update in self.cells.updates(self.bounds, value, n).filter(|_| n > 0) {
-            access.apply(update);
+        if n > 0 {
+            self.route.apply(&self.guard, |guard| {
+                let (slot, hdr_slot) = (guard.slot() as u32, guard.hdr_slot());
+                BucketCells { slot, hdr_slot, scale: self.scale }.updates(self.bounds, value, n)
+            });
         }
     }
 
@@ -131,13 +154,15 @@ impl FloatHistogram {
     /// Runs `f` and records its duration in seconds, even if it panics.
     #[inline]
     pub fn time<T>(&self, f: impl FnOnce() -> T) -> T {
+        // Like other timers, this one does not bring back a series that is removed while it runs.
+        self.route.settle(&self.guard);
         let _timer = Timer { histogram: self, start: Stamp::now() };
         f()
     }
 
     /// Returns the slots of the buckets, including the `+Inf` bucket. They follow the sum's slot.
     fn bucket_slots(&self) -> std::ops::Range<usize> {
-        let first = self.cells.slot as usize + 1;
+        let first = self.guard.slot() + 1;
         first..first + self.bounds.as_slice().len() + 1
     }
 
@@ -148,7 +173,7 @@ impl FloatHistogram {
 
     /// Returns the sum of all values; see [`Counter::value`](crate::Counter::value) for the cost.
     pub fn sum(&self) -> f64 {
-        f64::from_bits(current_total(self.cells.slot))
+        f64::from_bits(current_total(self.guard.slot() as u32))
     }
 
     /// Returns each bound with its cumulative count. The last bound is infinity.

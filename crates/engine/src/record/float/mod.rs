@@ -9,3 +9,4 @@ pub(crate) mod cells;
 pub(crate) mod family;
 pub(crate) mod handles;
 mod register;
+mod route;

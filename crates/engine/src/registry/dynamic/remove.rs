@@ -10,6 +10,7 @@ use super::{DynamicFamily, MemberState, hash_of};
 use crate::Kind;
 use crate::registry::contents::ScopeContents;
 use crate::registry::registration::Flag;
+use crate::registry::series_labels::SeriesLabels;
 use crate::registry::unregister::RemovedItems;
 use crate::registry::{Registration, Tables};
 use std::sync::Arc;
@@ -84,18 +85,29 @@ impl DynamicFamily {
 
     /// Drops the members whose series belong to `registration`, which is about to end.
     pub(in crate::registry) fn remove_members_of(&self, registration: &Arc<Registration>) {
-        for labels in registration.labels().filter(|set| set.includes(self.constant_labels())) {
-            let value = |name: &String| labels.get(name).unwrap_or_default();
-            let texts: Vec<&str> = self.config.label_names.iter().map(value).collect();
-            let values =
-                texts.iter().enumerate().map(|(index, text)| self.encoding(index).parse(text));
-            // A series that has further labels cannot be a member of this family.
-            if self.constant_labels.len() + self.own_labels(&texts).len() == labels.len()
-                && let Some(values) = values.collect::<Option<Vec<_>>>()
-            {
-                self.take_member(&values);
-            }
+        for labels in registration.labels() {
+            self.with_values_of(labels, |values| self.take_member(values));
         }
+    }
+
+    /// Calls `f` with the label values of the member that has `labels`. Returns `None` if no member
+    /// of this family can have them.
+    pub(super) fn with_values_of<T>(
+        &self,
+        labels: SeriesLabels<'_>,
+        f: impl FnOnce(&[Packed<'_>]) -> T,
+    ) -> Option<T> {
+        if !labels.includes(self.constant_labels()) {
+            return None;
+        }
+        let value = |name: &String| labels.get(name).unwrap_or_default();
+        let texts: Vec<&str> = self.config.label_names.iter().map(value).collect();
+        // A series that has further labels cannot be a member of this family.
+        if self.constant_labels.len() + self.own_labels(&texts).len() != labels.len() {
+            return None;
+        }
+        let values = texts.iter().enumerate().map(|(index, text)| self.encoding(index).parse(text));
+        Some(f(&values.collect::<Option<Vec<_>>>()?))
     }
 
     /// Records an explicit removal. Call this before removing the member from the table.

@@ -1,0 +1,80 @@
+//! Keeps the update that follows a lookup in a float family from being lost to a removal.
+//!
+//! The first update through a handle from a family checks, inside the update, that the series has
+//! not ended. A series' final value comes from a cut that began after the series ended. So either
+//! that cut waits for the update, or the update sees the end and looks the series up again. The
+//! loom model is `first_update_through_a_handle` in `loom-tests/tests/models/expiry.rs`.
+
+use crate::registry::SlotGuard;
+use std::sync::atomic::{AtomicU32, Ordering};
+use tachometer_kernel::limits::MAX_SCALARS;
+use tachometer_kernel::record::{Access, FastAccess, Update};
+
+/// The route of a handle before its first update. It exceeds every slot, so the bounds check of
+/// each fast path rejects it.
+const UNUSED: u32 = 2 * MAX_SCALARS as u32;
+
+/// The slot that a handle's fast path uses, or [`UNUSED`]. Relaxed: it publishes nothing.
+#[derive(Debug)]
+pub(super) struct Route(AtomicU32);
+
+impl Clone for Route {
+    fn clone(&self) -> Route {
+        Route(AtomicU32::new(self.slot()))
+    }
+}
+
+impl Route {
+    /// The route of a handle that a family has just looked up.
+    #[inline]
+    pub(super) fn unused() -> Route {
+        Route(AtomicU32::new(UNUSED))
+    }
+
+    /// The route of a handle that records only in `guard`.
+    pub(super) fn to(guard: &SlotGuard) -> Route {
+        Route(AtomicU32::new(guard.slot() as u32))
+    }
+
+    #[inline(always)]
+    pub(super) fn slot(&self) -> u32 {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    /// Makes the handle record only in `guard` from now on. Returns whether it was unused.
+    #[inline]
+    pub(super) fn settle(&self, guard: &SlotGuard) -> bool {
+        let is_unused = self.slot() == UNUSED;
+        if is_unused {
+            self.0.store(guard.slot() as u32, Ordering::Relaxed);
+        }
+        is_unused
+    }
+
+    /// Applies the `updates` for a series as one, after the fast path has refused them.
+    #[inline]
+    pub(super) fn apply<I: IntoIterator<Item = Update>>(
+        &self,
+        guard: &SlotGuard,
+        updates: impl Fn(&SlotGuard) -> I,
+    ) {
+        let mut must_check = self.settle(guard);
+        if must_check
+            && let Some(access) = FastAccess::try_enter()
+            && !guard.is_unregistered()
+        {
+            return updates(guard).into_iter().for_each(|update| access.apply(update));
+        }
+        let mut successor = None;
+        loop {
+            let guard = successor.as_ref().unwrap_or(guard);
+            let access = Access::enter();
+            if !(must_check && guard.is_unregistered()) {
+                return updates(guard).into_iter().for_each(|update| access.apply(update));
+            }
+            drop(access);
+            successor = guard.look_up_again();
+            must_check = successor.is_some();
+        }
+    }
+}
