@@ -57,6 +57,8 @@ pub struct ExternalSeries {
     pub role: Role,
     /// Whether the series was zero when it was registered in this process.
     pub starts_at_zero: bool,
+    /// Whether the series was also zero at the snapshot before its first.
+    pub has_start_time: bool,
     /// If the series resumes after an interruption, its last value before the interruption.
     pub baseline: Option<Baseline>,
 }
@@ -71,6 +73,7 @@ impl ExternalSeries {
             index,
             role,
             starts_at_zero: false,
+            has_start_time: false,
             baseline: None,
         }
     }

@@ -273,17 +273,18 @@ impl SeriesLayout {
     /// A receiver counts the whole value as an increase since this time.
     pub fn start_time(&self) -> Option<Duration> {
         let is_known = match &self.source {
-            ValueSource::External(external) => external.starts_at_zero,
+            ValueSource::External(external) => external.has_start_time,
             source => source.predecessor().is_none_or(|predecessor| predecessor.has_start_time),
         };
         is_known.then(|| self.created())
     }
 
     /// Returns this series without a [start time](SeriesLayout::start_time), and with `baseline`.
-    /// The series must exist only in exports.
+    /// The result is for an export, or to be the predecessor of the same series.
     pub fn without_start_time(self, baseline: Option<Baseline>) -> SeriesLayout {
         let predecessor = Predecessor { has_start_time: false, baseline, ..self.to_predecessor() };
-        SeriesLayout { source: ValueSource::Resumed(Arc::new((self.source, predecessor))), ..self }
+        let storage = self.source.storage().clone();
+        SeriesLayout { source: ValueSource::Resumed(Arc::new((storage, predecessor))), ..self }
     }
 
     /// Returns the series' [`Identity`]. A series with a [`Predecessor`] takes the predecessor's
@@ -335,7 +336,7 @@ impl SeriesLayout {
     }
 
     fn has_role(&self, role: Role) -> bool {
-        matches!(&self.source, ValueSource::External(external) if external.role == role)
+        matches!(self.source.storage(), ValueSource::External(external) if external.role == role)
     }
 
     /// Returns the [baseline](SeriesLayout::baseline) of a counter or summary sum, encoded like a

@@ -81,6 +81,7 @@ impl SnapshotBuilder {
         let moment = clock.now();
         let slowest = DrainedOperations::from_tables(&slowest_tables);
         let ended_count = registry.ended_count();
+        registry.begin_snapshot();
         registry.hide_new_gauges();
         let cut = locks::cut(&mut cutter, self.cut_timeout);
 

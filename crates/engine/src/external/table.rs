@@ -54,6 +54,8 @@ pub struct Table {
     pub(super) free_histograms: Vec<usize>,
     /// The number of updates that have begun.
     pub(super) update_number: u64,
+    /// Whether the series that are added now may have been counting before the last snapshot.
+    pub(super) has_earlier_totals: bool,
 }
 
 /// The state of one series of a table.
@@ -106,6 +108,7 @@ impl Table {
             free_scalars: Vec::new(),
             free_histograms: Vec::new(),
             update_number: 0,
+            has_earlier_totals: false,
         }
     }
 

@@ -312,6 +312,7 @@ impl<'a> Update<'a> {
         let mut external =
             ExternalSeries::new(self.table.published.clone(), store_index, value.role());
         external.starts_at_zero = is_counted_from_zero && is_cumulative && last.is_none();
+        external.has_start_time = external.starts_at_zero && !self.table.has_earlier_totals;
         external.baseline = last.map(|last| last.baseline);
         let (definition, labels) = describe();
         let histogram_name = is_histogram(kind).then(|| key.name.to_owned());

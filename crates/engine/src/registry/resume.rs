@@ -158,6 +158,19 @@ impl RegistryInner {
 }
 
 impl Registration {
+    /// Makes a standalone series continue a predecessor that has no start time.
+    pub(super) fn remove_start_time(&self) {
+        let Some(borrowed) = self.borrowed() else { return };
+        let predecessor = self.to_layout().without_start_time(None).to_predecessor();
+        borrowed.state().predecessor = Some(predecessor);
+    }
+
+    /// Returns the first series, with a placeholder for its creation time. A layout takes the real
+    /// time from the previous layout, or from the last snapshot.
+    fn to_layout(&self) -> SeriesLayout {
+        SeriesLayout::new(self.labels_at(0).to_labels(), self.source(0), self.id(), Duration::MAX)
+    }
+
     /// Whether this is an unregistered standalone counter or histogram that the application still
     /// holds, and so could register again.
     pub(super) fn is_resumable(&self) -> bool {
@@ -222,11 +235,8 @@ impl Tables {
         if Arc::ptr_eq(old.series(), new.series())
             || ended.has(Flag::Cleared) && new.series().continues(&**old.series(), cutter)
         {
-            // `Duration::MAX` is a placeholder for the creation time. The next layout takes the
-            // real time from the previous layout.
-            let series =
-                SeriesLayout::new(labels.to_labels(), ended.source(0), ended.id(), Duration::MAX);
-            new.state().predecessor = Some(series.to_predecessor());
+            let predecessor = ended.to_layout().to_predecessor();
+            new.state().predecessor = Some(predecessor);
             ended.set(Flag::Superseded);
             self.remove(ended, labels);
         }

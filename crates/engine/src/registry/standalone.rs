@@ -29,12 +29,14 @@ impl Registry {
     /// the slots, unless the series is already registered. `definition` must be valid. Returns
     /// `false` if the series is invalid or conflicts with another.
     ///
-    /// An existing family keeps its help text.
+    /// An existing family keeps its help text. A series that `has_total` already has no start time,
+    /// unless it continues an earlier registration or precedes the registry's first snapshot.
     pub(crate) fn add_standalone<'a>(
         &self,
         definition: &Definition,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
         slot: usize,
+        has_total: bool,
         lend_slots: impl FnOnce(&mut Slots) -> BorrowedSlots,
     ) -> bool {
         let Ok(own_labels) = self.checked_own_labels(labels, definition) else { return false };
@@ -71,6 +73,9 @@ impl Registry {
         }
         let registration = Registration::borrowing(family.definition.clone(), borrowed, labels);
         tables.had_imported_series = true;
+        if has_total && self.inner.had_snapshot() {
+            registration.remove_start_time();
+        }
         tables.resume_state.resume(&registration);
         tables.insert(&registration);
         true

@@ -19,7 +19,7 @@ use super::settings::{RegistrySettings, Settings};
 use super::slowest::SlowestTables;
 use once_cell::race::OnceBox;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use tachometer_kernel::locks;
 use tachometer_kernel::sync::reentrancy::{BusyMutexGuard, lock};
@@ -44,6 +44,8 @@ pub(crate) struct RegistryInner {
     /// Whether a collector was ever added. Relaxed: a snapshot has to call only the collectors
     /// whose registration happened before it.
     pub(super) had_collectors: AtomicBool,
+    /// Whether an engine has begun the cut of a snapshot. Relaxed: it publishes nothing.
+    had_snapshot: AtomicBool,
 }
 
 /// When a registry was created.
@@ -146,6 +148,16 @@ impl RegistryInner {
     pub(crate) fn with_tables<T>(&self, access: impl FnOnce(&mut Tables) -> T) -> T {
         let _setup = locks::setup();
         access(&mut self.lock())
+    }
+
+    /// Records that an engine is about to cut.
+    pub(crate) fn begin_snapshot(&self) {
+        self.had_snapshot.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether a new series starts at a snapshot, rather than with the registry's first engine.
+    pub(crate) fn had_snapshot(&self) -> bool {
+        self.had_snapshot.load(Ordering::Relaxed)
     }
 
     /// Marks the registry as served by an engine. Returns the last snapshot of the previous engine

@@ -83,7 +83,7 @@ impl Inclusion {
         metric.state().is_included.store(true, Ordering::Relaxed);
         let mut inclusions = metric.state().lock_inclusions();
         for series in metric.series() {
-            state.add(&series);
+            state.add(&series, series.has_total());
         }
         inclusions.list.push(state.clone());
         drop(inclusions);
@@ -132,7 +132,8 @@ impl InclusionState {
     }
 
     /// Registers `series` if this inclusion covers it. On failure, adds it to the refused series.
-    pub(super) fn add(&self, series: &Arc<Series>) {
+    /// `has_total` is whether it has been counting already.
+    pub(super) fn add(&self, series: &Arc<Series>, has_total: bool) {
         let Some(registry) = self.registry_of(series) else { return };
         let lend_slots = |slots: &mut Slots| {
             let is_histogram = matches!(series.value_type(), Type::Histogram(_));
@@ -145,8 +146,15 @@ impl InclusionState {
             BorrowedSlots::new(series.clone(), &self.refused)
         };
         let slot = series.slot as usize;
-        let add =
-            || registry.add_standalone(&self.definition, self.labels(series), slot, lend_slots);
+        let add = || {
+            registry.add_standalone(
+                &self.definition,
+                self.labels(series),
+                slot,
+                has_total,
+                lend_slots,
+            )
+        };
         let can_add = self.is_valid && !series.slots().is_empty();
         let mut is_added = can_add && add();
         if can_add && !is_added && series.is_float_counter() {

@@ -228,7 +228,7 @@ impl SeriesMap {
             // Register the series first, so that no snapshot contains an update of an unregistered
             // series.
             for inclusion in inclusions.list.iter() {
-                inclusion.add(&series);
+                inclusion.add(&series, false);
             }
             self.table.insert(series.clone());
             series

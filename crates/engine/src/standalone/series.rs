@@ -269,6 +269,14 @@ impl Series {
         }
     }
 
+    /// Whether this is a counter or histogram that is not zero.
+    pub(super) fn has_total(&self) -> bool {
+        match self.value_type() {
+            Type::Histogram(_) => self.count() > 0,
+            other => !other.is_gauge() && self.bits() != 0,
+        }
+    }
+
     /// Returns the sum of `slots`, including every update that happens before the call.
     pub(super) fn latest(&self, slots: Range<usize>) -> u64 {
         latest(slots, if self.route() & UNSHARDED == 0 { Buffers::All } else { Buffers::Shared })

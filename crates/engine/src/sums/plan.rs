@@ -5,7 +5,7 @@
 
 use super::amount::{Amount, merge};
 use super::rules::Rules;
-use super::tracker::{EndedMetric, SumState};
+use super::tracker::{EndedMetric, SumState, add_start_time};
 use crate::{Exemplar, HistogramSnapshot, Kind};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -79,22 +79,26 @@ impl Plan {
                     add_sum(recorded.clone(), &[recorded.value_index]);
                 }
             } else {
-                // Maps the labels of each sum to its oldest series and the indices of its parts.
+                // Maps the labels of each sum to a series that stands for it, and to the indices of
+                // its parts.
                 let mut sums = BTreeMap::new();
                 for (labels, sum) in ended.into_iter().flat_map(|ended| &ended.sums) {
-                    sums.insert(labels.iter().collect(), (&sum.series, Vec::new()));
+                    sums.insert(labels.iter().collect(), (sum.series.clone(), Vec::new()));
                 }
                 for recorded in &family.series {
-                    let (oldest, parts) =
-                        sums.entry(rule.sum_labels(&recorded.labels)).or_insert((recorded, vec![]));
+                    let entry = sums.entry(rule.sum_labels(&recorded.labels));
+                    let (oldest, parts) = entry.or_insert_with(|| (recorded.clone(), Vec::new()));
                     if recorded.created_ns < oldest.created_ns {
-                        *oldest = recorded;
+                        let newer = std::mem::replace(oldest, recorded.clone());
+                        add_start_time(oldest, &newer);
+                    } else {
+                        add_start_time(oldest, recorded);
                     }
                     parts.push(recorded.value_index);
                 }
                 for (labels, (oldest, parts)) in sums {
                     let labels = labels.into_iter().cloned().collect();
-                    add_sum(SeriesLayout { labels, ..oldest.clone() }, &parts);
+                    add_sum(SeriesLayout { labels, ..oldest }, &parts);
                 }
                 if matches!(definition.kind, Kind::FloatCounter | Kind::FloatHistogram) {
                     let last = previous.float_sums.remove(&definition.name).unwrap_or_default();

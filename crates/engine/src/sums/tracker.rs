@@ -35,12 +35,21 @@ pub(super) struct EndedSum {
     pub(super) total: Amount,
 }
 
+/// Makes the start time of `sum` account for `part`. A sum starts with its first part, and has no
+/// start time unless every part has one.
+pub(super) fn add_start_time(sum: &mut SeriesLayout, part: &SeriesLayout) {
+    sum.created_ns = sum.created_ns.min(part.created_ns);
+    if sum.start_time().is_some() && part.start_time().is_none() {
+        *sum = sum.clone().without_start_time(sum.baseline().cloned());
+    }
+}
+
 impl EndedMetric {
     fn add(&mut self, series: &SeriesLayout, rule: &Rule<'_>, columns: &Columns) {
         let labels: Labels = rule.sum_labels(&series.labels).into_iter().cloned().collect();
         let empty = || EndedSum { series: series.clone(), total: Amount::zero(&self.definition) };
         let sum = self.sums.entry(labels).or_insert_with(empty);
-        sum.series.created_ns = sum.series.created_ns.min(series.created_ns);
+        add_start_time(&mut sum.series, series);
         sum.total
             .add(&Amount::read(&self.definition, columns, series.value_index), &self.definition);
     }

@@ -12,7 +12,12 @@ use tachometer::{
     Precision, ProtobufEncoder, Registry, RemoteWriteEncoder, RemoteWriteVersion, Snapshot,
     Temporality, Unit, Worst,
 };
+use tachometer_engine::columns::{LabelSums, SumOver};
 use tachometer_engine::external::{ExternalValue, Origin, SeriesKey, Table};
+use tachometer_engine::runtime::EngineExt as _;
+use tachometer_engine::standalone::{
+    Description, Handle, HistogramHandle, Inclusion, Metric, Series, Type,
+};
 use test_support::{manual_engine_with_clock, protobuf};
 
 const PAGE: &str = "# TYPE jobs_total counter\njobs_total 1000000\n\
@@ -102,6 +107,75 @@ fn an_included_series_loses_its_start_time_when_it_resumes_with_its_total() {
     let resumed = next_snapshot(&engine, &clock);
     assert_eq!(resumed.counter("jobs_total"), Ok(1_000_000));
     assert_started(&resumed, &["own"]);
+}
+
+#[test]
+fn a_registry_that_is_included_late_has_no_start_times() {
+    let (engine, clock) = start();
+    next_snapshot(&engine, &clock);
+    source::include(engine.registry(), |body| {
+        body.push_str(PAGE);
+        Ok::<_, String>(())
+    });
+    let snapshot = next_snapshot(&engine, &clock);
+    assert_eq!(snapshot.counter("jobs_total"), Ok(1_000_000));
+    assert_started(&snapshot, &["own"]);
+}
+
+#[test]
+fn a_standalone_series_that_is_included_late_has_a_start_time_only_if_it_is_zero() {
+    let (engine, clock) = start();
+    let types = [Type::Counter, Type::Histogram(vec![1.0]), Type::Counter];
+    let [jobs, sizes, fresh] = types.map(|kind| Metric::new_series(kind, (), &[""; 0]));
+    Handle::from(jobs.clone()).add(1_000_000);
+    HistogramHandle::from(sizes.clone()).observe(0.0);
+    next_snapshot(&engine, &clock);
+    let include = |(name, series): (&str, &Arc<Series>)| {
+        let (name, help) = (name.to_owned(), "Help.".to_owned());
+        let description = Description { name, help, constant_labels: vec![], label_names: vec![] };
+        Inclusion::new(engine.registry(), Metric::One(series.clone()), description)
+    };
+    // The series keep their state when they are included again, at once or after they have ended.
+    for snapshots_without in [0, 2, 0] {
+        let inclusions =
+            [("jobs_total", &jobs), ("size", &sizes), ("fresh_total", &fresh)].map(include);
+        Handle::from(fresh.clone()).add(1);
+        assert_started(&next_snapshot(&engine, &clock), &["fresh", "own"]);
+        drop(inclusions);
+        (0..snapshots_without).for_each(|_| drop(next_snapshot(&engine, &clock)));
+    }
+}
+
+#[test]
+fn a_sum_has_a_start_time_only_if_all_of_its_parts_have_one() {
+    let (engine, clock) = start();
+    let own = engine.registry().scope([("node", "own")]).unwrap();
+    own.metric("jobs_total", "Jobs.").float_counter().unwrap().add(1.0);
+    let mut sum_over = SumOver::new();
+    sum_over.add("node", "*");
+    let mut sums = LabelSums::new(&engine.handle(), &sum_over).unwrap();
+    let mut next_sums = || sums.combine(&next_snapshot(&engine, &clock));
+    assert_started(&next_sums(), &["jobs", "own"]);
+
+    let peer = engine.registry().scope([("node", "peer")]).unwrap();
+    let mut table = Table::new(&peer, Origin::Scraped);
+    table.update(|update| {
+        let definition = update.definition_of("jobs_total").unwrap();
+        let describe = || ((*definition).clone(), Vec::new());
+        let key = SeriesKey::new("jobs_total", &[]);
+        update.set(key, Kind::FloatCounter, ExternalValue::Number(1e6), describe);
+    });
+    let mut check = || {
+        for summed in [next_sums(), next_sums()] {
+            assert_eq!(summed.float_counter("jobs_total"), Ok(1_000_001.0));
+            assert_started(&summed, &["own"]);
+        }
+    };
+    check();
+    own.unregister();
+    check();
+    drop(table);
+    check();
 }
 
 /// Scrapes an engine that exports the worst group, after each of eight steps in which the worst
