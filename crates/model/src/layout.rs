@@ -144,6 +144,15 @@ impl ValueSource {
     }
 }
 
+/// Returns a new ID for a layout or a registration. They share one sequence, so a registration is
+/// newer than a layout of its registry if it has the higher ID.
+pub fn next_id() -> u64 {
+    // ID 0 is reserved for the empty layout that precedes the first snapshot.
+    static NEXT_ID: AtomicU64 = AtomicU64::new(1);
+    // Relaxed: the registry's lock orders the IDs that are compared.
+    NEXT_ID.fetch_add(1, Ordering::Relaxed)
+}
+
 /// The families and series of a registry at one moment.
 #[derive(Debug, Default)]
 pub struct Layout {
@@ -299,6 +308,12 @@ impl SeriesLayout {
         }
     }
 
+    /// Whether the series resumes a recorded series that only layouts after `layout` have listed.
+    pub(crate) fn resumes_series_newer_than(&self, layout: &Layout) -> bool {
+        let first = self.source.predecessor().filter(|_| self.source.slot().is_some());
+        first.is_some_and(|first| first.identity.registration_id > layout.id)
+    }
+
     /// Returns this series as the [`Predecessor`] of a later registration.
     ///
     /// A predecessor's baseline is meant to be its final value, but a layout has no values. The
@@ -380,10 +395,7 @@ impl SeriesLayout {
 impl Layout {
     /// Creates an empty layout with a new ID.
     pub fn unique() -> Layout {
-        // ID 0 is reserved for the empty layout that precedes the first snapshot.
-        static NEXT_ID: AtomicU64 = AtomicU64::new(1);
-        // Relaxed: the ID only has to be unique.
-        Layout { id: NEXT_ID.fetch_add(1, Ordering::Relaxed), ..Layout::default() }
+        Layout { id: next_id(), ..Layout::default() }
     }
 
     /// Returns the exported bounds of the histogram at `value_index`, in the recorded unit.

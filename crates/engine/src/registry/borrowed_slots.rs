@@ -53,7 +53,8 @@ pub(super) struct State {
     /// How many times the series was included in the registry, minus one. The series is registered
     /// only once, and ends when its last inclusion is removed.
     pub(super) extra_inclusions: u32,
-    /// The registration ID that the series was given when it last [restarted](super::resume).
+    /// The registration ID that the series was given when it last [restarted](super::resume), or
+    /// stopped waiting for its labels.
     pub(super) restarted_id: Option<u64>,
     /// An earlier series that this series continues. Readers of snapshots treat both as one series.
     pub(super) predecessor: Option<Predecessor>,

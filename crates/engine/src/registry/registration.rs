@@ -14,12 +14,12 @@ use crate::{Definition, Kind};
 use std::mem::ManuallyDrop;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU8, Ordering};
 use tachometer_kernel::binding::Route;
 use tachometer_kernel::retire;
 use tachometer_kernel::slots::{SINK, SlotRange};
 use tachometer_model::durations::DurationScale;
-use tachometer_model::layout::{Labels, ValueSource};
+use tachometer_model::layout::{Labels, ValueSource, next_id};
 
 /// The state that the series of one registration share. When the last series and the last handle
 /// are dropped, the slots are handed back to the slot allocator for reuse.
@@ -105,21 +105,14 @@ impl Content {
     }
 }
 
-/// Returns a new [ID](Registration::id).
-pub(super) fn next_registration_id() -> u64 {
-    static IDS: AtomicU64 = AtomicU64::new(1);
-    // Relaxed: IDs only need to be unique. At ten million IDs per second, 56 bits last for two
-    // centuries.
-    IDS.fetch_add(1, Ordering::Relaxed)
-}
-
 impl Registration {
     fn new(
         definition: Arc<Definition>,
         scope: Option<Arc<Scope>>,
         content: Content,
     ) -> Arc<Registration> {
-        let [id @ .., _] = next_registration_id().to_le_bytes();
+        // At ten million IDs per second, 56 bits last for two centuries.
+        let [id @ .., _] = next_id().to_le_bytes();
         Arc::new(Registration { id, definition, scope, flags: AtomicU8::new(0), content })
     }
 

@@ -16,7 +16,7 @@
 
 use super::borrowed_slots::BorrowedSlots;
 use super::edits::Edit;
-use super::registration::{Flag, next_registration_id};
+use super::registration::Flag;
 use super::resume_state::{is_below_baseline, was_reset};
 use super::scan::CHUNK_LEN;
 use super::{Registration, RegistryInner, Tables};
@@ -28,7 +28,7 @@ use std::time::Duration;
 use tachometer_kernel::cut::Cutter;
 use tachometer_model::definition::{is_counter, is_cumulative};
 use tachometer_model::external::Baseline;
-use tachometer_model::layout::{FamilyLayout, Predecessor, SeriesLayout, ValueSource};
+use tachometer_model::layout::{FamilyLayout, Predecessor, SeriesLayout, ValueSource, next_id};
 use tachometer_model::snapshot::Columns;
 
 /// The number of times that a standalone counter in this process was reset, or was widened from an
@@ -214,7 +214,7 @@ impl Tables {
         if let Some(series) = exported {
             self.edits.push(|| Edit::remove(series));
         }
-        borrowed.restart(next_registration_id());
+        borrowed.restart(next_id());
         if let Some(series) = exported {
             self.edits.push(|| Edit::add(&family.definition, None, series));
         }

@@ -26,7 +26,7 @@ use tachometer_kernel::sync::reentrancy::{BusyMutexGuard, lock};
 use tachometer_kernel::time::Instant;
 use tachometer_model::definition::{DefinitionExt as _, is_cumulative};
 use tachometer_model::durations::DurationScale;
-use tachometer_model::layout::{Labels, ValueSource};
+use tachometer_model::layout::{Labels, ValueSource, next_id};
 use tachometer_model::snapshot::Snapshot;
 use tachometer_model::{Definition, Error, Kind};
 
@@ -361,6 +361,10 @@ impl Tables {
             family.series.take(labels);
             return;
         };
+        if let Some(borrowed) = next.registration.borrowed() {
+            // The ID must show that the series is newer than the layouts that it has missed.
+            borrowed.state().restarted_id = Some(next_id());
+        }
         let paired_definition = self.paired_histograms.get(name).and_then(Option::as_ref);
         self.edits.push(|| Edit::add(&family.definition, paired_definition, &next));
         entry.replace(next);

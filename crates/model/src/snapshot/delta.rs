@@ -10,7 +10,8 @@ use std::time::Duration;
 /// A series that is missing from the earlier snapshot counts from zero. A series whose value
 /// decreased, because it expired and was recreated, counts as new. A series that resumes with its
 /// total after an interruption, such as a failed poll, counts from its last value before the
-/// interruption.
+/// interruption, if the earlier snapshot lacks it. A polled or collected series does so even if it
+/// first appeared after the earlier snapshot.
 #[derive(Clone, Copy, Debug)]
 pub struct Delta<'a> {
     earlier: &'a Snapshot,
@@ -147,6 +148,8 @@ impl<'a> Delta<'a> {
             matches!(value, Value::Counter(_)) == (definition.kind == Kind::Counter)
         });
         earlier.or_else(|| match definition.kind {
+            // The interruption came after the earlier snapshot, and so did all values.
+            _ if series.resumes_series_newer_than(&self.earlier.columns().layout) => None,
             Kind::Counter => series.baseline_count(definition).map(Value::Counter),
             Kind::FloatCounter => series
                 .baseline_count(definition)

@@ -184,7 +184,11 @@ impl Run {
         self.snapshots_taken.push((snapshot.clone(), state.clone()));
         let states = Vec::from_iter(self.snapshots_taken.iter().map(|(_, state)| state));
         let earlier = &self.snapshots_taken[start].0;
-        snapshots::check_delta(earlier, &snapshot, &model::increases(states[start], &state));
+        snapshots::check_delta(
+            earlier,
+            &snapshot,
+            &model::increases_since(&states[..=start], &state),
+        );
         history::check_window(&self.history, earlier, &snapshot, &model::totals(&states[start..]));
         snapshots::check_sums(&self.sums.combine(&snapshot), &state, model::totals(&states));
     }

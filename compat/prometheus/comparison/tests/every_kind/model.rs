@@ -153,6 +153,19 @@ pub fn increases(earlier: &State, later: &State) -> Increases {
     later.iter().filter(|((metric, _), _)| !metric.kind.is_gauge()).map(increase).collect()
 }
 
+/// Like [`increases`], from the last of `states`. A series that none of them has counts from zero,
+/// even if it was unregistered in between.
+pub fn increases_since(states: &[&State], later: &State) -> Increases {
+    let mut later = later.clone();
+    for (series, current) in &mut later {
+        let mut earlier = states.iter().filter_map(|state| state.get(series));
+        if !earlier.any(|earlier| earlier.id == current.id) {
+            current.baseline = None;
+        }
+    }
+    increases(states[states.len() - 1], &later)
+}
+
 /// Returns the increase of each counter and histogram since the first of `states`, including series
 /// that have since ended.
 pub fn totals(states: &[&State]) -> Increases {

@@ -207,3 +207,20 @@ fn a_sum_keeps_ended_integer_series_when_a_float_counter_joins() {
     register_counter_with_registry!(options("float"), registry).unwrap().inc_by(0.5);
     assert_eq!(sums.combine(&engine.refresh()).float_counter("jobs"), Ok(10.5));
 }
+
+#[test]
+fn a_delta_from_before_the_first_registration_has_every_update() {
+    let (registry, engine) = included_registry();
+    let counter = IntCounter::new("jobs", "Help.").unwrap();
+    let before = engine.refresh();
+    registry.register(Box::new(counter.clone())).unwrap();
+    counter.inc_by(5);
+    registry.unregister(Box::new(counter.clone())).unwrap();
+    engine.refresh();
+    let between = engine.refresh();
+    registry.register(Box::new(counter.clone())).unwrap();
+    counter.inc_by(2);
+    let now = engine.refresh();
+    assert_eq!(now.since(&between).counter("jobs"), Ok(2));
+    assert_eq!(now.since(&before).counter("jobs"), Ok(7));
+}
