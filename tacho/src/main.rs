@@ -14,7 +14,7 @@ fn main() -> ExitCode {
     match command::run(&Cli::parse().command()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            terminal::log(format_args!("tacho: {error:#}"));
+            terminal::log(format_args!("tacho: {}", terminal::describe(&error)));
             ExitCode::FAILURE
         }
     }

@@ -32,8 +32,12 @@ pub fn load(file: Option<&Path>) -> anyhow::Result<(Config, SharedConfig)> {
     }
     let (config, shared) = Config::load_all(file)?;
     if let Err(error) = shared.apply() {
-        // The full check reports the same problem with its key, file and line.
-        Config::load_checked(file, None)?;
+        // The full check reports the same problem with its key. It adds the line if it reads the
+        // file again, which is impossible for a pipe.
+        if file.is_none_or(Path::is_file) {
+            Config::load_checked(file, None)?;
+        }
+        config.check_for_startup(&shared)?;
         return Err(error.into());
     }
     Ok((config, shared))

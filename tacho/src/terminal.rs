@@ -30,3 +30,14 @@ pub fn log(message: impl Display) {
 pub(crate) fn log_line(message: impl Display) {
     log(escape(&message.to_string()));
 }
+
+/// Formats `error` and its causes. A cause that the message already includes is left out.
+pub fn describe(error: &anyhow::Error) -> String {
+    let mut message = error.to_string();
+    for cause in error.chain().skip(1).map(ToString::to_string) {
+        if !message.contains(&cause) {
+            message = format!("{message}: {cause}");
+        }
+    }
+    message
+}

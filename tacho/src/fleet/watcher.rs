@@ -188,7 +188,7 @@ impl Watcher {
         self.context.config_text = Some(text);
 
         let previous_targets = self.context.active_targets.clone();
-        let result = self.apply_config(&file);
+        let result = self.apply_config(&file).map_err(|error| terminal::describe(&error));
         let outcome = if result.is_ok() { Reload::Applied } else { Reload::Refused };
         self.context.recorder.reloads().at(outcome).inc();
 
@@ -197,10 +197,10 @@ impl Watcher {
         match result {
             Ok(()) => terminal::log_line(format_args!("{file} changed; {count} targets")),
             Err(error) if self.context.active_targets == previous_targets => {
-                terminal::log(format!("tacho: {file} changed, but was not applied: {error:#}"));
+                terminal::log(format!("tacho: {file} changed, but was not applied: {error}"));
             }
             Err(error) => terminal::log(format!(
-                "tacho: {file} changed, but was only partly applied ({count} targets): {error:#}"
+                "tacho: {file} changed, but was only partly applied ({count} targets): {error}"
             )),
         }
     }
@@ -261,7 +261,7 @@ impl Watcher {
         let active_bundles = catalogue::declarations().into_iter().filter(is_active);
         match bundle_rules(active_bundles, self.rules_interval) {
             Ok(rules) => manager.replace(rules),
-            Err(error) => terminal::log(format_args!("tacho: {error:#}")),
+            Err(error) => terminal::log(format_args!("tacho: {}", terminal::describe(&error))),
         }
     }
 }

@@ -128,3 +128,22 @@ fn an_invalid_command_line_is_reported() {
         assert!(!text.contains("panicked"), "{line}: {text}");
     }
 }
+
+#[test]
+fn an_invalid_configuration_is_read_once_and_reported_once() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let pipe = folder.path().join("fleet.toml");
+    assert!(Command::new("mkfifo").arg(&pipe).status().expect("mkfifo runs").success());
+    for (text, problem) in [
+        ("peaks.window = '0s'", "`peaks.window`"),
+        ("rules.files = ['missing.yml']", "missing.yml cannot be read"),
+        ("history.directory = 'fleet.toml/history'", "cannot create the directory"),
+    ] {
+        let pipe = pipe.clone();
+        std::thread::spawn(move || std::fs::write(pipe, text));
+        let mut command = tacho("fleet --listen off --config fleet.toml");
+        command.current_dir(folder.path());
+        let (output, _, log) = output(command);
+        assert!(!output.status.success() && log.matches(problem).count() == 1, "{text}: {log}");
+    }
+}
