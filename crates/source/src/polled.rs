@@ -168,6 +168,7 @@ impl PolledSource {
             Err(_) => state.publish_failure(started_at, &self.settings),
         };
         state.record_poll(took, result.as_ref());
+        state.set_gauges(now.elapsed);
         Some(CompletedPoll { started_at, took, result, series_ended })
     }
 
@@ -215,20 +216,19 @@ impl PolledSource {
                 result.next_check = Some(result.next_check.unwrap_or(Duration::MAX).min(stale_at));
             }
         }
+        state.set_gauges(now);
         result
     }
 
     /// Updates the self-monitoring gauges before a snapshot. That snapshot will include the last
     /// poll, so this also clears `awaits_snapshot`.
+    ///
+    /// Does nothing if the state is locked. Publishing a large poll can take longer than a snapshot
+    /// waits for a callback, and it ends by setting the gauges anyway.
     pub(super) fn update_gauges(&self, now: Duration) {
-        let mut state = self.state.lock();
-        state.awaits_snapshot = false;
-        if !state.is_removed
-            && let Some(metrics) = &state.metrics
-        {
-            let age = state.last_success.map(|started_at| now.saturating_sub(started_at.elapsed));
-            let series = state.series.as_ref().map_or(0, SourceSeries::len);
-            metrics.set_gauges(state.status.up, age, series);
+        if let Some(mut state) = self.state.try_lock() {
+            state.awaits_snapshot = false;
+            state.set_gauges(now);
         }
     }
 
@@ -260,6 +260,16 @@ impl PolledSource {
 }
 
 impl State {
+    fn set_gauges(&self, now: Duration) {
+        if !self.is_removed
+            && let Some(metrics) = &self.metrics
+        {
+            let age = self.last_success.map(|started_at| now.saturating_sub(started_at.elapsed));
+            let series = self.series.as_ref().map_or(0, SourceSeries::len);
+            metrics.set_gauges(self.status.up, age, series);
+        }
+    }
+
     /// Schedules the next poll. Polls stay on a fixed schedule, whether or not they succeed. If
     /// the poll that has just ended started early, or at least one interval late, the schedule
     /// restarts from that poll's start, `started_at`.
@@ -371,3 +381,24 @@ impl State {
 }
 
 tachometer_engine::debug! { PolledSource { name } }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tachometer_engine::runtime::EngineExt as _;
+    use tachometer_engine::{Engine, ManualClock};
+
+    #[test]
+    fn a_snapshot_does_not_wait_for_a_poll_that_is_being_published() {
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+        let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
+        let source = Box::new(crate::from_fn("a", |_| Ok(Samples::new())));
+        let polled =
+            PolledSource::new(source, PollSettings::new(), &registry, None, &engine.handle(), true);
+        let mut publishing = polled.state.lock();
+        publishing.awaits_snapshot = true;
+        polled.update_gauges(Duration::ZERO);
+        drop(publishing);
+        assert!(polled.awaits_snapshot(), "the snapshot may have missed the poll");
+    }
+}
