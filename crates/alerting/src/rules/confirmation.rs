@@ -6,18 +6,20 @@
 //!
 //! - The latest snapshot was taken at least `for` after the alert became pending.
 //! - One of the alert's series has a sample that is newer than the alert. A series belongs to an
-//!   alert if they agree on the labels that both have.
+//!   alert if they agree on the labels that both have. A recording rule produces new samples even
+//!   from old ones, so the same must hold for the series that recorded series were computed from.
 //!
 //! Rules about missing samples are exempt, and so are rules that select no series.
 
 use super::alert::Alert;
 use super::engine::GroupState;
 use super::evaluate::{RuleContext, duration_to_ms};
-use super::file::Rule;
+use super::file::{Group, Rule};
 use super::resolution::{latest_sample_ms, reads_any};
 use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
 use tachometer_query::syntax::{Inspect, Node};
-use tachometer_query::{Labels, Query};
+use tachometer_query::{Labels, Matcher, Query};
 
 /// The functions whose result changes when samples stop arriving.
 const ABSENCE_FUNCTIONS: [&str; 5] =
@@ -29,11 +31,16 @@ pub(crate) struct Evidence {
     snapshot_ms: i64,
     /// The outputs of the recording rules that are about missing samples.
     absence_outputs: HashSet<Labels>,
+    groups: Vec<Arc<Group>>,
 }
 
 impl Evidence {
     pub(crate) fn new(snapshot_ms: i64, now_ms: i64, groups: &[GroupState]) -> Evidence {
-        let mut evidence = Evidence { snapshot_ms, absence_outputs: HashSet::new() };
+        let mut evidence = Evidence {
+            snapshot_ms,
+            absence_outputs: HashSet::new(),
+            groups: groups.iter().map(|state| state.group.clone()).collect(),
+        };
         // While snapshots are on time, these outputs have new samples like any other series.
         if snapshot_ms < now_ms {
             let rules = || groups.iter().flat_map(|state| &state.group.rules);
@@ -52,6 +59,29 @@ impl Evidence {
     fn is_about_absence(&self, query: &Query) -> bool {
         calls_absence_function(query.root()) || reads_any(query, &self.absence_outputs)
     }
+
+    /// Returns the recorded metrics by name, except those about missing samples.
+    fn recorded_metrics(&self) -> HashMap<&str, RecordedMetric<'_>> {
+        let mut metrics = HashMap::<_, RecordedMetric<'_>>::new();
+        let rules = self.groups.iter().flat_map(|group| &group.rules).enumerate();
+        for (position, rule) in rules.filter(|(_, rule)| !rule.is_alert) {
+            let metric = metrics.entry(rule.name()).or_default();
+            metric.last_position = position;
+            metric.unread.push((position, &rule.query));
+        }
+        metrics.retain(|_, metric| {
+            !metric.unread.iter().any(|(_, query)| calls_absence_function(query.root()))
+        });
+        metrics
+    }
+}
+
+/// The rules that record one metric. A position is a rule's place in the order of evaluation.
+#[derive(Default)]
+struct RecordedMetric<'a> {
+    last_position: usize,
+    /// The expressions whose series have not been read yet, with their positions.
+    unread: Vec<(usize, &'a Query)>,
 }
 
 fn calls_absence_function(node: &Node) -> bool {
@@ -70,7 +100,25 @@ fn calls_absence_function(node: &Node) -> bool {
 
 /// The time of the newest sample for each label set. The sets have only the labels that occur in
 /// alerts, and are grouped by their label names.
-type NewestSamples = HashMap<Vec<String>, HashMap<Labels, i64>>;
+#[derive(Default)]
+struct NewestSamples(HashMap<Vec<String>, HashMap<Labels, i64>>);
+
+impl NewestSamples {
+    fn add(&mut self, labels: &Labels, time_ms: i64) {
+        let names = labels.iter().map(|(name, _)| name.to_owned()).collect();
+        let entry = self.0.entry(names).or_default().entry(labels.clone()).or_insert(time_ms);
+        *entry = time_ms.max(*entry);
+    }
+
+    /// Whether `alert` has series here, but none with a sample after `time_ms`.
+    fn end_by(&self, alert: &Alert, time_ms: i64) -> bool {
+        let times = self.0.iter().filter_map(|(names, times)| {
+            let labels = names.iter().map(|name| (name, alert.labels.get(name).unwrap_or("")));
+            times.get(&Labels::new(labels))
+        });
+        times.max().is_some_and(|newest_ms| *newest_ms <= time_ms)
+    }
+}
 
 impl RuleContext<'_> {
     /// Returns the labels of the alerts among `due` that must stay pending. `due` has the pending
@@ -80,49 +128,72 @@ impl RuleContext<'_> {
             !due.is_empty() && !rule.hold.is_zero() && !evidence.is_about_absence(&rule.query)
         };
         let Some(evidence) = self.evidence.filter(needs_evidence) else { return HashSet::new() };
-        let newest = self.newest_samples(&rule.query, due);
+        let [all, observed] = self.newest_samples(&rule.query, due, evidence);
         let query_offset_ms = self.now_ms.saturating_sub(self.query_time_ms);
-        let is_confirmed = |alert: &Alert| {
-            let times = newest.iter().filter_map(|(names, times)| {
-                let labels = names.iter().map(|name| (name, alert.labels.get(name).unwrap_or("")));
-                times.get(&Labels::new(labels))
-            });
-            let observed_ms = evidence.snapshot_ms.saturating_sub(alert.active_at_ms);
+        let must_wait = |alert: &Alert| {
             let first_query_ms = alert.active_at_ms.saturating_sub(query_offset_ms);
-            observed_ms >= duration_to_ms(rule.hold)
-                && times.max().is_none_or(|time_ms| *time_ms > first_query_ms)
+            evidence.snapshot_ms.saturating_sub(alert.active_at_ms) < duration_to_ms(rule.hold)
+                || all.end_by(alert, first_query_ms)
+                || observed.end_by(alert, first_query_ms)
         };
-        let unconfirmed = due.iter().filter(|alert| !newest.is_empty() && !is_confirmed(alert));
+        let unconfirmed = due.iter().filter(|alert| !all.0.is_empty() && must_wait(alert));
         unconfirmed.map(|alert| alert.labels.clone()).collect()
     }
 
-    /// Finds the newest samples of the series that `query` selects. A selector that cannot be read
-    /// has none.
-    fn newest_samples(&self, query: &Query, alerts: &[&Alert]) -> NewestSamples {
+    /// Finds the newest samples of the series that `query` reads, directly or through recording
+    /// rules. Returns those of all series, and those of the series that are not recorded.
+    fn newest_samples(
+        &self,
+        query: &Query,
+        alerts: &[&Alert],
+        evidence: &Evidence,
+    ) -> [NewestSamples; 2] {
         let names: BTreeSet<&str> =
             alerts.iter().flat_map(|alert| alert.labels.iter().map(|(name, _)| name)).collect();
-        let mut newest = NewestSamples::new();
-        let mut add = |labels: &Labels, time_ms: i64| {
-            let labels = Labels::new(labels.iter().filter(|(name, _)| names.contains(name)));
-            let label_names = labels.iter().map(|(name, _)| name.to_owned()).collect();
-            let entry = newest.entry(label_names).or_default().entry(labels).or_insert(time_ms);
-            *entry = time_ms.max(*entry);
-        };
-        let to_ms = self.query_time_ms;
-        let from_ms = to_ms.saturating_sub(duration_to_ms(self.settings.query.lookback));
-        for (matchers, _) in query.selectors() {
-            if let Ok(Some(samples)) = self.source.latest(matchers, from_ms, to_ms) {
-                for sample in samples {
-                    add(&sample.labels, sample.time_ms);
+        let (mut all, mut observed) = (NewestSamples::default(), NewestSamples::default());
+        let mut recorded_metrics = evidence.recorded_metrics();
+        let mut unread = vec![((usize::MAX, query), self.query_time_ms)];
+        while let Some(((position, query), to_ms)) = unread.pop() {
+            for (matchers, _) in query.selectors() {
+                let mut times = self.latest_times(matchers, to_ms);
+                // A rule did not see what later rules recorded in the same evaluation.
+                let is_recorded_later = |(series, _): &(Labels, i64)| {
+                    let metric = recorded_metrics.get(series.metric().unwrap_or_default());
+                    metric.is_some_and(|metric| metric.last_position >= position)
+                };
+                if times.iter().any(is_recorded_later) {
+                    times = self.latest_times(matchers, to_ms.saturating_sub(1));
                 }
-                continue;
-            }
-            for series in self.source.select(matchers, from_ms, to_ms).unwrap_or_default() {
-                if let Some(time_ms) = latest_sample_ms(&*series, from_ms, to_ms) {
-                    add(series.labels(), time_ms);
+                for (series, time_ms) in times {
+                    let labels = Labels::new(series.iter().filter(|(key, _)| names.contains(key)));
+                    all.add(&labels, time_ms);
+                    match recorded_metrics.get_mut(series.metric().unwrap_or_default()) {
+                        // Read each expression once, at the time at which it recorded this sample.
+                        Some(metric) => {
+                            unread.extend(metric.unread.drain(..).map(|rule| (rule, time_ms)));
+                        }
+                        None => observed.add(&labels, time_ms),
+                    }
                 }
             }
         }
-        newest
+        [all, observed]
+    }
+
+    /// Returns the selected series with the time of their latest sample up to `to_ms`, the newest
+    /// first. A selector that cannot be read has none.
+    fn latest_times(&self, matchers: &[Matcher], to_ms: i64) -> Vec<(Labels, i64)> {
+        let from_ms = to_ms.saturating_sub(duration_to_ms(self.settings.query.lookback));
+        let mut times = Vec::new();
+        if let Ok(Some(samples)) = self.source.latest(matchers, from_ms, to_ms) {
+            times.extend(samples.into_iter().map(|sample| (sample.labels, sample.time_ms)));
+        } else {
+            for series in self.source.select(matchers, from_ms, to_ms).unwrap_or_default() {
+                let time_ms = latest_sample_ms(&*series, from_ms, to_ms);
+                times.extend(time_ms.map(|time_ms| (series.labels().clone(), time_ms)));
+            }
+        }
+        times.sort_unstable_by_key(|(_, time_ms)| std::cmp::Reverse(*time_ms));
+        times
     }
 }

@@ -54,8 +54,9 @@ fn while_snapshots_are_overdue_only_alerts_about_missing_samples_fire() {
     assert_eq!(alerts_in(&manager, AlertState::Pending), ["High", "RecordedHigh"]);
 }
 
-#[test]
-fn an_alert_on_a_scraped_series_waits_for_the_next_scrape_of_its_target() {
+/// Returns the seconds at which one of `rules` fires, for a target that is scraped every 5 s.
+/// The scrape at 5 s fails, and so do those at 15 s and 20 s.
+fn seconds_firing(rules: &str) -> Vec<u32> {
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
     let engine = manual_engine_with_clock(&Registry::new(), &clock);
     let history = History::builder().start(&engine).unwrap();
@@ -71,9 +72,8 @@ fn an_alert_on_a_scraped_series_waits_for_the_next_scrape_of_its_target() {
     sources.add(target, every(5)).unwrap();
     // The samples of another target confirm nothing.
     sources.add(from_fn("b", |_| Ok(Samples::new())), every(1)).unwrap();
-    let manager = start("{alert: Down, expr: up < 1, for: 3s}", &engine, &history);
+    let manager = start(rules, &engine, &history);
 
-    // The scrape at 5 s fails, and so do those at 15 s and 20 s.
     let mut firing_at = Vec::new();
     for second in 0..27 {
         is_up.store(![5, 15, 20].contains(&second), Ordering::Relaxed);
@@ -82,5 +82,37 @@ fn an_alert_on_a_scraped_series_waits_for_the_next_scrape_of_its_target() {
         firing_at.extend(alerts_in(&manager, AlertState::Firing).first().map(|_| second));
         clock.advance(Duration::from_secs(1));
     }
-    assert_eq!(firing_at, [20, 21, 22, 23, 24]);
+    firing_at
+}
+
+#[test]
+fn an_alert_on_a_scraped_series_waits_for_the_next_scrape_of_its_target() {
+    assert_eq!(seconds_firing("{alert: Down, expr: up < 1, for: 3s}"), [20, 21, 22, 23, 24]);
+}
+
+#[test]
+fn a_recording_rule_does_not_confirm_an_alert_from_an_old_scrape() {
+    let once = "{record: down, expr: 1 - up}";
+    let twice = "{record: worst, expr: max by (source) (down)}";
+    let alert = |expr| format!("{{alert: Down, expr: '{expr}', for: 3s}}");
+    for (rules, first_second) in [
+        (format!("{once}, {}", alert("down > 0")), 20),
+        (format!("{once}, {}", alert("down + down > 0")), 20),
+        (format!("{once}, {twice}, {}", alert("worst > 0")), 20),
+        // A rule that comes before its input sees each scrape one evaluation late.
+        (format!("{}, {once}", alert("down > 0")), 21),
+        (format!("{}, {twice}, {once}", alert("worst > 0")), 22),
+        (format!("{{record: down, expr: (1 - up) or down}}, {}", alert("down > 0")), 20),
+    ] {
+        let expected = Vec::from_iter(first_second..first_second + 5);
+        assert_eq!(seconds_firing(&rules), expected, "{rules}");
+    }
+}
+
+#[test]
+fn a_recorded_series_that_needs_no_scrape_confirms_an_alert() {
+    for expr in ["vector(1)", "absent(other)", "time() - timestamp(up) + 1"] {
+        let rules = format!("{{record: a, expr: '{expr}'}}, {{alert: A, expr: a > 0, for: 3s}}");
+        assert_eq!(seconds_firing(&rules), Vec::from_iter(3..27), "{expr}");
+    }
 }
