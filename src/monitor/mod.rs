@@ -178,11 +178,11 @@ impl Monitor {
     /// Closes the listener, takes a final snapshot, and flushes the history, the rules,
     /// notifications and push targets.
     ///
-    /// If this returns `true`, no notification is left undelivered in a queue, including those of
-    /// the final snapshot.
+    /// Returns `true` only if everything was delivered: no push or notification was dropped or
+    /// refused since the start, none is still queued, and the history and the rule state were
+    /// written. Otherwise it logs a warning.
     ///
-    /// The timeout is `push.flush_within` plus [`DEFAULT_NOTIFY_FLUSH_LIMIT`]. Returns `false` and
-    /// logs a warning if the flush did not finish in that time. Call this before
+    /// The timeout is `push.flush_within` plus [`DEFAULT_NOTIFY_FLUSH_LIMIT`]. Call this before
     /// [`std::process::exit`], which runs no destructors. Further calls return the same result.
     pub fn stop(&self) -> bool {
         *self.stop_result.get_or_init(|| {
@@ -208,14 +208,12 @@ impl Monitor {
                 // last updates caused.
                 evaluator(rules).flush(timeout / 4);
             }
-            // Shutting down the engine also flushes the notifier. So give the notifier no further
-            // time, and only check that its queues are empty.
-            let is_delivered =
-                |notifier: &Notifier| notifier.shutdown(Duration::ZERO).is_complete();
-            let is_flushed = self.engine.shutdown(timeout.saturating_sub(started.elapsed()))
-                && self.notifier().is_none_or(is_delivered);
+            let is_flushed = self.engine.shutdown(timeout.saturating_sub(started.elapsed()));
             if !is_flushed {
-                let message = format!("the final flush did not finish within {timeout:?}");
+                let message = format!(
+                    "the monitor stopped without delivering or storing everything: data was \
+                     refused or dropped, or the final flush did not finish within {timeout:?}"
+                );
                 log_message(Level::Warn, message);
             }
             is_flushed

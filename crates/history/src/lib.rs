@@ -151,13 +151,14 @@ impl Subscriber for SharedStore {
         }
     }
 
-    fn finish(&self, limit: Duration) {
+    fn finish(&self, limit: Duration) -> bool {
         let start = Instant::now();
-        if let Some(log) = self.log.get() {
-            // Wait until loading has finished, and then until all rows are written and synced.
-            drop(self.owner.lock_loaded(limit));
-            log.queue.wait_until_written(true, limit.saturating_sub(start.elapsed()));
-        }
+        let Some(log) = self.log.get() else { return true };
+        // Wait until loading has finished, and then until all rows are written and synced.
+        drop(self.owner.lock_loaded(limit));
+        let is_idle = log.queue.wait_until_written(true, limit.saturating_sub(start.elapsed()));
+        let stats = log.queue.stats();
+        is_idle && stats.failing.is_none() && stats.dropped_queue_full + stats.dropped_failed == 0
     }
 }
 

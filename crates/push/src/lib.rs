@@ -222,8 +222,8 @@ impl Subscriber for Inner {
         self.shared.record_snapshot(self.engine.latest());
     }
 
-    fn finish(&self, _: Duration) {
-        self.stop();
+    fn finish(&self, _: Duration) -> bool {
+        self.stop().is_delivered
     }
 }
 

@@ -199,6 +199,12 @@ pub trait Protocol: Send + fmt::Debug {
     /// Called when `part` has been dropped and will not be sent again. Some or all of it may still
     /// have reached the target without being acknowledged.
     fn lost(&mut self, _part: Part) {}
+
+    /// Returns whether the next call of [`prepare`](Protocol::prepare) would resend end markers.
+    #[doc(hidden)]
+    fn has_lost_markers(&self) -> bool {
+        false
+    }
 }
 
 impl Payload {

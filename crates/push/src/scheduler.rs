@@ -183,8 +183,10 @@ impl Scheduler {
         }
         // Dropping the senders aborts the attempts in progress.
         self.senders.clear();
+        let has_loss = self.targets.iter().any(|target| target.has_lost_data);
         let targets: Vec<TargetStatus> = self.targets.into_iter().map(TargetState::close).collect();
         *self.shared.status.lock() = targets.clone();
-        Flush { targets }
+        let is_delivered = !has_loss && targets.iter().all(|target| target.waiting == 0);
+        Flush { targets, is_delivered }
     }
 }

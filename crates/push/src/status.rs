@@ -38,6 +38,8 @@ pub struct Flush {
     /// The final status of each target. Payloads that were still queued were dropped, or remain in
     /// the spool file if there is one.
     pub targets: Vec<TargetStatus>,
+    /// Whether every target accepted everything, from the first push to the final snapshot.
+    pub(crate) is_delivered: bool,
 }
 
 impl Flush {

@@ -62,6 +62,10 @@ pub(super) struct TargetState {
     prepared_generation: u64,
     /// The number of payloads made from the last prepared snapshot.
     prepared_payload_count: usize,
+    /// Whether a payload or a point was ever dropped or rejected.
+    pub(super) has_lost_data: bool,
+    /// The last snapshot that was passed to [`Protocol::prepare`], until the spool is empty.
+    last_prepared: Option<Arc<Snapshot>>,
     /// Whether a fallback to another format has been logged.
     has_logged_fallback: bool,
     /// See [`TargetStatus::rejected`].
@@ -116,6 +120,8 @@ impl TargetState {
             has_withheld_series: false,
             prepared_generation: start.generation,
             prepared_payload_count: 0,
+            has_lost_data: false,
+            last_prepared: None,
             has_logged_fallback: false,
             rejected_points: 0,
             last_rejection: None,
@@ -165,6 +171,16 @@ impl TargetState {
         {
             let final_snapshot = self.select_series(&final_snapshot);
             self.enqueue_payloads(|protocol, payloads| protocol.finish(&final_snapshot, payloads));
+        }
+        // No later push can carry the end markers that were lost during the flush, so make one
+        // more.
+        if !self.spool.has_entries_from_this_process()
+            && let Some(snapshot) = self.last_prepared.take()
+            && self.next_push_at.is_none()
+            && self.target.protocol.has_lost_markers()
+        {
+            self.prepared_payload_count = 0;
+            self.enqueue_payloads(|protocol, payloads| protocol.prepare(&snapshot, payloads));
         }
     }
 
@@ -230,6 +246,7 @@ impl TargetState {
         self.sent_gauges.advance(snapshot);
         let (snapshot, has_withheld_series) = self.preparer.prepare(snapshot, &removed, is_final);
         self.has_withheld_series = has_withheld_series;
+        self.last_prepared = Some(snapshot.clone());
 
         // If the protocol waits for each delivery, or newer payloads replace older ones, keep the
         // removed series so that they can be resent if the payload is lost. Other targets get the
@@ -247,6 +264,7 @@ impl TargetState {
         let protocol = &mut *self.target.protocol;
         let encode = AssertUnwindSafe(|| encode(protocol, &mut payloads));
         if catch_unwind(encode).is_err() {
+            self.has_lost_data = true;
             self.reporter.log_data_loss(PROTOCOL_PANICKED);
             return self.reporter.count_failure(FailureReason::Panic, PROTOCOL_PANICKED);
         }
@@ -291,6 +309,7 @@ impl TargetState {
     }
 
     fn count_drop(&mut self, reason: DropReason) {
+        self.has_lost_data |= reason != DropReason::Superseded;
         self.reporter.count_dropped(reason, 1);
         self.reporter.log_data_loss(match reason {
             // No data is lost when a newer payload replaces an older one. A refusal was already

@@ -128,6 +128,10 @@ impl RuleObserver for Notifier {
     fn finish(&self, timeout: Duration) {
         self.shutdown(timeout);
     }
+
+    fn has_lost_notifications(&self) -> bool {
+        self.status().iter().any(|status| status.dropped > 0)
+    }
 }
 
 impl Drop for Notifier {

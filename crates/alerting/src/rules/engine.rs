@@ -139,6 +139,12 @@ pub trait RuleObserver: Send + Sync {
     fn finish(&self, timeout: Duration) {
         let _ = timeout;
     }
+
+    /// Returns, after [`finish`](Self::finish), whether a notification was lost.
+    #[doc(hidden)]
+    fn has_lost_notifications(&self) -> bool {
+        false
+    }
 }
 
 /// The alerts and the status of a rule.

@@ -1,4 +1,4 @@
-//! Alerts that fire just before the monitor stops are delivered and stored.
+//! Stopping a monitor delivers and stores the last updates and alerts, and reports any loss.
 
 use super::{advance, config_file, manual_builder};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -8,6 +8,7 @@ use tachometer::catalogue::raft::RaftOperationMetrics;
 use tachometer::notify::Callback;
 use tachometer::rules::{Evaluation, RuleFile, RuleObserver, Rules};
 use tachometer::{History, Monitor, Registry};
+use test_support::push::fake::{FakeServer, send_text};
 
 /// The interval of a year ensures that the group is not evaluated on schedule during the test.
 const RULES: &str =
@@ -98,5 +99,61 @@ fn alert_of_a_bundle_that_no_snapshot_has_seen_is_delivered() {
         operations.oldest_age.at(["apply"]).set(9.0);
         assert!(monitor.stop());
         assert_eq!(notices.try_iter().collect::<Vec<_>>(), ["RaftOperationStalled"]);
+    }
+}
+
+#[test]
+fn stop_returns_false_unless_the_last_push_was_accepted_in_full() {
+    // An OTLP partial success that rejects one point.
+    let partial = "200 OK\r\nContent-Length: 4\r\n\r\n\x0a\x02\x08\x01";
+    for (response, timeout, expected) in [
+        ("200 OK\r\n\r\n", "2m", true),
+        ("503 Unavailable\r\n\r\n", "200ms", false),
+        ("400 Bad Request\r\n\r\n", "2m", false),
+        (partial, "2m", false),
+    ] {
+        let server = FakeServer::with_handler("127.0.0.1:0", move |_, stream| {
+            send_text(stream, &format!("HTTP/1.1 {response}"));
+        });
+        let text = format!(
+            "push.flush_within = '{timeout}'\n[targets.a]\ntype = 'otlp'\nproxy = ''\nurl = '{}'",
+            server.url()
+        );
+        let builder = manual_builder(&Registry::new()).0.config_file(config_file("lost", &text));
+        assert_eq!(builder.start().unwrap().stop(), expected, "{response}");
+    }
+}
+
+#[test]
+fn stop_returns_false_if_the_rule_state_cannot_be_written() {
+    let config = config_file("unwritable", "");
+    // No path below a regular file can be created.
+    std::fs::write(&config, format!("rules.state_file = {:?}", config.join("state"))).unwrap();
+    let (builder, clock) = manual_builder(&Registry::new());
+    let monitor = builder.config_file(config).start().unwrap();
+    advance(&monitor, &clock, 2);
+    assert!(!monitor.stop());
+}
+
+#[test]
+fn stop_returns_false_if_an_earlier_push_was_refused() {
+    // The first request is refused, or fails and is repeated. All others are accepted.
+    for (first_status, expected) in [(400, false), (503, true)] {
+        let server = FakeServer::with_handler("127.0.0.1:0", move |number, stream| {
+            let status = if number == 0 { first_status } else { 200 };
+            send_text(stream, &format!("HTTP/1.1 {status} X\r\n\r\n"));
+        });
+        let text = format!(
+            "push.flush_within = '2m'\n[targets.a]\ntype = 'otlp'\nproxy = ''\nurl = '{}'\n\
+             interval = '10ms'",
+            server.url()
+        );
+        let (builder, clock) = manual_builder(&Registry::new());
+        let monitor = builder.config_file(config_file("refused", &text)).start().unwrap();
+        for request_count in 1..=2 {
+            advance(&monitor, &clock, 1);
+            server.wait_for(request_count);
+        }
+        assert_eq!(monitor.stop(), expected, "{first_status}");
     }
 }

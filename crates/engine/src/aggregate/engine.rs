@@ -149,7 +149,8 @@ impl Engine {
     ///
     /// Histories are written and synced. Rules are evaluated, their state is saved, and their
     /// notifications are sent. Push targets receive their queued data. Returns `true` if all of
-    /// this finished within `timeout`. Unfinished work continues until the process exits.
+    /// this succeeded within `timeout`, and no push or notification was ever dropped or refused.
+    /// Unfinished work continues until the process exits.
     ///
     /// Without this call, such an exit loses the updates since the last snapshot and any data
     /// queued in memory. The call is not needed if destructors run, as they do at the end of

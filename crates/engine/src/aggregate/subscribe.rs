@@ -14,8 +14,11 @@ pub trait Subscriber: Send + Sync {
     fn published(&self, snapshot: &Snapshot);
 
     /// Writes or sends any pending data, within about the given timeout. This is called on a
-    /// dedicated thread at shutdown, after the final snapshot is published.
-    fn finish(&self, _timeout: Duration) {}
+    /// dedicated thread at shutdown, after the final snapshot is published. Returns `false` if any
+    /// of the data was lost or is still pending.
+    fn finish(&self, _timeout: Duration) -> bool {
+        true
+    }
 }
 
 /// The subscribers of an engine.
@@ -53,13 +56,12 @@ impl Subscribers {
     }
 
     /// Runs every subscriber's [`finish`](Subscriber::finish) in parallel. Returns whether all of
-    /// them completed within `timeout`. Without threads, it runs them sequentially.
+    /// them succeeded within `timeout`. Without threads, it runs them sequentially.
     pub(super) fn finish(&self, timeout: Duration) -> bool {
         if !HAS_THREADS {
-            for subscriber in self.live_subscribers() {
-                subscriber.finish(timeout);
-            }
-            return true;
+            let subscribers = self.live_subscribers();
+            return subscribers.iter().filter(|subscriber| !subscriber.finish(timeout)).count()
+                == 0;
         }
         let start = Instant::now();
         let (sender, receiver) = mpsc::channel();
@@ -68,8 +70,7 @@ impl Subscribers {
         for subscriber in subscribers {
             let sender = sender.clone();
             let finish = move || {
-                subscriber.finish(timeout);
-                let _ = sender.send(());
+                let _ = sender.send(subscriber.finish(timeout));
             };
             // If the thread panics or cannot be spawned, the subscriber remains unfinished.
             let _ = spawn_thread("tachometer-finish", finish);
@@ -77,7 +78,7 @@ impl Subscribers {
         drop(sender);
         loop {
             match receiver.recv_timeout(timeout.saturating_sub(start.elapsed())) {
-                Ok(()) => unfinished -= 1,
+                Ok(has_succeeded) => unfinished -= usize::from(has_succeeded),
                 Err(mpsc::RecvTimeoutError::Disconnected) => return unfinished == 0,
                 Err(mpsc::RecvTimeoutError::Timeout) => return false,
             }
@@ -96,8 +97,9 @@ mod tests {
     impl Subscriber for Flusher {
         fn published(&self, _: &Snapshot) {}
 
-        fn finish(&self, _: Duration) {
+        fn finish(&self, _: Duration) -> bool {
             assert!(!self.panics, "the flush fails");
+            true
         }
     }
 

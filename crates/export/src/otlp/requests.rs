@@ -120,6 +120,11 @@ impl OtlpRequests {
         }
     }
 
+    /// Returns whether the next requests would repeat lost end markers.
+    pub fn has_lost_markers(&self) -> bool {
+        self.markers.has_lost()
+    }
+
     /// Commits the series of the delivered requests, and rolls back those of the lost ones.
     fn commit_delivered(&mut self) {
         let OtlpEncoder { plan, cursor, .. } = &mut self.encoder;

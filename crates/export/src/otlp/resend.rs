@@ -89,6 +89,10 @@ impl MarkerTracker {
         }
     }
 
+    pub(super) fn has_lost(&self) -> bool {
+        self.pending.iter().any(|pending| pending.is_lost)
+    }
+
     fn warn_once(&mut self) {
         if !std::mem::replace(&mut self.has_warned, true) {
             let message = "too many OTLP end markers are unconfirmed to resend them all; the \

@@ -134,6 +134,10 @@ impl Protocol for OtlpProtocol {
         let is_delivered = false;
         self.requests.report_outcome(part.generation, part.index, is_delivered);
     }
+
+    fn has_lost_markers(&self) -> bool {
+        self.requests.has_lost_markers()
+    }
 }
 
 fn is_json(payload: &Payload) -> bool {

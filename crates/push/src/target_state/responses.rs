@@ -119,6 +119,7 @@ impl TargetState {
             metrics.rejected_points.add(rejected);
         }
         if rejected > 0 {
+            self.has_lost_data = true;
             self.reporter.log_data_loss(format_args!("it rejected {rejected} points: {message}"));
         }
         self.last_rejection = Some(message);

@@ -8,8 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer::push::{OtlpProtocol, Part, Protocol};
 use tachometer::{
-    Engine, ManualClock, OtlpEncoder, Registry, Snapshot, SummarySettings, Temporality,
+    Engine, ManualClock, OtlpEncoder, Pusher, Registry, Snapshot, SummarySettings, Target,
+    Temporality,
 };
+use test_support::loopback::WAIT_TIMEOUT;
+use test_support::push::fake::{FakeServer, send_text};
 use test_support::random::Random;
 
 /// A request, reduced to the names of its metrics. Each metric has one series.
@@ -128,4 +131,36 @@ fn the_number_of_resent_markers_is_limited() {
         assert_eq!(request.ended.len(), marker_count);
         protocol.lost(request.part);
     }
+}
+
+#[test]
+fn markers_that_are_lost_during_the_final_flush_are_resent() {
+    const MARKER: &str = "\"flags\":1";
+    const HOUR: Duration = Duration::from_secs(3_600);
+    let registry = Registry::new();
+    registry.gauge("up", "A level.").unwrap().set(1.0);
+    let scope = registry.scope([("id", "1")]).unwrap();
+    scope.gauge("ended", "A level.").unwrap().set(1.0);
+    let engine = engine(&registry);
+    // The second request has the last value of the series, and the third has its marker. That one
+    // fails, and is refused when the flush repeats it.
+    let server = FakeServer::with_handler("127.0.0.1:0", |number, stream| {
+        let status = [200, 200, 503, 400].get(number).unwrap_or(&200);
+        send_text(stream, &format!("HTTP/1.1 {status} X\r\n\r\n"));
+    });
+    let target = Target::http_with(server.url(), OtlpProtocol::new(OtlpEncoder::json()));
+    let target = target.every(Duration::from_millis(10)).retry(HOUR, HOUR);
+    let builder = Pusher::builder(&engine).target("t", target).flush_within(WAIT_TIMEOUT);
+    let pusher = builder.start().unwrap();
+    engine.refresh();
+    server.wait_for(1);
+    scope.unregister();
+    for request_count in [2, 3] {
+        engine.refresh();
+        server.wait_for(request_count);
+    }
+    let is_delivered = engine.shutdown(WAIT_TIMEOUT);
+    let has_marker = Vec::from_iter(server.requests().iter().map(|r| r.body.contains(MARKER)));
+    assert_eq!(has_marker, [false, false, true, true, false, true]);
+    assert!(!is_delivered && pusher.stop().is_complete());
 }

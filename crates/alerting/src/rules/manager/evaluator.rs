@@ -108,18 +108,23 @@ impl Subscriber for Evaluator {
         self.conditions.on_snapshot(now_ms, has_skipped);
     }
 
-    fn finish(&self, timeout: Duration) {
+    fn finish(&self, timeout: Duration) -> bool {
         let started = Instant::now();
         // Observers must have the result of the final snapshot before they finish.
         self.mailbox.stop();
         self.mailbox.wait_until_idle(timeout);
         self.save_state();
+        let mut is_delivered = true;
         for observer in &self.observers {
             let finish = || observer.finish(timeout.saturating_sub(started.elapsed()));
             if catch_unwind(AssertUnwindSafe(finish)).is_err() {
                 self.increment(|metrics| &metrics.panics);
+                is_delivered = false;
             }
+            is_delivered &= !observer.has_lost_notifications();
         }
+        let Some(file) = &self.state_file else { return is_delivered };
+        is_delivered && file.write_status.last_error().is_none()
     }
 }
 
