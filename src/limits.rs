@@ -175,6 +175,7 @@
 //! | [`MAX_RULE_FILE_BYTES`], [`MAX_RULE_FILE_NODES`], [`MAX_RULE_FILE_EXPANDED_BYTES`], [`MAX_RULE_FILE_REGEX_BYTES`], [`MAX_RULE_FILE_DEPTH`], [`MAX_TEMPLATE_DEPTH`] | The rule file is rejected. | An error |
 //! | [`MAX_TEMPLATE_BYTES`], [`MAX_TEMPLATE_STEPS`], [`MAX_TEMPLATE_LEVELS`] per expansion | The template expands to an error message. | The expanded text |
 //! | [`MAX_RULE_ALERTS`] per alerting rule | Existing alerts stay, new ones are omitted, and the rule counts as failed, as when a group's `limit` is exceeded. | Health, the log, `tachometer_rule_left_out_alerts`, `RuleStatus::failures` |
+//! | 64 MiB of alerts' labels and annotations per rule, and 256 MiB for all rules | Further alerts have no annotations, and the rule counts as failed. If it adds more than 1 KiB of labels to an alert, its alerts are not updated. | Health, the log, `RuleStatus::failures` |
 //! | [`MAX_RECORDED_SERIES`] for all rules | Further series are returned to the caller, but are not kept for later rules. | Health, the log, `Rules::dropped` |
 //! | [`MAX_RECORDED_BYTES`] for all rules | The oldest recorded samples are dropped, and then new series. | Health, the log |
 //! | [`MAX_ALERT_TIME`] in an alert threshold, [`MAX_SILENCES`] | The threshold or silence is rejected. | An error |

@@ -41,11 +41,13 @@
 //!   callbacks can also opt in to pending alerts.
 //! - Nothing is sent for a silenced alert. If it is still firing when the silence ends, it is sent
 //!   then. If it resolved during the silence, no notification is sent, which matches Alertmanager.
+//! - Alerts with the same labels are one alert, even if several rules produce them.
 //! - If a reload removes a rule, it is unknown whether the rule's alerts have resolved. Logs and
 //!   callbacks are notified that the alerts are inactive, webhooks are not notified, and in
-//!   Alertmanager the alerts expire.
-//! - After a process restart, firing alerts are sent again, because there is no record of earlier
-//!   notifications.
+//!   Alertmanager the alerts expire. The same happens if a longer `for` makes an alert pending
+//!   again, except that webhooks are notified that it is resolved.
+//! - After a process restart, firing alerts are sent again. With a rule manager's state file, they
+//!   keep their external labels, and a webhook is sent only what it has not accepted yet.
 //!
 //! Use a separate notifier for each set of [`Rules`](crate::rules::Rules).
 //!

@@ -71,8 +71,6 @@ impl Alerting {
             evaluates_bundles.then(|| BundleRules::new(engine, app_files.clone()));
         let mut builder = configured_builder
             .unwrap_or_else(|| config.rules.builder().files(default_files.unwrap_or_default()))
-            // Load the bundles' rules now. If they were added later, their alerts would not be
-            // restored from the state file.
             .files(bundle_rules.as_mut().map_or_else(|| app_files.clone(), BundleRules::files))
             .external_labels(&shared.external_labels);
         for observer in observers {

@@ -116,6 +116,8 @@ fn to_change(transition: &Transition) -> Option<AlertChange> {
     let state = match transition.to {
         AlertState::Firing => "firing",
         AlertState::Resolved => "resolved",
+        // A longer `for` has stopped the alert.
+        AlertState::Pending if transition.from == AlertState::Firing => "resolved",
         AlertState::Pending | AlertState::Inactive => return None,
     };
     Some(alert_change(state, &transition.rule, &transition.alert))

@@ -10,6 +10,7 @@ use super::queue::Queue;
 use super::settings::{DeliverySettings, check_duration};
 use super::webhook::{self, Webhook};
 use crate::rules::duration_to_ms;
+use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::naming::checked_labels;
 use tachometer_engine::runtime::{EngineExt as _, EngineHandle};
@@ -244,16 +245,18 @@ impl Notifier {
                         );
                         return Err(Error::InvalidSetting { setting: "urls", reason });
                     }
-                    start(alerts, &origin, alertmanager::deliver_with(client))?;
+                    start(alerts.clone(), &origin, alertmanager::deliver_with(client))?;
                     origins.push(origin);
                 }
             }
             Kind::Webhook(_) => {
                 subscriptions.needs_groups = true;
-                let groups = NotificationKind::Groups { max_alerts: settings.queue_capacity };
+                let max_alerts = settings.queue_capacity;
                 for client in clients {
                     let origin = client.origin().to_owned();
-                    start(groups, &origin, webhook::deliver_with(client, name.to_owned()))?;
+                    let key: Arc<str> = format!("{name} {origin}").into();
+                    let groups = NotificationKind::Groups { max_alerts, key: key.clone() };
+                    start(groups, &origin, webhook::deliver_with(client, name.to_owned(), key))?;
                 }
             }
         }

@@ -20,13 +20,14 @@ use tachometer_support::worker::{Mailbox, Worker};
 pub(super) type Deliver = Box<dyn FnMut(&[Notification], Duration) -> Outcome + Send>;
 
 /// The kind of notification that an endpoint receives.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) enum NotificationKind {
     /// Individual alerts for an Alertmanager handler. `handler_index` is an index into
     /// [`DueNotifications::postable_alerts`].
     Alerts { handler_index: usize },
     /// Webhook messages about each rule group that changed, with at most `max_alerts` alerts each.
-    Groups { max_alerts: usize },
+    /// `key` identifies the webhook across restarts.
+    Groups { max_alerts: usize, key: Arc<str> },
     /// State changes of single alerts. Alerts that have not fired are included only if
     /// `includes_pending` is set.
     Notices { includes_pending: bool },
@@ -77,9 +78,10 @@ impl Endpoint {
                 let alerts = &due.postable_alerts[handler_index];
                 entries.extend(alerts.iter().cloned().map(Notification::Alert));
             }
-            NotificationKind::Groups { max_alerts } => {
+            NotificationKind::Groups { max_alerts, ref key } => {
                 for change in &due.group_changes {
-                    let messages = webhook::messages(change, max_alerts);
+                    let change = webhook::without_repeats(change, key);
+                    let messages = webhook::messages(&change, max_alerts);
                     entries.extend(messages.map(Arc::new).map(Notification::Group));
                 }
             }

@@ -12,6 +12,7 @@ mod endpoint;
 mod log;
 mod metrics;
 mod notification;
+mod pending;
 mod queue;
 mod settings;
 mod status;

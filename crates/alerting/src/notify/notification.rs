@@ -2,6 +2,7 @@
 //! [`GroupMessage`], and Alertmanager receives a [`PostableAlert`].
 
 use super::alertmanager::{serialize_labels, serialize_time};
+use crate::rules::incidents::Incident;
 use crate::rules::{Alert, AlertState};
 use serde::{Serialize, Serializer};
 use std::ops::Range;
@@ -11,8 +12,8 @@ use tachometer_query::Labels;
 /// A state change of one alert, as passed to handlers.
 ///
 /// If an alert starts firing while silenced, it is reported when the silence ends, and `time_ms` is
-/// the end of the silence. If an alert is firing when its rule is removed, it is reported as
-/// inactive.
+/// the end of the silence. If an alert is firing when its rule is removed, or when a longer `for`
+/// makes it pending again, it is reported as inactive.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Notice {
@@ -26,7 +27,7 @@ pub struct Notice {
     pub rule: String,
     /// The alert's previous state.
     pub from: AlertState,
-    /// The alert's new state. It is `Firing` or `Resolved`, or `Inactive` if the rule was removed.
+    /// The alert's new state. It is `Firing` or `Resolved`, or `Inactive` as described above.
     ///
     /// Handlers that opt in to pending alerts also receive `Pending`, and receive `Inactive` when a
     /// pending alert ends without firing.
@@ -57,10 +58,16 @@ pub(super) struct GroupMessage {
 }
 
 impl GroupMessage {
+    /// Returns the alerts in this message, the changed ones first.
+    pub(super) fn alerts(&self) -> impl Iterator<Item = &ReportedAlert> {
+        let changed = &self.change.changed[self.changed_range.clone()];
+        changed.iter().chain(&self.change.still_firing[..self.still_firing_count])
+    }
+
     /// Returns `true` if any alert in the group is firing, even one outside this message.
     pub(super) fn is_group_firing(&self) -> bool {
-        let is_firing = |reported: &ReportedAlert| reported.alert.resolved_at_ms.is_none();
-        !self.change.still_firing.is_empty() || self.change.changed.iter().any(is_firing)
+        !self.change.still_firing.is_empty()
+            || self.change.changed.iter().any(ReportedAlert::is_firing)
     }
 }
 
@@ -120,12 +127,14 @@ impl Notification {
 pub(super) struct ReportedAlert {
     pub(super) alert: Alert,
     pub(super) generator_url: Arc<str>,
+    pub(super) incident: Arc<Incident>,
+    /// Whether an earlier process may have delivered the same report.
+    pub(super) is_repeat: bool,
 }
 
 impl ReportedAlert {
-    /// Returns the alert's labels and link, which together identify it within its rule group.
-    pub(super) fn identity(&self) -> (&Labels, &str) {
-        (&self.alert.labels, &self.generator_url)
+    pub(super) fn is_firing(&self) -> bool {
+        self.alert.state == AlertState::Firing
     }
 }
 
@@ -140,7 +149,6 @@ pub(super) struct GroupChange {
     pub(super) still_firing: Vec<ReportedAlert>,
     /// The base URL for links in notifications.
     pub(super) external_url: Arc<str>,
-    pub(super) external_labels: Labels,
 }
 
 /// An alert in the format of Alertmanager's API.
@@ -165,8 +173,15 @@ fn serialize_text<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::
 }
 
 /// Returns the time at which an alert started firing.
-pub(super) fn starts_ms(alert: &Alert) -> i64 {
+pub(super) fn fired_ms(alert: &Alert) -> i64 {
     alert.fired_at_ms.unwrap_or(alert.active_at_ms)
+}
+
+/// Returns the start of the incident of `alert`. If the clock was set back so far that the start
+/// would follow `ends_ms`, which Alertmanager rejects, returns the alert's adjusted time instead.
+pub(super) fn starts_ms(alert: &Alert, incident: &Incident, ends_ms: Option<i64>) -> i64 {
+    let starts_ms = incident.identity.starts_ms;
+    if ends_ms.is_some_and(|ends_ms| ends_ms < starts_ms) { fired_ms(alert) } else { starts_ms }
 }
 
 /// Returns `labels` together with `external_labels`, which identify the sender of an alert. If

@@ -2,15 +2,21 @@
 //! evaluation. The tracker only inspects and copies alerts, because it runs on the thread that
 //! evaluates rules and must not delay that thread.
 //!
+//! As at its receivers, an alert is identified by its labels alone. If several rules have an alert
+//! with the same labels, it fires for as long as any of them does.
+//!
 //! Alertmanager handlers follow Prometheus's `rules/alerting.go`: an alert is sent as soon as it
 //! fires or resolves, and again after each resend delay until the rule manager discards it. Other
 //! handlers receive only state changes. Silenced alerts are not sent. When a silence ends, the
 //! alerts that it held back are sent to every handler if they are still firing.
 
 use super::notification::{
-    GroupChange, Notice, PostableAlert, ReportedAlert, starts_ms, with_external_labels,
+    GroupChange, Notice, PostableAlert, ReportedAlert, fired_ms, starts_ms, with_external_labels,
 };
-use crate::rules::{Alert, AlertState, Evaluation, Rules, Transition, duration_to_ms};
+use super::pending;
+use crate::rules::incidents::{Identity, Incident, Ledger, Progress};
+use crate::rules::status::GroupState;
+use crate::rules::{Alert, AlertState, Evaluation, Rule, Rules, duration_to_ms};
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -46,39 +52,23 @@ pub(super) struct DueNotifications {
 #[derive(Debug, Default)]
 pub(super) struct Tracker {
     pub(super) subscriptions: Subscriptions,
-    alerts: BTreeMap<RuleId, HashMap<Labels, TrackedAlert>>,
-    /// The number of the current evaluation. The first is 1.
-    evaluation_number: u64,
-}
-
-/// Identifies a rule, even after the rule files have been reloaded.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct RuleId {
-    file: String,
-    group: String,
-    /// The number of earlier rules in the group that have the same name. Unlike the rule's index,
-    /// this number does not change when rules with other names are added or removed.
-    occurrence: usize,
-    rule: String,
+    alerts: BTreeMap<Labels, TrackedAlert>,
+    /// Holds the incident of each entry in `alerts`. `None` before the first evaluation.
+    ledger: Option<Arc<Ledger>>,
 }
 
 /// The notification state of one alert.
 #[derive(Debug)]
 struct TrackedAlert {
-    /// The number of the last evaluation that included the alert.
-    last_evaluation: u64,
-    /// When the alert started firing. If a later evaluation gives a different time, the alert has
-    /// resolved and fired again.
-    fired_at_ms: Option<i64>,
+    incident: Arc<Incident>,
+    /// Whether the incident began in an earlier process, and this one has not reported it yet.
+    is_inherited: bool,
     /// A copy of the alert from when it was reported as firing. `None` until then, and again once
     /// the alert has resolved.
     reported: Option<ReportedAlert>,
     /// When the alert was last queued for each Alertmanager handler.
     last_queued_ms: Vec<Option<i64>>,
 }
-
-/// The changed alerts, by file and group.
-type ChangesByGroup = BTreeMap<(String, String), Vec<ReportedAlert>>;
 
 impl Tracker {
     /// Returns the notifications that are due after this evaluation. `dropped_alerts` holds the
@@ -90,286 +80,310 @@ impl Tracker {
         rules: &Rules,
         dropped_alerts: &HashSet<Labels>,
     ) -> DueNotifications {
-        self.evaluation_number += 1;
-        let mut due = DueNotifications::default();
-        due.postable_alerts.resize_with(self.subscriptions.resend_delays_ms.len(), Vec::new);
-        if self.subscriptions.needs_pending {
-            due.notices = pending_notices(evaluation, rules);
+        let Tracker { subscriptions, alerts, ledger } = self;
+        let ledger = ledger.get_or_insert_with(|| rules.ledgers.claim());
+        let mut round = Round {
+            now_ms,
+            rules,
+            dropped_alerts,
+            subscriptions,
+            ledger,
+            due: DueNotifications::default(),
+            changed: BTreeMap::new(),
+        };
+        round.due.postable_alerts.resize_with(subscriptions.resend_delays_ms.len(), Vec::new);
+        let mut later_notices = Vec::new();
+        if subscriptions.needs_pending {
+            [round.due.notices, later_notices] = pending::notices(evaluation, rules);
         }
 
-        let mut changed = ChangesByGroup::new();
-        let external_labels = with_external_labels(
-            &rules.settings().external_labels,
-            &self.subscriptions.default_external_labels,
-        );
-        for group_state in &rules.groups {
-            let group_rules = group_state.group.rules();
-            for (index, (rule, state)) in group_rules.iter().zip(&group_state.rules).enumerate() {
-                if state.alerts.is_empty() {
-                    continue;
-                }
-                let earlier_rules = group_rules[..index].iter();
-                let rule_id = RuleId {
-                    file: group_state.file.clone(),
-                    group: group_state.group.name().to_owned(),
-                    occurrence: earlier_rules.filter(|other| other.name() == rule.name()).count(),
-                    rule: rule.name().to_owned(),
-                };
-                let context = RuleContext {
-                    now_ms,
-                    rules,
-                    dropped_alerts,
-                    external_labels: &external_labels,
-                    interval_ms: duration_to_ms(group_state.interval),
-                    evaluation_number: self.evaluation_number,
-                    rule_id: &rule_id,
-                    subscriptions: &self.subscriptions,
-                    expression: rule.query().text(),
-                    generator_url: OnceCell::new(),
-                };
-                let tracked = self.alerts.entry(rule_id.clone()).or_default();
+        round.track_saved_incidents(alerts);
+        let current = leading_alerts(rules);
+        for group in &rules.groups {
+            for (rule, state) in group.group.rules().iter().zip(&group.rules) {
+                let rule = RuleContext { group, rule, generator_url: OnceCell::new() };
                 for alert in state.alerts.values() {
-                    context.process_alert(tracked, alert, &mut due, &mut changed);
+                    if current.get(&alert.labels).is_some_and(|lead| std::ptr::eq(*lead, alert)) {
+                        let tracked = alerts.entry(alert.labels.clone());
+                        let tracked = tracked.or_insert_with(|| round.open_incident(&rule, alert));
+                        round.process_alert(&rule, tracked, alert);
+                    }
                 }
             }
         }
-        self.remove_absent(now_ms, rules, &mut due);
-
-        if self.subscriptions.needs_groups {
-            for ((file, group), changed) in changed {
-                due.group_changes.push(Arc::new(GroupChange {
-                    still_firing: self.other_firing_alerts(&file, &group, &changed, rules, now_ms),
-                    file: file.into(),
-                    group: group.into(),
-                    changed,
-                    external_url: rules.settings().external_url.trim_end_matches('/').into(),
-                    external_labels: external_labels.clone(),
-                }));
+        let pending_again: HashSet<_> = (evaluation.transitions.iter())
+            .filter(|change| (change.from, change.to) == (AlertState::Firing, AlertState::Pending))
+            .map(|change| &change.alert.labels)
+            .collect();
+        alerts.retain(|labels, tracked| {
+            let is_kept = current.contains_key(labels) || rules.orphans.contains(labels);
+            if !is_kept {
+                round.end_unresolved(tracked, pending_again.contains(labels));
+                round.ledger.incidents.lock().remove(labels);
             }
-        }
-        due
-    }
-
-    /// Removes the alerts that are absent from this evaluation. If an absent alert was reported as
-    /// firing, its rule must have been removed. The alert is then reported as inactive rather than
-    /// resolved, because its condition may still hold.
-    fn remove_absent(&mut self, now_ms: i64, rules: &Rules, due: &mut DueNotifications) {
-        self.alerts.retain(|rule_id, alerts| {
-            alerts.retain(|_, tracked| {
-                if tracked.last_evaluation == self.evaluation_number {
-                    return true;
-                }
-                if let Some(mut reported) = tracked.reported.take()
-                    && !rules.is_silenced(&reported.alert, now_ms)
-                {
-                    reported.alert.state = AlertState::Inactive;
-                    due.notices.push(rule_id.notice(now_ms, AlertState::Firing, &reported.alert));
-                }
-                false
-            });
-            !alerts.is_empty()
+            is_kept
         });
-    }
 
-    /// Returns the group's firing alerts that are neither in `changed` nor silenced.
-    fn other_firing_alerts(
-        &self,
-        file: &str,
-        group: &str,
-        changed: &[ReportedAlert],
-        rules: &Rules,
-        now_ms: i64,
-    ) -> Vec<ReportedAlert> {
-        let changed: HashSet<_> = changed.iter().map(ReportedAlert::identity).collect();
-        let mut others = Vec::new();
-        for (rule_id, alerts) in &self.alerts {
-            if rule_id.file != file || rule_id.group != group {
-                continue;
-            }
-            for reported in alerts.values().filter_map(|tracked| tracked.reported.as_ref()) {
-                if !changed.contains(&reported.identity())
-                    && !rules.is_silenced(&reported.alert, now_ms)
-                {
-                    others.push(reported.clone());
-                }
+        round.due.notices.extend(later_notices);
+        round.into_due(alerts)
+    }
+}
+
+/// Returns the firing and resolved alerts by their labels. Of those with the same labels, the first
+/// firing one is chosen, or else the one that resolved last.
+fn leading_alerts(rules: &Rules) -> HashMap<&Labels, &Alert> {
+    let end_ms = |alert: &Alert| alert.resolved_at_ms.unwrap_or(i64::MAX);
+    let mut leading = HashMap::new();
+    for (.., alert) in rules.alerts() {
+        if matches!(alert.state, AlertState::Firing | AlertState::Resolved) {
+            let lead: &mut &Alert = leading.entry(&alert.labels).or_insert(alert);
+            if end_ms(alert) > end_ms(lead) {
+                *lead = alert;
             }
         }
-        others
     }
+    leading
 }
 
-impl RuleId {
-    fn notice(&self, time_ms: i64, from: AlertState, alert: &Alert) -> Arc<Notice> {
-        let RuleId { file, group, rule, .. } = self.clone();
-        Arc::new(Notice { time_ms, file, group, rule, from, to: alert.state, alert: alert.clone() })
-    }
-}
-
-/// The context for processing one rule's alerts in one evaluation.
+/// The rule whose alerts are being processed.
 struct RuleContext<'a> {
-    now_ms: i64,
-    rules: &'a Rules,
-    dropped_alerts: &'a HashSet<Labels>,
-    /// The external labels, which are added to each alert for Alertmanager.
-    external_labels: &'a Labels,
-    /// The evaluation interval of the rule's group.
-    interval_ms: i64,
-    evaluation_number: u64,
-    rule_id: &'a RuleId,
-    subscriptions: &'a Subscriptions,
-    /// The rule's expression, as written.
-    expression: &'a str,
-    /// The link to that expression, which is built on first use.
+    group: &'a GroupState,
+    rule: &'a Rule,
+    /// The link to the rule's expression, which is built on first use.
     generator_url: OnceCell<Arc<str>>,
 }
 
-impl RuleContext<'_> {
-    /// Returns the link to the rule's expression, in the format of Prometheus's graph page.
-    fn generator_url(&self) -> Arc<str> {
-        let build = || {
-            let base = self.rules.settings().external_url.trim_end_matches('/');
-            // Prometheus uses Go's form encoding, which writes a space as `+`.
-            let query =
-                encode_form([("g0.expr", self.expression), ("g0.tab", "1")]).replace("%20", "+");
-            format!("{base}/graph?{query}").into()
-        };
-        self.generator_url.get_or_init(build).clone()
+/// The processing of one evaluation.
+struct Round<'a> {
+    now_ms: i64,
+    rules: &'a Rules,
+    dropped_alerts: &'a HashSet<Labels>,
+    subscriptions: &'a Subscriptions,
+    ledger: &'a Ledger,
+    due: DueNotifications,
+    /// The changed alerts for webhooks, by the file and group of their incidents.
+    changed: BTreeMap<(String, String), Vec<ReportedAlert>>,
+}
+
+impl Round<'_> {
+    fn track(&self, incident: Arc<Incident>, is_inherited: bool) -> TrackedAlert {
+        let last_queued_ms = vec![None; self.subscriptions.resend_delays_ms.len()];
+        TrackedAlert { incident, is_inherited, reported: None, last_queued_ms }
     }
 
-    /// Updates the tracked state of `alert`, and adds any notifications about it to `due` and
-    /// `changed`.
-    fn process_alert(
-        &self,
-        tracked_alerts: &mut HashMap<Labels, TrackedAlert>,
-        alert: &Alert,
-        due: &mut DueNotifications,
-        changed: &mut ChangesByGroup,
-    ) {
-        let is_firing = match alert.state {
-            AlertState::Firing => true,
-            AlertState::Resolved => false,
-            AlertState::Pending | AlertState::Inactive => return,
+    /// Starts tracking the incidents that were loaded from a state file.
+    fn track_saved_incidents(&self, alerts: &mut BTreeMap<Labels, TrackedAlert>) {
+        let incidents = self.ledger.incidents.lock();
+        if incidents.len() > alerts.len() {
+            for (labels, incident) in incidents.iter() {
+                alerts.entry(labels.clone()).or_insert_with(|| self.track(incident.clone(), true));
+            }
+        }
+    }
+
+    fn open_incident(&self, rule: &RuleContext<'_>, alert: &Alert) -> TrackedAlert {
+        let identity = Identity {
+            labels: alert.labels.clone(),
+            sender: with_external_labels(
+                &self.rules.settings().external_labels,
+                &self.subscriptions.default_external_labels,
+            ),
+            file: rule.group.file.clone(),
+            group: rule.group.group.name().to_owned(),
+            starts_ms: fired_ms(alert),
         };
-        let tracked = tracked_alerts.entry(alert.labels.clone()).or_insert_with(|| TrackedAlert {
-            last_evaluation: 0,
-            fired_at_ms: alert.fired_at_ms,
-            reported: None,
-            last_queued_ms: vec![None; self.subscriptions.resend_delays_ms.len()],
-        });
-        tracked.last_evaluation = self.evaluation_number;
-        // An alert that has fired again is treated as a new one.
-        if tracked.fired_at_ms != alert.fired_at_ms {
-            tracked.fired_at_ms = alert.fired_at_ms;
-            tracked.reported = None;
-            tracked.last_queued_ms.fill(None);
+        // An alert that is already resolved was restored without its incident. If it has only just
+        // resolved, that is reported, because a duplicate is better than a lost notification.
+        let is_over = alert.resolved_at_ms.is_some_and(|time_ms| time_ms != self.now_ms);
+        let incident = self.ledger.insert(identity, Progress { is_over, ..Progress::default() });
+        self.track(incident, alert.state == AlertState::Resolved)
+    }
+
+    /// Updates the tracked state of `alert`, and adds any notifications about it.
+    fn process_alert(&mut self, rule: &RuleContext<'_>, tracked: &mut TrackedAlert, alert: &Alert) {
+        let is_firing = alert.state == AlertState::Firing;
+        let (was_over, is_open_somewhere) =
+            tracked.incident.read(|progress| (progress.is_over, !progress.open_at.is_empty()));
+        if is_firing && was_over {
+            if tracked.is_inherited && is_open_somewhere {
+                // The earlier process did not deliver the resolution, so the incident continues.
+                tracked.incident.update(|progress| progress.is_over = false);
+            } else {
+                *tracked = self.open_incident(rule, alert);
+            }
         }
 
+        let is_inherited = tracked.is_inherited;
         // Check the alert against the silences at most once, and only if a notification is due.
-        let silenced = OnceCell::new();
-        let is_silenced = || *silenced.get_or_init(|| self.rules.is_silenced(alert, self.now_ms));
-        // A resolved alert is normally reported only if it was reported as firing. After a restart,
-        // it is unknown what the previous process reported. The first evaluation therefore reports
-        // resolved alerts too, because a duplicate is better than a lost notification.
-        let is_first_evaluation = self.evaluation_number == 1;
-        let to_reported =
-            || ReportedAlert { alert: alert.clone(), generator_url: self.generator_url() };
-        let was_reported = tracked.reported.is_some();
-        let should_notify = if is_firing && was_reported {
-            // Repeat the report only if a full queue dropped it.
-            self.dropped_alerts.contains(&alert.labels) && !is_silenced()
-        } else if is_firing {
-            tracked.reported = if is_silenced() { None } else { Some(to_reported()) };
-            tracked.reported.is_some()
-        } else if was_reported {
-            tracked.reported = None;
-            !is_silenced()
-        } else {
-            is_first_evaluation && alert.resolved_at_ms == Some(self.now_ms) && !is_silenced()
-        };
-        if should_notify {
-            let from = if is_firing { AlertState::Pending } else { AlertState::Firing };
-            due.notices.push(self.rule_id.notice(self.now_ms, from, alert));
-            let group = (self.rule_id.file.clone(), self.rule_id.group.clone());
-            changed.entry(group).or_default().push(to_reported());
+        let (rules, now_ms, silenced) = (self.rules, self.now_ms, OnceCell::new());
+        let is_silenced = || *silenced.get_or_init(|| rules.is_silenced(alert, now_ms));
+        if is_firing {
+            // Repeat a report only if a full queue dropped it.
+            let is_due = tracked.reported.is_none() || self.dropped_alerts.contains(&alert.labels);
+            if is_due && !is_silenced() {
+                tracked.is_inherited = false;
+                tracked.reported = Some(self.report(rule, tracked, alert, is_inherited));
+            }
+        } else if !was_over {
+            tracked.incident.update(|progress| progress.is_over = true);
+            tracked.is_inherited = false;
+            if (tracked.reported.take().is_some() || is_inherited) && !is_silenced() {
+                self.report(rule, tracked, alert, false);
+            }
+        } else if std::mem::take(&mut tracked.is_inherited) && !is_silenced() {
+            self.push_change(self.to_reported(rule, tracked, alert, true));
         }
 
         // Queue the alert for each Alertmanager handler that is due to receive it.
         for (index, queued_ms) in tracked.last_queued_ms.iter_mut().enumerate() {
             let resend_delay_ms = self.subscriptions.resend_delays_ms[index];
             let is_due = match *queued_ms {
-                None => is_firing || is_first_evaluation,
+                None => is_firing || is_inherited,
                 // Resend if the alert has resolved since it was last sent, if the clock went
                 // backwards so that the elapsed time is unknown, or if the delay has passed.
                 Some(queued_ms) => {
                     alert.resolved_at_ms.is_some_and(|resolved| resolved > queued_ms)
-                        || self.now_ms < queued_ms
-                        || self.now_ms - queued_ms > resend_delay_ms
+                        || now_ms < queued_ms
+                        || now_ms - queued_ms > resend_delay_ms
                 }
             };
             if is_due && !is_silenced() {
-                *queued_ms = Some(self.now_ms);
-                due.postable_alerts[index]
-                    .push(Arc::new(self.postable_alert(alert, resend_delay_ms)));
+                *queued_ms = Some(now_ms);
+                let postable = self.to_postable(rule, &tracked.incident, alert, resend_delay_ms);
+                self.due.postable_alerts[index].push(Arc::new(postable));
             }
         }
     }
 
-    fn postable_alert(&self, alert: &Alert, resend_delay_ms: i64) -> PostableAlert {
+    /// Ends an incident whose alert has not resolved: its rule was removed, or it is pending again.
+    /// The condition may still hold, so logs and callbacks are told that the alert is inactive.
+    ///
+    /// Webhooks have no such state. They are told nothing about a removed rule, but an alert that is
+    /// pending again is resolved for them, so that its next incident is a new one.
+    fn end_unresolved(&mut self, tracked: &mut TrackedAlert, is_pending: bool) {
+        let incident = tracked.incident.clone();
+        let Identity { labels, file, group, starts_ms, .. } = &incident.identity;
+        let was_over = incident.read(|progress| progress.is_over);
+        incident.update(|progress| progress.is_over = true);
+        let inherited = std::mem::take(&mut tracked.is_inherited).then(|| {
+            let alert = Alert::new(labels.clone(), AlertState::Firing, *starts_ms);
+            (Alert { fired_at_ms: Some(*starts_ms), ..alert }, Arc::from(""))
+        });
+        let reported = tracked.reported.take().map(|last| (last.alert, last.generator_url));
+        let Some((mut alert, generator_url)) = reported.or(inherited) else { return };
+        if self.rules.is_silenced(&alert, self.now_ms) {
+            return;
+        }
+        if !was_over {
+            alert.state = AlertState::Inactive;
+            self.push_notice(file, group, AlertState::Firing, &alert);
+        }
+        // If the incident was already over, the earlier process may not have delivered that.
+        if is_pending || was_over {
+            alert.state = AlertState::Resolved;
+            alert.resolved_at_ms = Some(self.now_ms);
+            self.push_change(ReportedAlert { alert, generator_url, incident, is_repeat: was_over });
+        }
+    }
+
+    /// Reports to logs, callbacks and webhooks that `alert` has fired or resolved.
+    fn report(
+        &mut self,
+        rule: &RuleContext<'_>,
+        tracked: &TrackedAlert,
+        alert: &Alert,
+        is_repeat: bool,
+    ) -> ReportedAlert {
+        let reported = self.to_reported(rule, tracked, alert, is_repeat);
+        let from = if reported.is_firing() { AlertState::Pending } else { AlertState::Firing };
+        self.push_notice(&rule.group.file, rule.group.group.name(), from, alert);
+        self.push_change(reported.clone());
+        reported
+    }
+
+    fn push_notice(&mut self, file: &str, group: &str, from: AlertState, alert: &Alert) {
+        self.due.notices.push(Arc::new(Notice {
+            time_ms: self.now_ms,
+            file: file.to_owned(),
+            group: group.to_owned(),
+            rule: alert.labels.get("alertname").unwrap_or_default().to_owned(),
+            from,
+            to: alert.state,
+            alert: alert.clone(),
+        }));
+    }
+
+    fn push_change(&mut self, reported: ReportedAlert) {
+        if self.subscriptions.needs_groups {
+            let Identity { file, group, .. } = &reported.incident.identity;
+            self.changed.entry((file.clone(), group.clone())).or_default().push(reported);
+        }
+    }
+
+    /// Adds a change for each group in `changed`, with the group's other firing alerts.
+    fn into_due(mut self, alerts: &BTreeMap<Labels, TrackedAlert>) -> DueNotifications {
+        for ((file, group), changed) in self.changed {
+            let changed_labels: HashSet<_> = changed.iter().map(|one| &one.alert.labels).collect();
+            let is_other = |reported: &&ReportedAlert| {
+                let identity = &reported.incident.identity;
+                (identity.file == file && identity.group == group)
+                    && !changed_labels.contains(&identity.labels)
+                    && !self.rules.is_silenced(&reported.alert, self.now_ms)
+            };
+            let firing = alerts.values().filter_map(|tracked| tracked.reported.as_ref());
+            let still_firing = firing.filter(is_other).cloned().collect();
+            self.due.group_changes.push(Arc::new(GroupChange {
+                file: file.into(),
+                group: group.into(),
+                changed,
+                still_firing,
+                external_url: self.rules.settings().external_url.trim_end_matches('/').into(),
+            }));
+        }
+        self.due
+    }
+
+    /// Returns the link to the rule's expression, in the format of Prometheus's graph page.
+    fn generator_url(&self, rule: &RuleContext<'_>) -> Arc<str> {
+        let build = || {
+            let base = self.rules.settings().external_url.trim_end_matches('/');
+            let query = encode_form([("g0.expr", rule.rule.query().text()), ("g0.tab", "1")]);
+            // Prometheus uses Go's form encoding, which writes a space as `+`.
+            format!("{base}/graph?{}", query.replace("%20", "+")).into()
+        };
+        rule.generator_url.get_or_init(build).clone()
+    }
+
+    fn to_reported(
+        &self,
+        rule: &RuleContext<'_>,
+        tracked: &TrackedAlert,
+        alert: &Alert,
+        is_repeat: bool,
+    ) -> ReportedAlert {
+        let (alert, incident) = (alert.clone(), tracked.incident.clone());
+        ReportedAlert { alert, generator_url: self.generator_url(rule), incident, is_repeat }
+    }
+
+    fn to_postable(
+        &self,
+        rule: &RuleContext<'_>,
+        incident: &Incident,
+        alert: &Alert,
+        resend_delay_ms: i64,
+    ) -> PostableAlert {
         // Alertmanager resolves the alert at `ends_ms` unless it is resent. The factor 4 comes from
         // Prometheus, and keeps the alert valid even if two evaluations or deliveries fail.
-        let validity_ms = 4_i64.saturating_mul(resend_delay_ms.max(self.interval_ms));
+        let interval_ms = duration_to_ms(rule.group.interval);
+        let validity_ms = 4_i64.saturating_mul(resend_delay_ms.max(interval_ms));
         let ends_ms = alert.resolved_at_ms.unwrap_or(self.now_ms.saturating_add(validity_ms));
         PostableAlert {
-            labels: with_external_labels(&alert.labels, self.external_labels),
+            labels: with_external_labels(&alert.labels, &incident.identity.sender),
             annotations: alert.annotations.clone(),
-            starts_ms: starts_ms(alert),
+            starts_ms: starts_ms(alert, incident, Some(ends_ms)),
             ends_ms,
-            generator_url: self.generator_url(),
+            generator_url: self.generator_url(rule),
             is_resolved: alert.state == AlertState::Resolved,
         }
     }
-}
-
-/// Returns notices for the alerts that became pending, or stopped being pending without firing.
-fn pending_notices(evaluation: &Evaluation, rules: &Rules) -> Vec<Arc<Notice>> {
-    let mut notices = Vec::new();
-    for transition in &evaluation.transitions {
-        let has_fired = !matches!(transition.to, AlertState::Pending | AlertState::Inactive);
-        if !has_fired && !transition.is_silenced {
-            notices.push(Arc::new(Notice {
-                time_ms: transition.time_ms,
-                file: file_of(transition, rules),
-                group: transition.group.clone(),
-                rule: transition.rule.clone(),
-                from: transition.from,
-                to: transition.alert.state,
-                alert: transition.alert.clone(),
-            }));
-        }
-    }
-    notices
-}
-
-/// Returns the file of the rule whose alert became pending or inactive, or an empty string if its
-/// group no longer exists.
-///
-/// A transition does not include its file, and several files can have a group of the same name.
-/// Among those groups, this function prefers a group that has the rule. If several do, it prefers a
-/// group whose alerts are consistent with the transition.
-fn file_of(transition: &Transition, rules: &Rules) -> String {
-    let candidates = rules.groups.iter().filter(|state| state.group.name() == transition.group);
-    let best = candidates.min_by_key(|group_state| {
-        let (mut has_rule, mut has_alert) = (false, false);
-        for (rule, state) in group_state.group.rules().iter().zip(&group_state.rules) {
-            if rule.name() == transition.rule {
-                has_rule = true;
-                has_alert |= state.alerts.contains_key(&transition.alert.labels);
-            }
-        }
-        // A rule discards an alert that becomes inactive.
-        let should_have_alert = transition.to == AlertState::Pending;
-        // The lowest key wins, and `false` sorts before `true`.
-        (!has_rule, has_alert != should_have_alert)
-    });
-    best.map(|group_state| group_state.file.clone()).unwrap_or_default()
 }

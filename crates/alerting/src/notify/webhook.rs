@@ -7,7 +7,6 @@ use super::notification::{
     GroupChange, GroupMessage, Notification, ReportedAlert, starts_ms, with_external_labels,
 };
 use super::settings::DeliverySettings;
-use crate::rules::AlertState;
 use serde::Serialize;
 use std::sync::Arc;
 use tachometer_net::client::Client;
@@ -35,6 +34,9 @@ use tachometer_support::limits::MAX_WEBHOOK_ALERTS;
 ///   Mattermost display this field, so you can use their incoming webhooks directly.
 ///
 /// If more than [`MAX_WEBHOOK_ALERTS`] alerts changed, they are split across several messages.
+///
+/// An alert keeps the group and the external labels with which it fired until it resolves. It is
+/// also reported as resolved if a longer `for` makes it pending again.
 ///
 /// Delivery is at least once: a message is sent again if its response is lost.
 ///
@@ -67,6 +69,21 @@ impl Webhook {
     }
 }
 
+/// Returns `change` without the reports that the webhook `key` accepted from an earlier process.
+pub(super) fn without_repeats(change: &Arc<GroupChange>, key: &str) -> Arc<GroupChange> {
+    let is_known = |reported: &ReportedAlert| {
+        let is_open = || reported.incident.read(|progress| progress.open_at.contains(key));
+        reported.is_repeat && is_open() == reported.is_firing()
+    };
+    if !change.changed.iter().any(is_known) {
+        return change.clone();
+    }
+    let mut change = GroupChange::clone(change);
+    let known = change.changed.extract_if(.., |reported| is_known(reported));
+    change.still_firing.extend(known.filter(ReportedAlert::is_firing));
+    Arc::new(change)
+}
+
 /// Splits the changed alerts of a rule group into messages of at most `capacity` alerts. Any space
 /// left in a message is filled with the group's other firing alerts.
 pub(super) fn messages(
@@ -81,12 +98,25 @@ pub(super) fn messages(
     })
 }
 
-/// Returns the function that posts messages. `receiver` is the name of the handler.
-pub(super) fn deliver_with(client: Client, receiver: String) -> Deliver {
+/// Returns the function that posts messages. `receiver` is the name of the handler, and `key`
+/// identifies the webhook in incidents.
+pub(super) fn deliver_with(client: Client, receiver: String, key: Arc<str>) -> Deliver {
     Box::new(move |entries, timeout| {
         let [Notification::Group(message)] = entries else { return Outcome::Delivered };
         let is_batch = false;
-        post(&client, &Body::new(message, &receiver), is_batch, timeout)
+        let outcome = post(&client, &Body::new(message, &receiver), is_batch, timeout);
+        if matches!(outcome, Outcome::Delivered) {
+            for reported in message.alerts() {
+                reported.incident.update(|progress| {
+                    if reported.is_firing() {
+                        progress.open_at.insert(key.to_string());
+                    } else {
+                        progress.open_at.remove(&*key);
+                    }
+                });
+            }
+        }
+        outcome
     })
 }
 
@@ -133,10 +163,7 @@ fn status(is_firing: bool) -> &'static str {
 impl<'a> Body<'a> {
     fn new(message: &'a GroupMessage, receiver: &'a str) -> Body<'a> {
         let change = &message.change;
-        let changed = &change.changed[message.changed_range.clone()];
-        let unchanged = &change.still_firing[..message.still_firing_count];
-        let convert = |reported| WebhookAlert::new(reported, &change.external_labels);
-        let alerts: Vec<_> = changed.iter().chain(unchanged).map(convert).collect();
+        let alerts: Vec<_> = message.alerts().map(WebhookAlert::new).collect();
         let group_labels =
             Labels::new([("rule_file", &*change.file), ("rule_group", &*change.group)]);
         Body {
@@ -149,7 +176,7 @@ impl<'a> Body<'a> {
             // Alertmanager's format is `ROUTE:LABELS`, in which the root route is `{}`.
             group_key: format!("{{}}:{group_labels}"),
             group_labels,
-            truncated_alerts: change.still_firing.len() - unchanged.len(),
+            truncated_alerts: change.still_firing.len() - message.still_firing_count,
             text: summary(&alerts),
             alerts,
         }
@@ -157,15 +184,15 @@ impl<'a> Body<'a> {
 }
 
 impl<'a> WebhookAlert<'a> {
-    fn new(reported: &'a ReportedAlert, external_labels: &Labels) -> WebhookAlert<'a> {
+    fn new(reported: &'a ReportedAlert) -> WebhookAlert<'a> {
         let alert = &reported.alert;
-        let labels = with_external_labels(&alert.labels, external_labels);
+        let labels = with_external_labels(&alert.labels, &reported.incident.identity.sender);
         WebhookAlert {
-            status: status(alert.state == AlertState::Firing),
+            status: status(reported.is_firing()),
             fingerprint: fingerprint(labels.iter().flat_map(|(name, value)| [name, value])),
             labels,
             annotations: &alert.annotations,
-            starts_at: rfc3339_millis(starts_ms(alert)),
+            starts_at: rfc3339_millis(starts_ms(alert, &reported.incident, alert.resolved_at_ms)),
             // Alertmanager writes an unknown time as Go's zero time.
             ends_at: alert.resolved_at_ms.map_or("0001-01-01T00:00:00Z".to_owned(), rfc3339_millis),
             generator_url: &reported.generator_url,

@@ -4,6 +4,7 @@
 //! - inactive → pending: the expression returns the label set;
 //! - pending → firing: the expression has returned the label set for the `for` duration;
 //! - pending → inactive: the expression no longer returns the label set;
+//! - firing → pending: a reload has raised `for` above the alert's age;
 //! - firing → resolved: the label set has been absent for `keep_firing_for`.
 //!
 //! A resolved alert is retained for [`RESOLVED_RETENTION`], and may become pending again.
@@ -17,7 +18,7 @@ use super::evaluate::duration_to_ms;
 use super::file::Rule;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use tachometer_query::Labels;
+use tachometer_query::{InstantSample, Labels};
 use tachometer_support::limits::{MAX_RULE_ALERTS, RESOLVED_RETENTION};
 
 /// The state of an alert.
@@ -114,20 +115,22 @@ pub(crate) type StateChanges = Vec<(AlertState, Alert)>;
 
 /// Updates a rule's alerts from the current result of its expression.
 ///
-/// `results` maps the labels of each alert to its annotations and value. An active alert that is
-/// missing from `results` ends only if `has_cleared` returns `true` for it. A pending alert
-/// fires only if `is_confirmed` does.
+/// `results` maps the labels of each alert to its sample, from which `annotate` builds its
+/// annotations. An active alert that is missing from `results` ends only if `has_cleared` returns
+/// `true` for it. A pending alert fires only if `is_confirmed` does.
 ///
 /// Returns the state changes, and the number of new alerts that were omitted because `max_alerts`
 /// alerts were already active.
+#[expect(clippy::too_many_arguments, reason = "the closures are the steps that need a query")]
 pub(crate) fn advance(
     alerts: &mut BTreeMap<Labels, Alert>,
-    results: BTreeMap<Labels, (Labels, f64)>,
+    results: BTreeMap<Labels, InstantSample>,
     now_ms: i64,
     rule: &Rule,
     max_alerts: usize,
     has_cleared: impl Fn(&Alert) -> bool,
     is_confirmed: impl Fn(&Alert) -> bool,
+    mut annotate: impl FnMut(&InstantSample) -> Labels,
 ) -> (StateChanges, usize) {
     let mut changes = Vec::new();
     let (for_ms, keep_firing_ms) = (duration_to_ms(rule.hold), duration_to_ms(rule.keep_firing));
@@ -160,7 +163,7 @@ pub(crate) fn advance(
 
     let mut active_count = alerts.values().filter(|alert| alert.is_active()).count();
     let mut omitted = 0;
-    for (labels, (annotations, value)) in results {
+    for (labels, sample) in results {
         if !alerts.get(&labels).is_some_and(Alert::is_active) {
             // A resolved alert starts again as a new one.
             alerts.remove(&labels);
@@ -172,8 +175,8 @@ pub(crate) fn advance(
         }
         let new_alert = |labels: &Labels| Alert::new(labels.clone(), AlertState::Inactive, now_ms);
         let alert = alerts.entry(labels).or_insert_with_key(new_alert);
-        alert.annotations = annotations;
-        alert.value = value;
+        alert.annotations = annotate(&sample);
+        alert.value = sample.value.as_float().unwrap_or(0.0);
         alert.keep_firing_since_ms = None;
         if alert.state == AlertState::Inactive {
             alert.state = AlertState::Pending;
@@ -184,6 +187,14 @@ pub(crate) fn advance(
             alert.state = AlertState::Firing;
             alert.fired_at_ms = Some(now_ms);
             changes.push((AlertState::Pending, alert.clone()));
+        }
+        // Also compare the time for which the alert was pending, so that a clock that is set back
+        // does not count as a longer `for`.
+        let fired_too_early = |fired_ms: i64| fired_ms.saturating_sub(alert.active_at_ms) < for_ms;
+        if elapsed_ms < for_ms && alert.fired_at_ms.is_some_and(fired_too_early) {
+            alert.state = AlertState::Pending;
+            alert.fired_at_ms = None;
+            changes.push((AlertState::Firing, alert.clone()));
         }
     }
     prune_resolved(alerts);

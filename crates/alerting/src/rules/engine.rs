@@ -6,12 +6,15 @@ use super::confirmation::Evidence;
 use super::diagnosis::annotate;
 use super::evaluate::{RuleContext, RuleOutput, Samples, duration_to_ms};
 use super::file::{Group, Rule, RuleFile};
+use super::incidents::Ledgers;
 use super::missing_metrics::MetricCheck;
+use super::orphans::Orphans;
 use super::output::{OutputLabels, replace_series};
 use super::recorded::{Layers, Overlay, Recorded};
-use super::replace::RemovedRules;
+use super::replace::{EndingSeries, RemovedSeries};
 use super::resolution::reads_any;
 use super::silence::{Silence, Silences};
+use super::text_budget::TextBudget;
 use super::tracked_source::TrackedSource;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -122,6 +125,13 @@ impl Evaluation {
             (labels, time_ms, sample)
         }));
     }
+
+    /// Ends the series of removed rules, each at the time at which its group would have queried.
+    fn end_removed(&mut self, recorded: &Recorded, now_ms: i64, series: RemovedSeries) {
+        for (labels, offset_ms) in series {
+            self.record(recorded, now_ms.saturating_sub(offset_ms), Samples::new(), vec![labels]);
+        }
+    }
 }
 
 /// Receives the result of each rule evaluation, for example to send notifications or to update
@@ -228,9 +238,12 @@ pub struct Rules {
     /// The series that rules have recorded. Clones share the data, so they see later evaluations.
     pub(crate) recorded: Recorded,
     pub(crate) settings: RuleSettings,
-    /// The alerts and series of removed rules. The next evaluation ends the alerts and marks the
-    /// series as stale.
-    pub(crate) removed: RemovedRules,
+    pub(crate) orphans: Orphans,
+    /// The series that the next evaluation marks as stale.
+    pub(crate) removed_series: RemovedSeries,
+    /// Where notifiers record their incidents. A manager's state file saves them.
+    #[cfg_attr(not(feature = "notify"), allow(dead_code, reason = "only a notifier reads this"))]
+    pub(crate) ledgers: Arc<Ledgers>,
     /// Limits the total memory of the rules' bindings.
     binding_budget: BindingBudget,
     /// The total number of rule evaluations, including those of removed rules.
@@ -252,7 +265,9 @@ impl Rules {
             silences: Silences::default(),
             recorded: Recorded::default(),
             settings,
-            removed: RemovedRules::default(),
+            orphans: Orphans::default(),
+            removed_series: RemovedSeries::new(),
+            ledgers: Arc::default(),
             binding_budget: BindingBudget::default(),
             evaluations: 0,
             last_time_ms: None,
@@ -312,13 +327,15 @@ impl Rules {
         let mut failing_outputs: HashSet<Labels> =
             failing.map(|(_, rule, _)| rule.common_labels()).collect();
 
-        let Rules { groups, silences, recorded, settings, removed, binding_budget, .. } = self;
+        let Rules { groups, silences, recorded, settings, orphans, binding_budget, .. } = self;
         let states = groups.iter().flat_map(|group| &group.rules);
         binding_budget.recount(states.map(|state| &state.bindings));
         let overlay = Overlay { recorded, base: source };
         let bind = bind.map(|base| Layers { recorded: &*recorded, base });
         let mut evaluation = Evaluation::default();
-        removed.end_alerts(now_ms, silences, &mut evaluation);
+        orphans.end_alerts(now_ms, silences, &mut evaluation);
+        let mut ending = EndingSeries::new(std::mem::take(&mut self.removed_series), groups);
+        let mut text_budget = TextBudget::new(groups);
 
         let elapsed = || settings.query.clock.elapsed();
         for group_state in &mut *groups {
@@ -363,14 +380,16 @@ impl Rules {
                     evidence: evidence.as_ref(),
                 };
                 let started = elapsed();
-                let result = context.evaluate(rule, state, binding_inputs, binding_budget);
+                let result = text_budget.with_allowance(state, |state, allowance| {
+                    context.evaluate(rule, state, binding_inputs, binding_budget, allowance)
+                });
                 state.has_no_data = rule.is_alert && tracked.found_no_data();
                 if reads_failing || result.is_err() {
                     failing_outputs.insert(rule.common_labels());
                 }
 
                 let error = match &result {
-                    Ok(output) if output.omitted == 0 => None,
+                    Ok(output) if output.omitted == 0 => output.problem.clone(),
                     Ok(output) => Some(context.limit_error(state, output.omitted)),
                     Err(error) => Some(error.clone()),
                 };
@@ -378,7 +397,7 @@ impl Rules {
                 evaluation.failures += u64::from(error.is_some());
                 state.status.record(now_ms, elapsed().saturating_sub(started), error);
 
-                let Ok(RuleOutput { samples, changes, omitted }) = result else { continue };
+                let Ok(RuleOutput { samples, changes, omitted, .. }) = result else { continue };
                 state.omitted_alerts = omitted;
                 state.status.series = samples.len();
                 for (from, alert) in changes {
@@ -387,6 +406,7 @@ impl Rules {
                 }
                 let stale = replace_series(&mut state.last_series, &samples);
                 evaluation.record(recorded, query_time_ms, samples, stale);
+                evaluation.end_removed(recorded, now_ms, ending.take_after(rule));
             }
             group_state.last_evaluation = Some((now_ms, elapsed().saturating_sub(group_started)));
         }
@@ -394,7 +414,7 @@ impl Rules {
         if evaluation.groups > 0 {
             annotate(groups, &mut evaluation.transitions, source, now_ms, &settings.query);
         }
-        evaluation.record(recorded, now_ms, Samples::new(), removed.take_ended_series(groups));
+        evaluation.end_removed(recorded, now_ms, ending.into_rest(groups));
         recorded.write().expire(now_ms, duration_to_ms(settings.recorded_retention));
         self.check_metrics(now_ms, source);
         evaluation

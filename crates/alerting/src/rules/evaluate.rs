@@ -6,6 +6,7 @@ use super::confirmation::Evidence;
 use super::engine::{RuleSettings, RuleState};
 use super::file::Rule;
 use super::template::{Template, TemplateInputs};
+use super::text_budget::TextAllowance;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer_query::bound::Inputs;
@@ -49,6 +50,8 @@ pub(crate) struct RuleOutput {
     pub(crate) changes: StateChanges,
     /// The number of alerts that were omitted because of the limit.
     pub(crate) omitted: usize,
+    /// Describes anything else that the result lacks.
+    pub(crate) problem: Option<String>,
 }
 
 impl RuleContext<'_> {
@@ -62,10 +65,11 @@ impl RuleContext<'_> {
         state: &mut RuleState,
         binding_inputs: Option<Inputs<'_>>,
         budget: &mut BindingBudget,
+        allowance: &mut TextAllowance,
     ) -> Result<RuleOutput, String> {
         // Alerts that were read from another process's history take the place of the query result.
         if let Some(stored) = &rule.stored {
-            self.load_stored(rule, stored, &mut state.alerts);
+            self.load_stored(rule, stored, &mut state.alerts, allowance);
             return Ok(RuleOutput::default());
         }
         let results = match binding_inputs {
@@ -75,7 +79,7 @@ impl RuleContext<'_> {
             None => self.query_at(&rule.query, self.query_time_ms)?,
         };
         if rule.is_alert {
-            return self.update_alerts(rule, state, results);
+            return self.update_alerts(rule, state, results, allowance);
         }
 
         let Some(series) = state.output_labels.series(rule, &results) else {
@@ -104,17 +108,13 @@ impl RuleContext<'_> {
         rule: &Rule,
         state: &mut RuleState,
         results: Vec<InstantSample>,
+        allowance: &mut TextAllowance,
     ) -> Result<RuleOutput, String> {
         let alerts = &mut state.alerts;
         let mut current_alerts = BTreeMap::new();
         for sample in results {
-            let expand = |template: &Template| self.expand(template, rule, &sample);
-            let labels = self.alert_labels(rule, &sample);
-            let annotations = rule.annotations.iter();
-            let annotations = annotations.map(|(name, template)| (name.as_str(), expand(template)));
-            let annotations = Labels::new(annotations);
-            let value = sample.value.as_float().unwrap_or(0.0);
-            if current_alerts.insert(labels, (annotations, value)).is_some() {
+            let labels = self.alert_labels(rule, &sample, allowance)?;
+            if current_alerts.insert(labels, sample).is_some() {
                 return Err(DUPLICATE_LABELS_ERROR.to_owned() + "alert labels");
             }
         }
@@ -141,6 +141,14 @@ impl RuleContext<'_> {
         let unconfirmed = self.unconfirmed(rule, &Vec::from_iter(alerts.values().filter(is_due)));
         let is_confirmed = |alert: &Alert| !unconfirmed.contains(&alert.labels);
         let max_alerts = self.max_alerts();
+        let mut problem = None;
+        let annotate = |sample: &InstantSample| {
+            let expand = |template: &Template| self.expand(template, rule, sample);
+            allowance.annotations(&rule.annotations, expand).unwrap_or_else(|error| {
+                problem = Some(error);
+                Labels::empty()
+            })
+        };
         let (changes, omitted) = alert::advance(
             alerts,
             current_alerts,
@@ -149,6 +157,7 @@ impl RuleContext<'_> {
             max_alerts,
             has_cleared,
             is_confirmed,
+            annotate,
         );
 
         let mut samples = Vec::new();
@@ -166,7 +175,7 @@ impl RuleContext<'_> {
             samples.push((labels.with("alertstate", alert.state.as_str()), Sample::Float(1.0)));
             samples.push((base.with(METRIC_NAME, ALERTS_FOR_STATE), Sample::Float(active_at_secs)));
         }
-        Ok(RuleOutput { samples, changes, omitted })
+        Ok(RuleOutput { samples, changes, omitted, problem })
     }
 
     /// Returns the error of a rule that has omitted alerts.
@@ -186,12 +195,18 @@ impl RuleContext<'_> {
     }
 
     /// Returns the labels of the alert for one result of `rule`.
-    pub(crate) fn alert_labels(&self, rule: &Rule, sample: &InstantSample) -> Labels {
+    pub(crate) fn alert_labels(
+        &self,
+        rule: &Rule,
+        sample: &InstantSample,
+        allowance: &mut TextAllowance,
+    ) -> Result<Labels, String> {
         let mut labels = sample.labels.without_name();
-        for (name, template) in &rule.labels {
-            labels = labels.with(name, &self.expand(template, rule, sample));
+        let expand = |template: &Template| self.expand(template, rule, sample);
+        for (name, value) in allowance.labels(&rule.labels, expand)? {
+            labels = labels.with(name, &value);
         }
-        labels.with("alertname", &rule.name)
+        Ok(labels.with("alertname", &rule.name))
     }
 
     /// Expands a label or annotation template for one result of `rule`.

@@ -1,71 +1,123 @@
 //! Replaces the rules when files are reloaded, without interrupting their alerts.
 //!
-//! As in Prometheus, a rule with the same file, group, name and labels keeps its alerts and its
-//! status, whatever else changed. If several rules are equal in these respects, the old and new
-//! ones are paired in order. If a rule was removed, the next evaluation resolves its alerts and
-//! marks its series as stale.
+//! A rule with the same file, group, name, labels and expression keeps its state. The alerts of any
+//! other rule become [orphans](super::orphans), and its series end unless another rule records
+//! them.
 
-use super::alert::{Alert, AlertState};
-use super::engine::{Evaluation, GroupState, RuleState, Rules};
+use super::engine::{GroupState, RuleState, Rules};
+use super::evaluate::duration_to_ms;
 use super::file::{Rule, RuleFile};
-use super::silence::Silences;
+use super::orphans::{Origin, Orphan, Position};
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::mem;
 use tachometer_query::Labels;
 
-/// The alerts and series of removed rules, which the next evaluation ends.
-#[derive(Debug, Default)]
-pub(crate) struct RemovedRules {
-    /// The pending and firing alerts, each with the names of its group and rule.
-    alerts: Vec<(String, String, Alert)>,
-    series: HashSet<Labels>,
+/// The series of removed rules, each with the `query_offset` of its group in milliseconds.
+pub(crate) type RemovedSeries = Vec<(Labels, i64)>;
+
+/// Decides when the series of removed rules end, during the first evaluation after a reload.
+///
+/// If a recording rule's labels were edited, its old series end as soon as it has recorded the new
+/// ones. Other rules therefore never see both, or neither.
+#[derive(Default)]
+pub(crate) struct EndingSeries {
+    /// The series that no rule can record, by metric name.
+    superseded: HashMap<String, RemovedSeries>,
+    /// The series that a rule may record again.
+    uncertain: RemovedSeries,
 }
 
-/// Identifies a rule across reloads: whether it is an alerting rule, its name, and its unexpanded
-/// labels.
-fn identity(rule: &Rule) -> (bool, &str, Vec<(&str, &str)>) {
-    (rule.is_alert(), rule.name(), rule.labels().collect())
-}
-
-impl RemovedRules {
-    fn add_rule(&mut self, group: &str, rule: &str, state: RuleState) {
-        let alerts = state.alerts.into_values().filter(Alert::is_active);
-        self.alerts.extend(alerts.map(|alert| (group.to_owned(), rule.to_owned(), alert)));
-        self.series.extend(state.last_series.iter().cloned());
-    }
-
-    /// Reports the firing alerts as resolved, and the pending alerts as inactive.
-    pub(crate) fn end_alerts(&mut self, now_ms: i64, silences: &Silences, out: &mut Evaluation) {
-        for (group, rule, mut alert) in mem::take(&mut self.alerts) {
-            let from = alert.state;
-            if from == AlertState::Firing {
-                alert.state = AlertState::Resolved;
-                alert.resolved_at_ms = Some(now_ms);
-            } else {
-                alert.state = AlertState::Inactive;
-            }
-            out.push_transition(now_ms, group, rule, from, alert, silences);
+impl EndingSeries {
+    pub(crate) fn new(series: RemovedSeries, groups: &[GroupState]) -> EndingSeries {
+        let mut ending = EndingSeries::default();
+        if series.is_empty() {
+            return ending;
         }
+        let mut recording_rules = HashMap::<&str, Vec<&Rule>>::new();
+        for rule in groups.iter().flat_map(|group| &group.group.rules) {
+            if !rule.is_alert {
+                recording_rules.entry(&rule.name).or_default().push(rule);
+            }
+        }
+        // Duplicate rules have the same series, which end only once.
+        for (labels, offset_ms) in HashMap::<Labels, i64>::from_iter(series) {
+            let name = labels.metric().unwrap_or_default();
+            let has_label = |(name, value): (&str, &str)| labels.get(name).unwrap_or("") == value;
+            let series = match recording_rules.get(name) {
+                Some(rules) if !rules.iter().any(|rule| rule.labels().all(has_label)) => {
+                    ending.superseded.entry(name.to_owned()).or_default()
+                }
+                _ => &mut ending.uncertain,
+            };
+            series.push((labels, offset_ms));
+        }
+        ending
     }
 
-    /// Takes the series of the removed rules, and returns those that no rule in `groups` records.
-    pub(crate) fn take_ended_series(&mut self, groups: &[GroupState]) -> Vec<Labels> {
-        let mut series = mem::take(&mut self.series);
+    /// Takes the series that end once `rule` has been evaluated.
+    pub(crate) fn take_after(&mut self, rule: &Rule) -> RemovedSeries {
+        self.superseded.remove(&rule.name).unwrap_or_default()
+    }
+
+    /// Returns the remaining series that no rule in `groups` records.
+    pub(crate) fn into_rest(self, groups: &[GroupState]) -> RemovedSeries {
+        let mut series = self.uncertain;
         if !series.is_empty() {
             let rules = groups.iter().flat_map(|group| &group.rules);
             let recorded: HashSet<_> = rules.flat_map(|state| &*state.last_series).collect();
-            series.retain(|labels| !recorded.contains(labels));
+            series.retain(|(labels, _)| !recorded.contains(labels));
         }
-        series.into_iter().collect()
+        series.extend(self.superseded.into_values().flatten());
+        series
     }
+}
+
+/// Returns each rule of `groups` with its position.
+fn rules_of(groups: &[GroupState]) -> impl Iterator<Item = (Position, &GroupState, &Rule)> {
+    groups.iter().enumerate().flat_map(|(group_index, group)| {
+        let rules = group.group.rules.iter().enumerate();
+        rules.map(move |(index, rule)| ((group_index, index), group, rule))
+    })
+}
+
+/// Returns the position in `new` of each rule in `old` that has the same file, group, name and
+/// labels there. Rules with the same expression are paired first, and then the others, in order.
+fn successors(old: &[GroupState], new: &[GroupState]) -> HashMap<Position, Position> {
+    fn key<'a>(group: &'a GroupState, rule: &'a Rule, with_expr: bool) -> (bool, Vec<&'a str>) {
+        let expr = if with_expr { rule.query.text() } else { "" };
+        let texts = [group.file.as_str(), group.group.name(), rule.name(), expr];
+        let labels = rule.labels().flat_map(|(name, value)| [name, value]);
+        (rule.is_alert, texts.into_iter().chain(labels).collect())
+    }
+
+    let mut successors = HashMap::new();
+    for with_expr in [true, false] {
+        let paired: HashSet<Position> = successors.values().copied().collect();
+        let mut free = HashMap::<_, VecDeque<Position>>::new();
+        for (position, group, rule) in rules_of(new) {
+            if !paired.contains(&position) {
+                free.entry(key(group, rule, with_expr)).or_default().push_back(position);
+            }
+        }
+        for (position, group, rule) in rules_of(old) {
+            if !successors.contains_key(&position) {
+                let found =
+                    free.get_mut(&key(group, rule, with_expr)).and_then(VecDeque::pop_front);
+                successors.extend(found.map(|successor| (position, successor)));
+            }
+        }
+    }
+    successors
 }
 
 impl Rules {
     /// Replaces all rules with those in `files`.
     ///
-    /// A rule with the same file, group, name and labels keeps its alerts and its status, even if
-    /// its expression changed. For removed rules, the next evaluation reports firing alerts as
-    /// resolved and pending alerts as inactive, and marks their series as stale. Silences are kept.
+    /// An alert continues if any of the new rules has its name and can produce its labels, even if
+    /// that rule was edited or is in another file or group. For removed rules, the next evaluation
+    /// reports firing alerts as resolved and pending alerts as inactive, and marks their series as
+    /// stale. A rule with the same file, group, name and labels keeps its status. Silences are
+    /// kept.
     ///
     /// ```
     /// # use tachometer::{Engine, History, Registry};
@@ -83,33 +135,48 @@ impl Rules {
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     pub fn replace(&mut self, files: impl IntoIterator<Item = RuleFile>) {
-        let old_groups =
-            mem::replace(&mut self.groups, GroupState::from_files(files, &self.settings));
-        for old in old_groups {
-            let is_same_group =
-                |new: &&mut GroupState| new.file == old.file && new.group.name == old.group.name;
-            // The indices of the new rules that are not yet paired with an old rule, by identity.
-            let mut indices: HashMap<_, VecDeque<usize>> = HashMap::new();
-            let mut new_states: &mut [RuleState] = &mut [];
-            if let Some(new) = self.groups.iter_mut().find(is_same_group) {
-                new.interval_number = old.interval_number;
-                new.last_evaluation = old.last_evaluation;
-                for (index, rule) in new.group.rules.iter().enumerate() {
-                    indices.entry(identity(rule)).or_default().push_back(index);
+        let new_groups = GroupState::from_files(files, &self.settings);
+        let old_groups = mem::replace(&mut self.groups, new_groups);
+        let successors = successors(&old_groups, &self.groups);
+        let mut unchanged = HashSet::new();
+        for (group_index, mut old) in old_groups.into_iter().enumerate() {
+            let mut kept = Vec::new();
+            for (index, mut state) in mem::take(&mut old.rules).into_iter().enumerate() {
+                let successor = successors.get(&(group_index, index)).copied();
+                let has_same_expr = |&(group, new_index): &Position| {
+                    let new_rule = &self.groups[group].group.rules[new_index];
+                    new_rule.query.text() == old.group.rules[index].query.text()
+                };
+                if let Some(position) = successor.filter(has_same_expr) {
+                    unchanged.insert(position);
+                } else if !state.alerts.is_empty() {
+                    self.orphans.0.push(Orphan {
+                        origin: Origin::new(&old, index),
+                        alerts: mem::take(&mut state.alerts),
+                        restored_ms: state.restored_ms,
+                        wait_until_ms: None,
+                    });
                 }
-                new_states = &mut new.rules;
-            }
 
-            for (rule, state) in old.group.rules.iter().zip(old.rules) {
-                if let Some(index) = indices.get_mut(&identity(rule)).and_then(VecDeque::pop_front)
-                {
+                if let Some((group, new_index)) = successor {
                     // Reset the state that depends on the expression, which may have changed.
                     let (metrics, bindings) = Default::default();
-                    new_states[index] = RuleState { metrics, bindings, ..state };
+                    self.groups[group].rules[new_index] = RuleState { metrics, bindings, ..state };
+                    kept.push(group);
                 } else {
-                    self.removed.add_rule(&old.group.name, &rule.name, state);
+                    let offset_ms = duration_to_ms(old.group.query_offset());
+                    let series = state.last_series.iter();
+                    self.removed_series.extend(series.map(|labels| (labels.clone(), offset_ms)));
                 }
             }
+
+            if let Some(&group) = kept.first() {
+                let new = &mut self.groups[group];
+                new.last_evaluation = old.last_evaluation;
+                // A group with a new rule is due at once, because that rule may replace another.
+                new.interval_number = old.interval_number.filter(|_| kept.len() == new.rules.len());
+            }
         }
+        self.orphans.place(&mut self.groups, unchanged);
     }
 }

@@ -2,11 +2,12 @@
 //! in any serde format.
 
 use super::alert::{Alert, AlertState};
-use super::engine::{GroupState, Rules};
+use super::engine::Rules;
 use super::evaluate::duration_to_ms;
+use super::orphans::{Origin, Orphan, Orphans};
 use super::silence::Silence;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use tachometer_query::{Labels, MatchOp, Matcher};
 use tachometer_support::limits::{HISTORY_GAP, RULE_OUTAGE_TOLERANCE};
 
@@ -26,7 +27,7 @@ pub struct RulesState {
 struct SavedAlert {
     file: String,
     group: String,
-    /// The rule's index in the group. `rule` and `expr` verify that it is still the same rule.
+    /// The rule's index in the group.
     #[serde(rename = "number")]
     index: usize,
     rule: String,
@@ -59,7 +60,7 @@ struct SavedSilence {
 pub struct Restored {
     /// The number of alerts restored.
     pub alerts: usize,
-    /// The number of alerts discarded because their rule was removed or the state is too old.
+    /// The number of alerts not restored, because the state is too old or their rule is not loaded.
     pub forgotten: usize,
     /// The number of unexpired silences restored.
     pub silences: usize,
@@ -74,7 +75,7 @@ fn to_map(labels: &Labels) -> BTreeMap<String, String> {
 ///
 /// A negative `elapsed_ms` means that the clock was set back. All of the alert's times then move
 /// back by the same amount, so that their ages stay the same.
-fn adjust_for_gap(alert: &mut Alert, elapsed_ms: i64) {
+pub(crate) fn adjust_for_gap(alert: &mut Alert, elapsed_ms: i64) {
     if elapsed_ms < 0 || alert.state == AlertState::Pending {
         alert.active_at_ms = alert.active_at_ms.saturating_add(elapsed_ms);
     }
@@ -88,24 +89,32 @@ impl Rules {
     /// Captures the current alerts and silences.
     pub fn state(&self, now_ms: i64) -> RulesState {
         let mut alerts = Vec::new();
-        for GroupState { file, group, rules, .. } in &self.groups {
-            for (index, (rule, state)) in group.rules.iter().zip(rules).enumerate() {
-                alerts.extend(state.alerts.values().map(|alert| SavedAlert {
-                    file: file.clone(),
-                    group: group.name.clone(),
-                    index,
-                    rule: rule.name.clone(),
-                    expr: rule.query.text().to_owned(),
-                    labels: to_map(&alert.labels),
-                    annotations: to_map(&alert.annotations),
-                    state: alert.state,
-                    value_bits: alert.value.to_bits(),
-                    active_at_ms: alert.active_at_ms,
-                    fired_at_ms: alert.fired_at_ms,
-                    resolved_at_ms: alert.resolved_at_ms,
-                    keep_firing_since_ms: alert.keep_firing_since_ms,
-                }));
+        let mut save = |origin: &Origin, rule_alerts: &BTreeMap<Labels, Alert>| {
+            alerts.extend(rule_alerts.values().map(|alert| SavedAlert {
+                file: origin.file.clone(),
+                group: origin.group.clone(),
+                index: origin.index,
+                rule: origin.rule.clone(),
+                expr: origin.expr.clone(),
+                labels: to_map(&alert.labels),
+                annotations: to_map(&alert.annotations),
+                state: alert.state,
+                value_bits: alert.value.to_bits(),
+                active_at_ms: alert.active_at_ms,
+                fired_at_ms: alert.fired_at_ms,
+                resolved_at_ms: alert.resolved_at_ms,
+                keep_firing_since_ms: alert.keep_firing_since_ms,
+            }));
+        };
+        for group in &self.groups {
+            for (index, state) in group.rules.iter().enumerate() {
+                if !state.alerts.is_empty() {
+                    save(&Origin::new(group, index), &state.alerts);
+                }
             }
+        }
+        for orphan in &self.orphans.0 {
+            save(&orphan.origin, &orphan.alerts);
         }
 
         let save_matcher =
@@ -128,16 +137,16 @@ impl Rules {
     /// Firing alerts keep firing until an evaluation observes that their condition has cleared. For
     /// pending alerts, the downtime does not count towards `for`. If the state is older than
     /// [`RULE_OUTAGE_TOLERANCE`], only the silences are restored.
+    ///
+    /// Alerts find their rules as in [`Rules::replace`]. An alert whose rule is not loaded waits
+    /// for it, also for [`RULE_OUTAGE_TOLERANCE`], and then ends as if the rule had been removed.
     pub fn restore(&mut self, state: RulesState, now_ms: i64) -> Restored {
         let mut restored = Restored::default();
         let downtime_ms = now_ms.saturating_sub(state.saved_at_ms);
-        for saved in state.alerts {
-            let is_recent = downtime_ms <= duration_to_ms(RULE_OUTAGE_TOLERANCE);
-            let indices = if is_recent { self.find_rule(&saved) } else { None };
-            let Some((group, rule)) = indices else {
-                restored.forgotten += 1;
-                continue;
-            };
+        let tolerance_ms = duration_to_ms(RULE_OUTAGE_TOLERANCE);
+        let saved_count = state.alerts.len();
+        let mut by_origin = BTreeMap::<Origin, BTreeMap<Labels, Alert>>::new();
+        for saved in state.alerts.into_iter().filter(|_| downtime_ms <= tolerance_ms) {
             let mut alert = Alert {
                 labels: Labels::new(saved.labels),
                 annotations: Labels::new(saved.annotations),
@@ -149,11 +158,19 @@ impl Rules {
                 keep_firing_since_ms: saved.keep_firing_since_ms,
             };
             adjust_for_gap(&mut alert, downtime_ms);
-            let state = &mut self.groups[group].rules[rule];
-            state.restored_ms = Some(now_ms);
-            state.alerts.entry(alert.labels.clone()).or_insert(alert);
+            let SavedAlert { file, group, index, rule, expr, .. } = saved;
+            let alerts = by_origin.entry(Origin { file, group, index, rule, expr }).or_default();
+            alerts.insert(alert.labels.clone(), alert);
             restored.alerts += 1;
         }
+        let restored_ms = Some(now_ms);
+        let wait_until_ms = Some(now_ms.saturating_add(tolerance_ms));
+        let orphan = |(origin, alerts)| Orphan { origin, alerts, restored_ms, wait_until_ms };
+        let mut orphans = Orphans(by_origin.into_iter().map(orphan).collect());
+        orphans.place(&mut self.groups, HashSet::new());
+        restored.alerts -= orphans.0.iter().map(|orphan| orphan.alerts.len()).sum::<usize>();
+        restored.forgotten = saved_count - restored.alerts;
+        self.orphans.0.extend(orphans.0);
 
         self.silences.last_id = self.silences.last_id.max(state.last_silence_id);
         for saved in state.silences.into_iter().filter(|saved| saved.ends_ms > now_ms) {
@@ -189,22 +206,5 @@ impl Rules {
             }
             self.recorded.write().shift(elapsed_ms.min(0));
         }
-    }
-
-    /// Returns the indices of the group and rule that a saved alert belongs to.
-    ///
-    /// Among the rules with the alert's name, a rule with the same expression is preferred. If
-    /// there is none, a rule with a different expression is accepted, as in [`Rules::replace`].
-    fn find_rule(&self, saved: &SavedAlert) -> Option<(usize, usize)> {
-        let mut groups = self.groups.iter();
-        let group =
-            groups.position(|group| group.file == saved.file && group.group.name == saved.group)?;
-        let rules = &self.groups[group].group.rules;
-        let has_same_name = |index: &usize| {
-            rules.get(*index).is_some_and(|rule| rule.is_alert() && rule.name == saved.rule)
-        };
-        let candidates = || [saved.index].into_iter().chain(0..rules.len()).filter(has_same_name);
-        let exact_match = candidates().find(|index| rules[*index].query.text() == saved.expr);
-        Some((group, exact_match.or_else(|| candidates().next())?))
     }
 }

@@ -7,11 +7,14 @@
 
 use super::evaluate::{ALERTS, ALERTS_FOR_STATE, RuleContext};
 use super::file::Group;
+use super::template::Template;
+use super::text_budget::TextAllowance;
 use super::{Alert, AlertState, Rule, RuleFile};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use tachometer_query::{
-    Answer, InstantSample, Labels, METRIC_NAME, Query, QueryError, Sample, Settings, Source,
+    Answer, InstantSample, Labels, METRIC_NAME, MatchOp, Matcher, Query, QueryError, Sample,
+    Series, Settings, Source, is_stale,
 };
 
 /// An alert that was pending or firing according to a history.
@@ -22,6 +25,8 @@ pub struct StoredAlert {
     /// Pending or firing.
     pub state: AlertState,
     active_at_ms: i64,
+    /// When the alert began firing, if the history shows it as pending before.
+    fired_at_ms: Option<i64>,
     /// The time for which the history was queried, in milliseconds since the Unix epoch.
     time_ms: i64,
 }
@@ -54,12 +59,50 @@ pub fn stored_alerts(source: &dyn Source, time_ms: i64) -> Result<Vec<StoredAler
             "pending" => AlertState::Pending,
             _ => return None,
         };
-        let is_alert_label = |name: &str| name != METRIC_NAME && name != "alertstate";
-        let labels = Labels::new(sample.labels.iter().filter(|(name, _)| is_alert_label(name)));
+        let labels = alert_labels(&sample.labels);
         let active_at_ms = starts.get(&labels).copied().unwrap_or(time_ms);
-        Some(StoredAlert { labels, state, active_at_ms, time_ms })
+        Some(StoredAlert { labels, state, active_at_ms, fired_at_ms: None, time_ms })
     };
-    Ok(read(ALERTS)?.into_iter().filter_map(alert).collect())
+    let mut alerts: Vec<_> = read(ALERTS)?.into_iter().filter_map(alert).collect();
+    find_firing_times(source, time_ms, &mut alerts)?;
+    Ok(alerts)
+}
+
+/// Returns the labels of the alert that a series of `ALERTS` belongs to.
+fn alert_labels(series: &Labels) -> Labels {
+    Labels::new(series.iter().filter(|(name, _)| ![METRIC_NAME, "alertstate"].contains(name)))
+}
+
+/// Sets the time at which each firing alert fired: its first firing sample since it was last
+/// pending.
+fn find_firing_times(
+    source: &dyn Source,
+    time_ms: i64,
+    alerts: &mut [StoredAlert],
+) -> Result<(), QueryError> {
+    let from_ms = alerts.iter().map(|alert| alert.active_at_ms).min().unwrap_or(time_ms);
+    let select = |state| {
+        let name = Matcher::new(METRIC_NAME, MatchOp::Equal, ALERTS)?;
+        let matchers = [name, Matcher::new("alertstate", MatchOp::Equal, state)?];
+        let series = source.select(&matchers, from_ms.saturating_sub(1), time_ms)?.into_iter();
+        let by_alert: HashMap<_, _> =
+            series.map(|series| (alert_labels(series.labels()), series)).collect();
+        Ok::<_, QueryError>(by_alert)
+    };
+    let (pending, firing) = (select("pending")?, select("firing")?);
+    for alert in alerts.iter_mut().filter(|alert| alert.state == AlertState::Firing) {
+        let times_since = |series: Option<&Arc<dyn Series>>, from_ms: i64| {
+            let mut samples = Vec::new();
+            if let Some(series) = series {
+                series.floats(from_ms.saturating_sub(1), time_ms, &mut samples);
+            }
+            samples.into_iter().filter(|(_, value)| !is_stale(*value)).map(|(time_ms, _)| time_ms)
+        };
+        let last_pending_ms = times_since(pending.get(&alert.labels), alert.active_at_ms).max();
+        alert.fired_at_ms =
+            last_pending_ms.and_then(|since| times_since(firing.get(&alert.labels), since).min());
+    }
+    Ok(())
 }
 
 /// Returns a file whose rules report exactly `alerts`, regardless of what their expressions return.
@@ -91,6 +134,7 @@ impl RuleContext<'_> {
         rule: &Rule,
         stored: &[StoredAlert],
         alerts: &mut BTreeMap<Labels, Alert>,
+        allowance: &mut TextAllowance,
     ) {
         if !alerts.is_empty() {
             return;
@@ -98,12 +142,13 @@ impl RuleContext<'_> {
 
         // The results of the rule's expression, by query time and then by alert labels.
         let mut results: HashMap<i64, HashMap<Labels, InstantSample>> = HashMap::new();
-        for &StoredAlert { ref labels, state, active_at_ms, time_ms } in stored {
+        for &StoredAlert { ref labels, state, active_at_ms, fired_at_ms, time_ms } in stored {
             let context = RuleContext { now_ms: time_ms, query_time_ms: time_ms, ..*self };
             let results = results.entry(time_ms).or_insert_with(|| {
                 let samples = context.query_at(&rule.query, time_ms).unwrap_or_default();
-                let labelled = |sample| (context.alert_labels(rule, &sample), sample);
-                samples.into_iter().map(labelled).collect()
+                let labelled =
+                    |sample| Some((context.alert_labels(rule, &sample, allowance).ok()?, sample));
+                samples.into_iter().filter_map(labelled).collect()
             });
             // The other process may have used a different expression, so this rule may have no
             // result for the alert. The value is then NaN, and annotations that use it are omitted.
@@ -115,10 +160,11 @@ impl RuleContext<'_> {
             let templates =
                 templates.filter(|(_, template)| result.is_some() || !needs_value(template.text()));
             let sample = result.unwrap_or(&placeholder);
-            let annotations = templates
-                .map(|(name, template)| (name.as_str(), context.expand(template, rule, sample)));
+            let expand = |template: &Template| context.expand(template, rule, sample);
             let mut alert = Alert::new(labels.clone(), state, active_at_ms);
-            alert.annotations = Labels::new(annotations);
+            alert.fired_at_ms = fired_at_ms;
+            alert.annotations =
+                allowance.annotations(templates, expand).unwrap_or_else(|_| Labels::empty());
             alert.value = sample.value.as_float().unwrap_or(0.0);
             alerts.insert(labels.clone(), alert);
         }

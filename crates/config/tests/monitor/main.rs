@@ -5,6 +5,7 @@
 //! process-wide settings.
 
 mod alerts;
+mod identity;
 mod lifetime;
 mod reload;
 mod sampling;

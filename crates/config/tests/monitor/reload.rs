@@ -163,3 +163,27 @@ fn a_file_that_was_briefly_a_pipe_is_reloaded() {
     wait_until("the new rule fires", || firing_names(monitor) == ["New"]);
     monitor.stop();
 }
+
+#[test]
+fn the_series_of_an_edited_recording_rule_end_when_the_new_ones_begin() {
+    for offset in ["0s", "30s"] {
+        let file = |team: &str| {
+            let record = format!("{{record: 'node:load', expr: load, labels: {{team: {team}}}}}");
+            let alert = |name| format!("{{alert: {name}, expr: 'sum(node:load) == 10'}}");
+            let rules = [alert("Before"), record, alert("After")].join(", ");
+            format!("groups: [{{name: g, query_offset: {offset}, rules: [{rules}]}}]")
+        };
+        let (config, path) = write_config_and_rules("reload-offset", &[]);
+        fs::write(&path, file("storage")).unwrap();
+        let registry = Registry::new();
+        registry.gauge("load", "Load.").unwrap().set(10.0);
+        let (builder, clock) = manual_builder(&registry);
+        let monitor = builder.config_file(config).start().unwrap();
+        advance(&monitor, &clock, 40);
+        let initial_alerts = firing_alerts(&monitor);
+        assert_eq!(initial_alerts.len(), 2);
+        fs::write(&path, file("database")).unwrap();
+        advance(&monitor, &clock, 40);
+        assert_eq!(firing_alerts(&monitor), initial_alerts, "the sum was 10 throughout: {offset}");
+    }
+}

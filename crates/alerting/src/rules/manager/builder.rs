@@ -155,6 +155,7 @@ impl RuleManagerBuilder {
             None => None,
             Some(path) => {
                 let mut file = StateFile::new(path, &handle);
+                rules.ledgers = file.ledgers.clone();
                 let LoadResult { state, damaged } = file.acquire()?;
                 let restored = state.map(|state| rules.restore(state, now_ms)).unwrap_or_default();
                 // Write immediately, so that a problem with the file is detected at startup.

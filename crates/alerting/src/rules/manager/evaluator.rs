@@ -124,6 +124,10 @@ impl Subscriber for Evaluator {
             is_delivered &= !observer.has_lost_notifications();
         }
         let Some(file) = &self.state_file else { return is_delivered };
+        // Record what the notifiers have just delivered.
+        if file.is_out_of_date() {
+            self.save_state();
+        }
         is_delivered && file.write_status.last_error().is_none()
     }
 }

@@ -9,11 +9,12 @@
 //! of file, loading fails and that file is left unchanged.
 
 use crate::rules::evaluate::duration_to_ms;
+use crate::rules::incidents::{Ledgers, SavedIncident};
 use crate::rules::{Restored, RulesState};
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read as _, Write as _};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use tachometer_engine::Error;
 use tachometer_engine::diagnostics::Part;
@@ -42,6 +43,9 @@ struct Content<S> {
     format: String,
     version: u32,
     state: S,
+    /// The incidents of each notifier. Earlier releases neither write nor read this field.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    incidents: Vec<Vec<SavedIncident>>,
 }
 
 /// The version field of a file. It is parsed on its own first, so that a file in a later format is
@@ -59,6 +63,8 @@ pub(super) struct StateFile {
     pub(super) state_at_startup: SavedState,
     /// Holds and reports the current problem with the file, if any.
     pub(super) write_status: Arc<WriteStatus>,
+    /// The notifiers' incidents, which are loaded and written together with the state.
+    pub(super) ledgers: Arc<Ledgers>,
     ownership: Mutex<Ownership>,
     schedule: Mutex<WriteSchedule>,
 }
@@ -121,8 +127,8 @@ fn too_large_message() -> String {
 impl StateFile {
     pub(super) fn new(path: PathBuf, engine: &EngineHandle) -> StateFile {
         let write_status = WriteStatus::new("the rule state", &path, engine, Part::Rules);
-        let (state_at_startup, ownership, schedule) = Default::default();
-        StateFile { path, state_at_startup, write_status, ownership, schedule }
+        let (state_at_startup, ledgers, ownership, schedule) = Default::default();
+        StateFile { path, state_at_startup, write_status, ledgers, ownership, schedule }
     }
 
     /// Tries to lock the file, and returns its saved state or a description of its damage. Reads
@@ -140,11 +146,8 @@ impl StateFile {
         let is_busy =
             write_lock.as_ref().is_err_and(|error| error.kind() == ErrorKind::ResourceBusy);
         // A file that cannot be written may still be readable.
-        let loaded = if ownership.was_read || is_busy {
-            Ok(LoadResult::default())
-        } else {
-            StateFile::load(&self.path)
-        };
+        let loaded =
+            if ownership.was_read || is_busy { Ok(LoadResult::default()) } else { self.load() };
         match (loaded, write_lock) {
             (Ok(loaded), write_lock) => {
                 self.write_status.set(write_lock.as_ref().err().map(with_advice));
@@ -172,7 +175,8 @@ impl StateFile {
 
     /// Reads the state. A damaged file is renamed, and the result describes the damage and the new
     /// name.
-    fn load(path: &Path) -> Result<LoadResult, LoadError> {
+    fn load(&self) -> Result<LoadResult, LoadError> {
+        let path = &self.path;
         // Check the type before opening, because opening a named pipe would block.
         let metadata = match fs::metadata(path) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(LoadResult::default()),
@@ -200,7 +204,10 @@ impl StateFile {
             too_large_message()
         } else {
             match serde_json::from_slice::<Content<RulesState>>(&bytes) {
-                Ok(content) => return Ok(LoadResult { state: Some(content.state), damaged: None }),
+                Ok(Content { state, incidents, .. }) => {
+                    self.ledgers.restore(incidents);
+                    return Ok(LoadResult { state: Some(state), damaged: None });
+                }
                 Err(error) => error.to_string(),
             }
         };
@@ -215,20 +222,29 @@ impl StateFile {
         self.schedule.lock().has_changed = true;
     }
 
+    /// Whether anything has changed since the last successful write.
+    pub(super) fn is_out_of_date(&self) -> bool {
+        let mut schedule = self.schedule.lock();
+        schedule.has_changed |= self.ledgers.take_changed();
+        schedule.has_changed
+    }
+
     /// Whether a write is due. While alerts are active, the file is refreshed periodically,
     /// because a restarted process computes its downtime from the time saved in the file.
     pub(super) fn is_due(&self, now_ms: i64, has_active_alerts: bool) -> bool {
+        let has_changed = self.is_out_of_date();
         let schedule = self.schedule.lock();
         let Some(last_attempt_ms) = schedule.last_attempt_ms else { return true };
         let elapsed_ms = now_ms.saturating_sub(last_attempt_ms);
         // A clock that steps back must not prevent writes.
         let has_elapsed = |period| !(0..duration_to_ms(period)).contains(&elapsed_ms);
-        (schedule.has_changed && has_elapsed(RULE_STATE_PERIOD))
+        (has_changed && has_elapsed(RULE_STATE_PERIOD))
             || (has_active_alerts && has_elapsed(RULE_STATE_REFRESH))
     }
 
     /// Writes the state, and returns `true` on success. A failure leaves the previous file intact.
     pub(super) fn write(&self, state: &RulesState, now_ms: i64) -> bool {
+        self.ledgers.take_changed();
         *self.schedule.lock() = WriteSchedule { has_changed: false, last_attempt_ms: Some(now_ms) };
         let ownership = self.ownership.lock();
         if ownership.write_lock.is_some() {
@@ -243,7 +259,8 @@ impl StateFile {
     }
 
     fn replace_file(&self, state: &RulesState) -> io::Result<()> {
-        let content = Content { format: "tachometer-rules".to_owned(), version: VERSION, state };
+        let (format, incidents) = ("tachometer-rules".to_owned(), self.ledgers.save());
+        let content = Content { format, version: VERSION, state, incidents };
         let bytes = serde_json::to_vec(&content)?;
         if bytes.len() > MAX_RULE_STATE_BYTES {
             return Err(io::Error::new(ErrorKind::FileTooLarge, too_large_message()));

@@ -303,3 +303,42 @@ fn templates_are_limited_in_memory() {
         assert!(text.contains("more than") && text.contains("bytes"), "{template}: {text}");
     }
 }
+
+#[test]
+fn the_text_of_all_alerts_of_a_rule_is_limited() {
+    let many = (0..1_200).fold(MemorySource::default(), |memory, index| {
+        memory.with(&[("__name__", "many"), ("i", &index.to_string())], &[(0, 1.0)])
+    });
+    // 1,200 texts of 60,000 bytes exceed 64 MiB. Alerts still fire without their annotations.
+    for (field, firing_count) in [("annotations", 1_200), ("labels", 0)] {
+        let text = "x".repeat(60_000);
+        let mut rules = rules(&format!(
+            "groups: [{{name: g, rules: [{{alert: A, expr: many, {field}: {{a: {text}}}}}]}}]"
+        ));
+        assert_eq!(rules.evaluate(5_000, &many).failures, 1);
+        let error = rules.status().next().unwrap().2[0].last_error.clone().unwrap();
+        assert!(error.contains(field) && error.contains("memory"), "{error}");
+        assert_eq!(rules.count(AlertState::Firing), firing_count);
+    }
+}
+
+#[test]
+fn a_stored_alert_fires_from_the_end_of_its_pending_time() {
+    use tachometer_alerting::rules::status::{file_of_stored_alerts, stored_alerts};
+    let mut original = rules(DOWN);
+    let mut series = std::collections::BTreeMap::<_, Vec<_>>::new();
+    for second in 0..=30 {
+        for (labels, time_ms, value) in original.evaluate(second * 1_000, &history()).recorded {
+            series.entry(labels).or_default().push((time_ms, value.as_float().unwrap()));
+        }
+    }
+    let stored = series.iter().fold(history(), |memory, (labels, samples)| {
+        memory.with(&Vec::from_iter(labels.iter()), samples)
+    });
+    let definitions = [RuleFile::parse("rules.yml", DOWN).unwrap()];
+    let file = file_of_stored_alerts("r", &stored_alerts(&stored, 30_000).unwrap(), &definitions);
+    let mut opened = Rules::new([file], RuleSettings::default());
+    opened.evaluate(30_000, &stored);
+    let times = opened.alerts().map(|(.., alert)| (alert.active_at_ms, alert.fired_at_ms));
+    assert_eq!(Vec::from_iter(times), [(10_000, Some(20_000))]);
+}

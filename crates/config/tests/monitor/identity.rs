@@ -1,0 +1,284 @@
+//! An alert has one identity through reloads and restarts, as its receivers see it.
+
+use super::{advance, config_file};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::mpsc::channel;
+use std::time::Duration;
+use tachometer::config::Config;
+use tachometer::declare::{Alert, Bound};
+use tachometer::notify::Callback;
+use tachometer::rules::AlertState::{Firing, Inactive, Resolved};
+use tachometer::{Gauge, ManualClock, Monitor, MonitorBuilder, Registry};
+use test_support::push::fake::{FakeServer, send_text};
+use test_support::random::Random;
+
+/// Writes a configuration with a state file, a webhook and `settings`.
+fn config_with_webhook(test: &str, hook: &FakeServer, settings: &str) -> PathBuf {
+    let config = config_file(test, "");
+    let (state, url) = (config.with_file_name("state.json"), hook.url());
+    let text = format!(
+        "push.flush_within = '2m'\n[rules]\nstate_file = {state:?}\n{settings}\n\
+         [notify.hook]\ntype = 'webhook'\nurls = ['{url}']"
+    );
+    fs::write(&config, text).unwrap();
+    config
+}
+
+fn new_clock() -> ManualClock {
+    ManualClock::at(Duration::from_secs(1_700_000_000))
+}
+
+/// Returns the builder for one run of a program. Like a process ID, `instance` differs in each run.
+fn builder(config: &Path, clock: &ManualClock, run: u32) -> MonitorBuilder {
+    let builder = Monitor::builder().registry(&Registry::new()).process_metrics(false);
+    let (config, mut shared) = Config::load_all(Some(config)).unwrap();
+    shared.external_labels.insert("instance".to_owned(), format!("run-{run}"));
+    builder.manual(clock).config(config, shared)
+}
+
+/// Replays the webhook's messages. Returns the statuses that each alert went through, by its name
+/// and severity. Panics if a message reports nothing new, or changes an incident's identity.
+fn incidents(hook: &FakeServer) -> BTreeMap<String, Vec<String>> {
+    let mut statuses = BTreeMap::<_, Vec<_>>::new();
+    let mut open = BTreeMap::new();
+    for request in hook.requests() {
+        let body: Value = serde_json::from_str(&request.body).unwrap();
+        let mut has_news = false;
+        for alert in body["alerts"].as_array().unwrap() {
+            let label = |name: &str| alert["labels"][name].as_str().unwrap_or_default();
+            let name = format!("{}{}", label("alertname"), label("severity"));
+            let identity =
+                [&alert["fingerprint"], &alert["startsAt"], &body["groupKey"]].map(Value::clone);
+            let status = alert["status"].as_str().unwrap();
+            if status == "resolved" {
+                assert_eq!(open.remove(&name), Some(identity), "{body}");
+            } else if let Some(known) = open.insert(name.clone(), identity.clone()) {
+                assert_eq!(known, identity, "{body}");
+                continue;
+            }
+            has_news = true;
+            statuses.entry(name).or_default().push(status.to_owned());
+        }
+        assert!(has_news, "a message is repeated: {body}");
+    }
+    statuses
+}
+
+/// The name, severity, gauge and threshold of each alert. Three alerts share a name.
+const ALERTS: [(&str, &str, &str, u64); 4] = [
+    ("Disk", "warning", "disk", 1),
+    ("Disk", "critical", "disk", 2),
+    ("Disk", "", "disk", 1),
+    ("Load", "", "load", 1),
+];
+
+/// One of the rules for an entry of [`ALERTS`]. The other fields do not change what it means.
+#[derive(Clone, Copy)]
+struct Definition {
+    alert: usize,
+    file: u64,
+    group: u64,
+    spelling: u64,
+}
+
+fn write_rules(config: &Path, definitions: &[Definition]) {
+    for file in 0..3 {
+        let mut text = "groups:\n".to_owned();
+        for group in 0..2 {
+            let rules = definitions.iter().filter(|rule| (rule.file, rule.group) == (file, group));
+            let rules = rules.map(|&Definition { alert, spelling, .. }| {
+                let (name, severity, gauge, threshold) = ALERTS[alert];
+                let expr = format!("{gauge} > {}.{}", threshold - 1, 5 + spelling % 3);
+                let hold = 5 + 5 * (spelling % 2);
+                let labels = if severity.is_empty() {
+                    String::new()
+                } else {
+                    format!("severity: {severity}")
+                };
+                format!(
+                    "{{alert: {name}, expr: 'max({expr})', for: {hold}s, labels: {{{labels}}}}}"
+                )
+            });
+            text +=
+                &format!("- {{name: g{group}, rules: [{}]}}\n", Vec::from_iter(rules).join(","));
+        }
+        fs::write(config.with_file_name(format!("{file}.yml")), text).unwrap();
+    }
+}
+
+/// Edits, reorders, duplicates or moves a rule, or removes a duplicate.
+fn rearrange(definitions: &mut Vec<Definition>, random: &mut Random) {
+    let index = random.below(definitions.len() as u64) as usize;
+    let old = definitions[index];
+    let moved = Definition { file: random.below(3), group: random.below(2), ..old };
+    match random.below(6) {
+        0 => definitions[index].spelling = random.below(6),
+        1 => definitions.swap(0, index),
+        2 => definitions[index] = moved,
+        3 => definitions.insert(0, moved),
+        4 => definitions.push(Definition { spelling: random.below(6), ..moved }),
+        _ if definitions.iter().filter(|other| other.alert == old.alert).count() > 1 => {
+            definitions.remove(index);
+        }
+        _ => definitions.reverse(),
+    }
+}
+
+#[test]
+fn each_incident_has_one_page_and_one_resolution() {
+    let mut resolution_count = 0;
+    for seed in 0..12 {
+        eprintln!("seed {seed}");
+        let mut random = Random::new(seed);
+        let hook = FakeServer::always_ok("127.0.0.1:0");
+        let config = config_with_webhook("identity", &hook, "files = ['0.yml', '*.yml']");
+        let definition = |alert| Definition { alert, file: 0, group: 0, spelling: 1 };
+        let mut definitions = Vec::from_iter((0..ALERTS.len()).map(definition));
+        let mut levels = BTreeMap::from([("disk", 0), ("load", 0)]);
+        let mut expected = BTreeMap::<_, Vec<_>>::new();
+        let clock = new_clock();
+        for run in 0..5 {
+            write_rules(&config, &definitions);
+            let monitor = builder(&config, &clock, run).start_without_listener().unwrap();
+            let register = |name| (name, monitor.engine().registry().gauge(name, "A.").unwrap());
+            let gauges = BTreeMap::from(["disk", "load"].map(register));
+            for _ in 0..8 {
+                let changes_level = random.below(3) == 0;
+                if changes_level {
+                    levels.insert(["disk", "load"][random.below(2) as usize], random.below(3));
+                } else {
+                    for _ in 0..=random.below(3) {
+                        rearrange(&mut definitions, &mut random);
+                    }
+                    write_rules(&config, &definitions);
+                }
+                for (name, level) in &levels {
+                    gauges[name].set(*level as f64);
+                }
+                // A new level outlasts every `for`. A reload does not, so duplicates stay pending.
+                advance(&monitor, &clock, if changes_level { 12 } else { 3 });
+                for (name, severity, gauge, threshold) in ALERTS {
+                    let statuses = expected.entry(format!("{name}{severity}")).or_default();
+                    let holds = levels[gauge] >= threshold;
+                    if holds != (statuses.len() % 2 == 1) {
+                        statuses.push(if holds { "firing" } else { "resolved" }.to_owned());
+                        resolution_count += u32::from(!holds);
+                    }
+                }
+            }
+            assert!(monitor.stop());
+            clock.advance(Duration::from_secs(1 + random.below(60)));
+            for _ in 0..random.below(4) {
+                rearrange(&mut definitions, &mut random);
+            }
+        }
+        expected.retain(|_, statuses| !statuses.is_empty());
+        assert_eq!(incidents(&hook), expected);
+    }
+    assert!(resolution_count > 30, "only {resolution_count} incidents ended");
+}
+
+tachometer::bundle! {
+    /// A log.
+    pub struct Wal("wal_", "Log") {
+        /// Entries that are not on disk.
+        pub unsynced: Gauge = "unsynced_entries" => asks("How much would a crash lose?"),
+            titled("Unsynced"),
+            alert(Alert::when_beyond("WalBacklog", "wal_unsynced_entries", Bound::Above(1000.0))
+                .hold(Duration::from_secs(60)).component("storage")
+                .summary("The log is behind").description("It is behind.").action("Check the disk."));
+    }
+}
+
+#[test]
+fn saved_alerts_wait_for_a_bundle_that_is_registered_late() {
+    let hook = FakeServer::always_ok("127.0.0.1:0");
+    let config = config_with_webhook("late-bundle-state", &hook, "");
+    let clock = new_clock();
+    // Each run has the gauge's value (or no bundle), its length, and what a callback is told.
+    let runs = [
+        (Some(2_000.0), 70, &[Firing][..]),
+        (None, 5, &[]),
+        (Some(2_000.0), 5, &[Firing]),
+        (Some(0.0), 5, &[Resolved]),
+        (Some(0.0), 5, &[]),
+    ];
+    for (run, (unsynced, seconds, expected)) in (0..).zip(runs) {
+        let (sender, notices) = channel();
+        let callback = Callback::new(move |notice| sender.send(notice.to).unwrap());
+        let builder = builder(&config, &clock, run).notify("callback", callback);
+        let monitor = builder.start_without_listener().unwrap();
+        advance(&monitor, &clock, 3);
+        if let Some(unsynced) = unsynced {
+            Wal::register(monitor.engine().registry()).unwrap().unsynced.set(unsynced);
+        }
+        advance(&monitor, &clock, seconds);
+        assert!(monitor.stop());
+        assert_eq!(Vec::from_iter(notices.try_iter()), expected, "run {run}");
+    }
+    assert_eq!(Vec::from_iter(incidents(&hook).into_values()), [["firing", "resolved"]]);
+}
+
+fn write_rule(config: &Path, rule: &str) {
+    let text = format!("groups: [{{name: g, rules: [{rule}]}}]");
+    fs::write(config.with_file_name("a.yml"), text).unwrap();
+}
+
+#[test]
+fn a_restart_sends_what_the_webhook_has_not_accepted() {
+    // The server refuses the first page and the first resolution.
+    let hook = FakeServer::with_handler("127.0.0.1:0", |number, stream| {
+        send_text(stream, &format!("HTTP/1.1 {} X\r\n\r\n", [404, 200][number % 2]));
+    });
+    let config = config_with_webhook("unaccepted", &hook, "files = ['a.yml']");
+    write_rule(&config, "{alert: A, expr: level > 0}");
+    let clock = new_clock();
+    // The level in each run, whether it delivers everything, and the number of requests so far.
+    let runs =
+        [(1, false, 1), (1, true, 2), (1, true, 2), (0, false, 3), (0, true, 4), (0, true, 4)];
+    for (run, (level, is_delivered, request_count)) in (0..).zip(runs) {
+        let monitor = builder(&config, &clock, run).start_without_listener().unwrap();
+        monitor.engine().registry().gauge("level", "A.").unwrap().set(f64::from(level));
+        advance(&monitor, &clock, 3);
+        assert_eq!((monitor.stop(), hook.requests().len()), (is_delivered, request_count), "{run}");
+    }
+    assert!(hook.requests().iter().all(|request| request.body.contains("run-0")));
+}
+
+#[test]
+fn an_incident_ends_when_an_edit_stops_its_alert() {
+    let edits = ["", "{alert: A, expr: vector(1), for: 1h}"];
+    for (edit, is_running) in edits.into_iter().flat_map(|edit| [(edit, true), (edit, false)]) {
+        let hook = FakeServer::always_ok("127.0.0.1:0");
+        let config = config_with_webhook("stopping-edit", &hook, "files = ['a.yml']");
+        write_rule(&config, "{alert: A, expr: vector(1), for: 2s}");
+        let clock = new_clock();
+        let (sender, notices) = channel();
+        let start = |run| {
+            let sender = sender.clone();
+            let callback = Callback::new(move |notice| sender.send(notice.to).unwrap());
+            builder(&config, &clock, run).notify("own", callback).start_without_listener().unwrap()
+        };
+        let mut monitor = start(0);
+        advance(&monitor, &clock, 5);
+        write_rule(&config, edit);
+        if !is_running {
+            drop(monitor);
+            monitor = start(1);
+        }
+        advance(&monitor, &clock, 5);
+        assert_eq!(monitor.rules().unwrap().read(|rules| rules.count(Firing)), 0);
+        if !is_running && edit.is_empty() {
+            // The saved alert waits for its rule for an hour.
+            clock.advance(Duration::from_secs(3_600));
+        }
+        assert!(monitor.stop());
+        // Nothing shows that the condition of a removed rule has cleared.
+        let statuses = if edit.is_empty() { &["firing"][..] } else { &["firing", "resolved"] };
+        assert_eq!(incidents(&hook)["A"], statuses, "{edit:?} {is_running}");
+        assert_eq!(Vec::from_iter(notices.try_iter()), [Firing, Inactive], "{edit:?} {is_running}");
+    }
+}
