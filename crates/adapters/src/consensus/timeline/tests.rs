@@ -182,3 +182,36 @@ fn entries_of_an_earlier_leadership_are_not_timed() {
         });
     });
 }
+
+#[test]
+fn racing_threads_leave_all_stages_of_the_slowest_write() {
+    test_support::run_isolated(|| {
+        with_leader(|leader| {
+            let recorder = &*leader.timeline.recorder;
+            let at = |at| Moment { at, log: 0, machine: 0 };
+            for round in 1..=200 {
+                // Each thread's writes spend all their time in another stage, and get slower.
+                let record = |stage: usize| {
+                    for ticks in (0..500).map(|step| 4 * step + (stage as u64 + round) % 4 + 1) {
+                        let end = |index| at(if stage <= index { ticks } else { 0 });
+                        let [appended, committed, applied, ended] = [0, 1, 2, 3].map(end);
+                        let proposed = at(0);
+                        let write =
+                            Write { proposed, appended, durable_at: 0, committed, applied, ended };
+                        recorder.record(&write, 1);
+                    }
+                };
+                std::thread::scope(|scope| {
+                    (0..4).for_each(|stage| drop(scope.spawn(move || record(stage))))
+                });
+                recorder.publish_slowest();
+            }
+            // Each thread had the slowest write, of 2,000 ticks, in a quarter of the rounds.
+            let snapshot = leader.engine.refresh();
+            let totals = ["waiting", "replication", "apply", "response"].map(|stage| {
+                snapshot.counter_with("raft_slowest_write_stage_seconds_total", &[("stage", stage)])
+            });
+            assert_eq!(totals.map(Result::unwrap), [50 * 2_000; 4]);
+        });
+    });
+}
