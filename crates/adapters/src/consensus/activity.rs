@@ -33,6 +33,15 @@ impl BusyClock {
         }
     }
 
+    /// Adds a time that is only known afterwards, unless the clock is running.
+    #[inline]
+    pub fn add(&self, from: Stamp, to: Stamp) {
+        if self.0.load(Relaxed) & 1 == 0 {
+            self.start(from);
+            self.stop(|| to);
+        }
+    }
+
     /// Returns the ticks for which the clock has run.
     #[inline]
     pub fn read(&self, now: Stamp) -> u64 {

@@ -25,6 +25,7 @@ pub(crate) struct Moment {
     pub at: u64,
     pub log: u64,
     pub machine: u64,
+    pub inline_apply: u64,
 }
 
 impl Moment {
@@ -38,13 +39,13 @@ impl Moment {
         }
     }
 
-    /// Returns the time until `later`, and the parts of it in which the log and the state machine
-    /// were busy.
-    fn until(self, later: Moment) -> [u64; 3] {
+    /// Returns the time until `later`, and the parts of it in which each clock ran.
+    pub fn until(self, later: Moment) -> [u64; 4] {
         let time = later.at.saturating_sub(self.at);
         // A reading that races with the start of a call can be slightly too low, and even negative.
         let part = |from: u64, to: u64| (to.wrapping_sub(from) as i64).clamp(0, time as i64) as u64;
-        [time, part(self.log, later.log), part(self.machine, later.machine)]
+        let inline_apply = part(self.inline_apply, later.inline_apply);
+        [time, part(self.log, later.log), part(self.machine, later.machine), inline_apply]
     }
 }
 
@@ -66,7 +67,8 @@ impl Write {
     /// The time in which the node was blocked in its log goes to the log, unless the write was
     /// committed and the state machine was busy too. Writing the entry can overlap its replication,
     /// and the overlap also goes to the log. If the entry was applied before it was durable on this
-    /// node, the client did not wait for that.
+    /// node, the client did not wait for that. A node that applies in its own loop cannot see
+    /// responses meanwhile, so that time is not replication.
     pub fn stages(&self) -> [u64; STAGES] {
         let Write { proposed, ended, .. } = *self;
         let appended = self.appended.within(proposed, ended);
@@ -74,19 +76,20 @@ impl Write {
         let applied = self.applied.within(committed, ended);
         let durable_at = if self.durable_at <= applied.at { self.durable_at } else { 0 };
 
-        let [waiting, log_while_waiting, _] = proposed.until(appended);
-        let [replicating, blocked, _] = appended.until(committed);
+        let [waiting, log_while_waiting, ..] = proposed.until(appended);
+        let [replicating, blocked, _, inline_apply] = appended.until(committed);
         let own_write = durable_at.saturating_sub(appended.at);
         let log_while_replicating = blocked.max(own_write).min(replicating);
-        let [applying, blocked, machine] = committed.until(applied);
+        let inline_apply = inline_apply.min(replicating - log_while_replicating);
+        let [applying, blocked, machine, _] = committed.until(applied);
         let rest_of_own_write = own_write.saturating_sub(replicating);
         let log_while_applying = blocked.min(applying - machine).max(rest_of_own_write);
-        let [responding, log_while_responding, _] = applied.until(ended);
+        let [responding, log_while_responding, ..] = applied.until(ended);
         [
             waiting - log_while_waiting,
             log_while_waiting + log_while_replicating + log_while_applying + log_while_responding,
-            replicating - log_while_replicating,
-            applying - log_while_applying,
+            replicating - log_while_replicating - inline_apply,
+            applying - log_while_applying + inline_apply,
             responding - log_while_responding,
         ]
     }
@@ -205,8 +208,12 @@ mod tests {
     /// and state machine are each busy once.
     fn stages(times: [u64; 5], durable_at: u64, log: Range<u64>, machine: Range<u64>) -> [u64; 5] {
         let busy = |range: &Range<u64>, at: u64| at.clamp(range.start, range.end) - range.start;
-        let [proposed, appended, committed, applied, ended] =
-            times.map(|at| Moment { at, log: busy(&log, at), machine: busy(&machine, at) });
+        let [proposed, appended, committed, applied, ended] = times.map(|at| Moment {
+            at,
+            log: busy(&log, at),
+            machine: busy(&machine, at),
+            inline_apply: 0,
+        });
         Write { proposed, appended, durable_at, committed, applied, ended }.stages()
     }
 
@@ -233,8 +240,12 @@ mod tests {
         let mut random = test_support::random::Random::new(1);
         for _ in 0..10_000 {
             let mut next = || random.magnitude(8);
-            let [proposed, appended, committed, applied, ended] =
-                [(); 5].map(|()| Moment { at: next(), log: next(), machine: next() });
+            let [proposed, appended, committed, applied, ended] = [(); 5].map(|()| Moment {
+                at: next(),
+                log: next(),
+                machine: next(),
+                inline_apply: next(),
+            });
             let ended = Moment { at: ended.at + proposed.at, ..ended };
             let write = Write { proposed, appended, durable_at: next(), committed, applied, ended };
             assert_eq!(write.stages().iter().sum::<u64>(), ended.at - proposed.at, "{write:?}");

@@ -44,6 +44,8 @@ pub(crate) struct Timeline {
     pub log: BusyClock,
     /// Runs while the state machine has entries to apply. It need only run on a leader.
     pub machine: BusyClock,
+    /// Has the time for which the node's own loop applied entries, and so did nothing else.
+    pub inline_apply: BusyClock,
     pub log_writes: InProgress,
     pub applies: InProgress,
     /// The index after the last entry that this node appended as the leader, and still has.
@@ -90,6 +92,7 @@ impl Timeline {
         Timeline {
             log: BusyClock::default(),
             machine: BusyClock::default(),
+            inline_apply: BusyClock::default(),
             log_writes: InProgress::default(),
             applies: InProgress::default(),
             appended_end: AtomicU64::new(0),
@@ -145,7 +148,9 @@ impl Timeline {
 
     #[inline]
     pub fn moment(&self, now: Stamp) -> Moment {
-        Moment { at: now.to_bits(), log: self.log.read(now), machine: self.machine.read(now) }
+        let [log, machine, inline_apply] =
+            [&self.log, &self.machine, &self.inline_apply].map(|clock| clock.read(now));
+        Moment { at: now.to_bits(), log, machine, inline_apply }
     }
 
     /// Returns `true` if this node has ever been the leader.
@@ -182,6 +187,7 @@ impl Timeline {
             self.first_append.store(marks.appends.next_number(), Relaxed);
             self.first_commit.store(marks.commits.next_number(), Relaxed);
             self.committed_end.store(indexes.start, Relaxed);
+            self.applied_end.fetch_min(indexes.start, Relaxed);
         }
         self.appended_end.store(indexes.end, Relaxed);
         self.next_index.store(indexes.end, Relaxed);
@@ -205,6 +211,12 @@ impl Timeline {
     pub fn forget_from(&self, index: u64) {
         self.on_following();
         self.appended_end.fetch_min(index, Relaxed);
+    }
+
+    /// Called when the log begins to write an append in the background.
+    #[inline]
+    pub fn on_flush_started(&self, number: AppendNumber) {
+        self.on_durable(number, Stamp::from_bits(NONE));
     }
 
     /// Called when an append is durable. Any thread may call this, also before `on_appended`.
@@ -270,7 +282,8 @@ impl Timeline {
 
         let last = last?;
         let write = marks.write(&last, last.appended, committed, committed, committed);
-        let since = Stamp::from_bits(write.durable_at.max(last.appended.at));
+        let durable_at = if write.durable_at == NONE { 0 } else { write.durable_at };
+        let since = Stamp::from_bits(durable_at.max(last.appended.at));
         let duration_ns = to_ns(write.stages_without_pauses()[WriteStage::Replication as usize]);
         Some(QuorumWait { since, duration_ns })
     }
@@ -288,6 +301,8 @@ impl Timeline {
         applies.push([end, applied.at, applied.log, applied.machine]);
         let next = Some(self.next_to_apply.load(Relaxed)).filter(|next| *next != NONE);
         let mut next = next.unwrap_or(0).max(marks.commits.numbers().start);
+        // The clients of earlier commits were given up on.
+        next = next.max(self.first_commit.load(Relaxed));
         while let Some((batch, committed)) = marks.commits.get(next).map(Batch::from_commit)
             && batch.indexes.end <= end
         {
@@ -319,6 +334,10 @@ impl Timeline {
         });
         match index {
             Some(index) => self.recorder.record(&write, index),
+            // The write has waited for a flush that is still in progress.
+            None if write.durable_at == NONE => {
+                self.recorder.list_failure(&Write { durable_at: ended.at, ..write });
+            }
             None => self.recorder.list_failure(&write),
         }
     }
@@ -349,9 +368,22 @@ impl Timeline {
             return Some(Write { proposed, appended, durable_at: 0, committed, applied, ended });
         };
         // A state machine can respond to a client before it has applied the whole batch.
-        let applies = self.applied.get()?.newest().take_while(|[end, ..]| index < *end);
-        let applied = applies.last().map(|[_, at, log, machine]| Moment { at, log, machine });
-        Some(marks.write(&batch, proposed, committed, applied.unwrap_or(ended), ended))
+        let applied = self.find_apply(index, committed).unwrap_or(ended);
+        Some(marks.write(&batch, proposed, committed, applied, ended))
+    }
+
+    fn find_apply(&self, index: u64, committed: Moment) -> Option<Moment> {
+        let applies = self.applied.get()?;
+        let (count, [_, at, log, machine]) =
+            applies.newest().take_while(|[end, ..]| index < *end).enumerate().last()?;
+        let applied = Moment { at, log, machine, ..committed };
+        if count + 2 < APPLY_SLOTS {
+            return Some(applied);
+        }
+        // The apply may be older than all that are remembered. It took at most the state machine's time.
+        self.recorder.dropped_timings.inc();
+        let [_, _, busy, _] = committed.until(applied);
+        Some(Moment { at: committed.at + busy, machine, ..committed })
     }
 }
 

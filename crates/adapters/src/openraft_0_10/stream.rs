@@ -132,6 +132,8 @@ impl<Id, K> Responses<Id, K> {
     pub fn on_acknowledged(&mut self, index: Option<u64>) {
         let (acknowledged_end, now) = (end_of(index), Stamp::now());
         self.connection().link.on_acknowledged(index.unwrap_or(0), now);
+        // A request that is sent from now on cannot be part of this response.
+        let sent = self.shared.sent.load(Ordering::Acquire);
         while let Some((request, end)) = self.pending(self.complete) {
             let is_timed = request.is_timed;
             if self.counted == self.complete {
@@ -142,7 +144,8 @@ impl<Id, K> Responses<Id, K> {
             if end <= acknowledged_end || !is_timed {
                 self.complete_oldest(is_timed);
             }
-            if end > acknowledged_end || (end == acknowledged_end && is_timed) {
+            let is_last = self.complete == sent || (end == acknowledged_end && is_timed);
+            if end > acknowledged_end || is_last {
                 break;
             }
         }

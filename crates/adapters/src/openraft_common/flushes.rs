@@ -82,11 +82,15 @@ impl AppendTimer {
         let write = flushes.in_progress.start().into_owned();
         let started = started_at(&write);
         let number = Some(flushes.marked_append.load(Relaxed)).filter(|number| *number != UNMARKED);
-        if flushes.blocks_node && number.is_some() {
-            flushes.awaited.store(started.to_bits().wrapping_add(1), Relaxed);
-            flushes.timeline.log.start(started);
+        let number = number.map(AppendNumber);
+        if let Some(number) = number {
+            flushes.timeline.on_flush_started(number);
+            if flushes.blocks_node {
+                flushes.awaited.store(started.to_bits().wrapping_add(1), Relaxed);
+                flushes.timeline.log.start(started);
+            }
         }
-        Appending(Some(Flush { flushes: flushes.clone(), write, number: number.map(AppendNumber) }))
+        Appending(Some(Flush { flushes: flushes.clone(), write, number }))
     }
 }
 

@@ -41,6 +41,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         let [start, end] = [purged, last].map(|index| index.map_or(0, |index| index + 1));
         shared.append_history.lock().start_with_entries(start..end, Stamp::now());
         shared.timeline.forget_from(0);
+        shared.direct_writes.on_appended(start, false);
         // A former leader can resume leading without an election.
         if shared.elections.is_leader() {
             shared.prepare_to_lead();

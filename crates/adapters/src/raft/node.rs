@@ -24,16 +24,14 @@ pub struct ProbedNode<T: Storage> {
 impl<T: Storage> ProbedNode<T> {
     /// Advances the logical clock by one tick, and updates the gauges.
     pub fn tick(&mut self) -> bool {
-        let now = Stamp::now();
-        let has_ready = self.observer.run_tracked(now, || self.node.tick());
+        let (has_ready, now) = self.observer.run_tracked(Stamp::now(), || self.node.tick());
         self.observer.on_tick(&mut self.node.raft, now);
         has_ready
     }
 
     /// Starts an election.
     pub fn campaign(&mut self) -> Result<()> {
-        let now = Stamp::now();
-        let result = self.observer.run_tracked(now, || self.node.campaign());
+        let (result, now) = self.observer.run_tracked(Stamp::now(), || self.node.campaign());
         self.observer.record_changes(&mut self.node.raft, now);
         result
     }
@@ -46,7 +44,7 @@ impl<T: Storage> ProbedNode<T> {
         }
         let now = Stamp::now();
         self.observer.on_message_received(&self.node.raft, &message, now);
-        let result = self.observer.run_tracked(now, || self.node.step(message));
+        let (result, now) = self.observer.run_tracked(now, || self.node.step(message));
         self.observer.record_changes(&mut self.node.raft, now);
         result
     }
@@ -89,7 +87,7 @@ impl<T: Storage> ProbedNode<T> {
     ) -> Result<()> {
         let previous_last_index = self.node.raft.raft_log.last_index();
         let now = Stamp::now();
-        let result = self.observer.run_tracked(now, || propose(&mut self.node));
+        let (result, _) = self.observer.run_tracked(now, || propose(&mut self.node));
         match result {
             Ok(()) => self.observer.on_proposal_accepted(&self.node.raft, previous_last_index, now),
             Err(_) => self.observer.on_proposal_refused(entry_count),
@@ -99,7 +97,7 @@ impl<T: Storage> ProbedNode<T> {
 
     /// Applies a committed change of the membership.
     pub fn apply_conf_change(&mut self, change: &impl ConfChangeI) -> Result<ConfState> {
-        let result =
+        let (result, _) =
             self.observer.run_tracked(Stamp::now(), || self.node.apply_conf_change(change));
         self.observer.on_change_applied(&mut self.node.raft);
         result
@@ -107,8 +105,8 @@ impl<T: Storage> ProbedNode<T> {
 
     /// Returns the work that the application has to do.
     pub fn ready(&mut self) -> Ready {
-        let ready = self.observer.run_tracked(Stamp::now(), || self.node.ready());
-        self.observer.on_ready(&mut self.node.raft, &ready);
+        let (ready, now) = self.observer.run_tracked(Stamp::now(), || self.node.ready());
+        self.observer.on_ready(&mut self.node.raft, &ready, now);
         ready
     }
 
@@ -117,7 +115,7 @@ impl<T: Storage> ProbedNode<T> {
         let now = Stamp::now();
         self.observer.on_advanced(|| now);
         self.observer.on_persisted(ready.number(), now);
-        let light_ready = self.observer.run_tracked(now, || self.node.advance(ready));
+        let (light_ready, now) = self.observer.run_tracked(now, || self.node.advance(ready));
         self.observer.on_applied(&self.node.raft, || now);
         self.observer.on_light_ready(&self.node.raft, &light_ready, now);
         light_ready
@@ -128,7 +126,7 @@ impl<T: Storage> ProbedNode<T> {
         let now = Stamp::now();
         self.observer.on_advanced(|| now);
         self.observer.on_persisted(ready.number(), now);
-        let light_ready = self.observer.run_tracked(now, || self.node.advance_append(ready));
+        let (light_ready, now) = self.observer.run_tracked(now, || self.node.advance_append(ready));
         self.observer.on_light_ready(&self.node.raft, &light_ready, now);
         light_ready
     }
@@ -144,7 +142,7 @@ impl<T: Storage> ProbedNode<T> {
     pub fn on_persist_ready(&mut self, number: u64) {
         let now = Stamp::now();
         self.observer.on_persisted(number, now);
-        self.observer.run_tracked(now, || self.node.on_persist_ready(number));
+        let ((), now) = self.observer.run_tracked(now, || self.node.on_persist_ready(number));
         self.observer.record_changes(&mut self.node.raft, now);
     }
 

@@ -177,9 +177,9 @@ impl Observer {
     }
 
     /// Runs a `RawNode` method, and counts it as a `ready` operation in progress from `now` on. This
-    /// reveals a stall if the method hangs while reading the storage.
+    /// reveals a stall if the method hangs while reading the storage. Also returns when the method ended.
     #[inline]
-    pub(super) fn run_tracked<R>(&self, now: Stamp, call: impl FnOnce() -> R) -> R {
+    pub(super) fn run_tracked<R>(&self, now: Stamp, call: impl FnOnce() -> R) -> (R, Stamp) {
         self.work.run_call(now, call)
     }
 
@@ -208,6 +208,7 @@ impl Observer {
     /// Records elections, leader changes and commits. Called after every method that can cause such
     /// an event, because a leader can commit entries and be deposed between two `Ready`s.
     pub(super) fn record_changes<T: Storage>(&mut self, raft: &mut Raft<T>, now: Stamp) {
+        self.work.on_event();
         self.count_elections(raft);
         if raft.raft_log.committed > self.commit_index {
             self.count_commits(raft, now);
@@ -271,6 +272,7 @@ impl Observer {
         previous_last_index: u64,
         now: Stamp,
     ) {
+        self.work.on_event();
         let last_index = raft.raft_log.last_index();
         if last_index > previous_last_index {
             self.proposals.add(previous_last_index + 1..last_index + 1, raft.term, self.tick);
@@ -302,8 +304,7 @@ impl Observer {
 
     /// Called with each new `Ready`. Records its entries, snapshot and messages, and starts timing
     /// the work that the application has to do.
-    pub(super) fn on_ready<T: Storage>(&mut self, raft: &mut Raft<T>, ready: &Ready) {
-        let now = Stamp::now();
+    pub(super) fn on_ready<T: Storage>(&mut self, raft: &mut Raft<T>, ready: &Ready, now: Stamp) {
         self.record_changes(raft, now);
         let entries = ready.entries();
 
@@ -346,15 +347,12 @@ impl Observer {
         self.record_entries_to_apply(raft, ready.committed_entries(), now);
     }
 
-    /// `advanced_at` is when the call that returned `ready` began.
     pub(super) fn on_light_ready<T: Storage>(
         &mut self,
         raft: &Raft<T>,
         ready: &LightReady,
-        advanced_at: Stamp,
+        now: Stamp,
     ) {
-        let is_empty = ready.messages().is_empty() && ready.committed_entries().is_empty();
-        let now = if is_empty { advanced_at } else { Stamp::now() };
         self.on_messages_sent(ready.messages(), now);
         self.record_entries_to_apply(raft, ready.committed_entries(), now);
     }

@@ -1,5 +1,6 @@
 //! The stages of writes in the adapter for tikv's `raft`, and the alert that names the slow stage.
 
+use raft::eraftpb::{Message, MessageType};
 use raft::storage::MemStorage;
 use std::time::Duration;
 use tachometer::catalogue::raft::RaftConditionMetrics;
@@ -68,6 +69,46 @@ fn a_write_records_the_time_of_each_stage_of_the_ready_loop() {
             ("response", 0),
         ];
         assert_eq!(stages, expected);
+    });
+}
+
+#[test]
+fn a_response_that_waits_for_the_leaders_own_loop_is_not_charged_to_the_follower() {
+    run_isolated(|| {
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_000)));
+        let engine = manual_engine_with_clock(&registry, &clock);
+        let snapshot = clock.drive_timers(|| {
+            let logger = slog::Logger::root(slog::Discard, slog::o!());
+            let storage = MemStorage::new_with_conf_state(([1, 2], []));
+            let node = raft::RawNode::new(&raft::Config::new(1), storage, &logger).unwrap();
+            let mut node = Probe::register(&registry).unwrap().follow(node);
+            let respond = |node: &mut ProbedNode<_>, kind, index| {
+                let mut message = Message { from: 2, to: 1, term: 1, index, ..Message::default() };
+                message.set_msg_type(kind);
+                node.step(message).unwrap();
+            };
+            let handle_ready = |node: &mut ProbedNode<MemStorage>, apply_millis: u32| {
+                let ready = node.ready();
+                node.store().wl().append(ready.entries()).unwrap();
+                let _ = node.advance_append(ready);
+                clock.advance(apply_millis * MS);
+                node.advance_apply();
+            };
+            node.campaign().unwrap();
+            respond(&mut node, MessageType::MsgRequestVoteResponse, 0);
+            handle_ready(&mut node, 0);
+            respond(&mut node, MessageType::MsgAppendResponse, 1);
+            // The loop appends entry 2, and then takes long to apply entry 1.
+            node.propose(Vec::new(), vec![1]).unwrap();
+            handle_ready(&mut node, 300);
+            clock.advance(MS);
+            respond(&mut node, MessageType::MsgAppendResponse, 2);
+            handle_ready(&mut node, 0);
+            engine.refresh()
+        });
+        let stages = snapshot.slowest()[0].stages().map(|(_, took)| took.as_millis());
+        assert_eq!(Vec::from_iter(stages), [0, 0, 1, 300, 0]);
+        assert_eq!(snapshot.counter("raft_quorum_wait_seconds_total"), Ok(0));
     });
 }
 

@@ -9,11 +9,12 @@ use tachometer_engine::adapter::Ring;
 #[derive(Debug)]
 pub(super) struct Marks {
     pub max_pending: u64,
-    pub appends: Ring<7>,
+    pub appends: Ring<8>,
     /// When each append became durable, in the same slots. An earlier time is that of an older one.
+    /// [`NONE`](super::NONE) while the append is known to be in progress.
     durable_at: Box<[AtomicU64]>,
     /// The committed part of an append, followed by the moment of the commit.
-    pub commits: Ring<10>,
+    pub commits: Ring<12>,
 }
 
 /// Consecutive entries that were appended together.
@@ -29,26 +30,30 @@ pub(super) struct Batch {
 
 impl Batch {
     #[inline]
-    pub fn to_words(&self) -> [u64; 7] {
+    pub fn to_words(&self) -> [u64; 8] {
         let Batch { indexes, number, proposed, appended } = self;
-        [indexes.start, indexes.end, *number, proposed.at, proposed.log, appended.at, appended.log]
+        let Moment { at, log, inline_apply, .. } = *appended;
+        [indexes.start, indexes.end, *number, proposed.at, proposed.log, at, log, inline_apply]
     }
 
     #[inline]
-    pub fn from_words([first, end, number, proposed_at, proposed_log, at, log]: [u64; 7]) -> Batch {
-        let proposed = Moment { at: proposed_at, log: proposed_log, machine: 0 };
-        Batch { indexes: first..end, number, proposed, appended: Moment { at, log, machine: 0 } }
+    pub fn from_words(words: [u64; 8]) -> Batch {
+        let [first, end, number, proposed_at, proposed_log, at, log, inline_apply] = words;
+        // No stage depends on the other clocks at these moments.
+        let appended = Moment { at, log, machine: 0, inline_apply };
+        let proposed = Moment { at: proposed_at, log: proposed_log, ..appended };
+        Batch { indexes: first..end, number, proposed, appended }
     }
 
     #[inline]
-    pub fn to_commit(&self, Moment { at, log, machine }: Moment) -> [u64; 10] {
-        let [a, b, c, d, e, f, g] = self.to_words();
-        [a, b, c, d, e, f, g, at, log, machine]
+    pub fn to_commit(&self, Moment { at, log, machine, inline_apply }: Moment) -> [u64; 12] {
+        let [a, b, c, d, e, f, g, h] = self.to_words();
+        [a, b, c, d, e, f, g, h, at, log, machine, inline_apply]
     }
 
     #[inline]
-    pub fn from_commit([batch @ .., at, log, machine]: [u64; 10]) -> (Batch, Moment) {
-        (Batch::from_words(batch), Moment { at, log, machine })
+    pub fn from_commit([batch @ .., at, log, machine, inline_apply]: [u64; 12]) -> (Batch, Moment) {
+        (Batch::from_words(batch), Moment { at, log, machine, inline_apply })
     }
 }
 

@@ -188,7 +188,7 @@ fn racing_threads_leave_all_stages_of_the_slowest_write() {
     test_support::run_isolated(|| {
         with_leader(|leader| {
             let recorder = &*leader.timeline.recorder;
-            let at = |at| Moment { at, log: 0, machine: 0 };
+            let at = |at| Moment { at, ..Moment::default() };
             for round in 1..=200 {
                 // Each thread's writes spend all their time in another stage, and get slower.
                 let record = |stage: usize| {
@@ -212,6 +212,62 @@ fn racing_threads_leave_all_stages_of_the_slowest_write() {
                 snapshot.counter_with("raft_slowest_write_stage_seconds_total", &[("stage", stage)])
             });
             assert_eq!(totals.map(Result::unwrap), [50 * 2_000; 4]);
+        });
+    });
+}
+
+#[test]
+fn a_batch_that_was_given_up_on_is_not_a_write_and_a_shorter_log_is_timed() {
+    test_support::run_isolated(|| {
+        with_leader(|leader| {
+            let write = |index, millis| {
+                leader.append(index..index + 1, millis);
+                leader.commit(index);
+                leader.timeline.on_applied(index, Stamp::now(), true);
+            };
+            write(100, 1);
+            leader.append(101..102, 2);
+            leader.commit(101);
+            leader.timeline.forget_from(0);
+            leader.wait(3_600_000);
+            write(102, 4);
+            // The node restarts with an empty log.
+            leader.timeline.forget_from(0);
+            write(1, 8);
+            let snapshot = leader.engine.refresh();
+            let durations = snapshot.histogram("raft_write_duration_seconds").unwrap();
+            assert_eq!((durations.count(), durations.sum()), (3, 13_000_000));
+        });
+    });
+}
+
+#[test]
+fn a_write_that_fails_during_its_own_flush_waited_for_the_log() {
+    test_support::run_isolated(|| {
+        with_leader(|leader| {
+            let proposed = leader.wait(0);
+            leader.timeline.on_flush_started(leader.timeline.next_append().unwrap());
+            leader.append(1..2, 0);
+            leader.wait(500);
+            assert_eq!(leader.end(proposed, None), Some((0, vec![0, 500, 0, 0, 0])));
+        });
+    });
+}
+
+#[test]
+fn a_late_client_is_not_charged_to_the_state_machine() {
+    test_support::run_isolated(|| {
+        with_leader(|leader| {
+            let proposed = leader.wait(0);
+            (1..=200).for_each(|index| leader.append(index..index + 1, 0));
+            leader.commit(200);
+            leader.apply(1, 7);
+            for index in 2..=200 {
+                leader.wait(1);
+                leader.apply(index, 0);
+            }
+            assert_eq!(leader.end(proposed, Some(1)), Some((1, vec![0, 0, 0, 7, 199])));
+            assert_eq!(leader.dropped(), 1);
         });
     });
 }

@@ -12,6 +12,12 @@ const QUEUE_CAPACITY: usize = 8;
 /// The maximum number of batches that are timed while they wait to be applied.
 const MAX_UNAPPLIED_BATCHES: usize = 1_024;
 
+/// A `RawNode` method that takes this long is taken to have waited for the storage.
+const MIN_STORAGE_WAIT_NS: u64 = 1_000_000;
+
+/// A loop that has had no event for a shorter time may well be idle while another thread applies.
+const MIN_INLINE_APPLY_NS: u64 = 20_000_000;
+
 /// The work that the application has not reported as done.
 pub(super) struct Work {
     timeline: Arc<Timeline>,
@@ -22,6 +28,8 @@ pub(super) struct Work {
     installs: VecDeque<(u64, Operation<'static>)>,
     /// The last index of each batch of committed entries that is not applied yet, and its start.
     unapplied: VecDeque<(u64, Stamp)>,
+    /// Since when the loop has had entries to apply, if it has done nothing else since.
+    inline_since: Option<Stamp>,
 }
 
 /// The entries of a `Ready` that is not persisted yet.
@@ -40,17 +48,31 @@ impl Work {
             current_ready: None,
             unpersisted: VecDeque::with_capacity(QUEUE_CAPACITY),
             installs: VecDeque::new(),
+            inline_since: None,
             unapplied: VecDeque::with_capacity(QUEUE_CAPACITY),
         }
     }
 
+    /// Runs a `RawNode` method that starts at `now`. Also returns when it ended, or `now` on a node
+    /// that has never led.
     #[inline]
-    pub fn run_call<R>(&self, now: Stamp, call: impl FnOnce() -> R) -> R {
+    pub fn run_call<R>(&self, now: Stamp, call: impl FnOnce() -> R) -> (R, Stamp) {
         let readies = usize::from(self.current_ready.is_some());
         self.timeline.readies.set(readies + 1, self.current_ready.or(Some(now)));
         let result = call();
         self.timeline.readies.set(readies, self.current_ready);
-        result
+        let ended = if self.timeline.has_led() { Stamp::now() } else { now };
+        if ended.ns_since(now) >= MIN_STORAGE_WAIT_NS {
+            self.timeline.log.add(now, ended);
+        }
+        (result, ended)
+    }
+
+    /// Called when the loop handles a message, a tick or a proposal. If entries are still being
+    /// applied, another thread does that.
+    #[inline]
+    pub fn on_event(&mut self) {
+        self.inline_since = None;
     }
 
     /// Starts a `Ready` without a snapshot. `last_index` is that of its last entry.
@@ -66,6 +88,9 @@ impl Work {
         if let Some(last_index) = last_index {
             // The node can do nothing else until the application advances the `Ready`.
             self.timeline.log.start(now);
+            if let Some(mark) = mark {
+                self.timeline.on_flush_started(mark);
+            }
             self.unpersisted.push_back(Append { ready, last_index, mark, started: now });
             self.publish_appends();
         }
@@ -102,6 +127,7 @@ impl Work {
     }
 
     pub fn start_apply(&mut self, last_index: u64, now: Stamp) {
+        self.inline_since.get_or_insert(now);
         // The queue must stay bounded even if the application never reports what it has applied.
         if self.unapplied.len() < MAX_UNAPPLIED_BATCHES {
             self.unapplied.push_back((last_index, now));
@@ -120,6 +146,12 @@ impl Work {
             }
         }
         self.publish_applies(now);
+        if let Some(since) = self.inline_since.take() {
+            if now.ns_since(since) >= MIN_INLINE_APPLY_NS {
+                self.timeline.inline_apply.add(since, now);
+            }
+            self.inline_since = self.unapplied.front().map(|_| now);
+        }
         self.timeline.on_applied(index, now, metrics.is_some());
     }
 
