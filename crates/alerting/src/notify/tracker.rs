@@ -14,7 +14,7 @@ use super::notification::{
     GroupChange, Notice, PostableAlert, ReportedAlert, fired_ms, starts_ms, with_external_labels,
 };
 use super::pending;
-use crate::rules::incidents::{Identity, Incident, Ledger, Progress};
+use crate::rules::incidents::{Identity, Incident, Ledger, Leftover, Progress};
 use crate::rules::status::GroupState;
 use crate::rules::{Alert, AlertState, Evaluation, Rule, Rules, duration_to_ms};
 use std::cell::OnceCell;
@@ -22,6 +22,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_net::url::encode_form;
 use tachometer_query::Labels;
+use tachometer_support::limits::RULE_OUTAGE_TOLERANCE;
 
 /// The kinds of notification that the handlers need, and the labels to add to them.
 #[derive(Clone, Debug, Default)]
@@ -115,14 +116,28 @@ impl Tracker {
             .filter(|change| (change.from, change.to) == (AlertState::Firing, AlertState::Pending))
             .map(|change| &change.alert.labels)
             .collect();
+        let pending = OnceCell::<HashSet<_>>::new();
+        let is_pending = |labels: &Labels| {
+            let alerts = rules.alerts().filter(|(.., alert)| alert.state == AlertState::Pending);
+            let all = pending.get_or_init(|| alerts.map(|(.., alert)| &alert.labels).collect());
+            all.contains(labels) && !pending_again.contains(labels)
+        };
         alerts.retain(|labels, tracked| {
-            let is_kept = current.contains_key(labels) || rules.orphans.contains(labels);
+            // After a long downtime, alerts start anew. One that fires continues its incident.
+            let may_continue = || {
+                tracked.is_inherited
+                    && tracked.incident.read(|progress| !progress.is_over)
+                    && is_pending(labels)
+            };
+            let is_kept =
+                current.contains_key(labels) || rules.orphans.contains(labels) || may_continue();
             if !is_kept {
-                round.end_unresolved(tracked, pending_again.contains(labels));
-                round.ledger.incidents.lock().remove(labels);
+                round.end_unresolved(tracked);
+                round.ledger.retire(labels, now_ms);
             }
             is_kept
         });
+        round.resolve_leftovers(alerts);
 
         round.due.notices.extend(later_notices);
         round.into_due(alerts)
@@ -143,6 +158,14 @@ fn leading_alerts(rules: &Rules) -> HashMap<&Labels, &Alert> {
         }
     }
     leading
+}
+
+/// Rebuilds the report with which another process opened `incident`.
+fn recall(incident: &Arc<Incident>) -> ReportedAlert {
+    let Identity { labels, starts_ms, .. } = &incident.identity;
+    let mut alert = Alert::new(labels.clone(), AlertState::Firing, *starts_ms);
+    alert.fired_at_ms = Some(*starts_ms);
+    ReportedAlert { alert, generator_url: "".into(), incident: incident.clone(), is_repeat: true }
 }
 
 /// The rule whose alerts are being processed.
@@ -209,6 +232,7 @@ impl Round<'_> {
                 // The earlier process did not deliver the resolution, so the incident continues.
                 tracked.incident.update(|progress| progress.is_over = false);
             } else {
+                self.ledger.retire(&alert.labels, self.now_ms);
                 *tracked = self.open_incident(rule, alert);
             }
         }
@@ -255,34 +279,50 @@ impl Round<'_> {
         }
     }
 
-    /// Ends an incident whose alert has not resolved: its rule was removed, or it is pending again.
-    /// The condition may still hold, so logs and callbacks are told that the alert is inactive.
-    ///
-    /// Webhooks have no such state. They are told nothing about a removed rule, but an alert that is
-    /// pending again is resolved for them, so that its next incident is a new one.
-    fn end_unresolved(&mut self, tracked: &mut TrackedAlert, is_pending: bool) {
+    /// Ends an incident whose alert has not resolved: it is gone, or it is pending again. The
+    /// condition may still hold, so logs and callbacks are told that the alert is inactive. Webhooks
+    /// have no such state, so it is resolved for them.
+    fn end_unresolved(&mut self, tracked: &mut TrackedAlert) {
         let incident = tracked.incident.clone();
-        let Identity { labels, file, group, starts_ms, .. } = &incident.identity;
         let was_over = incident.read(|progress| progress.is_over);
         incident.update(|progress| progress.is_over = true);
-        let inherited = std::mem::take(&mut tracked.is_inherited).then(|| {
-            let alert = Alert::new(labels.clone(), AlertState::Firing, *starts_ms);
-            (Alert { fired_at_ms: Some(*starts_ms), ..alert }, Arc::from(""))
-        });
-        let reported = tracked.reported.take().map(|last| (last.alert, last.generator_url));
-        let Some((mut alert, generator_url)) = reported.or(inherited) else { return };
-        if self.rules.is_silenced(&alert, self.now_ms) {
-            return;
-        }
-        if !was_over {
-            alert.state = AlertState::Inactive;
-            self.push_notice(file, group, AlertState::Firing, &alert);
+        let inherited = || tracked.is_inherited.then(|| recall(&incident));
+        let Some(mut last) = tracked.reported.take().or_else(inherited) else { return };
+        if !was_over && !self.rules.is_silenced(&last.alert, self.now_ms) {
+            last.alert.state = AlertState::Inactive;
+            let Identity { file, group, .. } = &incident.identity;
+            self.push_notice(file, group, AlertState::Firing, &last.alert);
         }
         // If the incident was already over, the earlier process may not have delivered that.
-        if is_pending || was_over {
-            alert.state = AlertState::Resolved;
-            alert.resolved_at_ms = Some(self.now_ms);
-            self.push_change(ReportedAlert { alert, generator_url, incident, is_repeat: was_over });
+        self.push_resolution(last, was_over);
+    }
+
+    /// Resolves the leftovers of other processes once their alerts no longer fire, and forgets
+    /// those that no webhook has open. If a webhook has refused a resolution, the incident is kept
+    /// for [`RULE_OUTAGE_TOLERANCE`], so that a restart in that time sends it again.
+    fn resolve_leftovers(&mut self, alerts: &BTreeMap<Labels, TrackedAlert>) {
+        let (ledger, now_ms) = (self.ledger, self.now_ms);
+        ledger.leftovers.lock().retain_mut(|Leftover { incident, resolved_ms }| {
+            let latest = alerts.get(&incident.identity.labels);
+            let has_ended = latest.is_none_or(|one| one.incident.read(|progress| progress.is_over));
+            if resolved_ms.is_none() && has_ended {
+                *resolved_ms = Some(now_ms);
+                incident.update(|progress| progress.is_over = true);
+                self.push_resolution(recall(incident), true);
+            }
+            let age_ms = now_ms.saturating_sub(resolved_ms.unwrap_or(now_ms));
+            // Any other reference is a notification that is still to be delivered.
+            Arc::strong_count(incident) > 1
+                || (age_ms < duration_to_ms(RULE_OUTAGE_TOLERANCE)
+                    && incident.read(|progress| !progress.open_at.is_empty()))
+        });
+    }
+
+    fn push_resolution(&mut self, mut last: ReportedAlert, is_repeat: bool) {
+        last.alert.state = AlertState::Resolved;
+        last.alert.resolved_at_ms = Some(self.now_ms);
+        if !self.rules.is_silenced(&last.alert, self.now_ms) {
+            self.push_change(ReportedAlert { is_repeat, ..last });
         }
     }
 

@@ -6,6 +6,7 @@ use super::confirmation::Evidence;
 use super::diagnosis::annotate;
 use super::evaluate::{RuleContext, RuleOutput, Samples, duration_to_ms};
 use super::file::{Group, Rule, RuleFile};
+use super::handover::{Tenure, hand_over};
 use super::incidents::Ledgers;
 use super::missing_metrics::MetricCheck;
 use super::orphans::Orphans;
@@ -166,8 +167,10 @@ pub struct RuleState {
     pub(crate) omitted_alerts: usize,
     /// Whether the last evaluation of an alerting rule found none of the series that it selects.
     pub has_no_data: bool,
-    /// The time at which alerts were restored from an earlier process.
+    /// The time at which the rule's input began anew: its alerts were restored from an earlier
+    /// process, or a recording rule that it reads was added.
     pub(crate) restored_ms: Option<i64>,
+    pub(crate) tenure: Tenure,
     /// The series that the last evaluation recorded. A series is marked stale if the next
     /// evaluation does not record it again.
     pub(crate) last_series: Arc<[Labels]>,
@@ -334,6 +337,7 @@ impl Rules {
         let bind = bind.map(|base| Layers { recorded: &*recorded, base });
         let mut evaluation = Evaluation::default();
         orphans.end_alerts(now_ms, silences, &mut evaluation);
+        hand_over(groups, &overlay, settings, now_ms);
         let mut ending = EndingSeries::new(std::mem::take(&mut self.removed_series), groups);
         let mut text_budget = TextBudget::new(groups);
 

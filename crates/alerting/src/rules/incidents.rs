@@ -59,20 +59,41 @@ impl Incident {
     }
 }
 
-/// The latest incident of each alert that one notifier tracks.
+/// An incident that is not the latest of a tracked alert, but that a webhook may still have open.
+#[derive(Debug)]
+pub(crate) struct Leftover {
+    pub(crate) incident: Arc<Incident>,
+    /// When this process queued the resolution, in milliseconds since the Unix epoch.
+    pub(crate) resolved_ms: Option<i64>,
+}
+
+/// The incidents of one notifier.
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
+    pub(crate) leftovers: Mutex<Vec<Leftover>>,
+    /// The latest incident of each tracked alert.
     pub(crate) incidents: Mutex<BTreeMap<Labels, Arc<Incident>>>,
     has_changed: Arc<AtomicBool>,
 }
 
 impl Ledger {
-    /// Adds an incident, which replaces any earlier one of the same alert.
-    pub(crate) fn insert(&self, identity: Identity, progress: Progress) -> Arc<Incident> {
+    fn new_incident(&self, identity: Identity, progress: Progress) -> Arc<Incident> {
         let (progress, has_changed) = (Mutex::new(progress), self.has_changed.clone());
-        let incident = Arc::new(Incident { identity, progress, has_changed });
+        Arc::new(Incident { identity, progress, has_changed })
+    }
+
+    /// Adds an incident for an alert that has none.
+    pub(crate) fn insert(&self, identity: Identity, progress: Progress) -> Arc<Incident> {
+        let incident = self.new_incident(identity, progress);
         self.incidents.lock().insert(incident.identity.labels.clone(), incident.clone());
         incident
+    }
+
+    /// Makes the incident of the alert with `labels`, whose resolution is queued, a leftover.
+    pub(crate) fn retire(&self, labels: &Labels, now_ms: i64) {
+        let incident = self.incidents.lock().remove(labels);
+        let leftover = incident.map(|incident| Leftover { incident, resolved_ms: Some(now_ms) });
+        self.leftovers.lock().extend(leftover);
     }
 }
 
@@ -118,16 +139,25 @@ impl Ledgers {
             identity: incident.identity.clone(),
             progress: incident.read(Progress::clone),
         };
-        let ledgers = self.ledgers.lock();
-        ledgers.iter().map(|ledger| ledger.incidents.lock().values().map(save).collect()).collect()
+        let save_all = |ledger: &Arc<Ledger>| {
+            let mut saved: Vec<_> = ledger.incidents.lock().values().map(save).collect();
+            let leftovers = ledger.leftovers.lock();
+            let leftovers = leftovers.iter().rev().map(|leftover| save(&leftover.incident));
+            saved.extend(leftovers.filter(|saved| !saved.progress.open_at.is_empty()));
+            saved
+        };
+        self.ledgers.lock().iter().map(save_all).collect()
     }
 
-    /// Adds the `saved` incidents, except those of alerts that already have one.
+    /// Adds the `saved` incidents. Those of alerts that already have one become leftovers.
     pub(crate) fn restore(&self, saved: Vec<Vec<SavedIncident>>) {
         for (index, incidents) in saved.into_iter().enumerate() {
             let ledger = self.get_or_create(index);
             for SavedIncident { identity, progress } in incidents {
-                if !ledger.incidents.lock().contains_key(&identity.labels) {
+                if ledger.incidents.lock().contains_key(&identity.labels) {
+                    let incident = ledger.new_incident(identity, progress);
+                    ledger.leftovers.lock().push(Leftover { incident, resolved_ms: None });
+                } else {
                     ledger.insert(identity, progress);
                 }
             }

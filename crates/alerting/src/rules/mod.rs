@@ -12,6 +12,7 @@ mod engine;
 mod error;
 mod evaluate;
 mod file;
+mod handover;
 pub(crate) mod incidents;
 pub mod limits;
 #[cfg(feature = "history")]

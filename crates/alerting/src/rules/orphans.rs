@@ -1,16 +1,19 @@
 //! Finds the rule for alerts that have lost theirs, in a reload or a restart.
 //!
-//! An alert is identified by its labels. It therefore goes to a rule that can produce those labels,
-//! wherever that rule is. The expression, file, group and position only choose among such rules.
+//! An alert is identified by its labels. Each is first given to the rule that is most likely to
+//! return those labels, so that it is visible at once. The next evaluation
+//! [corrects](super::handover) that guess.
 
 use super::alert::{Alert, AlertState};
-use super::engine::{Evaluation, GroupState, RuleState};
+use super::engine::{Evaluation, GroupState};
 use super::file::Rule;
+use super::handover::{Tenure, adopt, alert_rules_by_name};
 use super::silence::Silences;
 use super::state::adjust_for_gap;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::BTreeMap;
 use tachometer_query::Labels;
+use tachometer_query::syntax::Inspect;
 
 /// The index of a group, and that of a rule in the group.
 pub(crate) type Position = (usize, usize);
@@ -43,89 +46,45 @@ impl Origin {
 pub(crate) struct Orphan {
     pub(crate) origin: Origin,
     pub(crate) alerts: BTreeMap<Labels, Alert>,
-    /// See [`RuleState::restored_ms`]. While the alerts wait, this follows the evaluations.
+    /// See `RuleState::restored_ms`. While the alerts wait, this follows the evaluations.
     pub(crate) restored_ms: Option<i64>,
     /// Until when the alerts wait for their rule, which a restarted program may load at any time.
     /// `None` if the rule was removed.
     pub(crate) wait_until_ms: Option<i64>,
 }
 
-/// How well a rule suits an [`Orphan`]. Greater is better, and the fields are in order of
-/// importance.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Fit {
-    shared_label_count: usize,
-    is_same_expr: bool,
-    is_free: bool,
-    /// Whether the group, the file and the index are the same.
-    is_same_location: [bool; 3],
-    position: Reverse<Position>,
+/// Returns how many of the labels that `rule` sets are among `labels`, or `None` if the rule sets a
+/// constant label that is not.
+pub(super) fn shared_label_count(rule: &Rule, labels: &Labels) -> Option<usize> {
+    let mut count = 0;
+    for (name, text) in rule.labels().filter(|(name, _)| *name != "alertname") {
+        let value = labels.get(name);
+        if !text.contains("{{") && value.unwrap_or_default() != text {
+            return None;
+        }
+        count += usize::from(value.is_some());
+    }
+    Some(count)
 }
 
-impl Orphan {
-    /// Returns the position of the former rule, if it seems to be unchanged.
-    fn former_position(&self, groups: &[GroupState]) -> Option<Position> {
-        let Origin { file, group, index, .. } = &self.origin;
-        let is_same = |state: &GroupState| state.file == *file && state.group.name == *group;
-        let group_index = groups.iter().position(is_same)?;
-        let rule = groups[group_index].group.rules.get(*index)?;
-        self.shared_label_count(rule)?;
-        (rule.is_alert && Origin::new(&groups[group_index], *index) == self.origin)
-            .then_some((group_index, *index))
-    }
+/// Whether `rule` has a selector that does not contradict the `labels` of an alert.
+pub(super) fn may_select(rule: &Rule, labels: &Labels) -> bool {
+    rule.query.any_selector(|matchers, _| {
+        matchers.iter().all(|m| labels.get(m.name()).is_none_or(|value| m.matches_value(value)))
+    })
+}
 
-    /// Rates the rule at `position`, which has the alerts' name. Returns `None` if it cannot
-    /// produce the alerts, or is a different rule that `is_free` shows to have a predecessor of its
-    /// own.
-    fn fit(&self, groups: &[GroupState], position: Position, is_free: bool) -> Option<Fit> {
-        let (origin, group, index) = (&self.origin, &groups[position.0], position.1);
+impl Origin {
+    /// Rates rule `index` of `group` as the rule of the alert with `labels`. Greater is better.
+    /// Returns `None` if the rule cannot produce the alert.
+    fn fit(&self, group: &GroupState, index: usize, labels: &Labels) -> Option<impl Ord + use<>> {
         let rule = &group.group.rules[index];
-        let shared_label_count = self.shared_label_count(rule)?;
-        let is_same_expr = rule.query.text() == origin.expr;
-        let overlaps = || self.alerts.keys().any(|key| group.rules[index].alerts.contains_key(key));
-        (is_same_expr || is_free || overlaps()).then_some(Fit {
-            shared_label_count,
-            is_same_expr,
-            is_free,
-            is_same_location: [
-                group.group.name == origin.group,
-                group.file == origin.file,
-                index == origin.index,
-            ],
-            position: Reverse(position),
-        })
-    }
-
-    /// Returns how many of the labels that `rule` sets the alerts have, or `None` if the rule sets
-    /// a constant label that they do not have.
-    fn shared_label_count(&self, rule: &Rule) -> Option<usize> {
-        // All alerts of a rule have the same constant labels.
-        let labels = self.alerts.keys().next()?;
-        let mut count = 0;
-        for (name, text) in rule.labels().filter(|(name, _)| *name != "alertname") {
-            let value = labels.get(name);
-            if !text.contains("{{") && value.unwrap_or_default() != text {
-                return None;
-            }
-            count += usize::from(value.is_some());
-        }
-        Some(count)
-    }
-
-    /// Gives the alerts to a rule. If it has an alert with the same labels, as the duplicate of a
-    /// rule does, the one that has come further is kept.
-    fn merge_into(self, state: &mut RuleState) {
-        let progress =
-            |alert: &Alert| (alert.state == AlertState::Firing, Reverse(alert.active_at_ms));
-        state.restored_ms = state.restored_ms.max(self.restored_ms);
-        for (labels, alert) in self.alerts {
-            let is_further = |own: &Alert| {
-                own.is_active() && alert.is_active() && progress(&alert) > progress(own)
-            };
-            if state.alerts.get(&labels).is_none_or(is_further) {
-                state.alerts.insert(labels, alert);
-            }
-        }
+        Some((
+            shared_label_count(rule, labels)?,
+            rule.query.text() == self.expr,
+            may_select(rule, labels),
+            [group.group.name == self.group, group.file == self.file, index == self.index],
+        ))
     }
 }
 
@@ -134,45 +93,34 @@ impl Orphan {
 pub(crate) struct Orphans(pub(crate) Vec<Orphan>);
 
 impl Orphans {
-    /// Moves alerts to the rules in `groups` that can produce them. `taken` holds the rules that
-    /// already have the alerts of their own predecessor.
-    pub(crate) fn place(&mut self, groups: &mut [GroupState], mut taken: HashSet<Position>) {
-        let mut by_name = HashMap::<String, Vec<Position>>::new();
-        for (group_index, group) in groups.iter().enumerate() {
-            for (index, rule) in group.group.rules.iter().enumerate() {
-                if rule.is_alert {
-                    by_name.entry(rule.name.clone()).or_default().push((group_index, index));
-                }
+    /// Moves each alert to the rule in `groups` that is most likely to produce it, if any can.
+    pub(crate) fn place(&mut self, groups: &mut [GroupState]) {
+        let by_name = alert_rules_by_name(groups);
+        for Orphan { origin, alerts, restored_ms, wait_until_ms } in &mut self.0 {
+            let Some(candidates) = by_name.get(&origin.rule) else { continue };
+            alerts.retain(|labels, alert| {
+                let fit = |&(group, index): &Position| {
+                    Some((origin.fit(&groups[group], index, labels)?, Reverse((group, index))))
+                };
+                let Some((_, Reverse((group, index)))) = candidates.iter().filter_map(fit).max()
+                else {
+                    return true;
+                };
+                let GroupState { group, rules, .. } = &mut groups[group];
+                let is_same_expr = group.rules[index].query.text() == origin.expr;
+                let tenure = if is_same_expr { Tenure::Likely } else { Tenure::Guessed };
+                adopt(&mut rules[index], alert, *restored_ms, tenure);
+                false
+            });
+            // If the rule is loaded but has other labels now, there is nothing to wait for.
+            let is_former_group = |&(group, _): &Position| {
+                groups[group].file == origin.file && groups[group].group.name == origin.group
+            };
+            if candidates.iter().any(is_former_group) {
+                *wait_until_ms = None;
             }
         }
-
-        // If all rules of a name are where they were, as after most restarts, there is no choice.
-        let positions = Vec::from_iter(self.0.iter().map(|orphan| orphan.former_position(groups)));
-        let moved = self.0.iter().zip(&positions).filter(|(_, position)| position.is_none());
-        let moved_names: HashSet<_> = moved.map(|(orphan, _)| orphan.origin.rule.clone()).collect();
-        for (orphan, position) in std::mem::take(&mut self.0).into_iter().zip(positions) {
-            match position.filter(|_| !moved_names.contains(&orphan.origin.rule)) {
-                Some((group, index)) => orphan.merge_into(&mut groups[group].rules[index]),
-                None => self.0.push(orphan),
-            }
-        }
-
-        // Unchanged expressions go first, so that an edited rule does not take their place.
-        for needs_same_expr in [true, false] {
-            for orphan in std::mem::take(&mut self.0) {
-                let candidates = by_name.get(&orphan.origin.rule).into_iter().flatten();
-                let fit = |&position| orphan.fit(groups, position, !taken.contains(&position));
-                match candidates.filter_map(fit).max() {
-                    Some(Fit { is_same_expr, position: Reverse((group, index)), .. })
-                        if is_same_expr || !needs_same_expr =>
-                    {
-                        taken.insert((group, index));
-                        orphan.merge_into(&mut groups[group].rules[index]);
-                    }
-                    _ => self.0.push(orphan),
-                }
-            }
-        }
+        self.0.retain(|orphan| !orphan.alerts.is_empty());
     }
 
     /// Ends the alerts that no longer wait for a rule. Firing alerts are reported as resolved, and

@@ -7,7 +7,9 @@
 use super::engine::{GroupState, RuleState, Rules};
 use super::evaluate::duration_to_ms;
 use super::file::{Rule, RuleFile};
+use super::handover::Tenure;
 use super::orphans::{Origin, Orphan, Position};
+use super::resolution::reads_any;
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::mem;
 use tachometer_query::Labels;
@@ -110,6 +112,23 @@ fn successors(old: &[GroupState], new: &[GroupState]) -> HashMap<Position, Posit
     successors
 }
 
+/// Returns the alerting rules in `new` that read, directly or through other recording rules, a
+/// series that no rule in `old` records.
+fn readers_of_new_series(old: &[GroupState], new: &[GroupState]) -> Vec<Position> {
+    let recording = |groups| rules_of(groups).map(|(.., rule)| rule).filter(|rule| !rule.is_alert);
+    let known: HashSet<_> = recording(old).map(Rule::common_labels).collect();
+    let (mut added, mut others): (Vec<_>, Vec<_>) =
+        recording(new).partition(|rule| !known.contains(&rule.common_labels()));
+    let mut outputs = HashSet::new();
+    while !added.is_empty() {
+        outputs.extend(added.into_iter().map(Rule::common_labels));
+        added = others.extract_if(.., |rule| reads_any(&rule.query, &outputs)).collect();
+    }
+    let readers =
+        rules_of(new).filter(|(.., rule)| rule.is_alert && reads_any(&rule.query, &outputs));
+    readers.map(|(position, ..)| position).collect()
+}
+
 impl Rules {
     /// Replaces all rules with those in `files`.
     ///
@@ -138,7 +157,9 @@ impl Rules {
         let new_groups = GroupState::from_files(files, &self.settings);
         let old_groups = mem::replace(&mut self.groups, new_groups);
         let successors = successors(&old_groups, &self.groups);
-        let mut unchanged = HashSet::new();
+        let readers = readers_of_new_series(&old_groups, &self.groups);
+        let evaluated = old_groups.iter().filter_map(|group| group.last_evaluation);
+        let last_time_ms = evaluated.map(|(time_ms, _)| time_ms).max().max(self.last_time_ms);
         for (group_index, mut old) in old_groups.into_iter().enumerate() {
             let mut kept = Vec::new();
             for (index, mut state) in mem::take(&mut old.rules).into_iter().enumerate() {
@@ -147,9 +168,14 @@ impl Rules {
                     let new_rule = &self.groups[group].group.rules[new_index];
                     new_rule.query.text() == old.group.rules[index].query.text()
                 };
-                if let Some(position) = successor.filter(has_same_expr) {
-                    unchanged.insert(position);
-                } else if !state.alerts.is_empty() {
+                let is_orphaned =
+                    !successor.as_ref().is_some_and(has_same_expr) && !state.alerts.is_empty();
+                if is_orphaned || successor.is_none() {
+                    let offset_ms = duration_to_ms(old.group.query_offset());
+                    let series = mem::take(&mut state.last_series);
+                    self.removed_series.extend(series.iter().map(|one| (one.clone(), offset_ms)));
+                }
+                if is_orphaned {
                     self.orphans.0.push(Orphan {
                         origin: Origin::new(&old, index),
                         alerts: mem::take(&mut state.alerts),
@@ -163,10 +189,6 @@ impl Rules {
                     let (metrics, bindings) = Default::default();
                     self.groups[group].rules[new_index] = RuleState { metrics, bindings, ..state };
                     kept.push(group);
-                } else {
-                    let offset_ms = duration_to_ms(old.group.query_offset());
-                    let series = state.last_series.iter();
-                    self.removed_series.extend(series.map(|labels| (labels.clone(), offset_ms)));
                 }
             }
 
@@ -177,6 +199,17 @@ impl Rules {
                 new.interval_number = old.interval_number.filter(|_| kept.len() == new.rules.len());
             }
         }
-        self.orphans.place(&mut self.groups, unchanged);
+        // As after a restart, these rules return nothing until their input has samples.
+        for (group, index) in readers {
+            let state = &mut self.groups[group].rules[index];
+            state.restored_ms = state.restored_ms.max(last_time_ms);
+        }
+        self.orphans.place(&mut self.groups);
+        // A rule that has received alerts continues their series at once.
+        for group in &mut self.groups {
+            if group.rules.iter().any(|state| state.tenure != Tenure::Certain) {
+                group.interval_number = None;
+            }
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! Distinguishes an alert whose condition has cleared from an alert whose input is missing. In both
 //! cases the expression returns nothing, but only in the first may the alert resolve. Input is
-//! missing if a recording rule has failed, or if a restarted process still has too few samples.
+//! missing if a recording rule has failed, or if a restarted process or a new recording rule still
+//! has too few samples.
 
 use super::alert::Alert;
 use super::evaluate::{RuleContext, duration_to_ms};

@@ -7,7 +7,7 @@ use super::evaluate::duration_to_ms;
 use super::orphans::{Origin, Orphan, Orphans};
 use super::silence::Silence;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 use tachometer_query::{Labels, MatchOp, Matcher};
 use tachometer_support::limits::{HISTORY_GAP, RULE_OUTAGE_TOLERANCE};
 
@@ -167,7 +167,7 @@ impl Rules {
         let wait_until_ms = Some(now_ms.saturating_add(tolerance_ms));
         let orphan = |(origin, alerts)| Orphan { origin, alerts, restored_ms, wait_until_ms };
         let mut orphans = Orphans(by_origin.into_iter().map(orphan).collect());
-        orphans.place(&mut self.groups, HashSet::new());
+        orphans.place(&mut self.groups);
         restored.alerts -= orphans.0.iter().map(|orphan| orphan.alerts.len()).sum::<usize>();
         restored.forgotten = saved_count - restored.alerts;
         self.orphans.0.extend(orphans.0);

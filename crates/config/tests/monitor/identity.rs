@@ -1,5 +1,7 @@
 //! An alert has one identity through reloads and restarts, as its receivers see it.
 
+mod edits;
+
 use super::{advance, config_file};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -39,9 +41,13 @@ fn builder(config: &Path, clock: &ManualClock, run: u32) -> MonitorBuilder {
     builder.manual(clock).config(config, shared)
 }
 
-/// Replays the webhook's messages. Returns the statuses that each alert went through, by its name
-/// and severity. Panics if a message reports nothing new, or changes an incident's identity.
+/// Replays the webhook's messages. Returns the statuses that each alert went through, by its name,
+/// severity and device. Panics if a message reports nothing new, or changes an incident's identity.
 fn incidents(hook: &FakeServer) -> BTreeMap<String, Vec<String>> {
+    incidents_by(hook, &["alertname", "severity", "dev"])
+}
+
+fn incidents_by(hook: &FakeServer, label_names: &[&str]) -> BTreeMap<String, Vec<String>> {
     let mut statuses = BTreeMap::<_, Vec<_>>::new();
     let mut open = BTreeMap::new();
     for request in hook.requests() {
@@ -49,7 +55,7 @@ fn incidents(hook: &FakeServer) -> BTreeMap<String, Vec<String>> {
         let mut has_news = false;
         for alert in body["alerts"].as_array().unwrap() {
             let label = |name: &str| alert["labels"][name].as_str().unwrap_or_default();
-            let name = format!("{}{}", label("alertname"), label("severity"));
+            let name = String::from_iter(label_names.iter().map(|name| label(name)));
             let identity =
                 [&alert["fingerprint"], &alert["startsAt"], &body["groupKey"]].map(Value::clone);
             let status = alert["status"].as_str().unwrap();
@@ -82,6 +88,10 @@ struct Definition {
     file: u64,
     group: u64,
     spelling: u64,
+    /// A regular expression for the devices that the rule covers.
+    devices: &'static str,
+    /// If set, the rule reads a copy of its gauge, which the next rule records under this number.
+    copy: Option<u64>,
 }
 
 fn write_rules(config: &Path, definitions: &[Definition]) {
@@ -89,9 +99,13 @@ fn write_rules(config: &Path, definitions: &[Definition]) {
         let mut text = "groups:\n".to_owned();
         for group in 0..2 {
             let rules = definitions.iter().filter(|rule| (rule.file, rule.group) == (file, group));
-            let rules = rules.map(|&Definition { alert, spelling, .. }| {
+            let rules = rules.map(|&Definition { alert, spelling, devices, copy, .. }| {
                 let (name, severity, gauge, threshold) = ALERTS[alert];
-                let expr = format!("{gauge} > {}.{}", threshold - 1, 5 + spelling % 3);
+                let input = copy.map_or(gauge.to_owned(), |number| format!("{gauge}:{number}"));
+                let recording = copy.map(|_| format!(", {{record: '{input}', expr: {gauge}}}"));
+                let recording = recording.unwrap_or_default();
+                let limit = format!("{}.{}", threshold - 1, 5 + spelling % 3);
+                let expr = format!("max by (dev) ({input}{{dev=~\"{devices}\"}} > {limit})");
                 let hold = 5 + 5 * (spelling % 2);
                 let labels = if severity.is_empty() {
                     String::new()
@@ -99,7 +113,7 @@ fn write_rules(config: &Path, definitions: &[Definition]) {
                     format!("severity: {severity}")
                 };
                 format!(
-                    "{{alert: {name}, expr: 'max({expr})', for: {hold}s, labels: {{{labels}}}}}"
+                    "{{alert: {name}, expr: '{expr}', for: {hold}s, labels: {{{labels}}}}}{recording}"
                 )
             });
             text +=
@@ -109,22 +123,39 @@ fn write_rules(config: &Path, definitions: &[Definition]) {
     }
 }
 
-/// Edits, reorders, duplicates or moves a rule, or removes a duplicate.
+/// Edits, reorders, duplicates, moves, splits or merges a rule, or removes a duplicate.
 fn rearrange(definitions: &mut Vec<Definition>, random: &mut Random) {
     let index = random.below(definitions.len() as u64) as usize;
     let old = definitions[index];
     let moved = Definition { file: random.below(3), group: random.below(2), ..old };
-    match random.below(6) {
+    let covers_old =
+        |other: &&Definition| other.alert == old.alert && other.devices.contains(old.devices);
+    match random.below(9) {
         0 => definitions[index].spelling = random.below(6),
         1 => definitions.swap(0, index),
         2 => definitions[index] = moved,
         3 => definitions.insert(0, moved),
         4 => definitions.push(Definition { spelling: random.below(6), ..moved }),
-        _ if definitions.iter().filter(|other| other.alert == old.alert).count() > 1 => {
+        5 if old.devices == "a|b" => {
+            definitions[index].devices = "b";
+            definitions.insert(index, Definition { devices: "a", copy: None, ..moved });
+        }
+        5 | 6 => {
+            definitions.retain(|other| other.alert != old.alert);
+            definitions.push(Definition { devices: "a|b", ..moved });
+        }
+        7 => definitions[index].copy = Some(random.below(1 << 32)),
+        _ if definitions.iter().filter(covers_old).count() > 1 => {
             definitions.remove(index);
         }
         _ => definitions.reverse(),
     }
+}
+
+/// Registers the gauge `name` for the devices `a` and `b`.
+fn device_gauges(monitor: &Monitor, name: &str) -> [Gauge; 2] {
+    let scope = |device| monitor.engine().registry().scope([("dev", device)]).unwrap();
+    ["a", "b"].map(|device| scope(device).gauge(name, "A.").unwrap())
 }
 
 #[test]
@@ -135,7 +166,14 @@ fn each_incident_has_one_page_and_one_resolution() {
         let mut random = Random::new(seed);
         let hook = FakeServer::always_ok("127.0.0.1:0");
         let config = config_with_webhook("identity", &hook, "files = ['0.yml', '*.yml']");
-        let definition = |alert| Definition { alert, file: 0, group: 0, spelling: 1 };
+        let definition = |alert| Definition {
+            alert,
+            file: 0,
+            group: 0,
+            spelling: 1,
+            devices: "a|b",
+            copy: None,
+        };
         let mut definitions = Vec::from_iter((0..ALERTS.len()).map(definition));
         let mut levels = BTreeMap::from([("disk", 0), ("load", 0)]);
         let mut expected = BTreeMap::<_, Vec<_>>::new();
@@ -143,7 +181,7 @@ fn each_incident_has_one_page_and_one_resolution() {
         for run in 0..5 {
             write_rules(&config, &definitions);
             let monitor = builder(&config, &clock, run).start_without_listener().unwrap();
-            let register = |name| (name, monitor.engine().registry().gauge(name, "A.").unwrap());
+            let register = |name| (name, device_gauges(&monitor, name));
             let gauges = BTreeMap::from(["disk", "load"].map(register));
             for _ in 0..8 {
                 let changes_level = random.below(3) == 0;
@@ -156,12 +194,13 @@ fn each_incident_has_one_page_and_one_resolution() {
                     write_rules(&config, &definitions);
                 }
                 for (name, level) in &levels {
-                    gauges[name].set(*level as f64);
+                    gauges[name].iter().for_each(|gauge| gauge.set(*level as f64));
                 }
                 // A new level outlasts every `for`. A reload does not, so duplicates stay pending.
-                advance(&monitor, &clock, if changes_level { 12 } else { 3 });
-                for (name, severity, gauge, threshold) in ALERTS {
-                    let statuses = expected.entry(format!("{name}{severity}")).or_default();
+                advance(&monitor, &clock, if changes_level { 14 } else { 3 });
+                let alerts = ALERTS.into_iter().flat_map(|alert| [(alert, "a"), (alert, "b")]);
+                for ((name, severity, gauge, threshold), device) in alerts {
+                    let statuses = expected.entry(format!("{name}{severity}{device}")).or_default();
                     let holds = levels[gauge] >= threshold;
                     if holds != (statuses.len() % 2 == 1) {
                         statuses.push(if holds { "firing" } else { "resolved" }.to_owned());
@@ -178,7 +217,7 @@ fn each_incident_has_one_page_and_one_resolution() {
         expected.retain(|_, statuses| !statuses.is_empty());
         assert_eq!(incidents(&hook), expected);
     }
-    assert!(resolution_count > 30, "only {resolution_count} incidents ended");
+    assert!(resolution_count > 60, "only {resolution_count} incidents ended");
 }
 
 tachometer::bundle! {
@@ -276,9 +315,7 @@ fn an_incident_ends_when_an_edit_stops_its_alert() {
             clock.advance(Duration::from_secs(3_600));
         }
         assert!(monitor.stop());
-        // Nothing shows that the condition of a removed rule has cleared.
-        let statuses = if edit.is_empty() { &["firing"][..] } else { &["firing", "resolved"] };
-        assert_eq!(incidents(&hook)["A"], statuses, "{edit:?} {is_running}");
+        assert_eq!(incidents(&hook)["A"], ["firing", "resolved"], "{edit:?} {is_running}");
         assert_eq!(Vec::from_iter(notices.try_iter()), [Firing, Inactive], "{edit:?} {is_running}");
     }
 }
