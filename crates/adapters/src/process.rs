@@ -45,7 +45,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 use tachometer_catalogue::process::{ProcessMetrics, StarvationMetrics};
-use tachometer_engine::adapter::{attached, declare_bundle, when_running};
+use tachometer_engine::adapter::{
+    attached, copied_counter, declare_bundle, had_snapshot, when_running,
+};
 use tachometer_engine::resources::Cgroup;
 use tachometer_engine::runtime::is_periodic_snapshot;
 use tachometer_engine::{Counter, Error, Gauge, Kind, Registry, Unit};
@@ -107,6 +109,7 @@ struct RegisteredDirectories(ForkLock<Vec<PathBuf>>);
 fn add_collector(registry: &Registry, directory: &Path) -> Result<(), Error> {
     let mut procfs = Procfs::new(directory);
     let declarations = [ProcessMetrics::declaration(), StarvationMetrics::declaration()];
+    let is_older = had_snapshot(registry) || !procfs.is_self;
     let mut handles = Vec::new();
     for (name, label, value) in procfs.read() {
         let mut declared = declarations.iter().flat_map(|bundle| bundle.series());
@@ -120,8 +123,10 @@ fn add_collector(registry: &Registry, directory: &Path) -> Result<(), Error> {
         let builder = labels.fold(builder.unit(series.recorded_unit()), |builder, (key, value)| {
             builder.label(&key.name, value)
         });
+        // The totals of a network namespace or a cgroup began before the process.
+        let is_shared = name.starts_with("network_") || name.starts_with("cgroup_");
         handles.push(match series.kind() {
-            Kind::Counter => Handle::Counter(builder.counter()?, 0),
+            Kind::Counter => Handle::Counter(copied_counter(builder, is_older || is_shared)?, 0),
             _ => Handle::Gauge(builder.gauge()?),
         });
     }

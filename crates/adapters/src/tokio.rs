@@ -22,7 +22,7 @@
 //! The values are read once before each snapshot, which costs a few loads per worker. If the
 //! process has several runtimes, register each in its own [scope](Registry::scope).
 
-use tachometer_engine::adapter::attached;
+use tachometer_engine::adapter::{attached, copied_counter, had_snapshot};
 use tachometer_engine::{Counter, Error, Registry, Unit};
 use tachometer_support::sync::ForkLock;
 use tokio::runtime::{Handle, Id};
@@ -70,13 +70,17 @@ fn add_collector(registry: &Registry, handle: &Handle) -> Result<(), Error> {
     let queued = registry
         .gauge("tokio_global_queue_depth", "Tasks waiting in the queue that all workers share.")?;
     let metrics = handle.metrics();
+    let is_late = had_snapshot(registry);
     let mut totals = Vec::new();
     for worker in 0..metrics.num_workers() {
         let metric = |name, help| registry.metric(name, help).label("worker", worker.to_string());
         let busy =
             metric("tokio_worker_busy_seconds_total", "Time that a worker spent running tasks.");
         let parks = metric("tokio_worker_parks_total", "Times that a worker parked.");
-        let counters = [busy.unit(Unit::Nanoseconds).counter()?, parks.counter()?];
+        let counters = [
+            copied_counter(busy.unit(Unit::Nanoseconds), is_late)?,
+            copied_counter(parks, is_late)?,
+        ];
         totals.push(counters.map(|counter| MirroredCounter { counter, previous_total: 0 }));
     }
     let totals = ForkLock::new(totals);

@@ -21,6 +21,7 @@ pub use crate::registry::collectors::{
 pub use crate::registry::configure::{configured_buckets, configured_family_limit};
 pub use crate::registry::expiry::{add_sweeper, unbind};
 pub use crate::registry::idle::{ExpiryAction, IdleState, Sweep, SweepContext};
+pub use crate::registry::start_times::{copied_counter, had_snapshot};
 pub use crate::registry::{SlotGuard, declare_bundle, scope_without_overridden};
 pub use crate::summary::family::Summaries;
 pub use crate::summary::has_expired;

@@ -156,6 +156,8 @@ impl HistoryBuilder {
 
         if let Some((path, directory)) = self.directory.zip(directory) {
             let queue = Arc::new(Queue::new(tiers.len()));
+            // The writer must still find its files if the working directory changes.
+            let path = std::path::absolute(&path).unwrap_or(path);
             let settings = LogSettings { path, disk_bytes: self.disk_bytes, registry_id, queue };
             let _ = shared.log.set(LogThread::start(shared.owner.clone(), settings, directory)?);
             // The panic hook takes a snapshot, but with a manual clock only the application may

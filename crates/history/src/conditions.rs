@@ -33,6 +33,8 @@ struct LastReport {
     disk: Truncations,
     /// The number of rows dropped so far because the disk was too slow.
     dropped_rows: u64,
+    /// Whether any series has ever been refused.
+    has_refused: bool,
     /// Whether the one-time warning about reaching the default memory limit has been logged.
     has_logged_limit: bool,
     /// The same for the default disk limit.
@@ -121,6 +123,7 @@ impl Conditions {
     pub(crate) fn report(&self, status: Status, log: Option<&log::LogStats>) {
         let Status { refused, max_bytes, now_ms, report_period_ms, .. } = status;
         let mut last = self.last_report.lock();
+        last.has_refused |= refused > 0;
         let advice = "raise the history's max_bytes or the memory budget";
         set_condition(&self.refused, refused > 0, || {
             let effect = if status.refuses_rule_inputs {
@@ -178,6 +181,11 @@ impl Conditions {
             let reason = log.failing.as_deref().unwrap_or("the disk is too slow");
             format!("{reason}: new rows of the history are only in memory")
         });
+    }
+
+    /// Whether a series has ever been left out because it did not fit in memory.
+    pub(crate) fn has_refused_series(&self) -> bool {
+        self.last_report.lock().has_refused
     }
 
     /// Reports that the directory could not be opened at startup.

@@ -155,10 +155,15 @@ impl Subscriber for SharedStore {
         let start = Instant::now();
         let Some(log) = self.log.get() else { return true };
         // Wait until loading has finished, and then until all rows are written and synced.
-        drop(self.owner.lock_loaded(limit));
+        let has_refused = self.owner.lock_loaded(limit).refused_count() > 0;
+        let has_refused =
+            has_refused || self.conditions.as_ref().is_some_and(Conditions::has_refused_series);
         let is_idle = log.queue.wait_until_written(true, limit.saturating_sub(start.elapsed()));
         let stats = log.queue.stats();
-        is_idle && stats.failing.is_none() && stats.dropped_queue_full + stats.dropped_failed == 0
+        is_idle
+            && !has_refused
+            && stats.failing.is_none()
+            && stats.dropped_queue_full + stats.dropped_failed == 0
     }
 }
 

@@ -48,6 +48,15 @@ struct Registration {
     idle: IdleState,
 }
 
+impl Registration {
+    /// Call this before a counter takes a total that was counted elsewhere.
+    fn remove_start_time(&self) {
+        if let Some(slot) = &self.slot {
+            slot.remove_start_time();
+        }
+    }
+}
+
 impl<M> fmt::Debug for Handle<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Handle").field("key", &self.key).field("lease", &self.lease).finish()
@@ -100,6 +109,7 @@ impl<M: NativeMetric> Handle<M> {
             // add only the increase over that total. The load is relaxed, because it only tests
             // whether `absolute` was ever called.
             if M::KIND == Kind::Counter && self.max_absolute.load(Ordering::Relaxed) > 0 {
+                registration.remove_start_time();
                 self.lease.add(total_at_expiry);
             }
         }
@@ -173,6 +183,9 @@ impl Handle<Counter> {
         // Relaxed: the value guards no other data, and each thread adds only the increase that
         // its own `fetch_max` made.
         let previous_max = self.max_absolute.fetch_max(value, Ordering::Relaxed);
+        if previous_max == 0 && value > 0 {
+            self.registration.lock().remove_start_time();
+        }
         self.add(value.saturating_sub(previous_max));
     }
 }

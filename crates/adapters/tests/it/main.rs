@@ -16,6 +16,7 @@ mod raft;
 mod raft_hooks;
 mod raft_stages;
 mod repeated;
+mod start_times;
 #[cfg(target_os = "linux")]
 mod starvation;
 mod tokio;

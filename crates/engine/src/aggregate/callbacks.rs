@@ -231,8 +231,9 @@ impl Callbacks {
             return self.condition.clear();
         }
         let names = self.blocked.iter().map(|(callback, _)| callback.name());
-        let names: BTreeSet<_> =
-            names.map(|name| name.unwrap_or("a `before_snapshots` callback")).collect();
+        let names: BTreeSet<_> = names
+            .map(|name| name.unwrap_or("a built-in collector or a `before_snapshots` callback"))
+            .collect();
         let limit_note = if self.blocked.len() >= MAX_BLOCKED_CALLBACKS {
             "; too many are blocked to call any other callback"
         } else {

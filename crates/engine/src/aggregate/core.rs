@@ -38,6 +38,9 @@ use tachometer_model::snapshot::SnapshotExt as _;
 use tachometer_support::sync::{Mutex, MutexGuard};
 use tachometer_support::worker::Mailbox;
 
+/// The most snapshots that a stopping engine takes before the final one.
+const MAX_SNAPSHOTS_BEFORE_FINAL: usize = 8;
+
 /// The state shared by an engine, its aggregator thread and its handles.
 #[derive(Debug)]
 pub(super) struct Core {
@@ -63,6 +66,9 @@ pub(super) struct Core {
     started_cuts: AtomicU64,
     /// Whether the final snapshot was taken. Set while holding `state`.
     is_stopped: AtomicBool,
+    /// Whether the final snapshot had to withhold a series. Relaxed: set while holding `state`,
+    /// and read after `finish`.
+    pub(super) has_withheld_series: AtomicBool,
 }
 
 /// The state that is locked while a snapshot is built.
@@ -169,6 +175,7 @@ impl Core {
             conditions,
             started_cuts: AtomicU64::new(0),
             is_stopped: AtomicBool::new(false),
+            has_withheld_series: AtomicBool::new(false),
         })
     }
 
@@ -206,10 +213,27 @@ impl Core {
     /// Takes the final snapshot, or returns it if it was already taken. The aggregator thread must
     /// have exited.
     pub(super) fn finish(&self) -> Arc<Snapshot> {
-        let state = self.state.lock();
+        let registry = &self.registry.inner;
+        let mut state = self.state.lock();
+        if !self.is_stopped() && registry.has_ended_series() {
+            // A collector may have the successor of an ended series.
+            let panics = state.builder.callbacks.run_collectors(registry.collectors());
+            if let Some(self_metrics) = &self.self_metrics {
+                self_metrics.callback_panics.add(panics);
+            }
+        }
+        // A series appears only after the snapshot that has the final value of its predecessor.
+        for _ in 0..MAX_SNAPSHOTS_BEFORE_FINAL {
+            if self.is_stopped() || !registry.withholds_series() {
+                break;
+            }
+            cpu::unthrottled(|| self.take_snapshot(state));
+            state = self.state.lock();
+        }
         if self.is_stopped() {
             return self.publisher.latest();
         }
+        self.has_withheld_series.store(registry.withholds_series(), Ordering::Relaxed);
         // Set the flag under the lock, so that a concurrent refresh cannot publish after the final
         // snapshot. Relaxed: the readers that decide whether to take a snapshot also hold the lock.
         self.is_stopped.store(true, Ordering::Relaxed);

@@ -12,6 +12,7 @@ use crate::time::engine_clock::ManualClock;
 use crate::worst::{Worst, check_worst, configured_worst};
 use crate::{Error, Kind, Snapshot};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tachometer_kernel::HAS_THREADS;
 use tachometer_model::error::spawn_error;
@@ -125,6 +126,9 @@ impl Engine {
     ///
     /// The snapshot contains every update that finished before this call. Later updates are not
     /// reported. Calling `stop` again returns the same snapshot.
+    ///
+    /// If a counter or histogram was removed and used again since the last snapshot, one more
+    /// snapshot comes first. It has the final values of the removed series.
     pub fn stop(&self) -> Arc<Snapshot> {
         if !self.thread.is_forked() && self.core.heartbeat.as_ref().is_some_and(is_helper_of) {
             // This was called from a metric callback, which the aggregator may be waiting for, so
@@ -150,7 +154,8 @@ impl Engine {
     /// Histories are written and synced. Rules are evaluated, their state is saved, and their
     /// notifications are sent. Push targets receive their queued data. Returns `true` if all of
     /// this succeeded within `timeout`, and no push or notification was ever dropped or refused.
-    /// Unfinished work continues until the process exits.
+    /// Unfinished work continues until the process exits. An engine that was inherited through
+    /// `fork` delivers nothing, and returns `false`.
     ///
     /// Without this call, such an exit loses the updates since the last snapshot and any data
     /// queued in memory. The call is not needed if destructors run, as they do at the end of
@@ -165,7 +170,9 @@ impl Engine {
     /// ```
     pub fn shutdown(&self, timeout: Duration) -> bool {
         self.stop();
-        let is_done = self.core.is_inherited() || self.core.subscribers.finish(timeout);
+        let is_done = !self.core.is_inherited()
+            && self.core.subscribers.finish(timeout)
+            && !self.core.has_withheld_series.load(Ordering::Relaxed);
         // Give pending log messages time to reach the application's logger.
         wait_for_logger();
         is_done

@@ -117,6 +117,7 @@ impl SnapshotBuilder {
         let (rejected, rejection_errors) = self.describe_rejected(&cutter);
         registry.keep_final_values(ended_count, &columns);
         let removed = registry.remove_ended(ended_count);
+        registry.forget_old_removals(moment.elapsed);
         drop(cutter);
         // Drop the removed series outside the lock: the destructors of their callbacks may use the
         // registry.

@@ -50,8 +50,8 @@ impl Publisher {
     /// Replaces all series by those of `families`.
     pub fn publish(&self, families: &[CollectedFamily]) {
         let outcome = self.with_state(|registry, State { collected, refusal_condition, .. }| {
-            collected.table.has_earlier_totals =
-                collected.table.update_number == 0 && registry.inner.had_snapshot();
+            // A series that an earlier reading lacked may still have been counting then.
+            collected.table.has_earlier_totals = registry.inner.had_snapshot();
             let mut refusals = collected.update(families);
             // A duplicate of a process metric is not worth reporting.
             refusals.retain(|refusal| {

@@ -281,6 +281,7 @@ impl<'a> Update<'a> {
     ) {
         key.encode_into(&mut self.key);
         let Table { series, interrupted, update_number, .. } = &mut *self.table;
+        let mut was_reset = false;
         if let Some(entry) = series.get_mut(&self.key[..]) {
             if entry.update_number == *update_number {
                 return self.refusals.push(duplicate_refusal(describe().0));
@@ -289,6 +290,8 @@ impl<'a> Update<'a> {
                 entry.update_number = *update_number;
                 return;
             }
+            was_reset = entry.kind == kind
+                && entry.handle.as_ref().is_some_and(|handle| !handle.is_evicted());
             // The registry evicts a series when the application registers the same name. If a
             // snapshot has already read the evicted series, its replacement resumes it, so that the
             // earlier value is not counted again.
@@ -312,7 +315,12 @@ impl<'a> Update<'a> {
         let mut external =
             ExternalSeries::new(self.table.published.clone(), store_index, value.role());
         external.starts_at_zero = is_counted_from_zero && is_cumulative && last.is_none();
-        external.has_start_time = external.starts_at_zero && !self.table.has_earlier_totals;
+        let is_zero = match value {
+            ExternalValue::Histogram(histogram) => histogram.count() == 0,
+            _ => total == Some(0.0),
+        };
+        external.has_start_time =
+            external.starts_at_zero && (was_reset || is_zero || !self.table.has_earlier_totals);
         external.baseline = last.map(|last| last.baseline);
         let (definition, labels) = describe();
         let histogram_name = is_histogram(kind).then(|| key.name.to_owned());

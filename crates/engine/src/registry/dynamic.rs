@@ -12,7 +12,6 @@ mod bloom_filter;
 mod encoding;
 mod insert;
 pub(crate) mod key;
-mod last_lookup;
 mod overflow;
 mod register;
 mod removals;
@@ -23,7 +22,6 @@ pub(crate) use acquire::SeriesReservation;
 pub(crate) use insert::Purpose;
 pub(super) use key::RecentKeys;
 pub(crate) use key::hash_of;
-pub(super) use last_lookup::forget_last_lookup;
 
 use super::idle::IdleState;
 use super::registration::{Registration, SlotGuard};

@@ -9,8 +9,10 @@ use super::idle::Sweep;
 use super::interner::Interner;
 use super::late_gauges::LateGauges;
 use super::list::List;
+use super::notes::Notes;
 use super::registration::{Registration, SlotGuard};
 use super::rejected::Rejected;
+use super::removed_floats::Removal;
 use super::resume_state::ResumeState;
 use super::scope::Scope;
 use super::series::Series;
@@ -86,6 +88,12 @@ pub(crate) struct Tables {
     pub(super) had_imported_series: bool,
     /// What standalone series need in order to continue earlier registrations.
     pub(super) resume_state: ResumeState,
+    /// The series that were recently removed from float families.
+    pub(super) removed_floats: Notes<Removal>,
+    /// The recorded counters that have no [start time](super::start_times).
+    pub(super) without_start_time: Notes<()>,
+    /// The ID of the latest layout. Registrations with a higher serial number are not in it.
+    pub(super) last_layout_id: u64,
     /// The values from which the quantiles of ended summaries were computed, by the ID of each
     /// quantile's registration.
     pub(super) final_quantiles: BTreeMap<u64, crate::sketch::FinalQuantile>,

@@ -14,9 +14,9 @@
 use super::allocation::{NO_HDR_SLOT, width_of};
 use super::borrowed_slots::BorrowedSlots;
 use super::contents::ScopeContents;
-use super::dynamic::forget_last_lookup;
 use super::registration::Flag;
 use super::scan::CHUNK_LEN;
+use super::series_labels::Labelled as _;
 use super::{
     CollectorHook, Registration, Registry, RegistryInner, SlotGuard, Tables, checked_labels,
 };
@@ -141,7 +141,6 @@ impl RegistryInner {
         &self,
         end: impl FnOnce(&mut Tables, &mut RemovedItems) -> T,
     ) -> T {
-        forget_last_lookup();
         let mut removed = RemovedItems::default();
         let setup = locks::setup();
         let mut tables = self.lock();
@@ -160,6 +159,25 @@ impl RegistryInner {
     /// [`locks::cutter`].
     pub(crate) fn ended_count(&self) -> usize {
         self.lock().ended.len()
+    }
+
+    /// Whether the next snapshot would withhold a series, because an ended series has its labels.
+    pub(crate) fn withholds_series(&self) -> bool {
+        self.with_tables(|tables| {
+            tables.families.values().any(|family| {
+                family.waiting.iter().any(|series| {
+                    let waiting = &series.registration;
+                    !waiting.has(Flag::Ended)
+                        || (family.series.get(series.labels()))
+                            .is_some_and(|shown| waiting.needs_own_snapshot(&shown.registration))
+                })
+            })
+        })
+    }
+
+    /// Whether some series have ended and are still exported.
+    pub(crate) fn has_ended_series(&self) -> bool {
+        self.with_tables(|tables| !tables.ended.is_empty())
     }
 
     /// Adds the final values of waiting series to the exported series that have the same labels.
@@ -321,6 +339,7 @@ impl Tables {
     /// Marks `registration` as ended and queues it for removal.
     pub(super) fn push_ended(&mut self, registration: &Arc<Registration>) {
         registration.set(Flag::Ended);
+        self.note_removal(registration);
         self.ended.push_back(registration.clone());
     }
 

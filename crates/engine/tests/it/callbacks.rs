@@ -69,7 +69,9 @@ fn shutdown_does_not_wait_for_a_blocked_collector() {
     let _gate_guard = gate.lock.write().unwrap();
     assert!(engine.shutdown(Duration::from_secs(60)));
     assert_eq!(engine.snapshot().counter("events_total"), Ok(1));
-    assert!(problems(&engine)[0].ends_with("a `before_snapshots` callback"));
+    assert!(
+        problems(&engine)[0].ends_with("a built-in collector or a `before_snapshots` callback")
+    );
 }
 
 #[test]

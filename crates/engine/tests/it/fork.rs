@@ -158,6 +158,7 @@ fn an_inherited_engine_never_blocks() {
             let last = engine.stop();
             metrics.check(&last, 5, 10);
             assert!(std::sync::Arc::ptr_eq(&last, &engine.stop()));
+            assert!(!engine.shutdown(Duration::ZERO), "the child's updates were not delivered");
             drop(engine);
             let child_engine = manual_engine(&metrics.registry);
             metrics.check(&child_engine.refresh(), 1, 10);

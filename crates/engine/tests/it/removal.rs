@@ -271,22 +271,22 @@ fn the_update_after_a_lookup_of_a_float_survives_a_removal_by_another_thread() {
     let counter = spent.at(&["a", ""]);
     remove_elsewhere(&engine, || assert!(spent.remove(&["a", ""])));
     counter.add(0.5);
-    counter.add(100.0);
+    counter.add(1.0);
     let histogram = scores.at(&["a"]);
     remove_elsewhere(&engine, || scores.clear());
     histogram.record(0.25);
-    histogram.record(100.0);
+    histogram.record(0.125);
 
     let now = engine.refresh();
-    assert_eq!(now.float_counter("spent"), Ok(0.5));
+    assert_eq!(now.float_counter("spent"), Ok(1.5));
     assert_eq!(now.histogram("scores").unwrap().max(), Some(250_000_000));
-    assert_eq!((spent.at(&["a", ""]).value(), scores.at(&["a"]).sum()), (0.5, 0.25));
+    assert_eq!((spent.at(&["a", ""]).value(), scores.at(&["a"]).sum()), (1.5, 0.375));
 }
 
 #[test]
 fn a_float_handle_that_was_kept_does_not_bring_its_series_back() {
-    let registry = Registry::new();
-    let engine = manual_engine(&registry);
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+    let engine = manual_engine_with_clock(&registry, &clock);
     let spent = registry.metric("spent", "Cost.").float_counter_family(&["k"]).unwrap();
     let add_in_vain = |handle: tachometer::FloatCounter| {
         handle.add(1.0);
@@ -298,13 +298,58 @@ fn a_float_handle_that_was_kept_does_not_bring_its_series_back() {
     spent.clear();
     add_in_vain(removed_here);
 
-    let [earlier, used] = ["a", "b"].map(|value| spent.at(&[value]));
+    let [used, unused] = ["a", "b"].map(|value| spent.at(&[value]));
     used.add(1.0);
     remove_elsewhere(&engine, || spent.clear());
-    add_in_vain(earlier);
     add_in_vain(used);
+    clock.advance(Duration::from_secs(60));
+    engine.refresh();
+    add_in_vain(unused);
 
     let unregistered = spent.at(&["a"]);
     remove_elsewhere(&engine, || spent.unregister());
     add_in_vain(unregistered);
+}
+
+#[test]
+fn a_float_update_survives_a_removal_despite_other_lookups_and_removals_before_it() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let [spent, other] = ["spent", "other"]
+        .map(|name| registry.metric(name, "Cost.").float_counter_family(&["k"]).unwrap());
+    let cost = || {
+        other.at(&["x"]).add(1.0);
+        spent.at(&["b"]).add(1.0);
+        assert!(spent.remove(&["b"]));
+        remove_elsewhere(&engine, || assert!(spent.remove(&["a"])));
+        engine.refresh();
+        5.0
+    };
+    spent.at(&["a"]).add(cost());
+    assert_eq!(lines(&engine), [r#"other{k="x"} 1"#, r#"spent{k="a"} 5"#]);
+}
+
+#[test]
+fn stop_publishes_a_removed_series_and_then_its_successor() {
+    use std::sync::{Arc, Mutex};
+    use tachometer_engine::runtime::{EngineExt as _, Subscriber};
+    struct Totals(Mutex<Vec<u64>>);
+    impl Subscriber for Totals {
+        fn published(&self, snapshot: &tachometer::Snapshot) {
+            self.0.lock().unwrap().push(snapshot.counter("m").unwrap());
+        }
+    }
+    for (is_removed_again, expected) in [(false, &[5, 7][..]), (true, &[12])] {
+        let registry = Registry::new();
+        let (engine, sent) = (manual_engine(&registry), family::<Counter>(&registry, 9));
+        let totals = Arc::new(Totals(Mutex::default()));
+        let subscriber: Arc<dyn Subscriber> = totals.clone();
+        engine.handle().subscribe(Arc::downgrade(&subscriber), |_, _| ());
+        sent.at(["a"]).add(5);
+        assert!(sent.remove(["a"]));
+        sent.at(["a"]).add(7);
+        assert!(!is_removed_again || sent.remove(["a"]));
+        assert!(engine.shutdown(Duration::from_secs(600)));
+        assert_eq!(*totals.0.lock().unwrap(), expected);
+    }
 }

@@ -216,7 +216,24 @@ impl Writer {
         }
     }
 
+    /// Closes each open segment whose file was deleted, because writes to it succeed but are lost.
+    fn close_deleted(&mut self) {
+        for (index, tier) in self.tiers.iter_mut().enumerate() {
+            if tier.open.is_some()
+                && let Some(segment) = tier.segments.back()
+                && segment.path.try_exists().is_ok_and(|exists| !exists)
+            {
+                let reason = format!("{} was deleted while in use", segment.path.display());
+                tier.open = None;
+                tier.segments.pop_back();
+                let should_back_off = false;
+                self.settings.queue.record_write_failure(index, reason, should_back_off);
+            }
+        }
+    }
+
     fn sync(&mut self) -> io::Result<()> {
+        self.close_deleted();
         let mut result = Ok(());
         for (file, _) in self.tiers.iter_mut().filter_map(|tier| tier.open.as_mut()) {
             result = result.and(file.sync());

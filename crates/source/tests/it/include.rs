@@ -195,3 +195,18 @@ fn a_conflict_or_a_failure_degrades_monitoring() {
         );
     }
 }
+
+#[test]
+fn a_series_that_earlier_readings_lacked_has_no_start_time() {
+    use tachometer::{Encoder as _, OpenMetricsEncoder};
+    let page = Some("# TYPE jobs_total counter\njobs_total 1000000\n");
+    for earlier in [&[None][..], &[Some("")], &[page, Some(""), Some("")]] {
+        let (engine, text) = engine_with_include(&Registry::new());
+        for &reading in earlier.iter().chain([&page]) {
+            *text.lock().unwrap() = reading;
+            engine.refresh();
+        }
+        let body = String::from_utf8(OpenMetricsEncoder::new().to_vec(&engine.snapshot())).unwrap();
+        assert!(body.contains("jobs_total 1") && !body.contains("_created"), "{body}");
+    }
+}

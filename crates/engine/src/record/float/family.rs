@@ -98,7 +98,6 @@ impl<M: FloatMetric> FloatFamily<M> {
     #[inline]
     pub fn at(&self, values: &[impl AsRef<str>]) -> M {
         let guard = with_packed(values, |values| self.family.acquire(values));
-        self.family.remember_lookup(&guard);
         M::from_series(Series(guard, self.bounds))
     }
 
@@ -106,9 +105,9 @@ impl<M: FloatMetric> FloatFamily<M> {
     /// [`Family::remove`](crate::Family::remove).
     ///
     /// The next snapshot shows the series' final value. Its handles remain safe to use, but their
-    /// later updates are not exported. An update on another thread that directly follows its
-    /// [lookup](FloatFamily::at), as in `at(..).add(..)`, is never lost: it counts in the final
-    /// value or in a new series.
+    /// later updates are not exported. The exception is a handle on another thread that has not
+    /// been used since its [lookup](FloatFamily::at), as in `at(..).add(..)`. For one minute, its
+    /// updates count in the final value or in a new series.
     ///
     /// If label values come and go, prefer [`expire_after`](crate::MetricBuilder::expire_after),
     /// which removes idle series automatically.

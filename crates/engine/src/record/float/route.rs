@@ -41,14 +41,12 @@ impl Route {
         self.0.load(Ordering::Relaxed)
     }
 
-    /// Makes the handle record only in `guard` from now on. Returns whether it was unused.
+    /// Makes the handle record only in `guard` from now on.
     #[inline]
-    pub(super) fn settle(&self, guard: &SlotGuard) -> bool {
-        let is_unused = self.slot() == UNUSED;
-        if is_unused {
+    pub(super) fn settle(&self, guard: &SlotGuard) {
+        if self.slot() == UNUSED {
             self.0.store(guard.slot() as u32, Ordering::Relaxed);
         }
-        is_unused
     }
 
     /// Applies the `updates` for a series as one, after the fast path has refused them.
@@ -58,22 +56,27 @@ impl Route {
         guard: &SlotGuard,
         updates: impl Fn(&SlotGuard) -> I,
     ) {
-        let mut must_check = self.settle(guard);
+        let mut must_check = self.slot() == UNUSED;
         if must_check
             && let Some(access) = FastAccess::try_enter()
             && !guard.is_unregistered()
         {
+            self.settle(guard);
             return updates(guard).into_iter().for_each(|update| access.apply(update));
         }
         let mut successor = None;
         loop {
-            let guard = successor.as_ref().unwrap_or(guard);
+            let target = successor.as_ref().unwrap_or(guard);
             let access = Access::enter();
-            if !(must_check && guard.is_unregistered()) {
-                return updates(guard).into_iter().for_each(|update| access.apply(update));
+            if !(must_check && target.is_unregistered()) {
+                // After an update of a successor, the next update must find the successor too.
+                if successor.is_none() {
+                    self.settle(guard);
+                }
+                return updates(target).into_iter().for_each(|update| access.apply(update));
             }
             drop(access);
-            successor = guard.look_up_again();
+            successor = target.look_up_again();
             must_check = successor.is_some();
         }
     }

@@ -92,7 +92,7 @@ impl DynamicFamily {
 
     /// Calls `f` with the label values of the member that has `labels`. Returns `None` if no member
     /// of this family can have them.
-    pub(super) fn with_values_of<T>(
+    pub(in crate::registry) fn with_values_of<T>(
         &self,
         labels: SeriesLabels<'_>,
         f: impl FnOnce(&[Packed<'_>]) -> T,

@@ -17,6 +17,7 @@ use crate::Definition;
 use crate::registry::RegistryInner;
 use crate::registry::scan::{Cursor, Progress, entries_after};
 use crate::registry::series_labels::{Labelled as _, SeriesLabels};
+use crate::registry::start_times::without_start_time;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -45,7 +46,14 @@ pub(crate) fn current_layout(
         if tables.edits.is_empty_since(last.id) {
             return last.clone();
         }
-        let log = tables.edits.restart(next.id, last.len());
+        let mut log = tables.edits.restart(next.id, last.len());
+        tables.last_layout_id = next.id;
+        for edit in log.iter_mut().flat_map(|(_, edits)| edits) {
+            let id = edit.registration_id;
+            if tables.without_start_time.get(id).is_some() {
+                edit.source = edit.source.take().map(|source| without_start_time(source, id));
+            }
+        }
         drop(tables);
         if let Some((base_id, edits)) = log
             && base_id == last.id
@@ -72,6 +80,8 @@ struct Reader<'a> {
     build_number: u8,
     /// The creation time of new series.
     created_at: Duration,
+    /// The IDs of the recorded counters that have no start time, in ascending order.
+    without_start_time: Vec<u64>,
     /// The families copied so far. Some may be empty.
     families: Vec<(Arc<Definition>, Vec<ScopedSeries>)>,
     /// The position in the family that is being copied, and whether that family is a histogram that
@@ -88,9 +98,19 @@ impl<'a> Reader<'a> {
         let family_count = tables.families.len();
         let series_count = tables.families.values().map(|family| family.series.len()).sum();
         tables.edits.restart(layout.id, series_count);
+        tables.last_layout_id = layout.id;
+        let without_start_time = tables.without_start_time.serial_numbers().collect();
         drop(tables);
         let families = Vec::with_capacity(family_count);
-        Reader { registry, layout, build_number, created_at, families, current: None }
+        Reader {
+            registry,
+            layout,
+            build_number,
+            created_at,
+            without_start_time,
+            families,
+            current: None,
+        }
     }
 
     /// Locks the registry once, to start a family or to copy a chunk of it. Returns `false` at the
@@ -105,9 +125,12 @@ impl<'a> Reader<'a> {
             // Keep the series' build number just behind the registry's. Otherwise the two would be
             // equal again after 256 builds, and the series would look new.
             series.build_number = self.build_number.wrapping_sub(1);
-            let source = series.layout_source(*has_durations);
+            let mut source = series.layout_source(*has_durations);
             let labels = series.labels();
             let id = series.registration.id();
+            if self.without_start_time.binary_search(&id).is_ok() {
+                source = without_start_time(source, id);
+            }
             let entry = SeriesLayout::new(labels.own.clone(), source, id, self.created_at);
             family.push((labels.scope.cloned(), entry));
         });

@@ -176,3 +176,28 @@ fn a_segment_that_cannot_be_deleted_counts_until_it_is_gone() {
     assert!(!path.exists(), "the deletion is tried again");
     assert_eq!(history.persistence().unwrap().bytes, bytes_on_disk());
 }
+
+#[test]
+fn shutdown_fails_if_the_directory_was_deleted() {
+    for is_deleted in [false, true] {
+        let (dir, mut run) = (TempDir::new(), Run::begin(0));
+        let history = builder(&dir.log()).start(&run.engine).unwrap();
+        run.steps(3);
+        flush(&history);
+        if is_deleted {
+            std::fs::remove_dir_all(dir.log()).unwrap();
+        }
+        assert_eq!(run.engine.shutdown(WAIT_TIMEOUT), !is_deleted);
+    }
+}
+
+#[test]
+fn shutdown_fails_if_series_did_not_fit() {
+    let (dir, run) = (TempDir::new(), Run::begin(0));
+    let _history = builder(&dir.log()).max_bytes(1 << 20).start(&run.engine).unwrap();
+    for index in 0..20_000 {
+        let metric = run.engine.registry().metric("jobs_total", "Jobs.");
+        metric.label("at", index.to_string()).counter().unwrap().inc();
+    }
+    assert!(!run.engine.shutdown(WAIT_TIMEOUT));
+}

@@ -1,0 +1,42 @@
+//! Data that only a few registrations have, and that is therefore stored outside of them.
+
+use super::Registration;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+
+/// A value for each of some registrations, by serial number. It does not keep them alive.
+#[derive(Debug)]
+pub(super) struct Notes<T> {
+    notes: BTreeMap<u64, (Weak<Registration>, T)>,
+    /// At this size, the notes of dropped registrations are removed.
+    prune_at_len: usize,
+}
+
+impl<T> Default for Notes<T> {
+    fn default() -> Self {
+        Notes { notes: BTreeMap::new(), prune_at_len: 0 }
+    }
+}
+
+impl<T> Notes<T> {
+    pub(super) fn insert(&mut self, registration: &Arc<Registration>, note: T) {
+        if self.notes.len() >= self.prune_at_len {
+            self.retain(|_| true);
+        }
+        self.notes.insert(registration.serial_number(), (Arc::downgrade(registration), note));
+    }
+
+    pub(super) fn get(&self, serial_number: u64) -> Option<&T> {
+        self.notes.get(&serial_number).map(|(_, note)| note)
+    }
+
+    pub(super) fn serial_numbers(&self) -> impl Iterator<Item = u64> {
+        self.notes.keys().copied()
+    }
+
+    /// Removes the notes that `keep` rejects, and those of dropped registrations.
+    pub(super) fn retain(&mut self, mut keep: impl FnMut(&mut T) -> bool) {
+        self.notes.retain(|_, (registration, note)| registration.strong_count() > 0 && keep(note));
+        self.prune_at_len = 2 * self.notes.len() + 1;
+    }
+}
