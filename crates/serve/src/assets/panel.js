@@ -230,7 +230,7 @@ export class Panel {
     // A failed query says nothing about its series. Reloading either fills the gap or shows the error.
     const answers = [...this.targets().map(({ text }) => values.get(text)), this.columns && heatmaps.get(this.cells())];
     if (answers.some((one) => one?.error)) {
-      this.isDue = !this.isLoading;
+      if (!this.isLoading) this.load();
       return;
     }
     const keep = state.range;
