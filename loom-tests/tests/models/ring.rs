@@ -12,15 +12,15 @@ use tachometer_kernel::ring::Ring;
 /// The third record overwrites the first.
 fn overwriting() {
     let ring = Arc::new(Ring::new(2));
-    let writer = thread::spawn({
+    let reader = thread::spawn({
         let ring = ring.clone();
-        move || (1..=3).for_each(|value| ring.push([value; 2]))
+        move || (ring.next_number(), ring.get(0))
     });
-    let first = ring.get(0);
+    (1..=3).for_each(|value| ring.push([value; 2]));
+    let (written, first) = reader.join().unwrap();
     assert!(matches!(first, None | Some([1, 1])), "a torn record: {first:?}");
     assert_reachable("the record is read", first.is_some());
-    assert_reachable("the record is gone", first.is_none() && ring.next_number() == 3);
-    writer.join().unwrap();
+    assert_reachable("the record is gone", first.is_none() && written > 0);
     assert_eq!(Vec::from_iter(ring.newest()), [[3, 3]]);
 }
 
