@@ -171,7 +171,14 @@ where
         if let Some(connection) = connection {
             connection.state.elections.on_pre_vote_sent();
         }
-        record_vote(connection, option.hard_ttl(), self.transport.pre_vote(request, option)).await
+        let own_last = request.last_log_id.clone();
+        let response =
+            record_vote(connection, option.hard_ttl(), self.transport.pre_vote(request, option))
+                .await?;
+        if let Some(connection) = connection.filter(|_| response.last_log_id > own_last) {
+            connection.state.elections.on_longer_log_seen();
+        }
+        Ok(response)
     }
 
     async fn full_snapshot(

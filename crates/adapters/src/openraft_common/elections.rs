@@ -17,6 +17,9 @@ use tachometer_support::sync::Mutex;
 /// The value of `Elections::pre_voted_at` while no pre-vote is in progress.
 const NO_PRE_VOTE: u64 = u64::MAX;
 
+/// The least time that is allowed for a late tick.
+const MIN_TICK_ALLOWANCE: Duration = Duration::from_millis(500);
+
 /// A vote in either version of openraft.
 #[derive(PartialEq)]
 pub(crate) struct Vote<Id> {
@@ -37,6 +40,8 @@ pub(crate) struct Elections<Id> {
     /// The time of the last pre-vote, as the bits of a [`Stamp`], or [`NO_PRE_VOTE`] if the node
     /// has heard from a leader since.
     pre_voted_at: AtomicU64,
+    /// Whether a peer has had a longer log since the pre-votes began.
+    is_behind: AtomicBool,
     progress: Mutex<Progress<Id>>,
 }
 
@@ -59,6 +64,7 @@ impl<Id> Default for Elections<Id> {
         Self {
             is_leader: AtomicBool::new(false),
             pre_voted_at: AtomicU64::new(NO_PRE_VOTE),
+            is_behind: AtomicBool::new(false),
             progress,
         }
     }
@@ -75,7 +81,14 @@ impl<Id> Elections<Id> {
     /// node then considers its leader lost, although openraft saves no vote and still reports that
     /// leader.
     pub fn on_pre_vote_sent(&self) {
-        self.pre_voted_at.store(Stamp::now().to_bits(), Ordering::Relaxed);
+        if self.pre_voted_at.swap(Stamp::now().to_bits(), Ordering::Relaxed) == NO_PRE_VOTE {
+            self.is_behind.store(false, Ordering::Relaxed);
+        }
+    }
+
+    /// Called when the response to a pre-vote shows that the peer has a longer log.
+    pub fn on_longer_log_seen(&self) {
+        self.is_behind.store(true, Ordering::Relaxed);
     }
 
     /// Called when the node hears from a leader, votes or stops.
@@ -86,8 +99,15 @@ impl<Id> Elections<Id> {
         }
     }
 
-    /// Returns `true` if a pre-vote is in progress that began less than `timeout` ago.
-    pub fn is_pre_voting(&self, timeout: Duration) -> bool {
+    /// Returns `true` unless a node that still had no leader would have sent another pre-vote by now.
+    /// Nothing else shows that an idle node without the wrapper of `Raft` hears its leader again.
+    ///
+    /// openraft repeats a pre-vote at its first tick after an election timeout, or after three if the
+    /// node is behind. It ticks every one and a half heartbeats.
+    pub fn is_pre_voting(&self, heartbeat: Duration, election_timeout: Duration) -> bool {
+        let timeouts = if self.is_behind.load(Ordering::Relaxed) { 3 } else { 1 };
+        let two_ticks = heartbeat.saturating_mul(3).max(MIN_TICK_ALLOWANCE);
+        let timeout = election_timeout.saturating_mul(timeouts).saturating_add(two_ticks);
         let bits = self.pre_voted_at.load(Ordering::Relaxed);
         bits != NO_PRE_VOTE && Duration::from_nanos(Stamp::from_bits(bits).elapsed_ns()) < timeout
     }

@@ -22,10 +22,6 @@ const MIN_PEER_TIMEOUT: Duration = Duration::from_secs(1);
 /// The number of heartbeat intervals without a response after which a leader considers a peer down.
 const PEER_TIMEOUT_HEARTBEATS: u32 = 5;
 
-/// A pre-vote is considered finished after this many election timeouts, because a node that still
-/// had no leader would have sent another pre-vote by then.
-const PRE_VOTE_TIMEOUTS: u32 = 3;
-
 /// One reading of a node's metrics channel.
 pub(crate) struct Report<Id> {
     /// Set if an error has stopped the node.
@@ -71,7 +67,6 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let peer_timeout = MIN_PEER_TIMEOUT.max(heartbeat.saturating_mul(PEER_TIMEOUT_HEARTBEATS));
         let counted_index = self.shared_counted_index(identity);
         let state = Arc::downgrade(self);
-        let pre_vote_timeout = election_timeout.saturating_mul(PRE_VOTE_TIMEOUTS);
         move || {
             let Some(state) = state.upgrade() else { return false };
             let report = read();
@@ -84,7 +79,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             // During a pre-vote, openraft still reports the node as a follower with a leader.
             // Export the node as a candidate without a leader.
             if status.state == NodeState::Follower
-                && state.elections.is_pre_voting(pre_vote_timeout)
+                && state.elections.is_pre_voting(heartbeat, election_timeout)
             {
                 status.state = NodeState::Candidate;
                 status.leader = None;

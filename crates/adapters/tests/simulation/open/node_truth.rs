@@ -81,6 +81,8 @@ pub struct NodeTruth {
     votes: u64,
     /// When the node last asked for a pre-vote. Cleared when it votes or hears from a leader.
     pub pre_voted_at: Option<Duration>,
+    /// Whether one of those pre-votes has found a longer log, which delays the next.
+    pub is_behind: bool,
     /// When the node became the leader or resumed leading.
     leading_since: Option<Duration>,
     contacts: BTreeMap<Id, Contact>,

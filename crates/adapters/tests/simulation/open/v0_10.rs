@@ -238,9 +238,13 @@ impl RaftNetworkV2<Types> for Link<V0_10> {
         request: VoteRequest<Types>,
         option: RPCOption,
     ) -> Reply<VoteResponse<Types>> {
-        self.handle.with(|node| node.truth.pre_voted_at = Some(now()));
+        self.handle
+            .with(|node| node.truth.is_behind &= node.truth.pre_voted_at.replace(now()).is_some());
+        let own_last = request.last_log_id;
         let serve = |node: RaftNode| async move { node.pre_vote(request).await.ok() };
         let response = self.call("vote", Deadline::Transport(option.soft_ttl()), serve).await;
+        let is_behind = response.as_ref().is_ok_and(|response| response.last_log_id > own_last);
+        self.handle.with(|node| node.truth.is_behind |= is_behind);
         response.map_err(|failure| self.error(RPCTypes::Vote, option.soft_ttl(), failure))
     }
 

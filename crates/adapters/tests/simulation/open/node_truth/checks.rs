@@ -49,9 +49,10 @@ impl NodeTruth {
         check: &mut Check<'_>,
     ) -> Option<(u64, Vec<Id>)> {
         // openraft reports a pre-voting node as a follower, but the adapter exports it as a
-        // candidate without a leader, for up to three election timeouts.
-        let is_pre_voting =
-            self.pre_voted_at.is_some_and(|at| check.now - at < ms(3 * ELECTION_TIMEOUT_MS.end));
+        // candidate without a leader, until its next pre-vote is two ticks overdue.
+        let timeouts = if self.is_behind { 3 } else { 1 };
+        let limit = ms(timeouts * ELECTION_TIMEOUT_MS.end + 3 * HEARTBEAT_MS);
+        let is_pre_voting = self.pre_voted_at.is_some_and(|at| check.now - at < limit);
         if is_pre_voting && !status.is_leader && status.members.get(&status.id) == Some(&true) {
             (status.is_candidate, status.leader) = (true, None);
         }
