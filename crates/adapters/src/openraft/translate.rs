@@ -6,11 +6,11 @@ use crate::consensus::members::Roles;
 use crate::openraft_common::{
     Append, Apply, MachineHooks, ProbeState, Report, Status, Vote, classify_failure,
 };
-use openraft::entry::RaftPayload;
+use openraft::entry::{RaftEntry as _, RaftPayload};
 use openraft::error::Fatal;
 use openraft::{
-    LogId, Membership, Node, NodeId, Raft, RaftLogId, RaftMetrics, RaftTypeConfig, StorageError,
-    StoredMembership,
+    CommittedLeaderId, LogId, Membership, Node, NodeId, Raft, RaftLogId, RaftMetrics,
+    RaftTypeConfig, StorageError, StoredMembership,
 };
 use std::sync::Arc;
 
@@ -24,6 +24,10 @@ pub(super) type AppliedState<C> = (
 
 pub(super) fn index_of<Id: NodeId>(id: &Option<LogId<Id>>) -> Option<u64> {
     id.as_ref().map(|id| id.index)
+}
+
+pub(super) fn blank_entry<C: RaftTypeConfig>(node: &C::NodeId) -> C::Entry {
+    C::Entry::new_blank(LogId::new(CommittedLeaderId::new(0, node.clone()), 0))
 }
 
 pub(super) fn vote<Id: NodeId>(vote: &openraft::Vote<Id>) -> Vote<Id> {

@@ -1,6 +1,7 @@
 //! Lets an application describe its log entries, whose contents are opaque to openraft.
 
 use super::{Commit, Plain};
+use crate::openraft_common::unknown_size;
 use openraft_0_10::entry::RaftEntry;
 use openraft_0_10::errors::Unreachable;
 use openraft_0_10::type_config::alias::{CommittedLeaderIdOf, EntryPayloadOf};
@@ -35,12 +36,13 @@ pub trait Contents<C: RaftTypeConfig>: Send + Sync + 'static {
         })
     }
 
-    /// Returns the size of an entry in bytes. The default is 0, which stands for an unknown size.
+    /// Returns the size of an entry in bytes. With the default, which returns 0, no bytes are exported.
     ///
-    /// This is called for each appended entry. Entries that are already in the log when the node
-    /// starts are assumed to have the mean size of the entries appended since then.
+    /// This is called for each appended entry, and for a blank entry when the probe is created.
+    /// Entries that are already in the log when the node starts are assumed to have the mean size
+    /// of the entries appended since then.
     fn bytes(&self, _entry: &C::Entry) -> u64 {
-        0
+        unknown_size::<Self>()
     }
 
     /// Reports when the commands of an entry were proposed, by calling [`Commit::proposed_at`].

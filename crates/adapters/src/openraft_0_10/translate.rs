@@ -6,6 +6,7 @@ use crate::consensus::members::Roles;
 use crate::openraft_common::{ProbeState, Report, Status, Vote, classify_failure};
 use futures_util::FutureExt as _;
 use openraft_0_10::async_runtime::WatchReceiver as _;
+use openraft_0_10::entry::RaftEntry as _;
 use openraft_0_10::errors::{Fatal, RPCError};
 use openraft_0_10::storage::RaftStateMachine;
 use openraft_0_10::type_config::alias::{LogIdOf, StoredMembershipOf};
@@ -17,6 +18,11 @@ use tachometer_catalogue::raft::RpcError;
 
 pub(super) fn index_of<C: RaftTypeConfig>(id: &Option<LogIdOf<C>>) -> Option<u64> {
     id.as_ref().map(|id| id.index())
+}
+
+pub(super) fn blank_entry<C: RaftTypeConfig>(node: &C::NodeId) -> C::Entry {
+    let leader = C::LeaderId::new(Default::default(), node.clone());
+    C::Entry::new_blank(LogIdOf::<C>::new(leader.to_committed(), 0))
 }
 
 /// Converts a vote. A term that does not fit into 64 bits becomes 0.

@@ -1,12 +1,34 @@
 //! Types that are used with `Contents`, the trait through which an application describes its log
 //! entries. Each version of openraft has its own `Contents` trait, but both share these types.
 
+use std::any::TypeId;
+use std::cell::Cell;
 use std::fmt;
 use tachometer_engine::{Group, Histogram, Stamp};
 
 /// An implementation of `Contents` that uses all the defaults.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Plain;
+
+thread_local! {
+    /// The last implementation of `Contents` whose `bytes` was the default one.
+    static LAST_UNSIZED: Cell<Option<TypeId>> = const { Cell::new(None) };
+}
+
+/// The default of `Contents::bytes` for `K`.
+#[inline]
+pub(crate) fn unknown_size<K: ?Sized + 'static>() -> u64 {
+    LAST_UNSIZED.set(Some(TypeId::of::<K>()));
+    0
+}
+
+/// Returns `true` if `K` has its own `Contents::bytes`, which `bytes` must call. The result of that
+/// method cannot tell, because an entry can really be empty.
+pub(crate) fn knows_sizes<K: 'static>(bytes: impl FnOnce() -> u64) -> bool {
+    LAST_UNSIZED.set(None);
+    bytes();
+    LAST_UNSIZED.get() != Some(TypeId::of::<K>())
+}
 
 /// Records the commit latency of the commands in one committed entry. The observations form one
 /// [`Group`], so they appear in the same metrics snapshot.

@@ -23,6 +23,7 @@ pub use contents::{Commit, Plain};
 pub use flushes::{AppendTimer, Appending};
 
 pub(crate) use calls::{Call, Connection, Request};
+pub(crate) use contents::{knows_sizes, unknown_size};
 pub(crate) use elections::Vote;
 pub(crate) use gauges::{Report, Status, classify_failure};
 pub(crate) use hooks::{Append, Apply, LogHooks, MachineHooks, SnapshotBuild};

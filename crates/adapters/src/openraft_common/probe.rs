@@ -6,11 +6,11 @@
 use super::api::{
     AsyncRuntime as _, Config, OptionalSend, OptionalSync, RaftTypeConfig, ServerState,
 };
+use super::translate::blank_entry;
 use super::{AppendTimer, Contents, FLUSH_BLOCKS_NODE, Plain, ProbedNetwork};
 #[allow(unused_imports, reason = "only used in a single-threaded build of openraft")]
 use crate::openraft_common::ThreadBound as _;
-use crate::openraft_common::{MaybeSend, ProbeState, Report, state_if_recording};
-use std::any::TypeId;
+use crate::openraft_common::{MaybeSend, ProbeState, Report, knows_sizes, state_if_recording};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -51,8 +51,10 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     pub fn with_contents(registry: &Registry, node: C::NodeId, contents: K) -> Result<Self, Error> {
         let mut state =
             ProbeState::register(registry, node, contents, K::STAMPED, FLUSH_BLOCKS_NODE)?;
-        state.has_sizes = TypeId::of::<K>() != TypeId::of::<Plain>();
+        state.has_sizes = knows_sizes::<K>(|| state.contents.bytes(&blank_entry::<C>(&state.node)));
         if !state.has_sizes {
+            // The next snapshot has the final value of an unregistered series.
+            state.metrics.log_bytes.set(f64::NAN);
             state.metrics.log_bytes.unregister();
             state.metrics.append_entries_sent_bytes.unregister();
         }

@@ -250,3 +250,29 @@ async fn the_sizes_from_the_application_are_exported() {
     // The membership, the leader's empty entry and the write.
     assert_eq!(engine.refresh().gauge("raft_log_bytes"), Ok(300.0));
 }
+
+#[test]
+fn only_contents_that_implement_bytes_export_bytes() {
+    /// Has only the defaults.
+    struct Unsized;
+    impl Contents<Types> for Unsized {}
+
+    /// Has entries that are really empty.
+    struct Delegating;
+    impl Contents<Types> for Delegating {
+        fn bytes(&self, entry: &EntryOf<Types>) -> u64 {
+            Unsized.bytes(entry)
+        }
+    }
+
+    /// Returns the log's bytes in the first snapshot and in a later one.
+    fn log_bytes(contents: impl Contents<Types>) -> [Option<f64>; 2] {
+        let registry = Registry::new();
+        let engine = manual_engine(&registry);
+        let _probe = Probe::<Types, _>::with_contents(&registry, 1, contents).unwrap();
+        let [first, .., last] = [(); 5].map(|()| engine.refresh().gauge("raft_log_bytes").ok());
+        [first.filter(|bytes| !bytes.is_nan()), last]
+    }
+    assert_eq!(log_bytes(Unsized), [None; 2]);
+    assert_eq!(log_bytes(Delegating), [Some(0.0); 2]);
+}
