@@ -4,7 +4,7 @@
 use super::NO_LEADER;
 use super::leader::publish_no_followers;
 use super::member::{Member, Peer};
-use super::timeline::QuorumWait;
+use super::timeline::{MIN_QUORUM_WAIT_NS, QuorumWait};
 use arc_swap::ArcSwap;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,10 +12,6 @@ use tachometer_catalogue::raft::{ConfigChange, NodeState, RaftMetrics};
 use tachometer_engine::Stamp;
 use tachometer_engine::adapter::wall_time;
 use tachometer_support::sync::Mutex;
-
-/// Shorter waits for a quorum are not charged to a follower, which keeps that search off the path
-/// of ordinary commits.
-const MIN_QUORUM_WAIT_NS: u64 = 5_000_000;
 
 /// The known members of this node's Raft group.
 pub(crate) struct Members<Id> {
@@ -73,19 +69,8 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
 
     /// Charges the wait for the commit of `index` to the follower whose acknowledgement completed
     /// the quorum.
-    #[inline]
-    pub fn charge_quorum_wait(&self, index: u64, wait: QuorumWait) {
-        if wait.duration_ns >= MIN_QUORUM_WAIT_NS {
-            self.charge_last_needed_follower(index, wait);
-        }
-    }
-
     #[cold]
-    fn charge_last_needed_follower(
-        &self,
-        index: u64,
-        QuorumWait { since, duration_ns }: QuorumWait,
-    ) {
+    pub fn charge_quorum_wait(&self, index: u64, QuorumWait { since, duration_ns }: QuorumWait) {
         let members = self.list.load();
         let peers = members.iter().filter_map(|(_, member)| member.peer.get());
         let voters = peers.filter(|peer| peer.is_voter());

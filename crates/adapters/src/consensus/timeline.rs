@@ -33,6 +33,10 @@ const MAX_PENDING: [u64; 4] = [64, 256, 1_024, 4_096];
 /// The number of recent applies that are remembered.
 const APPLY_SLOTS: usize = 128;
 
+/// Shorter waits for a quorum are not charged to a follower, which keeps that work off the path of
+/// ordinary commits.
+pub(super) const MIN_QUORUM_WAIT_NS: u64 = 5_000_000;
+
 /// The value of a field that holds no number or time.
 const NONE: u64 = u64::MAX;
 
@@ -228,7 +232,8 @@ impl Timeline {
     }
 
     /// Called when the entries up to `index` are committed. Calls `record` with each commit latency
-    /// in nanoseconds, and the number of entries that had it. Returns the wait of the last entry.
+    /// in nanoseconds, and the number of entries that had it. Returns the wait of the last entry,
+    /// unless that is shorter than [`MIN_QUORUM_WAIT_NS`].
     #[inline]
     pub fn on_committed(
         &self,
@@ -280,12 +285,14 @@ impl Timeline {
         }
         self.committed_end.store(end, Relaxed);
 
-        let last = last?;
+        let is_late =
+            |last: &Batch| now.ns_since(Stamp::from_bits(last.appended.at)) >= MIN_QUORUM_WAIT_NS;
+        let last = last.filter(is_late)?;
         let write = marks.write(&last, last.appended, committed, committed, committed);
         let durable_at = if write.durable_at == NONE { 0 } else { write.durable_at };
         let since = Stamp::from_bits(durable_at.max(last.appended.at));
         let duration_ns = to_ns(write.stages_without_pauses()[WriteStage::Replication as usize]);
-        Some(QuorumWait { since, duration_ns })
+        (duration_ns >= MIN_QUORUM_WAIT_NS).then_some(QuorumWait { since, duration_ns })
     }
 
     /// Called when the entries up to `index` are applied. If `ends_writes` is set, each applied

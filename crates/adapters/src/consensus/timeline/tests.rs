@@ -76,7 +76,7 @@ fn a_commit_that_waits_for_the_next_append_waits_for_the_log() {
             leader.append(10..12, 2);
             let second = leader.wait(4);
             leader.append(12..13, 300);
-            assert_eq!(leader.commit(10), Some(4));
+            assert_eq!(leader.commit(10), None, "the wait of 4 ms is too short");
             leader.apply(10, 8);
             assert_eq!(leader.commit(12), Some(8));
             leader.apply(12, 16);
