@@ -108,54 +108,22 @@ mod v0_10 {
     start_openraft!(nodes: network::Network, id, raft, nodes.clone(), nodes.nodes().insert(id, raft));
 }
 
-mod tikv {
-    use raft::eraftpb::Message;
-    use raft::storage::MemStorage;
-    use raft::{Config, RawNode};
-    use tachometer::Registry;
-    use tachometer::facade::raft::Probe;
+#[path = "../crates/adapters/tests/it/ready_loop.rs"]
+mod ready_loop;
 
-    /// Returns a function that makes writes in three nodes, each wrapped by `$wrap`.
-    macro_rules! writer {
-        ($wrap:expr) => {{
-            let logger = slog::Logger::root(slog::Discard, slog::o!());
-            let mut nodes = [1, 2, 3].map(|id| {
-                let storage = MemStorage::new_with_conf_state(([1, 2, 3], []));
-                $wrap(RawNode::new(&Config::new(id), storage, &logger).unwrap())
-            });
-            nodes[0].campaign().unwrap();
-            let mut messages = Vec::<Message>::new();
-            let mut write = move |has_proposal: bool| {
-                if has_proposal {
-                    nodes[0].propose(Vec::new(), vec![1]).unwrap();
-                }
-                while let Some(node) = nodes.iter_mut().find(|node| node.has_ready()) {
-                    let mut ready = node.ready();
-                    node.store().wl().append(ready.entries()).unwrap();
-                    messages.extend(ready.take_messages());
-                    messages.extend(ready.take_persisted_messages());
-                    messages.extend(node.advance(ready).take_messages());
-                    node.advance_apply();
-                    for message in messages.drain(..) {
-                        nodes[message.to as usize - 1].step(message).unwrap();
-                    }
-                }
-            };
-            write(false);
-            Box::new(move || (0..crate::WRITES_PER_TURN).for_each(|_| write(true)))
-        }};
+fn start_tikv(registry: Option<&Registry>) -> Box<dyn FnMut()> {
+    fn turn(mut write: impl FnMut() + 'static) -> Box<dyn FnMut()> {
+        Box::new(move || (0..WRITES_PER_TURN).for_each(|_| write()))
     }
-
-    pub fn start(registry: Option<&Registry>) -> Box<dyn FnMut()> {
-        let Some(registry) = registry else { return writer!(|node| node) };
-        writer!(|node: RawNode<MemStorage>| {
-            Probe::register(&crate::scope(registry, node.raft.id)).unwrap().follow(node)
-        })
-    }
+    let Some(registry) = registry else { return turn(ready_loop::writer!(|node| node)) };
+    turn(ready_loop::writer!(|node: raft::RawNode<raft::storage::MemStorage>| {
+        let probe = tachometer::facade::raft::Probe::register(&scope(registry, node.raft.id));
+        probe.unwrap().follow(node)
+    }))
 }
 
 fn main() {
     measure("openraft 0.9", v0_9::start);
     measure("openraft 0.10", v0_10::start);
-    measure("raft 0.7", tikv::start);
+    measure("raft 0.7", start_tikv);
 }

@@ -15,6 +15,7 @@ mod process;
 mod raft;
 mod raft_hooks;
 mod raft_stages;
+mod ready_loop;
 mod repeated;
 mod start_times;
 #[cfg(target_os = "linux")]
