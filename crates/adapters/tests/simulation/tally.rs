@@ -94,7 +94,11 @@ pub struct Exported {
 impl Exported {
     /// Returns the value of a counter or a gauge, or 0 if it does not exist.
     pub fn get(&self, name: &str, labels: impl Display) -> f64 {
-        with_key(name, labels, |key| self.values.get(key).copied().unwrap_or(0.0))
+        self.find(name, labels).unwrap_or(0.0)
+    }
+
+    pub fn find(&self, name: &str, labels: impl Display) -> Option<f64> {
+        with_key(name, labels, |key| self.values.get(key).copied())
     }
 
     pub fn histogram(&self, name: &str, labels: &str) -> Option<&HistogramSnapshot> {

@@ -71,6 +71,14 @@ impl Check<'_> {
         self.within(name, labels, value as f64, value as f64);
     }
 
+    /// Checks that a series does not exist, or is NaN.
+    pub fn has_no_value(&mut self, name: &'static str) {
+        self.compared.insert(name);
+        if let Some(value) = self.exported.find(name, "").filter(|value| !value.is_nan()) {
+            self.fail(name, || format!("{value} is invented"));
+        }
+    }
+
     /// Checks that the series of each entry in `labels` has the same value as in `tally`.
     pub fn matches_tally(&mut self, tally: &Tally, name: &'static str, labels: &[&str]) {
         for labels in labels {

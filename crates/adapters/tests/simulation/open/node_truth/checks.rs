@@ -94,7 +94,7 @@ impl NodeTruth {
         check.within("entries_committed_total", "", current, highest);
         check.equals("log_entries", "", disk.log.len() as u64);
         // The application does not give the size of its entries.
-        check.equals("log_bytes", "", 0);
+        check.has_no_value("log_bytes");
         check.equals(
             "cluster_size",
             "",
