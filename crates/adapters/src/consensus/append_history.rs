@@ -107,6 +107,8 @@ impl AppendHistory {
                 ..Self::default()
             };
         }
+        // Whatever a restarted node finds in its log has been flushed, even if nobody reported it.
+        self.mark_durable();
     }
 
     /// Records an append at `now`. `first` is the index of the first new entry, `entries` is the

@@ -183,6 +183,9 @@ runs! {
     a_fatal_error_is_reported_with_its_cause on openraft_v0_9, openraft_v0_10:
         DEFAULT_SETUP,
         [BrokenDisk, BrokenApply] => "RaftNodeFailed";
+    a_restarted_follower_has_no_unflushed_entries on openraft_v0_10:
+        Setup { seed: 343, load: Load::Heavy, writes_in_background: true, checks_quorum: false, ..DEFAULT_SETUP },
+        [RequestSnapshot, Steady, FollowerDown];
     // Only a leader of `raft` steps down without a quorum.
     a_leader_that_steps_down_reports_its_waiting_entries on raft:
         DEFAULT_SETUP,

@@ -124,3 +124,10 @@ fn entries_of_a_former_leader_do_not_become_unflushed_again() {
     history.append(18, 1, 0, at);
     assert_eq!([17, 18].map(|flushed| history.unflushed_since(flushed)), [Some(at), None]);
 }
+
+#[test]
+fn entries_that_outlast_a_restart_are_flushed() {
+    let mut history = history_with_entries(10);
+    history.start_with_entries(1..11, at(20 * RESOLUTION_NS));
+    assert_eq!(history.unflushed_since(7), None);
+}
