@@ -29,6 +29,14 @@ pub(crate) struct Moment {
 }
 
 impl Moment {
+    pub fn to_words(self) -> [u64; 4] {
+        [self.at, self.log, self.machine, self.inline_apply]
+    }
+
+    pub fn from_words([at, log, machine, inline_apply]: [u64; 4]) -> Moment {
+        Moment { at, log, machine, inline_apply }
+    }
+
     fn within(self, earliest: Moment, latest: Moment) -> Moment {
         if self.at <= earliest.at {
             earliest
@@ -55,7 +63,7 @@ pub(crate) struct Write {
     pub proposed: Moment,
     pub appended: Moment,
     /// When the entry became durable on this node. Not after `appended` if that is unknown.
-    pub durable_at: u64,
+    pub durable: Moment,
     pub committed: Moment,
     pub applied: Moment,
     pub ended: Moment,
@@ -74,20 +82,24 @@ impl Write {
         let appended = self.appended.within(proposed, ended);
         let committed = self.committed.within(appended, ended);
         let applied = self.applied.within(committed, ended);
-        let durable_at = if self.durable_at <= applied.at { self.durable_at } else { 0 };
+        let is_awaited = self.durable.at <= applied.at;
+        let durable = if is_awaited { self.durable.within(appended, ended) } else { appended };
+        let committed = committed.within(durable, ended);
 
         let [waiting, log_while_waiting, ..] = proposed.until(appended);
-        let [replicating, blocked, _, inline_apply] = appended.until(committed);
-        let own_write = durable_at.saturating_sub(appended.at);
-        let log_while_replicating = blocked.max(own_write).min(replicating);
+        let own_write = durable.at - appended.at;
+        let [replicating, log_while_replicating, _, inline_apply] = durable.until(committed);
         let inline_apply = inline_apply.min(replicating - log_while_replicating);
         let [applying, blocked, machine, _] = committed.until(applied);
-        let rest_of_own_write = own_write.saturating_sub(replicating);
-        let log_while_applying = blocked.min(applying - machine).max(rest_of_own_write);
+        let log_while_applying = blocked.min(applying - machine);
         let [responding, log_while_responding, ..] = applied.until(ended);
         [
             waiting - log_while_waiting,
-            log_while_waiting + log_while_replicating + log_while_applying + log_while_responding,
+            own_write
+                + log_while_waiting
+                + log_while_replicating
+                + log_while_applying
+                + log_while_responding,
             replicating - log_while_replicating - inline_apply,
             applying - log_while_applying + inline_apply,
             responding - log_while_responding,
@@ -208,13 +220,10 @@ mod tests {
     /// and state machine are each busy once.
     fn stages(times: [u64; 5], durable_at: u64, log: Range<u64>, machine: Range<u64>) -> [u64; 5] {
         let busy = |range: &Range<u64>, at: u64| at.clamp(range.start, range.end) - range.start;
-        let [proposed, appended, committed, applied, ended] = times.map(|at| Moment {
-            at,
-            log: busy(&log, at),
-            machine: busy(&machine, at),
-            inline_apply: 0,
-        });
-        Write { proposed, appended, durable_at, committed, applied, ended }.stages()
+        let moment = |at| Moment::from_words([at, busy(&log, at), busy(&machine, at), 0]);
+        let [proposed, appended, committed, applied, ended] = times.map(moment);
+        Write { proposed, appended, durable: moment(durable_at), committed, applied, ended }
+            .stages()
     }
 
     #[test]
@@ -232,6 +241,9 @@ mod tests {
         let times = [100, 200, 300, 400, 500];
         assert_eq!(stages(times, 260, 0..0, 0..0), [100, 60, 40, 100, 100]);
         assert_eq!(stages(times, 370, 0..0, 0..0), [100, 170, 0, 30, 100]);
+        // Another call of the log counts on top of the flush, but only once where they overlap.
+        assert_eq!(stages(times, 260, 250..280, 0..0), [100, 80, 20, 100, 100]);
+        assert_eq!(stages(times, 340, 330..360, 0..0), [100, 160, 0, 40, 100]);
         assert_eq!(stages(times, 401, 0..0, 0..0), [100, 0, 100, 100, 100]);
     }
 
@@ -240,14 +252,11 @@ mod tests {
         let mut random = test_support::random::Random::new(1);
         for _ in 0..10_000 {
             let mut next = || random.magnitude(8);
-            let [proposed, appended, committed, applied, ended] = [(); 5].map(|()| Moment {
-                at: next(),
-                log: next(),
-                machine: next(),
-                inline_apply: next(),
+            let [proposed, appended, durable, committed, applied, ended] = [(); 6].map(|()| {
+                Moment { at: next(), log: next(), machine: next(), inline_apply: next() }
             });
             let ended = Moment { at: ended.at + proposed.at, ..ended };
-            let write = Write { proposed, appended, durable_at: next(), committed, applied, ended };
+            let write = Write { proposed, appended, durable, committed, applied, ended };
             assert_eq!(write.stages().iter().sum::<u64>(), ended.at - proposed.at, "{write:?}");
         }
     }

@@ -226,8 +226,10 @@ impl Timeline {
     /// Called when an append is durable. Any thread may call this, also before `on_appended`.
     #[inline]
     pub fn on_durable(&self, AppendNumber(number): AppendNumber, now: Stamp) {
-        if let Some(durable_at) = self.marks().and_then(|marks| marks.durable_at(number)) {
-            durable_at.store(now.to_bits(), Relaxed);
+        if let Some(words) = self.marks().and_then(|marks| marks.durable(number)) {
+            for (word, value) in words.iter().zip(self.moment(now).to_words()).rev() {
+                word.store(value, Relaxed);
+            }
         }
     }
 
@@ -289,7 +291,7 @@ impl Timeline {
             |last: &Batch| now.ns_since(Stamp::from_bits(last.appended.at)) >= MIN_QUORUM_WAIT_NS;
         let last = last.filter(is_late)?;
         let write = marks.write(&last, last.appended, committed, committed, committed);
-        let durable_at = if write.durable_at == NONE { 0 } else { write.durable_at };
+        let durable_at = if write.durable.at == NONE { 0 } else { write.durable.at };
         let since = Stamp::from_bits(durable_at.max(last.appended.at));
         let duration_ns = to_ns(write.stages_without_pauses()[WriteStage::Replication as usize]);
         (duration_ns >= MIN_QUORUM_WAIT_NS).then_some(QuorumWait { since, duration_ns })
@@ -334,7 +336,7 @@ impl Timeline {
         let write = self.find_write(proposed, index, ended).unwrap_or(Write {
             proposed,
             appended: ended,
-            durable_at: 0,
+            durable: proposed,
             committed: ended,
             applied: ended,
             ended,
@@ -342,8 +344,8 @@ impl Timeline {
         match index {
             Some(index) => self.recorder.record(&write, index),
             // The write has waited for a flush that is still in progress.
-            None if write.durable_at == NONE => {
-                self.recorder.list_failure(&Write { durable_at: ended.at, ..write });
+            None if write.durable.at == NONE => {
+                self.recorder.list_failure(&Write { durable: ended, ..write });
             }
             None => self.recorder.list_failure(&write),
         }
@@ -372,7 +374,14 @@ impl Timeline {
             // So many batches have followed the apply that the client must have been late.
             self.recorder.dropped_timings.inc();
             let [appended, committed, applied] = [proposed; 3];
-            return Some(Write { proposed, appended, durable_at: 0, committed, applied, ended });
+            return Some(Write {
+                proposed,
+                appended,
+                durable: proposed,
+                committed,
+                applied,
+                ended,
+            });
         };
         // A state machine can respond to a client before it has applied the whole batch.
         let applied = self.find_apply(index, committed).unwrap_or(ended);

@@ -10,9 +10,9 @@ use tachometer_engine::adapter::Ring;
 pub(super) struct Marks {
     pub max_pending: u64,
     pub appends: Ring<8>,
-    /// When each append became durable, in the same slots. An earlier time is that of an older one.
-    /// [`NONE`](super::NONE) while the append is known to be in progress.
-    durable_at: Box<[AtomicU64]>,
+    /// The moment at which each append became durable, in the same slots. An earlier one is that of an
+    /// older append. The time is [`NONE`](super::NONE) while the append is known to be in progress.
+    durable: Box<[[AtomicU64; 4]]>,
     /// The committed part of an append, followed by the moment of the commit.
     pub commits: Ring<12>,
 }
@@ -57,27 +57,32 @@ impl Batch {
     }
 }
 
+#[inline]
+fn load(words: &[AtomicU64; 4]) -> [u64; 4] {
+    words.each_ref().map(|word| word.load(Relaxed))
+}
+
 impl Marks {
     pub fn new(max_pending: u64) -> Marks {
         let slots = 2 * max_pending as usize;
-        let durable_at = (0..slots).map(|_| AtomicU64::new(0)).collect();
-        Marks { max_pending, appends: Ring::new(slots), durable_at, commits: Ring::new(slots) }
+        let durable = (0..slots).map(|_| Default::default()).collect();
+        Marks { max_pending, appends: Ring::new(slots), durable, commits: Ring::new(slots) }
     }
 
     pub fn grown(&self, max_pending: u64) -> Marks {
         let slots = 2 * max_pending as usize;
         // The old slots repeat, so each append finds its time in its new slot too.
-        let times = self.durable_at.iter().cycle().take(slots);
-        let durable_at = times.map(|time| AtomicU64::new(time.load(Relaxed))).collect();
+        let old = self.durable.iter().cycle().take(slots);
+        let durable = old.map(|words| load(words).map(AtomicU64::new)).collect();
         let (appends, commits) = (self.appends.grown(slots), self.commits.grown(slots));
-        Marks { max_pending, appends, durable_at, commits }
+        Marks { max_pending, appends, durable, commits }
     }
 
-    /// Returns the time at which an append became durable, unless a later append has its slot.
+    /// Returns the moment at which an append became durable, unless a later append has its slot.
     #[inline]
-    pub fn durable_at(&self, number: u64) -> Option<&AtomicU64> {
-        let slot = number as usize & (self.durable_at.len() - 1);
-        (number >= self.appends.numbers().start).then(|| &self.durable_at[slot])
+    pub fn durable(&self, number: u64) -> Option<&[AtomicU64; 4]> {
+        let slot = number as usize & (self.durable.len() - 1);
+        (number >= self.appends.numbers().start).then(|| &self.durable[slot])
     }
 
     #[inline]
@@ -89,7 +94,7 @@ impl Marks {
         applied: Moment,
         ended: Moment,
     ) -> Write {
-        let durable_at = self.durable_at(batch.number).map_or(0, |time| time.load(Relaxed));
-        Write { proposed, appended: batch.appended, durable_at, committed, applied, ended }
+        let durable = Moment::from_words(self.durable(batch.number).map_or([0; 4], load));
+        Write { proposed, appended: batch.appended, durable, committed, applied, ended }
     }
 }
