@@ -65,10 +65,7 @@ pub(super) fn classify_error<C: RaftTypeConfig>(
 }
 
 /// Converts openraft's metrics. Returns `None` if the node has stopped.
-fn status<C: RaftTypeConfig>(
-    metrics: &RaftMetrics<C>,
-    flushed: Option<u64>,
-) -> Option<Status<C::NodeId>> {
+fn status<C: RaftTypeConfig>(metrics: &RaftMetrics<C>, flushed: u64) -> Option<Status<C::NodeId>> {
     let stored = &*metrics.membership_config;
     let index = |id| index_of::<C>(id).unwrap_or(0);
     let mut roles = roles::<C>(stored);
@@ -84,7 +81,7 @@ fn status<C: RaftTypeConfig>(
         leader: metrics.current_leader.clone(),
         last_log_index: metrics.last_log_index.unwrap_or(0),
         committed: index(&metrics.local_committed),
-        flushed,
+        flushed: Some(flushed),
         last_applied: index(&metrics.last_applied),
         snapshot_index: index(&metrics.snapshot),
         purged_index: index(&metrics.purged),
@@ -111,7 +108,9 @@ pub(super) fn start_gauge_updates<C: RaftTypeConfig, M: RaftStateMachine<C>, K: 
     let identity = std::ptr::from_ref(&*metrics.borrow_watched()).addr();
     let log_progress = raft.watch_log_progress();
     let read = move || {
+        // Under a new leader, no entry is reported at first.
         let flushed = log_progress.get().and_then(|point| index_of::<C>(&point.last_log_id));
+        let flushed = flushed.unwrap_or(0);
         // Poll `changed` twice, because a receiver reports a closed channel only after it has seen
         // the last value.
         let mut metrics = metrics.clone();
