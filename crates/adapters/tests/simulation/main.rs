@@ -186,6 +186,12 @@ runs! {
     a_restarted_follower_has_no_unflushed_entries on openraft_v0_10:
         Setup { seed: 343, load: Load::Heavy, writes_in_background: true, checks_quorum: false, ..DEFAULT_SETUP },
         [RequestSnapshot, Steady, FollowerDown];
+    a_call_of_the_log_adds_to_an_earlier_flush on openraft_v0_10:
+        Setup { seed: 678, load: Load::Reads, compacts: false, writes_in_background: true, ..DEFAULT_SETUP },
+        [ShortOutage];
+    the_first_entry_of_a_new_leader_can_be_unflushed on openraft_v0_10:
+        Setup { seed: 891, voters: 5, load: Load::None, compacts: false, writes_in_background: true, ..DEFAULT_SETUP },
+        [RestartFollower, TransferLeadership, LeaderDown];
     // Only a leader of `raft` steps down without a quorum.
     a_leader_that_steps_down_reports_its_waiting_entries on raft:
         DEFAULT_SETUP,

@@ -101,8 +101,9 @@ impl<C: Cluster> Run<C> {
             FollowerIsolated => {
                 self.inject(follower, NodeFault::Isolated);
                 // After losing an election to a longer log, openraft waits up to 5.4 s before it
-                // campaigns. The alert needs 5 s more.
-                let leaderless = expect("RaftNodeIsolated", "replica", follower, 11);
+                // campaigns. The snapshot at 6 s shows that, the one at 9 s is the first with more than
+                // 2 s without a quorum, and the alert waits for 3 s.
+                let leaderless = expect("RaftNodeIsolated", "replica", follower, 12);
                 self.await_alerts(
                     Some((follower, "network")),
                     vec![silent(follower, 10), leaderless],
