@@ -91,5 +91,9 @@ mod tests {
         assert_eq!(clock.read(at(90)), 10);
         clock.start(at(100));
         assert_eq!(clock.read(at(105)), 15);
+        clock.add(at(101), at(103));
+        clock.stop(|| at(110));
+        clock.add(at(120), at(123));
+        assert_eq!(clock.read(at(130)), 23);
     }
 }

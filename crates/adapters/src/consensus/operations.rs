@@ -134,3 +134,21 @@ impl<const N: usize> NodeOperations<N> {
         self.metrics.unregister();
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tachometer_catalogue::raft::RaftConditionMetrics;
+
+    #[test]
+    fn the_timelines_of_stopped_nodes_do_not_accumulate() {
+        let registry = Registry::new();
+        let (operations, _) = NodeOperations::register(&registry, [APPLY]).unwrap();
+        let condition = RaftConditionMetrics::register(&registry).unwrap();
+        let recorder = Arc::new(WriteRecorder::new(operations.write_stages().unwrap(), &condition));
+        for _ in 0..10 {
+            operations.new_timeline(recorder.clone());
+        }
+        assert_eq!(operations.timelines.0.lock().len(), 1);
+    }
+}

@@ -237,6 +237,15 @@ mod tests {
     }
 
     #[test]
+    fn one_response_can_acknowledge_all_requests_beyond_the_ring() {
+        let connection = connect(&Registry::new());
+        let (mut requests, mut responses) = open(connection.clone(), Duration::ZERO);
+        (1..=100).for_each(|index| requests.on_sent(Some(index), 1));
+        responses.on_acknowledged(Some(100));
+        assert_eq!(results(&connection), [100, 0]);
+    }
+
+    #[test]
     fn every_request_counts_once_while_another_thread_sends() {
         const REQUESTS: u64 = 200_000;
         let connection = connect(&Registry::new());

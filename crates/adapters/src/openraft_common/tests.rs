@@ -127,6 +127,46 @@ fn openraft_0_9_is_blocked_in_its_log_until_a_flush_ends() {
 }
 
 #[test]
+fn a_leader_that_resumes_from_its_saved_vote_times_stamped_commits() {
+    test_support::run_isolated(|| {
+        with_clock(|registry, clock, engine| {
+            let state = Arc::new(ProbeState::register(registry, 1, (), true, false).unwrap());
+            let mut log = LogHooks::new(Some(state.clone()));
+            assert!(log.is_starting() && !LogHooks::<u64, ()>::new(None).is_starting());
+            log.on_vote_read(Vote { term: 1, candidate: Some(1), is_committed: true });
+            log.on_state_read(None, None);
+            assert!(!log.is_starting());
+
+            let proposed_at = tachometer_engine::Stamp::now();
+            clock.advance(Duration::from_millis(7));
+            let mut machine = MachineHooks::new(Some(state));
+            let mut apply = machine.start_apply().unwrap();
+            apply.add_entry(1, |()| 3, |(), commit| commit.proposed_at(proposed_at, 3));
+            apply.finish();
+            let snapshot = engine.refresh();
+            let latency = snapshot.histogram("raft_commit_latency_seconds").unwrap();
+            assert_eq!((latency.count(), latency.sum()), (3, 21_000_000));
+        });
+    });
+}
+
+#[test]
+fn a_failed_write_is_listed_unless_it_is_refused_at_once() {
+    test_support::run_isolated(|| {
+        with_clock(|registry, clock, engine| {
+            let node = Node::start(registry, 1);
+            let listed = [900, 1_100].map(|micros| {
+                let write = ClientWrite::start(&node.state, 1);
+                clock.advance(Duration::from_micros(micros));
+                drop(write);
+                engine.refresh().slowest().len()
+            });
+            assert_eq!(listed, [0, 1]);
+        });
+    });
+}
+
+#[test]
 #[cfg(all(feature = "process", target_os = "linux"))]
 fn a_pause_of_the_leader_is_not_charged_to_its_followers() {
     test_support::run_isolated(|| {
@@ -169,5 +209,11 @@ fn a_pause_of_the_leader_is_not_charged_to_its_followers() {
         ];
         assert!(charged_ns.iter().all(|ns| *ns < running_ns), "{charged_ns:?} of {running_ns}");
         assert!(sum("raft_write_duration_seconds", &[]) > 1_900_000_000, "the client did wait");
+        let waiting =
+            snapshot.counter_with("raft_write_stage_seconds_total", &[("stage", "waiting")]);
+        assert!(
+            (1_500_000_000..started.elapsed_ns()).contains(&waiting.unwrap()),
+            "the pause is waiting"
+        );
     });
 }

@@ -472,7 +472,6 @@ impl Drop for Observer {
         let mut retained = self.probe.shared.retained.lock();
         retained.last_applied_before = retained.last_applied_before.max(self.applied_index);
         if retained.nodes_started == self.start_number {
-            self.work.clear();
             self.probe.shared.members.publish_stopped(&self.probe.metrics);
             self.probe.shared.condition.on_stopped();
             self.probe.shared.publish();

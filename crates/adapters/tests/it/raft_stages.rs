@@ -6,7 +6,7 @@ use std::time::Duration;
 use tachometer::catalogue::raft::RaftConditionMetrics;
 use tachometer::facade::raft::{Probe, ProbedNode};
 use tachometer::rules::{RuleFile, RuleManager};
-use tachometer::{History, ManualClock, Registry};
+use tachometer::{Engine, History, ManualClock, Registry};
 use test_support::{manual_engine_with_clock, run_isolated};
 
 const MS: Duration = Duration::from_millis(1);
@@ -72,43 +72,95 @@ fn a_write_records_the_time_of_each_stage_of_the_ready_loop() {
     });
 }
 
+/// Elects node 1 of three, and runs `test` when its first entry is committed but not in a `Ready`.
+fn with_leader_of_three(test: fn(&mut ProbedNode<MemStorage>, &ManualClock, &Engine)) {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_000)));
+    let engine = manual_engine_with_clock(&registry, &clock);
+    clock.drive_timers(|| {
+        let logger = slog::Logger::root(slog::Discard, slog::o!());
+        let storage = MemStorage::new_with_conf_state(([1, 2, 3], []));
+        let node = raft::RawNode::new(&raft::Config::new(1), storage, &logger).unwrap();
+        let mut node = Probe::register(&registry).unwrap().follow(node);
+        node.campaign().unwrap();
+        node.step(response(MessageType::MsgRequestVoteResponse, 2, 0)).unwrap();
+        persist(&mut node);
+        node.tick();
+        node.step(response(MessageType::MsgAppendResponse, 2, 1)).unwrap();
+        test(&mut node, &clock, &engine);
+    });
+}
+
+fn response(kind: MessageType, from: u64, index: u64) -> Message {
+    let mut message = Message { from, to: 1, term: 1, index, ..Message::default() };
+    message.set_msg_type(kind);
+    message
+}
+
+fn persist(node: &mut ProbedNode<MemStorage>) {
+    let ready = node.ready();
+    node.store().wl().append(ready.entries()).unwrap();
+    let _ = node.advance_append(ready);
+}
+
+/// Lets node 2 acknowledge entry 2 after `millis`, and applies that entry.
+fn commit_after(node: &mut ProbedNode<MemStorage>, clock: &ManualClock, millis: u32) {
+    clock.advance(millis * MS);
+    node.step(response(MessageType::MsgAppendResponse, 2, 2)).unwrap();
+    persist(node);
+    node.advance_apply();
+}
+
+/// Returns the milliseconds of the slowest write's stages, and those that it waited for node 2.
+fn stages_and_wait(engine: &Engine) -> (Vec<u128>, u64) {
+    let snapshot = engine.refresh();
+    let stages = snapshot.slowest()[0].stages().map(|(_, took)| took.as_millis());
+    let wait = snapshot.counter_with("raft_quorum_wait_seconds_total", &[("follower", "2")]);
+    (stages.collect(), wait.unwrap() / 1_000_000)
+}
+
 #[test]
 fn a_response_that_waits_for_the_leaders_own_loop_is_not_charged_to_the_follower() {
     run_isolated(|| {
-        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_000)));
-        let engine = manual_engine_with_clock(&registry, &clock);
-        let snapshot = clock.drive_timers(|| {
-            let logger = slog::Logger::root(slog::Discard, slog::o!());
-            let storage = MemStorage::new_with_conf_state(([1, 2], []));
-            let node = raft::RawNode::new(&raft::Config::new(1), storage, &logger).unwrap();
-            let mut node = Probe::register(&registry).unwrap().follow(node);
-            let respond = |node: &mut ProbedNode<_>, kind, index| {
-                let mut message = Message { from: 2, to: 1, term: 1, index, ..Message::default() };
-                message.set_msg_type(kind);
-                node.step(message).unwrap();
-            };
-            let handle_ready = |node: &mut ProbedNode<MemStorage>, apply_millis: u32| {
-                let ready = node.ready();
-                node.store().wl().append(ready.entries()).unwrap();
-                let _ = node.advance_append(ready);
-                clock.advance(apply_millis * MS);
-                node.advance_apply();
-            };
-            node.campaign().unwrap();
-            respond(&mut node, MessageType::MsgRequestVoteResponse, 0);
-            handle_ready(&mut node, 0);
-            respond(&mut node, MessageType::MsgAppendResponse, 1);
+        with_leader_of_three(|node, clock, engine| {
             // The loop appends entry 2, and then takes long to apply entry 1.
             node.propose(Vec::new(), vec![1]).unwrap();
-            handle_ready(&mut node, 300);
-            clock.advance(MS);
-            respond(&mut node, MessageType::MsgAppendResponse, 2);
-            handle_ready(&mut node, 0);
-            engine.refresh()
+            persist(node);
+            clock.advance(300 * MS);
+            node.advance_apply();
+            commit_after(node, clock, 1);
+            assert_eq!(stages_and_wait(engine), (vec![0, 0, 1, 300, 0], 0));
         });
-        let stages = snapshot.slowest()[0].stages().map(|(_, took)| took.as_millis());
-        assert_eq!(Vec::from_iter(stages), [0, 0, 1, 300, 0]);
-        assert_eq!(snapshot.counter("raft_quorum_wait_seconds_total"), Ok(0));
+    });
+}
+
+#[test]
+fn an_apply_on_another_thread_does_not_excuse_a_slow_follower() {
+    run_isolated(|| {
+        with_leader_of_three(|node, clock, engine| {
+            node.propose(Vec::new(), vec![1]).unwrap();
+            persist(node);
+            // A tick shows that the loop runs while entry 1 is being applied.
+            clock.advance(300 * MS);
+            node.tick();
+            node.advance_apply();
+            commit_after(node, clock, 1);
+            assert_eq!(stages_and_wait(engine), (vec![0, 0, 301, 0, 0], 301));
+        });
+    });
+}
+
+#[test]
+fn a_rejection_does_not_complete_a_quorum() {
+    run_isolated(|| {
+        with_leader_of_three(|node, clock, engine| {
+            node.propose(Vec::new(), vec![1]).unwrap();
+            persist(node);
+            node.advance_apply();
+            let rejection = response(MessageType::MsgAppendResponse, 3, 2);
+            node.step(Message { reject: true, ..rejection }).unwrap();
+            commit_after(node, clock, 50);
+            assert_eq!(stages_and_wait(engine), (vec![0, 0, 50, 0, 0], 50));
+        });
     });
 }
 

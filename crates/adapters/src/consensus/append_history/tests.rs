@@ -131,3 +131,12 @@ fn entries_that_outlast_a_restart_are_flushed() {
     history.start_with_entries(1..11, at(20 * RESOLUTION_NS));
     assert_eq!(history.unflushed_since(7), None);
 }
+
+#[test]
+fn a_run_keeps_its_indexes_when_a_part_is_purged() {
+    let mut history = AppendHistory::default();
+    history.append(1, 10, 100, at(0));
+    history.purge(4);
+    history.truncate(8);
+    assert_eq!(history.entries_and_bytes(), (3, Some(30)));
+}

@@ -196,8 +196,14 @@ fn racing_threads_leave_all_stages_of_the_slowest_write() {
                         let end = |index| at(if stage <= index { ticks } else { 0 });
                         let [appended, committed, applied, ended] = [0, 1, 2, 3].map(end);
                         let proposed = at(0);
-                        let write =
-                            Write { proposed, appended, durable_at: 0, committed, applied, ended };
+                        let write = Write {
+                            proposed,
+                            appended,
+                            durable: appended,
+                            committed,
+                            applied,
+                            ended,
+                        };
                         recorder.record(&write, 1);
                     }
                 };

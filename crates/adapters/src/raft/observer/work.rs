@@ -171,16 +171,6 @@ impl Work {
         }
     }
 
-    /// Ends all work, because the node has stopped.
-    pub fn clear(&mut self) {
-        self.unpersisted.clear();
-        self.installs.clear();
-        self.unapplied.clear();
-        self.end_ready(Stamp::now);
-        self.publish_appends();
-        self.publish_applies(Stamp::now());
-    }
-
     fn publish_appends(&self) {
         let oldest = self.unpersisted.front().map(|append| append.started);
         self.timeline.log_writes.set(self.unpersisted.len(), oldest);
