@@ -67,37 +67,32 @@ impl Timeline {
     }
 }
 
-/// Checks every format against the files in `directory`.
-fn check(directory: &str, scenario: fn(&mut Timeline)) {
+/// Checks every format against the golden file `file`.
+fn check(file: &str, scenario: fn(&mut Timeline)) {
     run_isolated(|| {
         let mut timeline = Timeline::new();
         scenario(&mut timeline);
-        compare(
-            directory,
-            &timeline.steps,
-            formats::stateless().into_iter().chain(formats::stateful()),
-        );
+        compare(file, &timeline.steps, formats::stateless().into_iter().chain(formats::stateful()));
     });
 }
 
 /// Like [`check`], but the snapshots come from a pusher, and only the push formats are checked.
-fn check_pushed(directory: &str, scenario: fn(&mut Timeline)) {
+fn check_pushed(file: &str, scenario: fn(&mut Timeline)) {
     run_isolated(|| {
         let mut timeline = Timeline::new();
         timeline.pusher = Some(pushed::SteppedPusher::start(&timeline.engine));
         scenario(&mut timeline);
-        compare(directory, &timeline.steps, formats::stateful());
+        compare(file, &timeline.steps, formats::stateful());
     });
 }
 
-/// Encodes `steps` in each format, and compares the result with the file for that format.
-fn compare(
-    directory: &str,
-    steps: &[Step],
-    formats: impl IntoIterator<Item = formats::NamedFormat>,
-) {
+/// Encodes `steps` in each format, and compares the result with `file`.
+fn compare(file: &str, steps: &[Step], formats: impl IntoIterator<Item = formats::NamedFormat>) {
+    let mut formats = Vec::from_iter(formats);
+    formats.sort_by_key(|(name, _)| *name);
+    let mut text = String::new();
     for (name, mut format) in formats {
-        let mut text = String::new();
+        writeln!(text, "##### {name}").unwrap();
         for Step { description, outcome, snapshot } in steps {
             let time = snapshot.unix_time().as_secs();
             writeln!(text, "=== {time} s, {outcome:?}: {description}").unwrap();
@@ -108,16 +103,16 @@ fn compare(
         if let Some(last) = format.stop(steps.last().unwrap().snapshot.unix_time() + INTERVAL) {
             write!(text, "=== the sender stops\n{last}").unwrap();
         }
-        assert_up_to_date(&format!("crates/export/tests/golden/{directory}/{name}.txt"), &text);
     }
+    assert_up_to_date(&format!("crates/export/tests/golden/{file}.txt"), &text);
 }
 
-/// Defines one test for each `name: check(directory, scenario);` entry.
+/// Defines one test for each `name: check(file, scenario);` entry.
 macro_rules! tests {
-    ($($name:ident: $check:ident($directory:literal, $scenario:expr);)*) => {$(
+    ($($name:ident: $check:ident($file:literal, $scenario:expr);)*) => {$(
         #[test]
         fn $name() {
-            $check($directory, $scenario);
+            $check($file, $scenario);
         }
     )*};
 }
