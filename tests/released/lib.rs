@@ -1,13 +1,11 @@
-//! An HTTP server for the frozen programs, and a compile-time check of 7d59e481's signatures.
+//! An HTTP server for the frozen programs.
 
 #[cfg(feature = "all")]
 pub mod server;
 
-#[allow(warnings, clippy::all, clippy::pedantic, reason = "frozen code")]
-#[rustfmt::skip]
-mod surface {
-    #[cfg(feature = "all")]
-    mod all;
-    #[cfg(not(feature = "all"))]
-    mod bare;
-}
+// `api/` checks only what holds with all features, and this holds only without `json`.
+#[cfg(not(feature = "all"))]
+const _: () = {
+    const fn is_unwind_safe<T: std::panic::UnwindSafe>() {}
+    is_unwind_safe::<tachometer::CsvEncoder>();
+};

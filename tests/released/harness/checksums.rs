@@ -9,11 +9,10 @@ use sha2::{Digest as _, Sha256};
 use super::{Result, root};
 
 /// Everything in these folders is frozen.
-const FROZEN: [&str; 11] = [
+const FROZEN: [&str; 10] = [
     "data",
     "lists",
     "programs",
-    "surface",
     "018ab02",
     "7362652c",
     "8fec224c",
