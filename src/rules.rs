@@ -77,11 +77,14 @@
 //!
 //! [`Source`]: crate::query::Source
 
+#[allow(deprecated, reason = "the warning is for its users")]
+#[doc(inline)]
+pub use tachometer_alerting::rules::RAFT_RULES;
 #[doc(inline)]
 pub use tachometer_alerting::rules::{
-    Alert, AlertState, Cause, Evaluation, Group, Overlay, RAFT_RULES, Restored, Rule, RuleError,
-    RuleErrors, RuleFile, RuleObserver, RuleSettings, RuleStatus, Rules, RulesState, Silence,
-    Transition, causes, causes_by_state, recipes,
+    Alert, AlertState, Cause, Evaluation, Group, Overlay, Restored, Rule, RuleError, RuleErrors,
+    RuleFile, RuleObserver, RuleSettings, RuleStatus, Rules, RulesState, Silence, Transition,
+    causes, causes_by_state, recipes,
 };
 #[cfg(feature = "history")]
 #[doc(inline)]

@@ -42,12 +42,7 @@ mod yaml;
 /// It covers a missing leader, leader flapping, follower lag, commit latency, stalled commits, RPC
 /// errors and stale data. These are the alerts of tachometer's first release. To include newer
 /// alerts, such as the alert for a silent follower, build the file with [`RuleFile::of_bundles`].
-///
-/// ```
-/// use tachometer::rules::{RAFT_RULES, RuleFile};
-/// assert_eq!(RuleFile::parse("raft.yml", RAFT_RULES)?.groups()[0].rules().len(), 12);
-/// # Ok::<(), tachometer::rules::RuleErrors>(())
-/// ```
+#[deprecated(since = "0.1.4", note = "lacks the newer alerts; use `RuleFile::of_bundles`")]
 pub const RAFT_RULES: &str = include_str!("raft.yml");
 
 pub use alert::{Alert, AlertState, Transition};

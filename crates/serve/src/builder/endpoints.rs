@@ -256,13 +256,14 @@ impl ListenerBuilder {
     ///
     /// ```
     /// use tachometer::catalogue::raft::RaftMetrics;
-    /// use tachometer::rules::{RAFT_RULES, RuleFile, RuleManager};
+    /// use tachometer::rules::{RuleFile, RuleManager};
     /// use tachometer::{Engine, History, Listener, Registry};
     /// let registry = Registry::new();
     /// RaftMetrics::register(&registry)?; // the dashboard shows its panels
     /// let engine = Engine::builder().registry(&registry).start()?;
     /// let history = History::builder().start(&engine)?;
-    /// let manager = RuleManager::builder().file(RuleFile::parse("raft.yml", RAFT_RULES)?).start(&engine, &history)?;
+    /// let alerts = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()])?;
+    /// let manager = RuleManager::builder().file(alerts).start(&engine, &history)?;
     /// let listener = Listener::builder()
     ///     .query(manager.source(), Default::default())
     ///     .rules(&manager)

@@ -1,5 +1,7 @@
 //! Tests `RAFT_RULES` on synthetic series with injected faults.
 
+#![allow(deprecated, reason = "released programs use `RAFT_RULES`")]
+
 use super::oracle;
 use tachometer::Registry;
 use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics};

@@ -1,6 +1,8 @@
 //! Tests `RAFT_RULES` against injected faults, using real `RaftMetrics`, an engine and its history.
 //! The process has one replica for each fault and one healthy replica, each in its own Raft group.
 
+#![allow(deprecated, reason = "released programs use `RAFT_RULES`")]
+
 use super::lab::Lab;
 use tachometer::Registry;
 use tachometer::catalogue::raft::{Outcome, PeerMetrics, RaftMetrics, Rpc, RpcError};
