@@ -26,6 +26,9 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
+//! Paths such as `docs/recording.md` name pages of the [manual]. The feature `json` enables the
+//! items that are marked `hdr-v2`, and `config` or `rules` those marked `thresholds`.
+//!
 //! # Recording
 //!
 //! Declare a [`Counter`], [`UpDownCounter`], [`Gauge`] or [`Histogram`] as a `static`, which
@@ -41,7 +44,7 @@
 //! Recording returns no errors and does not panic. After [`prepare_thread`], updating an existing
 //! series takes no lock, does not allocate and makes no system call. Other cases, such as the
 //! first use of a `static` handle or of a set of label values, can lock and allocate.
-//! `docs/recording.md` in the repository lists these slow paths.
+//! `docs/recording.md` lists these slow paths.
 //!
 //! # Consistency
 //!
@@ -53,7 +56,7 @@
 //! The guarantee does not cover summaries, peak gauges, or values that come from callbacks, other
 //! libraries' registries or other processes. It has further exceptions, such as messages that are
 //! sent inside a group. A thread that blocks inside a group makes snapshots incomplete.
-//! `docs/concepts.md` in the repository states the guarantee and all of its exceptions.
+//! `docs/concepts.md` states the guarantee and all of its exceptions.
 //!
 //! # Cost
 //!
@@ -100,7 +103,12 @@
 //!
 //! `crates/kernel/src/lib.rs` describes how a consistent cut is taken. `docs/architecture.md`
 //! describes the other crates, and `docs/verification.md` explains how they are tested.
-
+//!
+#![cfg_attr(docsrs, doc = concat!(
+    "[manual]: ", env!("CARGO_PKG_REPOSITORY"), "/blob/v", env!("CARGO_PKG_VERSION"), "/docs/README.md"
+))]
+#![cfg_attr(not(docsrs), doc = concat!("[manual]: <", env!("CARGO_MANIFEST_DIR"), "/docs/README.md>"))]
+#![cfg_attr(docsrs, feature(doc_cfg))]
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
 
