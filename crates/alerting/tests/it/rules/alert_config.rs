@@ -9,6 +9,7 @@ use tachometer::catalogue::raft::{ElectionResult, RaftMetrics, Rpc, RpcError};
 use tachometer::rules::RuleFile;
 use tachometer::rules::recipes::{AlertConfig, ConsensusKind, Span};
 use tachometer::{Counter, Family, Gauge, Histogram, Registry, Unit};
+use test_support::generated::assert_up_to_date;
 use test_support::manual_engine;
 
 fn document() -> String {
@@ -46,12 +47,16 @@ fn the_generated_rules_round_trip() {
 }
 
 #[test]
-fn the_documentation_has_the_generated_rules() {
+fn the_generated_rules_match_their_golden_files() {
+    for config in [hotstuff2(), raft()] {
+        let path = format!("crates/alerting/tests/golden/{}.yml", config.consensus.name());
+        assert_up_to_date(&path, &config.rules().unwrap().to_yaml());
+    }
+}
+
+#[test]
+fn the_documentation_has_the_thresholds() {
     let document = document();
-    let yaml_files = [hotstuff2(), raft()].map(|config| config.rules().unwrap().to_yaml());
-    let is_documented = |yaml: &&String| document.contains(&format!("```yaml\n{yaml}```\n"));
-    let missing: Vec<_> = yaml_files.iter().filter(|yaml| !is_documented(yaml)).cloned().collect();
-    assert!(missing.is_empty(), "docs/alerts.md needs:\n{}", missing.join("=====\n"));
     for key in ["max_block_time", "view_change_rate", "min_throughput", "peer_disconnect_rate"] {
         assert!(document.contains(&format!("| `{key}` |")), "{key}");
     }

@@ -1,0 +1,129 @@
+groups:
+- name: alerts
+  rules:
+  - alert: ConsensusBlockTimeHigh
+    expr: '(1 / rate(hotstuff_blocks_committed_total[1m]) and hotstuff_blocks_committed_total offset 1m) > 2'
+    for: 10s
+    labels:
+      component: consensus
+      severity: critical
+    annotations:
+      action: 'Check for view changes, slow peers and slow disks.'
+      description: 'The mean time between blocks is {{ $value | humanizeDuration }}.'
+      summary: 'Blocks are committed too slowly'
+  - alert: ConsensusViewChangesFrequent
+    expr: 'sum without (reason) (rate(hotstuff_view_changes_total{reason!="sync"}[5m])) > 0.1'
+    labels:
+      component: consensus
+      severity: warning
+    annotations:
+      action: 'Check for unresponsive leaders and for timeouts that are too short.'
+      description: '{{ $value | humanize }} view or leader changes per second over the last 5 minutes.'
+      summary: 'Frequent view changes'
+  - alert: ConsensusThroughputLow
+    expr: 'avg_over_time(hotstuff_transaction_throughput[1m]) < 100'
+    for: 30s
+    labels:
+      component: consensus
+      severity: warning
+    annotations:
+      action: 'Check that clients are still sending requests, then check latencies and view changes.'
+      description: '{{ $value | humanize }} commits per second over the last minute.'
+      summary: 'Throughput is low'
+  - alert: NetworkPeerDisconnects
+    expr: 'sum without (reason) (rate(hotstuff_peer_disconnections_total[5m])) > 0.1'
+    labels:
+      component: network
+      severity: warning
+    annotations:
+      action: 'Check the network between the nodes, and whether peers are restarting.'
+      description: '{{ $value | humanize }} connections per second were lost over the last 5 minutes.'
+      summary: 'Peers disconnect often'
+  - alert: NetworkMessageLoss
+    expr: '(1 - hotstuff_message_delivery_ratio) > 0.05'
+    for: 15s
+    labels:
+      component: network
+      severity: warning
+    annotations:
+      action: 'Check the network between the nodes and the length of the message queues.'
+      description: '{{ $value | humanizePercentage }} of messages are not delivered.'
+      summary: 'Messages are being lost'
+  - alert: NetworkLatencyHigh
+    expr: '(histogram_quantile(0.99, rate(hotstuff_peer_latency_seconds[1m])) or histogram_quantile(0.99, rate(hotstuff_peer_latency_seconds_bucket[1m]))) > 0.5'
+    for: 30s
+    labels:
+      component: network
+      severity: warning
+    annotations:
+      action: 'Check the network between the nodes and the load of the peers.'
+      description: 'The 99th percentile of peer latency is {{ $value | humanizeDuration }}.'
+      summary: 'Peers respond slowly'
+  - alert: NodeCpuHigh
+    expr: 'node_cpu_usage > 0.9'
+    for: 1m
+    labels:
+      component: host
+      severity: warning
+    annotations:
+      action: 'Find the process that uses the most.'
+      description: '{{ $value | humanizePercentage }} of the host''s CPU is in use.'
+      summary: 'High CPU usage on the host'
+  - alert: NodeMemoryHigh
+    expr: 'node_memory_usage > 0.9'
+    for: 1m
+    labels:
+      component: host
+      severity: warning
+    annotations:
+      action: 'Find the process that uses the most.'
+      description: '{{ $value | humanizePercentage }} of the host''s memory is in use.'
+      summary: 'High memory usage on the host'
+  - alert: NodeDiskFull
+    expr: 'node_disk_usage > 0.85'
+    for: 1m
+    labels:
+      component: storage
+      severity: warning
+    annotations:
+      action: 'Find the process that uses the most.'
+      description: '{{ $value | humanizePercentage }} of the host''s disk is in use.'
+      summary: 'High disk usage on the host'
+  - alert: ConsensusByzantineBehavior
+    expr: '(sum without (kind) ((hotstuff_byzantine_behaviors_total unless hotstuff_byzantine_behaviors_total offset 5m) or increase(hotstuff_byzantine_behaviors_total[5m])) / 300) > 0'
+    keep_firing_for: 5m
+    labels:
+      component: consensus
+      severity: critical
+    annotations:
+      action: 'Inspect the validator''s votes and proposals; it may have to be removed.'
+      description: '{{ $value | humanize }} Byzantine behaviours per second over the last 5 minutes.'
+      summary: 'Validator {{ $labels.validator }} is misbehaving'
+  - alert: ConsensusSafetyViolation
+    expr: 'round((hotstuff_safety_violations_total unless hotstuff_safety_violations_total offset 5m) or increase(hotstuff_safety_violations_total[5m])) > 0'
+    keep_firing_for: 15m
+    labels:
+      component: consensus
+      severity: page
+    annotations:
+      action: 'Stop the node and preserve its log: it may have committed blocks without agreement.'
+      description: '{{ $value }} safety violations in the last 5 minutes.'
+      summary: 'Safety was violated: {{ $labels.kind }}'
+  - alert: ConsensusLivenessTimeouts
+    expr: 'round((hotstuff_liveness_timeouts_total unless hotstuff_liveness_timeouts_total offset 5m) or increase(hotstuff_liveness_timeouts_total[5m])) > 10'
+    labels:
+      component: consensus
+      severity: critical
+    annotations:
+      action: 'Check that enough validators are running and can reach each other.'
+      description: '{{ $value }} timeouts in the last 5 minutes.'
+      summary: 'Repeated liveness timeouts'
+  - alert: MetricsStale
+    expr: 'absent_over_time(hotstuff_committed_height[10s])'
+    labels:
+      component: metrics
+      severity: critical
+    annotations:
+      action: 'Check that the process is running, and check tachometer_callback_panics_total.'
+      description: 'hotstuff_committed_height has had no new sample for 10s, so other alerts are based on old data.'
+      summary: 'The metrics are stale'
