@@ -1,50 +1,79 @@
+# The checks of each commit: the steps of .ci/run, spread over jobs.
 name: CI
 
 on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
 
 permissions:
   contents: read
 
+env:
+  CARGO_INCREMENTAL: 0
+  RUSTUP_TOOLCHAIN: "1.95"
+
 jobs:
-  # The checks install Debian's packages as root.
-  checks:
-    runs-on: ubuntu-24.04
-    container: rust:1.95-bookworm
-    timeout-minutes: 120
-    steps:
-      - uses: actions/checkout@v4
-        with:
-          fetch-depth: 0
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: rustup component add clippy rustfmt
-      - run: .ci/run
-
-  arm:
-    runs-on: ubuntu-24.04-arm
-    timeout-minutes: 60
-    steps:
-      - uses: actions/checkout@v4
-      - run: rustup toolchain install 1.95 --profile minimal
-      - run: cargo +1.95 test --workspace --all-features
-
-  # The test suite uses Linux's system calls, so these run a cluster instead.
-  other-systems:
+  # These need only Rust.
+  quick:
+    name: ${{ matrix.name }}
     strategy:
       fail-fast: false
       matrix:
-        system: [macos-15, windows-2025]
-    runs-on: ${{ matrix.system }}
+        include:
+          - { name: format, run: ./check format }
+          - { name: tests, run: cargo test --workspace --all-features }
+          - { name: tests on ARM, run: cargo test --workspace --all-features, system: ubuntu-24.04-arm }
+          - { name: documentation and API, run: ./check docs api }
+          - { name: features, run: ./check features }
+          - { name: packages, run: ./check packages }
+          - { name: models, run: ./check madsim models stress }
+          # The test suite uses Linux's system calls, so these run a cluster instead.
+          - { name: macOS, run: "cargo run -- raft --for 10s --listen 127.0.0.1:0", system: macos-15 }
+          - { name: Windows, run: "cargo run -- raft --for 10s --listen 127.0.0.1:0", system: windows-2025 }
+    runs-on: ${{ matrix.system || 'ubuntu-24.04' }}
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup toolchain install --profile minimal --component rustfmt ${{ env.RUSTUP_TOOLCHAIN }}
+      - uses: Swatinem/rust-cache@v2
+        with:
+          key: ${{ matrix.name }}
+      - run: ${{ matrix.run }}
+
+  # These need what .ci/install provides, which includes Debian's packages.
+  installed:
+    name: ${{ matrix.name }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { name: lints, steps: lints }
+          - { name: platforms, steps: oldest platforms portable }
+          - { name: servers and browser, steps: examples external }
+          - { name: instructions and drill, steps: instructions drill }
+    runs-on: ubuntu-24.04
+    container: rust:1.95-bookworm
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
-      - run: rustup toolchain install 1.95 --profile minimal
-      - run: cargo +1.95 run -p tacho -- raft --for 10s --listen 127.0.0.1:0
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: rustup toolchain install --profile minimal --component clippy,rustfmt "$RUSTUP_TOOLCHAIN"
+      - uses: Swatinem/rust-cache@v2
+        with:
+          key: ${{ matrix.name }}
+      # The cache keeps only Cargo's own files intact.
+      - run: rm -rf target/tools && .ci/install
+      - run: ./check ${{ matrix.steps }}
 
+  # Advisories appear without a commit, so they are checked on a schedule.
   dependencies:
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v4
       - uses: EmbarkStudios/cargo-deny-action@v2
+        with:
+          rust-version: ${{ env.RUSTUP_TOOLCHAIN }}
+          arguments: --workspace
+          command: check bans licenses sources
