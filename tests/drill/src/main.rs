@@ -1,5 +1,5 @@
 //! Runs `examples/cluster` and `tacho fleet` as real processes, injects seeded faults, and scores
-//! what an operator is told. See "The cluster drill" in docs/verification.md. It needs Linux.
+//! what an operator is told. See README.md. It needs Linux.
 
 mod clients;
 mod cluster;
