@@ -20,7 +20,7 @@ use tachometer_support::limits::MAX_ALERT_TIME;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, expecting = "a table of thresholds")]
 pub struct AlertConfig {
-    /// The consensus protocol whose series the alerts read.
+    /// The consensus protocol whose series the alerts read: `hotstuff2` or `raft`.
     pub consensus: ConsensusKind,
     /// The name prefix of those series, if the application registered them with a prefix other than
     /// `hotstuff_` or `raft_`.

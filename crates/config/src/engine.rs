@@ -16,13 +16,14 @@ settings! {
     /// [`ProcessSettings`].
     pub struct ProcessConfig {
         /// The largest number of recording threads that have a shard (storage for their updates) of
-        /// their own.
+        /// their own. Further threads use slower, shared storage.
         pub max_shards: Option<usize>,
-        /// Address space reserved for each recording thread, in bytes.
+        /// Address space reserved for each recording thread, in bytes. Only the pages in use take
+        /// memory. The default is smaller if the process's address space is limited.
         #[serde(deserialize_with = "crate::size::optional_bytes")]
         pub arena_bytes: Option<usize>,
-        /// How recording threads synchronize with snapshots. The default is `membarrier` if the
-        /// system supports it.
+        /// How recording threads synchronize with snapshots: `membarrier` (no cost per update) or
+        /// `fence`. The default is `membarrier` if the system supports it.
         pub barrier: Option<Barrier>,
     }
 }
@@ -42,7 +43,8 @@ settings! {
     pub struct EngineConfig {
         /// The interval between snapshots.
         pub interval: Span = Span(DEFAULT_INTERVAL),
-        /// How long a snapshot waits for a thread that is stuck in an update or a group of updates.
+        /// How long a snapshot waits for a thread that is stuck in an update or a group of updates,
+        /// before it is published as incomplete.
         pub cut_timeout: Span = Span(DEFAULT_CUT_TIMEOUT),
         /// Whether the engine records its own metrics.
         pub own_metrics: bool = true,

@@ -21,21 +21,24 @@ settings! {
     /// The `[history]` section. See `HistoryBuilder` (feature `history`).
     #[serde(try_from = "HistorySchema", into = "HistorySchema")]
     pub struct HistoryConfig {
-        /// Whether the history is enabled.
+        /// Whether the history is enabled. Rules and notifications need it.
         pub enabled: bool = true,
-        /// The resolutions at which samples are stored, finest first, each with its retention.
+        /// The resolutions, finest first. Each tier stores one sample per `step` and retains it for
+        /// `span`. Both must increase from tier to tier, and a span must cover two steps of the
+        /// next tier.
         pub tiers: Vec<HistoryTier> = default_tiers(),
-        /// The memory limit, in bytes.
+        /// The memory limit, in bytes. At the limit, the oldest samples of the coarsest tier are
+        /// dropped.
         #[serde(deserialize_with = "crate::size::bytes")]
         pub max_bytes: usize = DEFAULT_HISTORY_BYTES,
-        /// The directory in which the history is persisted across restarts. If unset, it is not
-        /// persisted.
+        /// The directory in which the history is persisted across restarts. It must contain nothing
+        /// else. If unset, the history is not persisted.
         pub directory: Option<PathBuf>,
         /// The size limit of the directory, in bytes.
         #[serde(deserialize_with = "crate::size::bytes")]
         pub disk_bytes: u64 = DEFAULT_HISTORY_DISK_BYTES,
         /// The URL of a Prometheus-compatible server that answers the listener's queries instead of
-        /// the history.
+        /// the history. Requires the `backend` feature.
         pub backend: Option<TargetUrl>,
         /// A bearer token for the backend.
         pub backend_token: Option<Secret>,
@@ -46,11 +49,17 @@ settings! {
     }
     // Further keys of this section. Their values are stored inside the `TargetUrl` in `backend`.
     struct HistorySchema adds to backend {
+        /// A PEM file with the certificate authorities to trust instead of the system's.
         ca_file as "backend_ca_file": Option<PathBuf> => input_file(),
+        /// A PEM file with the client certificate.
         client_certificate as "backend_client_certificate": Option<PathBuf> => input_file(),
+        /// A PEM file with its private key.
         client_key as "backend_client_key": Option<PathBuf> => input_file(),
+        /// The HTTP proxy, as for a push target.
         proxy as "backend_proxy": Option<Secret>,
+        /// The user name for basic authentication, instead of the token.
         user as "backend_user": Option<String>,
+        /// The password for basic authentication.
         password as "backend_password": Option<Secret>,
     }
 }

@@ -165,23 +165,42 @@ settings! {
     /// The schema of a whole configuration. The file and the environment are read into this struct,
     /// which is then split into a [`Config`] and a [`SharedConfig`].
     struct Schema {
+        /// Process-wide settings.
         pub process: ProcessConfig,
+        /// Snapshots.
         pub engine: EngineConfig,
+        /// Histogram precision, the family limit and sampling.
         pub recording: RecordingConfig,
+        /// The time series store that queries and alerts read (feature `history`).
         pub history: HistoryConfig,
+        /// Limits and options for each query, including rules (feature `promql`).
         pub queries: QueriesConfig,
+        /// Limits on tachometer's total resource use.
         pub budget: BudgetConfig,
+        /// Optional parts of the formats, for both scrapes and pushes.
         pub formats: FormatsConfig,
+        /// What `/metrics` returns.
         pub scrape: ScrapeConfig,
+        /// Exports only the worst values of a label, and combines the others into a remainder.
         pub worst: WorstConfig,
+        /// Recent extremes, which show a spike between two scrapes.
         pub peaks: PeaksConfig,
+        /// The HTTP listener (feature `http`).
         pub listener: ListenerConfig,
+        /// Rules that the process evaluates itself (features `history` and `rules`).
         pub rules: rules::RulesSchema,
+        /// Alert thresholds. Each one that is set creates an alert, and none has a default.
         pub alerts: AlertConfig,
+        /// A notification handler (feature `notify`).
         pub notify: BTreeMap<String, NotifyConfig>,
+        /// The health endpoints (feature `health`). Each key is `warning`, `critical` or `failing`.
         pub health: HealthConfig,
+        /// A source that is polled for series (feature `source`).
         pub sources: BTreeMap<String, SourceConfig>,
+        /// Settings of all push targets.
         pub push: PushConfig,
+        /// A push target (feature `push`). OTLP targets take the keys that are omitted or have
+        /// their defaults from the standard `OTEL_*` variables.
         pub targets: BTreeMap<String, TargetConfig>,
     }
 }

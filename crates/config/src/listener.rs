@@ -25,33 +25,36 @@ settings! {
     pub struct ListenerConfig {
         /// Whether the listener is enabled.
         pub enabled: bool = true,
-        /// The address and port to listen on, or `unix:` followed by the path of a socket.
+        /// The address and port to listen on (port 0 selects a free one), or `unix:` followed by
+        /// the path of a socket.
         pub address: String = "127.0.0.1:9464".to_owned(),
-        /// The file mode of a Unix socket.
+        /// The file mode of a Unix socket. Any user who can open the socket can send requests.
         pub socket_mode: u32 = 0o600,
-        /// A prefix for all URL paths.
+        /// A prefix for all URL paths. With `/internal`, the metrics are at `/internal/metrics`.
         pub prefix: String,
         /// Whether to serve the dashboard at `/`, if the application answers queries. This has no
         /// effect without the `page` feature.
         pub page: bool = true,
-        /// The networks from which clients may connect. An empty list allows all clients.
+        /// The networks from which clients may connect, such as `10.0.0.0/8`. An empty list allows
+        /// all clients.
         pub allow: Vec<String>,
         /// User names and passwords for basic authentication.
         pub users: BTreeMap<String, Secret>,
-        /// The accepted bearer tokens.
+        /// The accepted bearer tokens. Without tokens and users, no credentials are required.
         pub bearer_tokens: Vec<Secret>,
         /// Whether the health endpoints also require credentials.
         pub protect_health: bool,
         /// The TLS certificate and key. Requires the `tls` feature.
         pub tls: ListenerTls,
-        /// The maximum number of concurrent connections.
+        /// The maximum number of concurrent connections, from 1 to 65536.
         pub connections: usize = MAX_HTTP_CONNECTIONS,
-        /// The maximum size of the request line and headers, in bytes.
+        /// The maximum size of the request line and headers, from 256 to 1048576 bytes.
         #[serde(deserialize_with = "crate::size::bytes")]
         pub header_bytes: usize = MAX_HTTP_HEADER_BYTES,
-        /// The timeout for receiving a request, from its first byte to its last.
+        /// The timeout for receiving a request, from its first byte to its last. It can be 10 ms to
+        /// 90 s.
         pub request_time: Span = Span(HTTP_HEADER_TIMEOUT),
-        /// The maximum number of distinct scrape responses that are rendered at once.
+        /// The maximum number of distinct scrape responses that are rendered at once, from 1 to 8.
         pub concurrent_renders: usize = MAX_HTTP_RENDERS,
     }
 }

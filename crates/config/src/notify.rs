@@ -44,8 +44,11 @@ settings! {
     }
     // Further keys of this section. Their values are stored inside each `TargetUrl` in `urls`.
     struct NotifySchema adds to urls {
+        /// A PEM file with the client certificate.
         client_certificate: Option<PathBuf> => input_file(),
+        /// A PEM file with its private key.
         client_key: Option<PathBuf> => input_file(),
+        /// The HTTP proxy, as for a push target.
         proxy: Option<Secret>,
     }
 }

@@ -16,16 +16,18 @@ settings! {
     /// The `[recording]` section: histogram precision, the family limit and sampling. See
     /// [`RegistrySettings`] and [`Sampler`].
     pub struct RecordingConfig {
-        /// The number of significant figures for histograms that do not set their own precision.
+        /// The number of significant figures for histograms that do not set their own precision: 1
+        /// (buckets at most 6.25 % wide), 2 (0.8 %) or 3 (0.1 %).
         pub default_precision: Figures = Figures(Precision::Two),
         /// The number of significant figures by metric name, or by a name prefix followed by `*`.
-        /// This overrides the precision that the application sets.
+        /// This overrides the precision that the application sets. An exact name takes precedence
+        /// over a prefix, and a longer prefix over a shorter one.
         pub precision: BTreeMap<String, Figures>,
         /// The maximum number of series in a family (a metric with variable labels) that does not
-        /// set its own limit.
+        /// set its own limit. Further label values share one overflow series.
         pub family_limit: usize = DEFAULT_FAMILY_LIMIT,
         /// The sampling interval for events that are too frequent to measure individually: one in
-        /// this many is measured.
+        /// this many is measured. This affects only code that uses the configured sampler.
         pub sample_every: NonZeroU32 = DEFAULT_SAMPLE_EVERY,
     }
 }

@@ -22,11 +22,14 @@ settings! {
         /// not persisted.
         pub state_file: Option<PathBuf>,
         /// The external URL of this process, used for `$externalURL` in templates and for links in
-        /// notifications.
+        /// notifications. If it is empty, the listener's address is used.
         pub external_url: String,
     }
     // A further key of this section. Its value is stored in `SharedConfig`.
     struct RulesSchema adds {
+        /// Labels to add to outgoing alerts, and `$externalLabels` in templates. An alert's own
+        /// labels take precedence. By default, alerts get the engine's labels and `instance`. An
+        /// empty value omits a label.
         pub external_labels: BTreeMap<String, String>,
     }
 }

@@ -143,7 +143,8 @@ impl<T: Setting> Setting for BTreeMap<String, T> {
 ///
 /// Only the field and its type are required. Without `as`, the key has the field's name. Without
 /// `= default`, the default is `Default::default()`. `rules` is a chain of [`Key`] method calls,
-/// such as `input_file().only_for(TYPES)`.
+/// such as `input_file().only_for(TYPES)`. A key's doc comment, up to a final "See …", is its
+/// description in `docs/reference/configuration.md`.
 ///
 /// A public struct cannot gain fields after its release, because that would break struct literals.
 /// Declare newer keys after the struct, as `struct Schema adds { … }`. This creates a private
@@ -203,11 +204,11 @@ macro_rules! settings {
     // must be a field of `connection::ConnectionKeys`, which the calling module must import.
     ($(#[$attribute:meta])* pub struct $name:ident { $($keys:tt)+ }
      struct $schema:ident adds to $url:ident {
-        $($added:ident $(as $text:literal)?: $type:ty $(=> $rule:ident())?,)+
+        $($(#[$doc:meta])* $added:ident $(as $text:literal)?: $type:ty $(=> $rule:ident())?,)+
     }) => {
         $crate::schema::settings! {
             $(#[$attribute])* pub struct $name { $($keys)+ }
-            struct $schema adds { $(pub $added $(as $text)?: $type $(=> $rule())?,)+ }
+            struct $schema adds { $($(#[$doc])* pub $added $(as $text)?: $type $(=> $rule())?,)+ }
         }
 
         impl TryFrom<$schema> for $name {

@@ -129,7 +129,9 @@ settings! {
         /// limit.
         #[serde(deserialize_with = "crate::size::optional_bytes")]
         pub memory: Option<usize>,
-        /// The CPU time that the engine's own threads may use, as a fraction of one CPU.
+        /// The CPU time that the engine's own threads may use, as a fraction of one CPU. Above it,
+        /// queries are delayed, then rules are evaluated less often, and then the history stores
+        /// fewer samples. There is no limit by default.
         pub processor: Option<f64>,
     }
 }
@@ -166,7 +168,8 @@ settings! {
         /// The maximum memory for one request, in bytes, across all of its parts.
         #[serde(deserialize_with = "crate::size::bytes")]
         pub max_bytes: usize = DEFAULT_QUERY_BYTES,
-        /// The maximum number of samples that a request reads.
+        /// The maximum number of samples that a request reads. Each bucket of a histogram counts as
+        /// one.
         pub max_samples: u64 = DEFAULT_QUERY_SAMPLES,
         /// The evaluation timeout.
         pub time_limit: Span = Span(DEFAULT_QUERY_TIME_LIMIT),
@@ -209,7 +212,8 @@ settings! {
     /// pushes.
     pub struct FormatsConfig {
         /// Whether OpenMetrics output includes `_created` lines, which give the start time of each
-        /// counter and histogram.
+        /// counter and histogram. Prometheus stores each as a separate series, unless it runs with
+        /// `--enable-feature=created-timestamp-zero-ingestion`.
         pub created: bool = true,
     }
 }
@@ -278,10 +282,12 @@ settings! {
     /// The `[peaks]` section: recent extremes of histograms and gauges. See [`Peaks`].
     #[non_exhaustive]
     pub struct PeaksConfig {
-        /// How long an extreme value is exported after it occurred. If unset, the application's
-        /// window applies, which is one minute by default.
+        /// How long an extreme value is exported after it occurred. Use at least the scrape
+        /// interval. The history extends it to two steps of its coarsest tier. If unset, the
+        /// application's window applies, which is one minute by default.
         pub window: Option<Span>,
-        /// The histograms that export their recent maximum, as names or prefixes followed by `*`.
+        /// The histograms that export their recent maximum as `NAME_max`, as names or prefixes
+        /// followed by `*`.
         pub histograms: Vec<String>,
     }
 }

@@ -24,15 +24,15 @@ settings! {
     pub struct SourceConfig {
         /// The type of the source.
         pub kind as "type": Option<SourceType>,
-        /// The URL to poll, for `page` and `json` sources.
+        /// The URL to poll.
         pub url: Option<TargetUrl> => required_for(OVER_HTTP),
-        /// The absolute path of a program and its arguments, for a `command` source.
+        /// The absolute path of a program, and its arguments. It does not run in a shell.
         pub command: Vec<String> => required_for(&["command"]),
-        /// The mount point of procfs, for a `host` source.
+        /// The mount point of procfs.
         pub root: Option<PathBuf> => only_for(&["host"]),
-        /// A path on the file system whose usage a `host` source reports.
+        /// A path on the file system whose usage is reported.
         pub disk: Option<PathBuf> => only_for(&["host"]),
-        /// The `node_id` label of a `host` source.
+        /// The `node_id` label of the series.
         pub node_id: Option<String> => only_for(&["host"]),
         /// The interval between polls.
         pub interval: Option<Span>,
@@ -44,11 +44,12 @@ settings! {
         /// The maximum number of bytes that a poll reads.
         #[serde(deserialize_with = "crate::size::optional_bytes")]
         pub max_bytes: Option<usize>,
-        /// The maximum number of series.
+        /// The maximum number of series. Each bucket counts as one.
         pub max_series: Option<usize>,
         /// Labels to add to every series.
         pub labels: BTreeMap<String, String>,
-        /// Whether to add the label `source` to every series.
+        /// Whether to add the label `source` to every series. The default is true, except for a
+        /// host with a `node_id`.
         pub source_label: Option<bool>,
         /// Headers to add to each request.
         pub headers: BTreeMap<String, Secret> => only_for(OVER_HTTP),
@@ -66,8 +67,11 @@ settings! {
     }
     // Further keys of this section. Their values are stored inside the `TargetUrl` in `url`.
     struct SourceSchema adds to url {
+        /// A PEM file with the client certificate.
         client_certificate: Option<PathBuf> => input_file(),
+        /// A PEM file with its private key.
         client_key: Option<PathBuf> => input_file(),
+        /// The HTTP proxy, as for a push target.
         proxy: Option<Secret>,
     }
 }
@@ -89,9 +93,10 @@ types! {
 settings! {
     /// A metric that is read from a JSON field. See `source::MetricMapping`.
     pub struct SourceMetric {
-        /// The metric type. The default is a gauge.
+        /// The metric type: `counter`, `gauge` (the default), `histogram` or `summary`.
         pub kind as "type": SourceMetricType,
-        /// The path to the values in the JSON document.
+        /// The path from the root of the JSON document: `.name`, `["odd.name"]`, `[2]`, or `[*]`
+        /// for every element or member.
         pub path: String,
         /// The help text.
         pub help: String,

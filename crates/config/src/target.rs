@@ -69,11 +69,11 @@ settings! {
         pub interval: Span = Span(DEFAULT_PUSH_INTERVAL),
         /// The timeout for one attempt.
         pub time_limit: Span = Span(DEFAULT_PUSH_TIME_LIMIT),
-        /// The backoff after the first failed attempt.
+        /// The backoff after the first failed attempt. It doubles with each further failure.
         pub retry_first: Span = Span(DEFAULT_PUSH_RETRY_FIRST),
         /// The maximum backoff between attempts.
         pub retry_longest: Span = Span(DEFAULT_PUSH_RETRY_LONGEST),
-        /// The maximum number of queued payloads.
+        /// The maximum number of queued payloads. Beyond that, the oldest is dropped.
         pub spool_entries: usize = DEFAULT_PUSH_SPOOL_ENTRIES,
         /// The maximum size of the queued payloads, in bytes.
         #[serde(deserialize_with = "crate::size::bytes")]
@@ -97,20 +97,24 @@ settings! {
         pub client_certificate: Option<PathBuf> => input_file().only_for(OVER_HTTP),
         /// A PEM file with the private key of the client certificate.
         pub client_key: Option<PathBuf> => input_file().only_for(OVER_HTTP),
-        /// Whether to compress request bodies with gzip.
+        /// Whether to compress request bodies with gzip. By default, only those for InfluxDB are
+        /// compressed.
         pub gzip: Option<bool> => only_for(WITH_GZIP),
-        /// The body format, for an `http` target.
+        /// The body format: `text` (Prometheus), `openmetrics`, `protobuf`, `json` (feature
+        /// `json`), `csv` or `influx`.
         pub format: Option<TargetFormat> => required_for(&["http"]),
         /// The job name of the Pushgateway group.
         pub job: Option<String> => required_for(&["pushgateway"]),
         /// Additional labels for the Pushgateway group or, for other target types, for every
-        /// series.
+        /// series. Remote write, VictoriaMetrics and InfluxDB get an `instance` label (host and
+        /// process) unless it is set here or in the engine's labels. An empty value omits it.
         pub grouping: BTreeMap<String, String>,
-        /// The aggregation temporality of OTLP counters and histograms.
+        /// The aggregation temporality of OTLP counters and histograms: `cumulative`, or `delta`
+        /// for the increase since the last accepted request.
         pub temporality: Option<TargetTemporality> => only_for(OTLP),
         /// The OTLP resource attributes.
         pub resource: BTreeMap<String, String> => only_for(OTLP),
-        /// The remote write protocol version.
+        /// The remote write protocol version: `1.0` or `2.0`.
         pub version: Option<TargetVersion> => only_for(&["remote-write"]),
         /// Whether remote write and OTLP send explicit buckets instead of native histograms.
         pub classic_histograms: Option<bool> => only_for(NATIVE_HISTOGRAMS),
@@ -124,12 +128,14 @@ settings! {
         pub bucket: Option<String> => required_for(&["influx2"]),
         /// Whether to use plain StatsD, which has no tags.
         pub plain: Option<bool> => only_for(&["statsd", "telegraf"]),
-        /// The maximum size of a datagram, in bytes.
+        /// The maximum size of a datagram, in bytes. A single longer line is sent whole.
         #[serde(deserialize_with = "crate::size::optional_bytes")]
         pub datagram_bytes: Option<usize> => only_for(&["statsd", "telegraf"]),
     }
     // A further key of this section. Its value is stored inside the `TargetUrl` in `url`.
     struct TargetSchema adds to url {
+        /// The HTTP proxy, which is a secret because it may contain a password. `""` connects
+        /// directly. By default, `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY` apply.
         proxy: Option<Secret>,
     }
 }

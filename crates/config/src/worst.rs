@@ -20,8 +20,9 @@ settings! {
         /// The affected metrics, as names or prefixes followed by `*`. An empty list selects all
         /// metrics that have the label, except tachometer's own.
         pub metrics: Vec<String>,
-        /// The metric to rank by. The default is the ranking metric that a registered bundle
-        /// declares, such as Raft's commit latency.
+        /// The metric to rank by: a gauge's value, a counter's rate or a histogram's 99th
+        /// percentile. The default is the ranking metric that a registered bundle declares, such as
+        /// Raft's commit latency.
         pub by: Option<String>,
         /// Whether the lowest value of `by` is the worst.
         pub lowest: bool,
@@ -30,7 +31,8 @@ settings! {
         /// How long a selected label value keeps the worst rank that it has reached.
         pub hold: Span = Span(DEFAULT_WORST_HOLD),
         /// How long the exported counters of a label value stay unchanged after that value enters
-        /// or leaves the selection. See [`Worst::handover`].
+        /// or leaves the selection. With several scrapers, use at least their longest interval. See
+        /// [`Worst::handover`].
         pub handover: Span = Span(DEFAULT_WORST_HANDOVER),
         /// How gauges are combined in the remainder, by name or prefix: `sum`, `max`, `min` or
         /// `omit`.
