@@ -99,7 +99,9 @@ fn bundle_documentation_is_current() {
         );
         expected_files.push(file);
     }
-    index += "\n[tachometer's own metrics](tachometer.md) have a separate page.\n";
+    index += "\n[tachometer's own metrics](tachometer.md) have a separate page.\n\n\
+              A panel from a histogram's *quantiles* plots this for 0.5, 0.99 and 0.999. The second half reads classic histograms.\n\n\
+              ```promql\nhistogram_quantile(0.99, sum(rate(NAME[1m]))) or histogram_quantile(0.99, sum by (le) (rate(NAME_bucket[1m])))\n```\n";
     assert_current("docs/catalogue/README.md", &index);
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/catalogue");
     for entry in std::fs::read_dir(directory).unwrap() {
@@ -129,7 +131,16 @@ fn self_monitoring_documentation_is_current() {
     for bundle in all.iter().flatten() {
         let markdown = bundle.to_markdown();
         // Skip the bundle's title and introduction, which precede its first section.
-        page += &markdown[markdown.find("\n## ").unwrap()..];
+        for line in markdown[markdown.find("\n## ").unwrap()..].lines() {
+            // No dashboard shows these bundles, so skip the last column, which has the panels.
+            let row = line.strip_suffix(" |").and_then(|row| row.rsplit_once(" | "));
+            page += match row {
+                Some((cells, _)) => &line[..cells.len() + " |".len()],
+                None if line.starts_with("|---") => &line["|---".len()..],
+                None => line,
+            };
+            page.push('\n');
+        }
     }
     assert_current("docs/catalogue/tachometer.md", &page);
 }

@@ -2,7 +2,7 @@
 
 use super::alert::{Alert, Condition};
 use super::bundle::Bundle;
-use super::panel::{Panel, PanelKind, PanelUnit};
+use super::panel::{Panel, PanelKind, PanelUnit, default_panel};
 use super::series::{Label, Series};
 use std::fmt::Write as _;
 use tachometer_model::{Kind, Unit};
@@ -68,7 +68,8 @@ fn write_row(markdown: &mut String, series: &Series) {
         None => escaped(series.help()),
     };
     let labels: Vec<_> = series.labels().iter().map(describe_label).collect();
-    let panels: Vec<_> = series.panels().iter().map(describe_panel).collect();
+    let panels: Vec<_> =
+        series.panels().iter().map(|panel| describe_panel(panel, series)).collect();
     let _ = writeln!(
         markdown,
         "| `{}` | {} | {description} | {} | {} |",
@@ -79,8 +80,21 @@ fn write_row(markdown: &mut String, series: &Series) {
     );
 }
 
-/// Describes a panel: its question, title, kind, unit, expressions and thresholds.
-fn describe_panel(panel: &Panel) -> String {
+/// Returns the expressions of `panel`. A histogram's default ones are long, so they are only named.
+fn describe_plots(panel: &Panel, series: &Series) -> String {
+    let default = default_panel(series.full_name(), series.kind(), series.recorded_unit());
+    let has_quantiles = default.kind == PanelKind::Heatmap
+        && default.targets.iter().all(|target| panel.targets.contains(target));
+    let mut plots: Vec<_> = (panel.targets.iter())
+        .filter(|target| !has_quantiles || !default.targets.contains(target))
+        .map(|target| code(&target.expression(RATE_WINDOW)))
+        .collect();
+    plots.extend(has_quantiles.then(|| "its quantiles".to_owned()));
+    plots.join(", ")
+}
+
+/// Describes a panel of `series`: its question, title, kind, unit, expressions and thresholds.
+fn describe_panel(panel: &Panel, series: &Series) -> String {
     let kind = match panel.kind {
         PanelKind::Lines => "lines",
         PanelKind::Heatmap => "heat map",
@@ -95,15 +109,13 @@ fn describe_panel(panel: &Panel) -> String {
         PanelUnit::BytesPerSecond => ", in bytes per second",
         PanelUnit::Ratio => ", a ratio",
     };
-    let plots: Vec<_> =
-        panel.targets.iter().map(|target| code(&target.expression(RATE_WINDOW))).collect();
     let bounds: Vec<_> =
         panel.thresholds.iter().map(|threshold| format!("; bound `{}`", threshold.bound)).collect();
     format!(
         "{} *{}*: {kind}{unit}, from {}{}",
         escaped(&panel.question),
         escaped(&panel.title),
-        plots.join(", "),
+        describe_plots(panel, series),
         bounds.concat(),
     )
 }
