@@ -10,7 +10,9 @@
 //! [`SnapshotPreparer`] and [`LabelSums`] derive snapshots that have a different set of series.
 //! [`Parts`], [`HistogramCells`] and [`BucketDelta`] give access to histogram buckets.
 
-pub use crate::sums::{LabelSums, SumOver, SumState, SumTracker};
+pub use crate::sums::{
+    Filter, LabelSums, LabelTest, SelectorParser, SumOver, SumState, SumTracker,
+};
 pub use tachometer_kernel::histogram::{Cells, Extremes};
 pub use tachometer_kernel::prefetch;
 pub use tachometer_model::definition::{

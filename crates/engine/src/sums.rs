@@ -4,25 +4,33 @@
 //! Two settings do this. [`SumOver`] sums counters and histograms. [`Worst`](crate::Worst) does the
 //! same, but also exports the worst values of the label separately, such as the ten longest of
 //! thousands of queues. Each value of the label is called a *group*, and the sum of the groups that
-//! are not exported separately is the *remainder*.
+//! are not exported separately is the *remainder*. A [`Filter`] omits series before they are
+//! combined, and sums metrics of any kind over the labels that it drops.
 //!
 //! | Module | Step |
 //! |---|---|
+//! | `filter` | Decides which series are exported, and which labels they lose. |
+//! | `unmatched` | Logs the selectors of a filter that match no series. |
 //! | `rules` | Decides which sum a series belongs to. |
 //! | `tracker` | Keeps the final values of removed series. It sees every snapshot. |
 //! | `plan` | Computes the sums. This and the following steps run only for an export. |
 //! | `ranking` | Selects the worst groups. |
 //! | `breakdown` | Divides the increases of one sum between those groups and the remainder. |
 //! | `split` | Replaces each sum by its parts, and combines gauges. |
+//! | `totals` | Replaces histograms whose buckets are dropped by their count and sum. |
 
 mod amount;
 mod breakdown;
+mod filter;
 mod plan;
 mod ranking;
 mod rules;
 mod split;
+mod totals;
 mod tracker;
+mod unmatched;
 
+pub use filter::{Filter, LabelTest, SelectorParser};
 pub use rules::SumOver;
 pub use tracker::{SumState, SumTracker};
 
@@ -31,7 +39,8 @@ use crate::degraded::Part;
 use plan::Plan;
 use split::Splitter;
 use std::sync::Arc;
-use tachometer_model::snapshot::{Snapshot, SnapshotExt as _};
+use tachometer_model::snapshot::{Columns, Snapshot, SnapshotExt as _};
+use totals::BucketRemover;
 
 /// Derives snapshots in which metrics are combined over labels, for one reader.
 #[derive(Debug)]
@@ -40,6 +49,8 @@ pub struct LabelSums {
     plan: Plan,
     /// `None` if the engine has no `Worst` setting.
     splitter: Option<Splitter>,
+    bucket_remover: BucketRemover,
+    exports_rejected_records: bool,
     /// The latest result, which is reused until there is a newer snapshot.
     last: Option<Arc<Snapshot>>,
 }
@@ -48,7 +59,16 @@ impl LabelSums {
     /// Subscribes to `engine`, and combines series as `sum_over` and the engine's
     /// [`Worst`](crate::Worst) setting specify. Returns `None` if nothing is to be combined.
     pub fn new(engine: &EngineHandle, sum_over: &SumOver) -> Option<LabelSums> {
-        let tracker = SumTracker::new(engine, engine.latest(), sum_over, Part::Http)?;
+        LabelSums::with_filter(engine, sum_over, Filter::new())
+    }
+
+    /// Like [`LabelSums::new`], and also applies `filter`.
+    pub fn with_filter(
+        engine: &EngineHandle,
+        sum_over: &SumOver,
+        filter: Filter,
+    ) -> Option<LabelSums> {
+        let tracker = SumTracker::new(engine, engine.latest(), sum_over, filter, Part::Http)?;
         let subscriber = Arc::downgrade(&tracker);
         engine.subscribe_without_increases(subscriber);
         Some(LabelSums::with_tracker(tracker))
@@ -58,18 +78,33 @@ impl LabelSums {
     pub fn with_tracker(tracker: Arc<SumTracker>) -> LabelSums {
         let splitter =
             tracker.rules.worst.as_ref().map(|worst| Splitter::new(&tracker.engine, worst));
-        LabelSums { tracker, plan: Plan::default(), splitter, last: None }
+        LabelSums {
+            exports_rejected_records: tracker.rules.filter.exports_rejected_records(),
+            tracker,
+            plan: Plan::default(),
+            splitter,
+            bucket_remover: BucketRemover::default(),
+            last: None,
+        }
     }
 
     /// Returns `snapshot` with the chosen metrics combined. If the tracker has already seen a later
     /// snapshot, the result may be based on that snapshot instead.
     pub fn combine(&mut self, snapshot: &Arc<Snapshot>) -> Arc<Snapshot> {
-        self.cached(snapshot)
-            .unwrap_or_else(|| self.combine_state(&self.tracker.advance(snapshot.clone())))
+        let combined = self
+            .cached(snapshot)
+            .unwrap_or_else(|| self.combine_state(&self.tracker.advance(snapshot.clone())));
+        self.remove_buckets(combined)
+    }
+
+    /// Replaces the histograms whose buckets the filter drops by their count and sum.
+    pub fn remove_buckets(&mut self, snapshot: Arc<Snapshot>) -> Arc<Snapshot> {
+        self.bucket_remover.apply(&self.tracker.rules.filter, snapshot)
     }
 
     /// Like [`LabelSums::combine`], but for the snapshot in `state`, which may be older than the
-    /// tracker's latest.
+    /// tracker's latest. The caller can add removed series to the result, and must then pass it to
+    /// [`LabelSums::remove_buckets`].
     pub fn combine_state(&mut self, state: &SumState) -> Arc<Snapshot> {
         let snapshot = &state.latest;
         let rules = &self.tracker.rules;
@@ -83,7 +118,13 @@ impl LabelSums {
         if let Some(splitter) = &mut self.splitter {
             splitter.apply(rules, &self.plan, snapshot, &mut columns);
         }
-        self.last.insert(Arc::new(snapshot.with_columns(columns))).clone()
+        let combined = if self.exports_rejected_records {
+            snapshot.with_columns(columns)
+        } else {
+            // The rejected records are in the header, which `filtered` clears.
+            snapshot.with_columns(Columns::default()).filtered(|_, _| false).with_columns(columns)
+        };
+        self.last.insert(Arc::new(combined)).clone()
     }
 
     /// Returns the latest result, unless it is older than `snapshot`.

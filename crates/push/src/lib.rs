@@ -51,7 +51,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock, mpsc};
 use std::time::{Duration, Instant};
-use tachometer_engine::columns::{RemovedSeries, SumOver, SumTracker};
+use tachometer_engine::columns::{Filter, RemovedSeries, SumOver, SumTracker};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::runtime::{
     EngineExt as _, EngineHandle, Subscriber, register_self_metrics, spawn_error,
@@ -299,7 +299,8 @@ impl PusherBuilder {
         let labels = self.engine.labels();
         let part = tachometer_engine::diagnostics::Part::Push;
         // Tracks removed series for the engine's `export_worst` setting, and is `None` without it.
-        let tracker = SumTracker::new(&self.engine, latest.clone(), &SumOver::new(), part);
+        let tracker =
+            SumTracker::new(&self.engine, latest.clone(), &SumOver::new(), Filter::new(), part);
         let start = StartContext {
             engine: &self.engine,
             labels: &labels,

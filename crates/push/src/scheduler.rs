@@ -48,9 +48,10 @@ impl Shared {
             *max_removed = latest.len().max(*max_removed);
             // Skip the series that are exported as part of a sum, because `tracker` keeps those.
             for removed in removed_series.iter_mut() {
-                removed.add_except(latest, &snapshot, *max_removed, |layout, family, series| {
-                    tracker.as_ref().is_some_and(|tracker| tracker.combines(layout, family, series))
-                });
+                match tracker {
+                    Some(tracker) => tracker.collect_removed(&snapshot, removed, *max_removed),
+                    None => removed.add(latest, &snapshot, *max_removed),
+                }
             }
             if let Some(tracker) = tracker {
                 tracker.advance(snapshot.clone());

@@ -9,6 +9,7 @@
 //! - [`bound`], [`LabelMap`] and [`clone_labels`] are for queries that are evaluated repeatedly,
 //!   such as rules.
 //! - [`syntax`] is for code that analyses queries.
+//! - [`parse_export_selector`] is for the filters of listeners and push targets.
 //! - [`calendar`], [`duration`], [`literal`] and [`number`] parse and format values as Prometheus
 //!   does.
 //! - [`spelling`] suggests corrections for unknown names.
@@ -30,6 +31,7 @@ mod error;
 mod estimate;
 mod eval;
 mod explain;
+mod export_selector;
 mod format;
 mod functions;
 mod label_index;
@@ -55,6 +57,7 @@ pub use annotations::{Notes, noted};
 pub use context::Context;
 pub use distribution::{Bucket, Distribution, Layout, explicit_distribution};
 pub use error::QueryError;
+pub use export_selector::parse_export_selector;
 pub use label_map::LabelMap;
 pub use labels::{Label, Labels, METRIC_NAME, SharedLabel, clone_labels, is_label_name};
 pub use language::Language;

@@ -1,7 +1,8 @@
-//! Arithmetic on the values of counters and histograms.
+//! Arithmetic on the values of series that are combined.
 
-use crate::{Definition, HistogramSnapshot, Kind};
+use crate::{Combine, Definition, HistogramSnapshot, Kind};
 use std::sync::Arc;
+use tachometer_model::definition::{add_scalars, is_counter};
 use tachometer_model::external::Baseline;
 use tachometer_model::snapshot::Columns;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
@@ -31,7 +32,30 @@ pub(super) fn merge(
     let _ = sum.merge(part.to_billionths(definition.unit).as_ref().unwrap_or(part));
 }
 
-/// The value or the increase of a counter or histogram.
+/// Combines two values of a counter or gauge of `kind`, given as their bits. Counters are always
+/// summed.
+pub(super) fn combine(method: Combine, kind: Kind, left: u64, right: u64) -> u64 {
+    if is_counter(kind) {
+        return add_scalars(kind, left, right);
+    }
+    if kind == Kind::UpDownCounter {
+        return match method {
+            Combine::Sum => left.wrapping_add(right),
+            Combine::Min => (left as i64).min(right as i64) as u64,
+            Combine::Max | Combine::Omit => (left as i64).max(right as i64) as u64,
+        };
+    }
+    let (left, right) = (f64::from_bits(left), f64::from_bits(right));
+    let value = match method {
+        Combine::Sum if !left.is_nan() && !right.is_nan() => left + right,
+        Combine::Min => left.min(right),
+        // This arm also handles a sum with a NaN operand: `max` returns the other operand.
+        _ => left.max(right),
+    };
+    value.to_bits()
+}
+
+/// The value or the increase of a counter, a histogram, or the gauge that is a summary's `_sum`.
 #[derive(Clone, Debug)]
 pub(super) enum Amount {
     Integer(u64),
@@ -43,7 +67,7 @@ impl Amount {
     pub(super) fn zero(definition: &Definition) -> Amount {
         match definition.kind {
             Kind::Counter => Amount::Integer(0),
-            Kind::FloatCounter => Amount::Float(0.0),
+            Kind::FloatCounter | Kind::Gauge => Amount::Float(0.0),
             _ => Amount::Histogram(Arc::new(HistogramSnapshot::empty_of(definition))),
         }
     }
@@ -52,7 +76,9 @@ impl Amount {
     pub(super) fn read(definition: &Definition, columns: &Columns, index: usize) -> Amount {
         match definition.kind {
             Kind::Counter => Amount::Integer(columns.scalars[index]),
-            Kind::FloatCounter => Amount::Float(f64::from_bits(columns.scalars[index])),
+            Kind::FloatCounter | Kind::Gauge => {
+                Amount::Float(f64::from_bits(columns.scalars[index]))
+            }
             _ => Amount::Histogram(columns.histograms[index].clone()),
         }
     }

@@ -3,14 +3,14 @@
 //! Each sum adds up its parts, which are live series, and the final values of the series that have
 //! expired or were unregistered. A series that no rule combines is treated as a sum of one part.
 
-use super::amount::{Amount, merge};
-use super::rules::Rules;
+use super::amount::{Amount, combine, merge};
+use super::rules::{Rule, Rules, accumulates, combination};
 use super::tracker::{EndedMetric, SumState, add_start_time};
-use crate::{Exemplar, HistogramSnapshot, Kind};
+use crate::{Combine, Definition, Exemplar, HistogramSnapshot, Kind};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use tachometer_kernel::histogram::Extremes;
-use tachometer_model::definition::{add_scalars, is_histogram};
+use tachometer_model::definition::is_histogram;
 use tachometer_model::layout::{FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
 use tachometer_model::snapshot::columns::HistogramRow;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
@@ -18,6 +18,9 @@ use tachometer_model::snapshot::{Columns, SnapshotExt as _};
 
 /// A float sum that falls by less than this fraction has only been rounded differently.
 const MAX_ROUNDING_ERROR: f64 = 1e-9;
+
+/// The index of a value that does not exist.
+const NONE: usize = usize::MAX;
 
 /// Maps each series in a snapshot's layout (its list of recorded series) to a position in the
 /// layout of the sums.
@@ -27,19 +30,31 @@ pub(super) struct Plan {
     pub(super) source_layout_id: u64,
     /// The summed layout.
     layout: Arc<Layout>,
-    /// For each recorded scalar, the index of its sum.
+    /// For each recorded scalar, the index of its sum, or [`NONE`] if the filter omits it.
     pub(super) scalars: Vec<usize>,
+    /// For each recorded histogram, whether it passes the filter.
+    has_histogram: Vec<bool>,
+    /// For each summed scalar, the index of its first part, or [`NONE`] if all parts have ended.
+    first_parts: Vec<usize>,
+    /// The indices of the other parts of summed scalars, and how they are combined.
+    further_parts: Vec<(usize, Kind, Combine)>,
     /// For each summed histogram, the indices of its parts.
     histograms: Vec<Vec<usize>>,
-    /// The last value of each sum of float counters or float histograms, by metric.
+    /// The last value of each sum of floats that accumulate, by metric.
     float_sums: HashMap<String, HashMap<Labels, f64>>,
+    /// The scalars of the last result.
+    last_scalars: Vec<u64>,
 }
 
 impl Plan {
     pub(super) fn new(rules: &Rules, state: &SumState, mut previous: Plan) -> Plan {
         let source = &state.latest.columns().layout;
-        let scalars = vec![0; source.scalars];
-        let mut plan = Plan { source_layout_id: source.id, scalars, ..Plan::default() };
+        let mut plan = Plan {
+            source_layout_id: source.id,
+            scalars: vec![NONE; source.scalars],
+            has_histogram: vec![false; source.histograms],
+            ..Plan::default()
+        };
         let mut layout = Layout::unique();
 
         // A metric whose series have all ended is missing from the layout, but its sums are still
@@ -56,79 +71,114 @@ impl Plan {
         families.sort_by_key(|family| &family.definition.name);
 
         for family in families {
-            let definition = &family.definition;
+            let mut definition = family.definition.clone();
+            let kind = definition.kind;
             let rule = rules.for_family(source, family);
+            let selection = rules.filter.selection(source, family);
+            let exported = family.series.iter().filter(|series| selection.contains(&series.labels));
+            let method = combination(source, family);
             let mut series = Vec::new();
-            let mut add_sum = |mut sum: SeriesLayout, parts: &[usize]| {
-                if is_histogram(definition.kind) {
-                    sum.value_index = plan.histograms.len();
-                    plan.histograms.push(parts.to_vec());
-                } else {
-                    sum.value_index = layout.scalars;
-                    layout.scalars += 1;
-                    for part in parts.iter() {
-                        plan.scalars[*part] = sum.value_index;
-                    }
-                }
-                series.push(sum);
-            };
 
-            let ended = state.ended_metric(definition);
+            let ended = state.ended_metric(&definition);
             if ended.is_none() && !rule.affects(family) {
-                for recorded in &family.series {
-                    add_sum(recorded.clone(), &[recorded.value_index]);
+                for recorded in exported {
+                    let value_index = plan.add_sum(kind, method, &[recorded.value_index]);
+                    series.push(SeriesLayout { value_index, ..recorded.clone() });
                 }
             } else {
-                // Maps the labels of each sum to a series that stands for it, and to the indices of
-                // its parts.
-                let mut sums = BTreeMap::new();
-                for (labels, sum) in ended.into_iter().flat_map(|ended| &ended.sums) {
-                    sums.insert(labels.iter().collect(), (sum.series.clone(), Vec::new()));
-                }
-                for recorded in &family.series {
-                    let entry = sums.entry(rule.sum_labels(&recorded.labels));
-                    let (oldest, parts) = entry.or_insert_with(|| (recorded.clone(), Vec::new()));
-                    if recorded.created_ns < oldest.created_ns {
-                        let newer = std::mem::replace(oldest, recorded.clone());
-                        add_start_time(oldest, &newer);
-                    } else {
-                        add_start_time(oldest, recorded);
+                let accumulates = ended.is_some() || accumulates(source, family);
+                for (mut sum, parts) in group_parts(&rule, exported, ended) {
+                    if rule.has_summed_labels()
+                        || ended.is_some_and(|ended| ended.sums.contains_key(&sum.labels))
+                    {
+                        sum = previous.continued(&definition, sum, accumulates);
                     }
-                    parts.push(recorded.value_index);
+                    let value_index = plan.add_sum(kind, method, &parts);
+                    series.push(SeriesLayout { value_index, ..sum });
                 }
-                for (labels, (oldest, parts)) in sums {
-                    let labels = labels.into_iter().cloned().collect();
-                    add_sum(SeriesLayout { labels, ..oldest }, &parts);
-                }
-                if matches!(definition.kind, Kind::FloatCounter | Kind::FloatHistogram) {
+                if accumulates && !matches!(kind, Kind::Counter | Kind::Histogram) {
                     let last = previous.float_sums.remove(&definition.name).unwrap_or_default();
                     let sums = series.iter().map(|sum| {
                         (sum.labels.clone(), last.get(&sum.labels).copied().unwrap_or(0.0))
                     });
                     plan.float_sums.insert(definition.name.clone(), sums.collect());
                 }
+                // These kinds allow only the values 0 and 1.
+                if rule.has_summed_labels() && matches!(kind, Kind::Info | Kind::StateSet) {
+                    definition =
+                        Arc::new(Definition { kind: Kind::Gauge, ..(*definition).clone() });
+                }
             }
-            let definition = definition.clone();
-            let bounds = family.bounds.clone();
-            layout.families.push(FamilyLayout { definition, bounds, series: series.into() });
+            if !series.is_empty() {
+                let bounds = family.bounds.clone();
+                layout.families.push(FamilyLayout { definition, bounds, series: series.into() });
+            }
         }
+        layout.scalars = plan.first_parts.len();
         layout.histograms = plan.histograms.len();
         Plan { layout: Arc::new(layout), ..plan }
     }
 
-    /// Returns the sums. For gauges, the result is only a placeholder, which a
-    /// [`Splitter`](super::split::Splitter) replaces.
+    /// Adds a sum of the recorded values at the indices `parts`, and returns its index.
+    fn add_sum(&mut self, kind: Kind, method: Combine, parts: &[usize]) -> usize {
+        if is_histogram(kind) {
+            for &part in parts {
+                self.has_histogram[part] = true;
+            }
+            self.histograms.push(parts.to_vec());
+            return self.histograms.len() - 1;
+        }
+        for &part in parts {
+            self.scalars[part] = self.first_parts.len();
+        }
+        self.further_parts.extend(parts.iter().skip(1).map(|&part| (part, kind, method)));
+        self.first_parts.push(parts.first().copied().unwrap_or(NONE));
+        self.first_parts.len() - 1
+    }
+
+    /// Returns `sum` with the identity that it had in this plan, if it continues that series.
+    /// Otherwise a reader of deltas would count the whole sum again whenever its parts change.
+    fn continued(
+        &self,
+        definition: &Definition,
+        sum: SeriesLayout,
+        accumulates: bool,
+    ) -> SeriesLayout {
+        let Some(family) = self.layout.family(&definition.name) else { return sum };
+        // A sum that accumulates keeps the creation time of its first part, so a later time means
+        // that it has started again from zero.
+        let earlier = family.find(&sum.labels);
+        let earlier =
+            earlier.filter(|earlier| !accumulates || sum.created_ns <= earlier.created_ns);
+        let Some(mut earlier) = earlier.cloned() else { return sum };
+        add_start_time(&mut earlier, &sum);
+        if (family.definition.kind, definition.kind) == (Kind::Counter, Kind::FloatCounter) {
+            // Readers see a new series when the type changes, so give it a baseline.
+            let mut last = Amount::Integer(self.last_scalars[earlier.value_index]);
+            last.convert(&family.definition, definition);
+            return earlier.without_start_time(Some(last.to_baseline()));
+        }
+        earlier
+    }
+
+    /// Whether the recorded `series` of `kind` passes the filter.
+    pub(super) fn includes(&self, kind: Kind, series: &SeriesLayout) -> bool {
+        if is_histogram(kind) {
+            self.has_histogram[series.value_index]
+        } else {
+            self.scalars[series.value_index] != NONE
+        }
+    }
+
+    /// Returns the sums. A [`Splitter`](super::split::Splitter) replaces the sums over groups.
     pub(super) fn columns(&mut self, state: &SumState) -> Columns {
         let source = &state.latest.columns();
         let mut columns = Columns::with_capacity_for(self.layout.clone());
-        columns.scalars = vec![0; self.layout.scalars];
-        // This also copies each scalar that is the only part of its sum, because adding it to zero
-        // leaves its bits unchanged.
-        for (definition, series) in source.layout.series() {
-            if !is_histogram(definition.kind) {
-                let sum = &mut columns.scalars[self.scalars[series.value_index]];
-                *sum = add_scalars(definition.kind, *sum, source.scalars[series.value_index]);
-            }
+        let first_value = |&part: &usize| if part == NONE { 0 } else { source.scalars[part] };
+        columns.scalars = self.first_parts.iter().map(first_value).collect();
+        for &(part, kind, method) in &self.further_parts {
+            let sum = &mut columns.scalars[self.scalars[part]];
+            *sum = combine(method, kind, *sum, source.scalars[part]);
         }
 
         for family in &self.layout.families {
@@ -155,7 +205,7 @@ impl Plan {
                 }
                 let sum = &mut columns.scalars[series.value_index];
                 if let Some(bits) = ended.and_then(Amount::bits) {
-                    *sum = add_scalars(definition.kind, *sum, bits);
+                    *sum = combine(Combine::Sum, definition.kind, *sum, bits);
                 }
                 if let Some(last) = last
                     && hides_rounding(last, f64::from_bits(*sum))
@@ -164,8 +214,38 @@ impl Plan {
                 }
             }
         }
+        self.last_scalars.clone_from(&columns.scalars);
         columns
     }
+}
+
+/// Returns the sums of a metric in the order of their labels, each with the indices of its parts
+/// among the `live` series.
+fn group_parts<'a>(
+    rule: &Rule<'a>,
+    live: impl Iterator<Item = &'a SeriesLayout>,
+    ended: Option<&'a EndedMetric>,
+) -> Vec<(SeriesLayout, Vec<usize>)> {
+    // The oldest part of each sum stands for it.
+    let mut sums = BTreeMap::new();
+    for (labels, sum) in ended.into_iter().flat_map(|ended| &ended.sums) {
+        sums.insert(labels.iter().collect::<Vec<_>>(), (sum.series.clone(), Vec::new()));
+    }
+    for recorded in live {
+        let entry = sums.entry(rule.sum_labels(&recorded.labels));
+        let (oldest, parts) = entry.or_insert_with(|| (recorded.clone(), Vec::new()));
+        if recorded.created_ns < oldest.created_ns {
+            let newer = std::mem::replace(oldest, recorded.clone());
+            add_start_time(oldest, &newer);
+        } else {
+            add_start_time(oldest, recorded);
+        }
+        parts.push(recorded.value_index);
+    }
+    let sums = sums.into_iter().map(|(labels, (oldest, parts))| {
+        (SeriesLayout { labels: labels.into_iter().cloned().collect(), ..oldest }, parts)
+    });
+    sums.collect()
 }
 
 /// Returns `true` if `last` must be exported again, because `sum` is below it by a rounding error.

@@ -264,7 +264,9 @@ fn groups_of(layout: &Layout, rules: &Rules) -> HashSet<String> {
     let mut groups = HashSet::new();
     for family in &layout.families {
         let rule = rules.for_family(layout, family);
-        groups.extend(family.series.iter().filter_map(|series| rule.group(&series.labels)));
+        let selection = rules.filter.selection(layout, family);
+        let exported = family.series.iter().filter(|series| selection.contains(&series.labels));
+        groups.extend(exported.filter_map(|series| rule.group(&series.labels)));
     }
     groups.into_iter().map(str::to_owned).collect()
 }

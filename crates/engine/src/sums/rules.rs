@@ -4,11 +4,12 @@
 //! export separately into a remainder series. Two labels identify the remainder, for example
 //! `queue="(other)"` and `remainder="true"`.
 
+use super::filter::Filter;
 use crate::registry::settings::matches_pattern;
 use crate::worst::{OTHER_GROUPS, REMAINDER_LABEL, Worst};
-use crate::{Definition, Kind};
+use crate::{Combine, Definition, Kind};
 use std::sync::Arc;
-use tachometer_model::definition::{is_counter, is_cumulative};
+use tachometer_model::definition::{is_counter, is_cumulative, is_histogram};
 use tachometer_model::layout::{FamilyLayout, Labels, Layout, SeriesLayout, ValueSource};
 
 /// A label's name and value.
@@ -40,52 +41,55 @@ impl SumOver {
 #[derive(Debug)]
 pub(super) struct Rules {
     sum_over: SumOver,
+    pub(super) filter: Filter,
     pub(super) worst: Option<Arc<Worst>>,
     /// The labels that mark the remainder, if `worst` is set.
     remainder_labels: Option<[Label; 2]>,
 }
 
 impl Rules {
-    /// Returns `None` if no series would be combined.
-    pub(super) fn new(sum_over: &SumOver, worst: Option<Arc<Worst>>) -> Option<Rules> {
-        if sum_over.0.is_empty() && worst.is_none() {
+    /// Returns `None` if no series would be combined or omitted.
+    pub(super) fn new(
+        sum_over: &SumOver,
+        filter: Filter,
+        worst: Option<Arc<Worst>>,
+    ) -> Option<Rules> {
+        if sum_over.0.is_empty() && filter.is_empty() && worst.is_none() {
             return None;
         }
         let remainder_labels = worst.as_ref().map(|worst| {
             [(worst.label.clone(), OTHER_GROUPS.into()), (REMAINDER_LABEL.into(), "true".into())]
         });
-        Some(Rules { sum_over: sum_over.clone(), worst, remainder_labels })
-    }
-
-    /// Returns the rule for a metric that is not part of a summary.
-    pub(super) fn for_definition(&self, Definition { name, kind, .. }: &Definition) -> Rule<'_> {
-        let sum_over = self.sum_over.0.iter();
-        let sum_over =
-            sum_over.filter(|(_, pattern)| is_cumulative(*kind) && matches_pattern(pattern, name));
-        let summed_labels: Vec<&str> = sum_over.map(|(label, _)| label.as_str()).collect();
-        let remainder_labels = match &self.worst {
-            Some(worst) if worst.covers(name) && !summed_labels.contains(&&*worst.label) => {
-                self.remainder_labels.as_ref()
-            }
-            _ => None,
-        };
-        Rule { remainder_labels, summed_labels }
+        Some(Rules { sum_over: sum_over.clone(), filter, worst, remainder_labels })
     }
 
     /// Returns the rule for `family` of `layout`.
     pub(super) fn for_family(&self, layout: &Layout, family: &FamilyLayout) -> Rule<'_> {
-        let is_summary = family.definition.kind == Kind::Summary
-            || family.series.iter().next().is_some_and(SeriesLayout::is_summary_sum);
-        if is_summary || is_part_of_distribution(layout, family) {
-            Rule::default()
-        } else {
-            self.for_definition(&family.definition)
+        let Definition { name, kind, .. } = &*family.definition;
+        let mut summed_labels = self.filter.dropped_labels(layout, family);
+        let mut remainder_labels = None;
+        // Only a filter combines the metrics of a summary, or of a histogram with separate series.
+        if *kind != Kind::Summary
+            && !is_summary_sum(family)
+            && !is_part_of_distribution(layout, family)
+        {
+            let sum_over = self.sum_over.0.iter();
+            let sum_over = sum_over
+                .filter(|(_, pattern)| is_cumulative(*kind) && matches_pattern(pattern, name));
+            summed_labels.extend(sum_over.map(|(label, _)| label.as_str()));
+            if let Some(worst) = &self.worst
+                && worst.covers(name)
+                && !summed_labels.contains(&&*worst.label)
+            {
+                remainder_labels = self.remainder_labels.as_ref();
+            }
         }
+        Rule { summed_labels, remainder_labels }
     }
 }
 
 /// How the series of one metric are combined.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Rule<'a> {
     /// The names of the labels that the metric is summed over, which its sums do not have.
     summed_labels: Vec<&'a str>,
@@ -110,6 +114,11 @@ impl<'a> Rule<'a> {
             .is_some_and(|required| required.iter().all(|label| labels.contains(label)))
     }
 
+    /// Whether the metric is summed over a label other than that of [`Worst`].
+    pub(super) fn has_summed_labels(&self) -> bool {
+        !self.summed_labels.is_empty()
+    }
+
     /// Whether the rule changes any series of `family`.
     pub(super) fn affects(&self, family: &FamilyLayout) -> bool {
         has_any_label(family, &self.summed_labels)
@@ -119,7 +128,7 @@ impl<'a> Rule<'a> {
     /// Whether a series with `labels` is part of a sum, so that the series' final value still
     /// counts after the series ends.
     pub(super) fn keeps_final_value(&self, labels: &Labels) -> bool {
-        !self.summed_labels.is_empty() || self.group(labels).is_some()
+        self.has_summed_labels() || self.group(labels).is_some()
     }
 
     /// Returns the labels that a series has if its group is exported separately.
@@ -141,9 +150,42 @@ impl<'a> Rule<'a> {
     }
 }
 
+/// Returns how the scalars of `family` are combined when they lose a label.
+///
+/// Quantiles and the peaks of a histogram cannot be summed. Their maximum is an upper bound of the
+/// true quantile, and is the true peak.
+pub(super) fn combination(layout: &Layout, family: &FamilyLayout) -> Combine {
+    let Definition { name, kind, .. } = &*family.definition;
+    let base = name.strip_suffix("_max").and_then(|name| layout.family(name));
+    let is_peak = base.is_some_and(|base| is_histogram(base.definition.kind));
+    if is_peak || *kind == Kind::Summary { Combine::Max } else { Combine::Sum }
+}
+
+/// Whether the values of `family` are totals of all updates so far.
+pub(super) fn accumulates(layout: &Layout, family: &FamilyLayout) -> bool {
+    let kind = family.definition.kind;
+    is_cumulative(kind) || kind == Kind::Gauge && distribution_name(layout, family).is_some()
+}
+
+/// If `family` is the `_bucket`, `_count` or `_sum` of a summary, or of a histogram that is
+/// exported as separate series, returns the name of that summary or histogram.
+pub(super) fn distribution_name<'a>(layout: &Layout, family: &'a FamilyLayout) -> Option<&'a str> {
+    let (name, suffix) = family.definition.name.rsplit_once('_')?;
+    let is_part = if suffix == "sum" {
+        let count = layout.family(&format!("{name}_count"));
+        is_summary_sum(family) || count.is_some_and(|count| is_part_of_distribution(layout, count))
+    } else {
+        is_part_of_distribution(layout, family)
+    };
+    is_part.then_some(name)
+}
+
+fn is_summary_sum(family: &FamilyLayout) -> bool {
+    family.series.iter().next().is_some_and(SeriesLayout::is_summary_sum)
+}
+
 /// Whether `counter` holds the counts of a summary, or of a histogram that is exported as separate
-/// series. The quantiles and the sum that belong to such a counter cannot be combined, so the
-/// counter must keep its labels to match them.
+/// series. Such a counter must have the same labels as the quantiles and the sum that belong to it.
 fn is_part_of_distribution(layout: &Layout, counter: &FamilyLayout) -> bool {
     let is_external = |family: &FamilyLayout| {
         family.series.iter().any(|series| matches!(series.source, ValueSource::External(_)))

@@ -3,11 +3,11 @@
 //! [`Worst`] treats each value of one label as a group. The worst groups are selected and exported
 //! separately, and one remainder series stands for all other groups.
 
-use super::amount::Amount;
+use super::amount::{Amount, combine};
 use super::breakdown::{Breakdown, FormerGroups, Reading};
 use super::plan::Plan;
 use super::ranking::Ranking;
-use super::rules::{Rule, Rules};
+use super::rules::{Rule, Rules, combination};
 use crate::aggregate::handle::EngineHandle;
 use crate::declaration::{Bundle, Combine};
 use crate::worst::{REMAINDER_LABEL, Worst};
@@ -47,6 +47,7 @@ pub(super) struct Splitter {
 struct Metric<'a> {
     definition: &'a Arc<Definition>,
     rule: Rule<'a>,
+    plan: &'a Plan,
     snapshot: &'a Snapshot,
     /// The metric's series in `snapshot`, or `None` if all of them have been removed.
     recorded: Option<&'a FamilyLayout>,
@@ -55,9 +56,10 @@ struct Metric<'a> {
 }
 
 impl<'a> Metric<'a> {
-    /// Returns the recorded series that have a group, with that group.
+    /// Returns the recorded series that have a group and pass the filter, with that group.
     fn series_with_groups(&self) -> impl Iterator<Item = (&'a str, &'a SeriesLayout)> {
         let series = self.recorded.into_iter().flat_map(|family| &family.series);
+        let series = series.filter(|entry| self.plan.includes(self.definition.kind, entry));
         series.filter_map(|entry| Some((self.rule.group(&entry.labels)?, entry)))
     }
 }
@@ -105,11 +107,11 @@ impl Splitter {
 
             let (sums, ungrouped): (Vec<_>, Vec<_>) =
                 series.iter().partition(|entry| rule.is_remainder(&entry.labels));
-            let metric = Metric { definition, rule, snapshot, recorded, sums };
+            let metric = Metric { definition, rule, plan, snapshot, recorded, sums };
             let mut series = if is_cumulative(definition.kind) {
                 self.split_totals(&metric, &mut old_breakdowns, columns)
             } else {
-                self.split_gauges(&metric, plan, columns)
+                self.split_gauges(&metric, columns)
             };
             replacements.extend(series.iter().map(|entry| (entry.identity(), entry.value_index)));
             series.extend(ungrouped.into_iter().cloned());
@@ -134,12 +136,7 @@ impl Splitter {
 
     /// Returns the series that replace the sums of a gauge: those of the selected groups, and
     /// remainders that combine the values of the other groups.
-    fn split_gauges(
-        &self,
-        metric: &Metric<'_>,
-        plan: &Plan,
-        columns: &mut Columns,
-    ) -> Vec<SeriesLayout> {
+    fn split_gauges(&self, metric: &Metric<'_>, columns: &mut Columns) -> Vec<SeriesLayout> {
         let definition = metric.definition;
         let values = &metric.snapshot.columns().scalars;
         let layout = &metric.snapshot.columns().layout;
@@ -152,15 +149,26 @@ impl Splitter {
 
         // `combined` maps the index of each sum to the combined value of the unselected groups.
         let mut combined = BTreeMap::new();
+        // `selected` maps the labels of each series of a selected group to its index in `columns`.
+        let mut selected = BTreeMap::new();
+        let within_group =
+            metric.recorded.map_or(Combine::Sum, |family| combination(layout, family));
         let mut series = Vec::new();
         for (group, entry) in metric.series_with_groups() {
             let bits = values[entry.value_index];
             if self.ranking.is_selected(group) {
-                series.push(SeriesLayout { value_index: columns.scalars.len(), ..entry.clone() });
-                columns.scalars.push(bits);
+                let labels: Labels =
+                    metric.rule.labels_if_selected(&entry.labels).into_iter().cloned().collect();
+                let value_index = *selected.entry(labels.clone()).or_insert(columns.scalars.len());
+                if let Some(current) = columns.scalars.get_mut(value_index) {
+                    *current = combine(within_group, definition.kind, *current, bits);
+                } else {
+                    series.push(SeriesLayout { labels, value_index, ..entry.clone() });
+                    columns.scalars.push(bits);
+                }
             } else if method != Combine::Omit {
                 combined
-                    .entry(plan.scalars[entry.value_index])
+                    .entry(metric.plan.scalars[entry.value_index])
                     .and_modify(|current| {
                         *current = combine(method, definition.kind, *current, bits)
                     })
@@ -241,25 +249,6 @@ impl Splitter {
         }
         readings
     }
-}
-
-/// Combines two values of a gauge of `kind`, given as their bits.
-fn combine(method: Combine, kind: Kind, left: u64, right: u64) -> u64 {
-    if kind == Kind::UpDownCounter {
-        return match method {
-            Combine::Sum => left.wrapping_add(right),
-            Combine::Min => (left as i64).min(right as i64) as u64,
-            Combine::Max | Combine::Omit => (left as i64).max(right as i64) as u64,
-        };
-    }
-    let (left, right) = (f64::from_bits(left), f64::from_bits(right));
-    let value = match method {
-        Combine::Sum if !left.is_nan() && !right.is_nan() => left + right,
-        Combine::Min => left.min(right),
-        // This arm also handles a sum with a NaN operand: `max` returns the other operand.
-        _ => left.max(right),
-    };
-    value.to_bits()
 }
 
 fn exemplars_of(

@@ -4,17 +4,20 @@
 //! reader may never request. A tracker therefore looks at every snapshot.
 
 use super::amount::{Amount, can_add};
-use super::rules::{Rule, Rules, SumOver};
+use super::filter::Filter;
+use super::rules::{Rule, Rules, SumOver, accumulates};
+use super::unmatched::Unmatched;
 use crate::aggregate::handle::EngineHandle;
 use crate::aggregate::subscribe::Subscriber;
 use crate::degraded::{Condition, Part};
 use crate::limits::MAX_ENDED_SUMS;
 use crate::logging::Level;
 use crate::{Definition, Kind};
-use std::collections::{BTreeMap, HashSet};
+use std::cell::RefCell;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
-use tachometer_model::definition::is_cumulative;
-use tachometer_model::layout::{FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
+use tachometer_model::layout::{FamilyLayout, Labels, SeriesLayout, SeriesList};
+use tachometer_model::snapshot::outgoing::RemovedSeries;
 use tachometer_model::snapshot::{Columns, Snapshot, SnapshotExt as _};
 use tachometer_support::sync::Mutex;
 
@@ -61,6 +64,10 @@ impl EndedMetric {
         let Some(sum) = self.sums.get_mut(&labels) else { return };
         match (&mut sum.total, series.baseline_count(&self.definition)) {
             (Amount::Integer(count), Some(bits)) => *count = count.saturating_sub(bits),
+            // The sum of a summary can be negative.
+            (Amount::Float(total), Some(bits)) if self.definition.kind == Kind::Gauge => {
+                *total -= f64::from_bits(bits);
+            }
             (Amount::Float(total), Some(bits)) => *total = (*total - f64::from_bits(bits)).max(0.0),
             (Amount::Histogram(total), _) => {
                 if let Some(Ok(rest)) =
@@ -87,6 +94,11 @@ impl SumState {
     pub(super) fn ended_metric(&self, definition: &Definition) -> Option<&EndedMetric> {
         self.ended.get(&definition.name).filter(|ended| can_add(&ended.definition, definition))
     }
+
+    /// Whether series of `family` are exported through sums.
+    fn has_sums(&self, family: &FamilyLayout, rule: &Rule<'_>) -> bool {
+        self.ended.contains_key(&family.definition.name) || rule.affects(family)
+    }
 }
 
 /// Converts the ended sums of integer counters whose metric has become a float counter.
@@ -112,6 +124,7 @@ pub struct SumTracker {
     pub(super) engine: EngineHandle,
     pub(super) rules: Rules,
     state: Mutex<SumState>,
+    unmatched: Mutex<Unmatched>,
     limit_reached: Condition,
 }
 
@@ -122,28 +135,49 @@ impl Subscriber for SumTracker {
 }
 
 impl SumTracker {
-    /// Creates a tracker that starts at `latest` and combines series as `sum_over` and the engine's
-    /// [`Worst`](crate::Worst) setting specify. Warnings are reported under `part`. Returns `None`
-    /// if nothing is to be combined.
+    /// Creates a tracker that starts at `latest` and combines series as `sum_over`, `filter` and
+    /// the engine's [`Worst`](crate::Worst) setting specify. Warnings are reported under `part`.
+    /// Returns `None` if nothing is to be combined or omitted.
     pub fn new(
         engine: &EngineHandle,
         latest: Arc<Snapshot>,
         sum_over: &SumOver,
+        filter: Filter,
         part: Part,
     ) -> Option<Arc<SumTracker>> {
         let recovery_message = "all sums of ended series are kept again";
         Some(Arc::new(SumTracker {
-            rules: Rules::new(sum_over, engine.worst())?,
+            unmatched: Mutex::new(Unmatched::new(&filter, latest.elapsed() + engine.age(&latest))),
+            rules: Rules::new(sum_over, filter, engine.worst())?,
             engine: engine.clone(),
             state: Mutex::new(SumState { latest, ended: Arc::default(), limit: MAX_ENDED_SUMS }),
             limit_reached: engine.condition(part, recovery_message),
         }))
     }
 
-    /// Whether `series` is exported through a sum, so that its final value needs no export of its
-    /// own.
-    pub fn combines(&self, layout: &Layout, family: &FamilyLayout, series: &SeriesLayout) -> bool {
-        self.rules.for_family(layout, family).keeps_final_value(&series.labels)
+    /// Adds the series that `snapshot` no longer has to `removed`, if their final values need an
+    /// export of their own. Call this before the tracker [advances](SumTracker::advance) to
+    /// `snapshot`. `limit` is that of [`RemovedSeries::add`].
+    pub fn collect_removed(&self, snapshot: &Snapshot, removed: &mut RemovedSeries, limit: usize) {
+        let state = self.state.lock().clone();
+        // The selection and the rule of each metric that has lost series.
+        let decisions = RefCell::new(HashMap::new());
+        removed.add_except(&state.latest, snapshot, limit, |layout, family, series| {
+            let mut decisions = decisions.borrow_mut();
+            let (selection, rule) =
+                decisions.entry(Arc::as_ptr(&family.definition)).or_insert_with(|| {
+                    let rule = self.rules.for_family(layout, family);
+                    let rule = state.has_sums(family, &rule).then_some(rule);
+                    (self.rules.filter.selection(layout, family), rule)
+                });
+            !selection.contains(&series.labels)
+                || rule.as_ref().is_some_and(|rule| rule.keeps_final_value(&series.labels))
+        });
+    }
+
+    /// Logs the selectors that have matched no series, because the export ends.
+    pub fn log_unmatched(&self) {
+        self.unmatched.lock().log();
     }
 
     /// Advances to `snapshot`, unless that or a later snapshot has already been processed.
@@ -157,6 +191,7 @@ impl SumTracker {
                 self.subtract_resumed_baselines(&mut state, previous.columns());
                 self.enforce_limit(&mut state);
             }
+            self.unmatched.lock().update(&snapshot);
         }
         state.clone()
     }
@@ -165,16 +200,19 @@ impl SumTracker {
     /// to their sums.
     fn add_final_values(&self, state: &mut SumState, previous: &Columns) {
         let families = previous.layout.families.iter();
-        for old in families.filter(|family| is_cumulative(family.definition.kind)) {
+        for old in families.filter(|family| accumulates(&previous.layout, family)) {
             let definition = &old.definition;
             let rule = self.rules.for_family(&previous.layout, old);
-            if !state.ended.contains_key(&definition.name) && !rule.affects(old) {
+            if !state.has_sums(old, &rule) {
                 continue;
             }
             let live = state.latest.columns().layout.family(&definition.name);
             let mut removed =
                 series_not_in(&old.series, live.into_iter().flat_map(|live| &live.series));
-            removed.retain(|series| rule.keeps_final_value(&series.labels));
+            let selection = self.rules.filter.selection(&previous.layout, old);
+            removed.retain(|series| {
+                rule.keeps_final_value(&series.labels) && selection.contains(&series.labels)
+            });
             if removed.is_empty() {
                 continue;
             }
@@ -196,16 +234,21 @@ impl SumTracker {
     /// Avoids counting a series twice if it ended and has now resumed with its old value. That
     /// value was added to the sum when the series ended, so it is subtracted again.
     fn subtract_resumed_baselines(&self, state: &mut SumState, previous: &Columns) {
-        for new in &state.latest.columns().layout.families {
+        let layout = state.latest.columns().layout.clone();
+        for new in &layout.families {
             let definition = &new.definition;
             if state.ended_metric(definition).is_none() {
                 continue;
             }
             let old = previous.layout.family(&definition.name).into_iter();
             let started = series_not_in(&new.series, old.flat_map(|old| &old.series));
+            let rule = self.rules.for_family(&layout, new);
+            let selection = self.rules.filter.selection(&layout, new);
             for series in started.into_iter().filter(|series| series.baseline().is_some()) {
-                if let Some(ended) = Arc::make_mut(&mut state.ended).get_mut(&definition.name) {
-                    ended.subtract_baseline(series, &self.rules.for_definition(definition));
+                if selection.contains(&series.labels)
+                    && let Some(ended) = Arc::make_mut(&mut state.ended).get_mut(&definition.name)
+                {
+                    ended.subtract_baseline(series, &rule);
                 }
             }
         }
@@ -223,9 +266,11 @@ impl SumTracker {
         }
 
         Arc::make_mut(&mut state.ended).retain(|name, ended| {
-            let rule = self.rules.for_definition(&ended.definition);
-            let live = state.latest.columns().layout.family(name).into_iter();
-            let live = live.flat_map(|family| &family.series);
+            let layout = &state.latest.columns().layout;
+            let Some(family) = layout.family(name) else { return false };
+            let rule = self.rules.for_family(layout, family);
+            let selection = self.rules.filter.selection(layout, family);
+            let live = family.series.iter().filter(|series| selection.contains(&series.labels));
             let live: HashSet<_> = live.map(|series| rule.sum_labels(&series.labels)).collect();
             ended.sums.retain(|labels, _| live.contains(&labels.iter().collect::<Vec<_>>()));
             !ended.sums.is_empty()

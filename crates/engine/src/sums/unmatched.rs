@@ -1,0 +1,74 @@
+//! Logs the selectors of a [`Filter`] that match no series, which are probably misspelled.
+
+use super::filter::{Filter, Selector};
+use crate::Snapshot;
+use crate::logging::{Level, log_message};
+use std::time::Duration;
+use tachometer_model::snapshot::SnapshotExt as _;
+
+/// How long a selector may match nothing. Many series are registered shortly after the start.
+const GRACE: Duration = Duration::from_secs(30);
+
+/// The selectors that have matched no series yet. Each is logged once: after [`GRACE`], or when the
+/// export ends earlier.
+#[derive(Debug)]
+pub(super) struct Unmatched {
+    /// Each selector with its setting, and the label that it drops.
+    selectors: Vec<(Selector, &'static str, Option<String>)>,
+    export: String,
+    added_labels: Vec<(String, String)>,
+    /// The start of the export on the engine's monotonic clock.
+    started_at: Duration,
+    /// The ID of the last layout that was searched.
+    layout_id: Option<u64>,
+}
+
+impl Unmatched {
+    pub(super) fn new(filter: &Filter, started_at: Duration) -> Unmatched {
+        let keep = filter.keep.iter().map(|selector| (selector.clone(), "keep", None));
+        let drop = filter.drop.iter().map(|selector| (selector.clone(), "drop", None));
+        let labels = filter.drop_labels.iter().cloned();
+        let labels = labels.map(|(label, selector)| (selector, "drop_labels", Some(label)));
+        Unmatched {
+            selectors: keep.chain(drop).chain(labels).collect(),
+            export: filter.export.clone(),
+            added_labels: filter.added_labels.clone(),
+            started_at,
+            layout_id: None,
+        }
+    }
+
+    pub(super) fn update(&mut self, snapshot: &Snapshot) {
+        let layout = &snapshot.columns().layout;
+        if self.layout_id.replace(layout.id) != Some(layout.id) {
+            self.selectors.retain(|(selector, _, label)| {
+                !selector.matches_in(layout, label.as_deref(), &self.added_labels)
+            });
+        }
+        if snapshot.elapsed().saturating_sub(self.started_at) >= GRACE {
+            self.log();
+        }
+    }
+
+    /// Logs and forgets the selectors, unless no snapshot has been searched.
+    pub(super) fn log(&mut self) {
+        if self.layout_id.is_none() {
+            return;
+        }
+        for (Selector { text, .. }, setting, label) in self.selectors.drain(..) {
+            let label = label.map_or(String::new(), |label| format!(" with the label `{label}`"));
+            let message = format!(
+                "{}: `{text}` in `{setting}` has matched no series{label} so far; check the \
+                 selector, unless such series appear later",
+                self.export
+            );
+            log_message(Level::Warn, message);
+        }
+    }
+}
+
+impl Drop for Unmatched {
+    fn drop(&mut self) {
+        self.log();
+    }
+}
