@@ -4,7 +4,7 @@
 //!
 //! At each target's interval, the pusher takes the engine's latest snapshot and encodes it into
 //! payloads. The payloads wait in order in the target's spool, a bounded queue. The pusher sends
-//! the oldest payload over HTTP, gRPC or plain TCP, or as UDP datagrams. HTTP and gRPC can use TLS.
+//! the oldest payload over HTTP, gRPC or plain TCP, or as datagrams. HTTP and gRPC can use TLS.
 //! Depending on the outcome, it moves on to the next payload, retries after a backoff, or drops the
 //! payload. The pusher's own metrics count each of these outcomes.
 //!

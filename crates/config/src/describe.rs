@@ -129,7 +129,7 @@ impl ListenerConfig {
 impl TargetConfig {
     fn summary(&self, name: &str) -> String {
         let kind = self.kind.map_or("none", |kind| kind.name());
-        let url = self.url.as_ref().map(ToString::to_string);
+        let url = self.given_url().map(ToString::to_string);
         let destination = url.or_else(|| self.address.clone()).unwrap_or_default();
         let mut line = format!("target {name}: {kind} at {destination}, every {}", self.interval);
         if let Some(user) = &self.user {
@@ -143,6 +143,9 @@ impl TargetConfig {
         }
         if let Some(file) = &self.spool_file {
             let _ = write!(line, ", spool in {}", file.display());
+        }
+        for phrase in self.filter().phrases() {
+            let _ = write!(line, "; {phrase}");
         }
         line
     }
@@ -172,6 +175,7 @@ impl SharedConfig {
         for (name, value) in external_labels {
             lines.push(format!("rules: alerts get the label {name}={value:?}"));
         }
+        lines.extend(scrape.filter().phrases().iter().map(|phrase| format!("scrape: {phrase}")));
         for (label, metrics) in &scrape.sum_over {
             lines.push(format!("scrape: {} summed over {label}", metrics.join(", ")));
         }

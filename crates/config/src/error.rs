@@ -37,9 +37,15 @@ impl KeyError {
         KeyError::at(&[table, &[key]].concat(), reason)
     }
 
+    /// Moves the error from a list to the item at `index`.
+    pub(super) fn in_item(mut self, index: usize) -> KeyError {
+        self.path.push(format!("[{index}]"));
+        self
+    }
+
     /// Converts to an error without a position, for a configuration that was built in code.
     pub(super) fn without_position(self) -> ConfigError {
-        ConfigError::new(format!("`{}`: {}", self.path.join("."), self.reason))
+        ConfigError::new(format!("`{}`: {}", self.path.join(".").replace(".[", "["), self.reason))
     }
 
     /// Attributes a component's error to the key at `path`, regardless of which setting the error
@@ -162,7 +168,11 @@ fn span_of(table: &DeTable<'_>, path: &[String]) -> Option<Range<usize>> {
     let (first, rest) = path.split_first()?;
     let (key, value) = table.iter().find(|(key, _)| key.get_ref() == first)?;
     let inner = value.get_ref().as_table().and_then(|table| span_of(table, rest));
-    Some(inner.unwrap_or(key.span()))
+    let item = || {
+        let index: usize = rest.first()?.strip_prefix('[')?.strip_suffix(']')?.parse().ok()?;
+        Some(value.get_ref().as_array()?.get(index)?.span())
+    };
+    Some(inner.or_else(item).unwrap_or(key.span()))
 }
 
 /// Returns the key path of the item at `span`, if `text` is valid TOML.

@@ -31,7 +31,7 @@
 //! | `[engine]` | The snapshot interval, labels and the engine's own metrics | [`EngineConfig::builder`] |
 //! | `[history]` | Tiers, size limits, the directory and the query backend | `HistoryConfig::start` (feature `history`) and `HistoryConfig::backend` (feature `backend`) |
 //! | `[queries]` | Memory, sample and time limits per request, and the PromQL dialect | `QueriesConfig::apply` (feature `promql`), before the listener and rules are created |
-//! | `[scrape]` | Sums over a label in `/metrics` | `ScrapeConfig::apply`, before the listener is created |
+//! | `[scrape]` | The series and labels of `/metrics` | `ScrapeConfig::apply`, before the listener is created |
 //! | `[worst]` | Exporting separate series only for the label values that rank worst by a metric, such as the slowest Raft groups | [`WorstConfig::apply`], before the engine starts |
 //! | `[peaks]` | Which histograms export their recent maximum, and how long those maxima and the extremes of peak gauges are exported | [`PeaksConfig::apply`], before the engine starts |
 //! | `[formats]` | Optional parts of the exposition formats | `FormatsConfig::apply`, before the listener and targets are created |
@@ -74,6 +74,7 @@ mod describe;
 mod engine;
 mod error;
 mod files;
+mod filter;
 mod health;
 mod history;
 mod listener;

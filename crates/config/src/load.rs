@@ -195,7 +195,9 @@ fn parse(
         address.clone_into(&mut config.listener.address);
     }
 
-    let result = config.check_sections(Inputs::Skip);
+    let result = config
+        .check_sections(Inputs::Skip)
+        .and_then(|()| shared.scrape.filter().check(&["scrape"]));
     result.map_err(|error| attribute_error(error, &overrides, text))?;
     let variables = overrides.into_iter().map(|variable| variable.name).collect();
     Ok(LoadedConfig { config, shared, variables })

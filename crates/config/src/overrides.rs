@@ -119,8 +119,10 @@ fn apply_variable(table: &mut Table, name: &str, value: &str) -> Result<Vec<Stri
         let mut result = with_value(table, &path, candidate.clone());
         // Where a list is expected, treat a single string as a list of one item. Exclude a value
         // that starts like a TOML array or table. Otherwise the text `{ env = "TOKEN" }` would
-        // itself become a bearer token.
-        let may_be_list_item = candidate.is_str() && !value.trim_start().starts_with(['[', '{']);
+        // itself become a bearer token. A PromQL selector may start with a brace, though.
+        let is_selector = path.iter().any(|key| matches!(&**key, "keep" | "drop" | "drop_labels"));
+        let brackets: &[char] = if is_selector { &['['] } else { &['[', '{'] };
+        let may_be_list_item = candidate.is_str() && !value.trim_start().starts_with(brackets);
         if may_be_list_item
             && result.as_ref().is_err_and(|error| error.message().contains("expected a sequence"))
         {

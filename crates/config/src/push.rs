@@ -104,7 +104,11 @@ impl TargetConfig {
         for (name, value) in &self.grouping {
             target = target.grouping(name, value);
         }
-        Ok(target)
+        let filter = self.filter();
+        for (label, metrics) in &filter.drop_labels {
+            target = target.drop_label(label, metrics);
+        }
+        Ok(target.keep_series(&filter.keep).drop_series(&filter.drop))
     }
 
     /// Creates the target from its type and the keys that the type requires, such as `url`. Assumes
@@ -120,7 +124,7 @@ impl TargetConfig {
             TargetType::Http => self.http_target(name, url)?,
             TargetType::Pushgateway => Target::pushgateway(url, or_empty(&self.job)),
             TargetType::VictoriaMetrics => Target::victoria_metrics(url),
-            TargetType::Otlp if self.url.is_none() => Target::otlp_from_env(),
+            TargetType::Otlp if self.given_url().is_none() => Target::otlp_from_env(),
             TargetType::Otlp => Target::otlp(url),
             TargetType::OtlpJson => Target::otlp(url).json(true),
             #[cfg(feature = "grpc")]

@@ -2,6 +2,7 @@
 //! break programs that build a `Config` with a struct literal.
 
 use super::error::KeyError;
+use super::filter::FilterKeys;
 use super::schema::{Table, set_if_some, settings};
 use super::{Config, ConfigError, Span, WorstConfig};
 use std::collections::BTreeMap;
@@ -82,6 +83,7 @@ impl SharedConfig {
     pub(super) fn check(&self) -> Result<(), KeyError> {
         let in_section = |section| move |error| KeyError::for_setting(&[section], error, &[]);
         self.budget.to_budget().check().map_err(in_section("budget"))?;
+        self.scrape.filter().check(&["scrape"])?;
         #[cfg(feature = "http")]
         configure::check_settings(&self.scrape.builder()).map_err(in_section("scrape"))?;
         self.worst.to_worst().map_err(in_section("worst"))?;
@@ -254,18 +256,33 @@ settings! {
         /// Maps a label to the counters and histograms that are summed over that label. An entry is
         /// a metric name, or a prefix followed by `*`. See `ListenerBuilder::sum_over`.
         pub sum_over: BTreeMap<String, Vec<String>>,
+        /// The series to serve, as metric names, prefixes followed by `*`, or PromQL selectors
+        /// (feature `promql`). An empty list keeps all series.
+        pub keep: Vec<String>,
+        /// The series to omit, even if `keep` matches them. The syntax is that of `keep`. Dropping
+        /// `NAME_bucket` leaves the count and sum of a histogram.
+        pub drop: Vec<String>,
+        /// Maps a label to the metrics that lose it, by being summed over it. An entry selects
+        /// metrics by name as in `keep`, and `"*"` selects all.
+        pub drop_labels: BTreeMap<String, Vec<String>>,
     }
 }
 
 impl ScrapeConfig {
     /// Applies these settings to all listeners, responders and routers that this process creates
-    /// afterwards. Requires the `http` feature.
+    /// afterwards. They are added to a listener's own settings, except that `keep` replaces its
+    /// `keep_series`. Requires the `http` feature.
     ///
     /// # Errors
-    /// Returns an error if a label or a metric pattern is invalid.
+    /// Returns an error if a label, a metric pattern or a selector is invalid.
     #[cfg(feature = "http")]
     pub fn apply(&self) -> Result<(), Error> {
-        configure::sum_in_all_listeners(self.builder())
+        configure::apply_to_all_scrapes(self.builder())
+    }
+
+    pub(super) fn filter(&self) -> FilterKeys {
+        let ScrapeConfig { keep, drop, drop_labels, .. } = self.clone();
+        FilterKeys { keep, drop, drop_labels }
     }
 
     #[cfg(feature = "http")]
@@ -274,7 +291,10 @@ impl ScrapeConfig {
         for (label, metrics) in &self.sum_over {
             builder = builder.sum_over(label, metrics);
         }
-        builder
+        for (label, metrics) in &self.drop_labels {
+            builder = builder.drop_label(label, metrics);
+        }
+        builder.keep_series(&self.keep).drop_series(&self.drop)
     }
 }
 

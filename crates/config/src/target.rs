@@ -3,6 +3,7 @@
 use super::check::Inputs;
 use super::connection::ConnectionKeys;
 use super::error::KeyError;
+use super::filter::FilterKeys;
 use super::schema::{check_type, settings, types};
 use super::{Secret, Span, TargetUrl};
 use serde::{Deserialize, Serialize};
@@ -63,7 +64,8 @@ settings! {
         pub kind as "type": Option<TargetType>,
         /// The URL, for targets that use HTTP. For OTLP, the default comes from the environment.
         pub url: Option<TargetUrl> => required_for(NEEDS_URL).only_for(OVER_HTTP),
-        /// The host and port, for targets that do not use HTTP.
+        /// The host and port, for targets that do not use HTTP. StatsD and Telegraf also accept a
+        /// Unix datagram socket, as `unix:PATH` or `unix://PATH`.
         pub address: Option<String> => required_for(&["graphite", "statsd", "telegraf"]),
         /// How often a snapshot is pushed.
         pub interval: Span = Span(DEFAULT_PUSH_INTERVAL),
@@ -128,15 +130,49 @@ settings! {
         pub bucket: Option<String> => required_for(&["influx2"]),
         /// Whether to use plain StatsD, which has no tags.
         pub plain: Option<bool> => only_for(&["statsd", "telegraf"]),
-        /// The maximum size of a datagram, in bytes. A single longer line is sent whole.
+        /// The maximum size of a datagram, in bytes. The default is 1432 for UDP. For a Unix
+        /// socket, it is 8192 on Linux and 2048 elsewhere. A single longer line is sent whole.
         #[serde(deserialize_with = "crate::size::optional_bytes")]
         pub datagram_bytes: Option<usize> => only_for(&["statsd", "telegraf"]),
     }
-    // A further key of this section. Its value is stored inside the `TargetUrl` in `url`.
-    struct TargetSchema adds to url {
+    // Further keys of this section. Their values are stored inside the `TargetUrl` in `url`.
+    struct TargetSchema adds {
         /// The HTTP proxy, which is a secret because it may contain a password. `""` connects
         /// directly. By default, `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY` apply.
-        proxy: Option<Secret>,
+        pub proxy: Option<Secret>,
+        /// The series to send, as metric names, prefixes followed by `*`, or PromQL selectors
+        /// (feature `promql`). An empty list keeps all series.
+        pub keep: Vec<String>,
+        /// The series to omit, even if `keep` matches them. The syntax is that of `keep`. Dropping
+        /// `NAME_bucket` leaves the count and sum of a histogram.
+        pub drop: Vec<String>,
+        /// Maps a label to the metrics that lose it, by being summed over it. An entry selects
+        /// metrics by name as in `keep`, and `"*"` selects all.
+        pub drop_labels: BTreeMap<String, Vec<String>>,
+    }
+}
+
+impl TryFrom<TargetSchema> for TargetConfig {
+    type Error = String;
+
+    fn try_from(mut schema: TargetSchema) -> Result<Self, String> {
+        let connection = ConnectionKeys { proxy: schema.proxy.take(), ..Default::default() };
+        connection.store_in(&mut schema.url, "url")?;
+        let TargetSchema { keep, drop, drop_labels, .. } = schema.clone();
+        let filter = FilterKeys { keep, drop, drop_labels };
+        if filter != FilterKeys::default() {
+            let placeholder = TargetUrl { is_placeholder: true, ..TargetUrl::new("") };
+            *schema.url.get_or_insert(placeholder).filter = filter;
+        }
+        Ok(schema.into_public())
+    }
+}
+
+impl From<TargetConfig> for TargetSchema {
+    fn from(public: TargetConfig) -> Self {
+        let FilterKeys { keep, drop, drop_labels } = public.filter();
+        let (url, proxy) = (public.given_url().cloned(), public.connection().proxy);
+        TargetSchema { url, proxy, keep, drop, drop_labels, ..TargetSchema::from_public(public) }
     }
 }
 
@@ -211,6 +247,16 @@ pub enum TargetVersion {
 }
 
 impl TargetConfig {
+    /// Returns the value of the key `url`.
+    pub(super) fn given_url(&self) -> Option<&TargetUrl> {
+        self.url.as_ref().filter(|url| !url.is_placeholder)
+    }
+
+    /// Returns the filter keys, which have no fields here and are stored in the URL.
+    pub(super) fn filter(&self) -> FilterKeys {
+        self.url.as_ref().map(|url| (*url.filter).clone()).unwrap_or_default()
+    }
+
     /// Returns the connection keys. `proxy` has no field here, and is stored in the URL.
     pub(super) fn connection(&self) -> ConnectionKeys {
         let target = self.clone();
@@ -230,10 +276,17 @@ impl TargetConfig {
     pub(super) fn check(&self, name: &str, inputs: Inputs) -> Result<(), KeyError> {
         let path = ["targets", name];
         let kind = self.kind.map(TargetType::name);
-        check_type(self, &path, kind, TargetType::NAMES, |kind, accepted_by| {
-            format!("{kind} targets do not have this key; it is for {accepted_by}")
-        })?;
+        check_type(
+            &TargetSchema::from(self.clone()),
+            &path,
+            kind,
+            TargetType::NAMES,
+            |kind, accepted_by| {
+                format!("{kind} targets do not have this key; it is for {accepted_by}")
+            },
+        )?;
         self.connection().check(&path)?;
+        self.filter().check(&path)?;
         #[cfg(feature = "push")]
         {
             let target = self.instantiate(name, inputs)?;

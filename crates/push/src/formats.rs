@@ -312,8 +312,13 @@ impl Target {
     /// accepts it. If sending fails, because the hostname does not resolve or the network is down,
     /// the data is included in later datagrams. Nothing is counted twice. Data is lost if the
     /// network drops a datagram or no server is listening.
+    ///
+    /// `unix:PATH` or `unix://PATH` is a Unix datagram socket, such as
+    /// `unix:///var/run/datadog/dsd.socket`. While the socket is missing, or stays full for a
+    /// second, attempts fail and are retried. When the pusher stops, the first such failure drops
+    /// the unsent data.
     pub fn statsd(address: impl Into<String>) -> Target {
-        Self::udp(address, Format::Statsd(StatsdOptions::default()))
+        Self::from_datagram_address(address, Format::Statsd(StatsdOptions::default()))
     }
 
     /// Like [`Target::statsd`], but for Telegraf's `statsd` input.
@@ -322,7 +327,10 @@ impl Target {
     /// Counters are sent as [whole numbers](StatsdEncoder::whole_counters), because Telegraf
     /// truncates fractions.
     pub fn telegraf(address: impl Into<String>) -> Target {
-        Self::udp(address, Format::Statsd(StatsdOptions { plain: false, whole_counters: true }))
+        Self::from_datagram_address(
+            address,
+            Format::Statsd(StatsdOptions { plain: false, whole_counters: true }),
+        )
     }
 
     /// Sets whether [OTLP](Target::otlp) is encoded as JSON instead of protobuf.

@@ -12,6 +12,7 @@
 
 mod connect_order;
 mod datagrams;
+mod filter;
 mod formats;
 #[cfg(feature = "grpc")]
 mod grpc;
@@ -32,6 +33,7 @@ mod status;
 mod target;
 mod target_state;
 mod transport;
+mod unix_datagrams;
 mod validated;
 
 pub use metrics::self_monitoring_declarations;
@@ -43,7 +45,7 @@ pub use target::{Method, Target};
 pub use validated::check_target;
 
 use connect_order::ConnectOrder;
-use scheduler::{Event, LatestSnapshot, Scheduler, Shared};
+use scheduler::{Event, LatestSnapshot, Removals, Scheduler, Shared};
 use sender::Sender;
 use spool::Spool;
 use std::collections::HashMap;
@@ -51,7 +53,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock, mpsc};
 use std::time::{Duration, Instant};
-use tachometer_engine::columns::{Filter, RemovedSeries, SumOver, SumTracker};
+use tachometer_engine::columns::{Filter, SumOver, SumTracker};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::runtime::{
     EngineExt as _, EngineHandle, Subscriber, register_self_metrics, spawn_error,
@@ -298,20 +300,21 @@ impl PusherBuilder {
         let latest = self.engine.latest();
         let labels = self.engine.labels();
         let part = tachometer_engine::diagnostics::Part::Push;
-        // Tracks removed series for the engine's `export_worst` setting, and is `None` without it.
-        let tracker =
-            SumTracker::new(&self.engine, latest.clone(), &SumOver::new(), Filter::new(), part);
+        let new_tracker =
+            |filter| SumTracker::new(&self.engine, latest.clone(), &SumOver::new(), filter, part);
+        // The targets without a filter share a tracker. It is `None` without `export_worst`.
+        let shared_tracker = new_tracker(Filter::new());
         let start = StartContext {
             engine: &self.engine,
             labels: &labels,
             generation: latest.generation(),
-            tracker: tracker.as_ref(),
             now: Instant::now(),
         };
 
         let (events, event_receiver) = mpsc::channel();
         let mut targets = Vec::new();
         let mut senders = Vec::new();
+        let mut removals = Vec::new();
         let mut connect_orders = HashMap::<_, ConnectOrder>::new();
         for (name, target) in self.targets {
             if let Some(cause) = target.environment.disabled_by {
@@ -343,16 +346,15 @@ impl PusherBuilder {
             // Sending fails only once the pusher has stopped.
             let on_finished = move |attempt| drop(events.send(Event::Finished(index, attempt)));
             senders.push(Sender::start(transport, order, &target.settings, on_finished)?);
-            targets.push(TargetState::new(target, spool, metrics, start));
+            let tracker =
+                target.filter(&labels).map_or_else(|| shared_tracker.clone(), new_tracker);
+            targets.push(TargetState::new(target, spool, metrics, tracker.clone(), start));
+            removals.push(Removals { series: Default::default(), tracker });
         }
 
         let status = targets.iter_mut().map(TargetState::update_status).collect();
-        let latest_snapshot = Mutex::new(LatestSnapshot {
-            latest,
-            removed_series: vec![RemovedSeries::default(); targets.len()],
-            max_removed: MAX_PUSH_GONE_SERIES,
-            tracker,
-        });
+        let latest_snapshot =
+            Mutex::new(LatestSnapshot { latest, removals, max_removed: MAX_PUSH_GONE_SERIES });
         let shared = Arc::new(Shared { status: Mutex::new(status), latest_snapshot });
         let scheduler = Scheduler {
             events: event_receiver,
@@ -360,6 +362,7 @@ impl PusherBuilder {
             senders,
             shared: shared.clone(),
             flush_timeout: self.flush_timeout,
+            flush_started_at: None,
         };
         let run = move |_: &Mailbox| scheduler.run();
         let thread = Worker::spawn("tachometer-push", "start the pusher", Mailbox::default(), run)

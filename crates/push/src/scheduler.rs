@@ -14,7 +14,7 @@ use tachometer_engine::Snapshot;
 use tachometer_engine::columns::{RemovedSeries, SumTracker};
 use tachometer_engine::resources::{CpuGuard, Work};
 use tachometer_net::client::Deadline;
-use tachometer_net::delivery::Delivery;
+use tachometer_net::delivery::{Delivery, Outcome};
 use tachometer_support::sync::Mutex;
 
 /// The state shared by the pusher's thread and its handle.
@@ -28,13 +28,20 @@ pub(super) struct Shared {
 #[derive(Debug)]
 pub(super) struct LatestSnapshot {
     pub(super) latest: Arc<Snapshot>,
-    /// For each target, the series removed since its last push was due.
-    pub(super) removed_series: Vec<RemovedSeries>,
+    /// The removed series of each target.
+    pub(super) removals: Vec<Removals>,
     /// The maximum number of series in each [`RemovedSeries`]. It grows to the size of the largest
     /// snapshot, so that all series can be removed at once.
     pub(super) max_removed: usize,
-    /// Tracks the removed series that the engine's `export_worst` setting combines into sums.
-    /// `None` without that setting.
+}
+
+/// The final values of the removed series that one target exports.
+#[derive(Debug)]
+pub(super) struct Removals {
+    /// The series removed since the target's last push was due, unless they are part of a sum.
+    pub(super) series: RemovedSeries,
+    /// Tracks the removed series that are part of a sum. `None` if the target has no filter and the
+    /// engine has no `export_worst` setting.
     pub(super) tracker: Option<Arc<SumTracker>>,
 }
 
@@ -42,18 +49,17 @@ impl Shared {
     /// Stores `snapshot` as the latest, and collects the series removed since the previous one.
     /// Does nothing unless `snapshot` is newer.
     pub(super) fn record_snapshot(&self, snapshot: Arc<Snapshot>) {
-        let LatestSnapshot { latest, removed_series, max_removed, tracker } =
-            &mut *self.latest_snapshot.lock();
+        let LatestSnapshot { latest, removals, max_removed } = &mut *self.latest_snapshot.lock();
         if snapshot.generation() > latest.generation() {
             *max_removed = latest.len().max(*max_removed);
-            // Skip the series that are exported as part of a sum, because `tracker` keeps those.
-            for removed in removed_series.iter_mut() {
+            for Removals { series, tracker } in removals.iter_mut() {
                 match tracker {
-                    Some(tracker) => tracker.collect_removed(&snapshot, removed, *max_removed),
-                    None => removed.add(latest, &snapshot, *max_removed),
+                    Some(tracker) => tracker.collect_removed(&snapshot, series, *max_removed),
+                    None => series.add(latest, &snapshot, *max_removed),
                 }
             }
-            if let Some(tracker) = tracker {
+            // Targets can share a tracker, so none advances until all have collected.
+            for tracker in removals.iter().flat_map(|removals| &removals.tracker) {
                 tracker.advance(snapshot.clone());
             }
             *latest = snapshot;
@@ -63,11 +69,11 @@ impl Shared {
     /// Returns the latest snapshot, and takes the series removed since the last call for the
     /// target at index `target`.
     fn take_push_input(&self, target: usize) -> (DueSnapshot, RemovedSeries) {
-        let LatestSnapshot { latest, removed_series, tracker, .. } =
-            &mut *self.latest_snapshot.lock();
+        let LatestSnapshot { latest, removals, .. } = &mut *self.latest_snapshot.lock();
+        let Removals { series, tracker } = &mut removals[target];
         let sum_state = tracker.as_ref().map(|tracker| tracker.advance(latest.clone()));
         let due_snapshot = DueSnapshot { snapshot: latest.clone(), sum_state };
-        (due_snapshot, std::mem::take(&mut removed_series[target]))
+        (due_snapshot, std::mem::take(series))
     }
 }
 
@@ -88,6 +94,7 @@ pub(super) struct Scheduler {
     pub(super) senders: Vec<Sender>,
     pub(super) shared: Arc<Shared>,
     pub(super) flush_timeout: Duration,
+    pub(super) flush_started_at: Option<Instant>,
 }
 
 impl Scheduler {
@@ -155,16 +162,25 @@ impl Scheduler {
     }
 
     fn finish_attempt(&mut self, index: usize, attempt: Attempt) {
+        let is_in_flush = self.flush_started_at.is_some_and(|start| start <= attempt.started_at);
         self.update_target(index, |target, delivery, _| {
-            if attempt.udp_bytes_sent > 0 {
+            if attempt.datagram_bytes_sent > 0 {
                 delivery.record_progress();
             }
-            delivery.finish_attempt(&target.finish_attempt(attempt));
+            let outcome = target.finish_attempt(attempt);
+            delivery.finish_attempt(&outcome);
+            if is_in_flush
+                && matches!(outcome, Outcome::Failed { .. })
+                && !target.retries_in_flush()
+            {
+                delivery.begin_flush(Deadline::after(Duration::ZERO));
+            }
         });
     }
 
     /// Queues the final snapshot for each target, and returns the deadline for delivering it.
     fn begin_flush(&mut self) -> Instant {
+        self.flush_started_at = Some(Instant::now());
         let deadline = Deadline::after(self.flush_timeout);
         for index in 0..self.targets.len() {
             self.update_target(index, |target, delivery, shared| {
@@ -184,6 +200,11 @@ impl Scheduler {
         }
         // Dropping the senders aborts the attempts in progress.
         self.senders.clear();
+        for removals in &self.shared.latest_snapshot.lock().removals {
+            if let Some(tracker) = &removals.tracker {
+                tracker.log_unmatched();
+            }
+        }
         let has_loss = self.targets.iter().any(|target| target.has_lost_data);
         let targets: Vec<TargetStatus> = self.targets.into_iter().map(TargetState::close).collect();
         *self.shared.status.lock() = targets.clone();

@@ -39,8 +39,9 @@ impl Queue for SpoolHead {
 #[derive(Debug)]
 pub(super) struct Attempt {
     pub(super) result: SendResult,
-    /// The total size of the datagrams that the operating system accepted, if the target uses UDP.
-    pub(super) udp_bytes_sent: usize,
+    /// The total size of the datagrams that the operating system accepted.
+    pub(super) datagram_bytes_sent: usize,
+    pub(super) started_at: Instant,
     pub(super) duration: Duration,
 }
 
@@ -88,22 +89,26 @@ fn make_attempt(
     let started_at = Instant::now();
     let release_next = ticket.wait(timeout);
     // The next request to this server may start as soon as this one has connected.
-    transport.dialer().drop_on_connect(Some(release_next));
+    if let Some(dialer) = transport.dialer() {
+        dialer.drop_on_connect(Some(release_next));
+    }
 
     let _cpu_timer = CpuGuard::begin(Work::Pushes);
-    let mut udp_bytes_sent = 0;
-    let send = AssertUnwindSafe(|| transport.send(payload, timeout, &mut udp_bytes_sent));
+    let mut datagram_bytes_sent = 0;
+    let send = AssertUnwindSafe(|| transport.send(payload, timeout, &mut datagram_bytes_sent));
     let result = catch_unwind(send)
         .unwrap_or_else(|_| Err(Outcome::failed(Reason::Panic, "the client panicked")));
 
     // Let the next request start, even if this attempt failed before it connected.
-    transport.dialer().drop_on_connect(None);
-    Attempt { result, udp_bytes_sent, duration: started_at.elapsed() }
+    if let Some(dialer) = transport.dialer() {
+        dialer.drop_on_connect(None);
+    }
+    Attempt { result, datagram_bytes_sent, started_at, duration: started_at.elapsed() }
 }
 
 impl Drop for Sender {
     fn drop(&mut self) {
         self.mailbox.stop();
-        self.transport.dialer().abort();
+        self.transport.abort();
     }
 }

@@ -8,9 +8,11 @@ use super::otlp::environment::Environment;
 use super::protocol::{Page, Protocol};
 use super::pushgateway::GroupingKey;
 use super::spool::Capacity;
+use super::unix_datagrams;
 use super::validated::{Route, ValidatedTarget};
 use std::path::PathBuf;
 use std::time::Duration;
+use tachometer_engine::columns::Filter;
 use tachometer_engine::naming::checked_labels;
 use tachometer_engine::{Error, Kind};
 use tachometer_export::{Encoder, TextEncoder};
@@ -113,8 +115,8 @@ pub struct Target {
     pub(super) format: Format,
     pub(super) http: settings::Settings,
     pub(super) settings: Settings,
-    /// The name of a setting that this kind of target does not support, and the error message.
-    unsupported_setting: Option<(&'static str, &'static str)>,
+    /// The first invalid setting, which validation reports.
+    first_error: Option<Error>,
     /// The settings that came from `OTEL_*` environment variables.
     pub(super) environment: Environment,
 }
@@ -136,6 +138,7 @@ pub(super) struct Settings {
     pub(super) labels: Vec<(String, String)>,
     /// Whether to add a default `instance` label.
     pub(super) adds_instance: bool,
+    pub(super) filter: Filter,
     pub(super) gzip: bool,
     /// The method of an HTTP target.
     pub(super) method: Method,
@@ -148,7 +151,7 @@ pub(super) enum Address {
     Url(Secret, UrlKind),
     /// The `host:port` of a TCP server.
     Lines(String),
-    /// The `host:port` of a UDP server, and the maximum datagram size.
+    /// The `host:port` of a UDP server or the `unix:PATH` of a socket, and the maximum datagram size.
     Datagrams { address: String, max_bytes: usize },
 }
 
@@ -181,6 +184,7 @@ impl Target {
             keeps_only_latest: false,
             labels: Vec::new(),
             adds_instance: false,
+            filter: Filter::new(),
             gzip: false,
             method: Method::Post,
         };
@@ -189,7 +193,7 @@ impl Target {
             format,
             http: settings::Settings::default(),
             settings,
-            unsupported_setting: None,
+            first_error: None,
             environment: Environment::default(),
         }
     }
@@ -247,20 +251,24 @@ impl Target {
         Self::new(Address::Lines(address.into()), Format::Custom(Box::new(protocol)))
     }
 
-    /// Creates a target that sends `encoder`'s output to `address` (`host:port`) as UDP datagrams
-    /// of whole lines, as in StatsD.
+    /// Creates a target that sends `encoder`'s output to `address` in datagrams of whole lines, as
+    /// in StatsD. The address is `host:port` for UDP, or a [Unix socket](Target::statsd).
     pub fn datagrams(address: impl Into<String>, encoder: impl Encoder + 'static) -> Target {
         Self::datagrams_with(address, Page::new(encoder))
     }
 
     /// Like [`Target::datagrams`], but sends the payloads of `protocol`.
     pub fn datagrams_with(address: impl Into<String>, protocol: impl Protocol + 'static) -> Target {
-        Self::udp(address, Format::Custom(Box::new(protocol)))
+        Self::from_datagram_address(address, Format::Custom(Box::new(protocol)))
     }
 
-    pub(super) fn udp(address: impl Into<String>, format: Format) -> Target {
-        let max_bytes = DEFAULT_PUSH_DATAGRAM_BYTES;
-        Self::new(Address::Datagrams { address: address.into(), max_bytes }, format)
+    pub(super) fn from_datagram_address(address: impl Into<String>, format: Format) -> Target {
+        let address = address.into();
+        let max_bytes = match unix_datagrams::path_in(&address) {
+            Some(_) => unix_datagrams::DEFAULT_BYTES,
+            None => DEFAULT_PUSH_DATAGRAM_BYTES,
+        };
+        Self::new(Address::Datagrams { address, max_bytes }, format)
     }
 
     /// Adds a label to the grouping key of a [Pushgateway](Target::pushgateway) target. For other
@@ -303,12 +311,13 @@ impl Target {
     }
 
     /// Makes the target fail validation, because its kind does not have `setting`.
-    pub(super) fn mark_unsupported(
-        mut self,
-        setting: &'static str,
-        reason: &'static str,
-    ) -> Target {
-        self.unsupported_setting = Some((setting, reason));
+    pub(super) fn mark_unsupported(self, setting: &'static str, reason: &'static str) -> Target {
+        self.keep_first_error(Err(invalid(setting, reason)))
+    }
+
+    /// Makes the target fail validation with the error in `result`, unless it has an earlier one.
+    pub(super) fn keep_first_error(mut self, result: Result<(), Error>) -> Target {
+        self.first_error = self.first_error.or(result.err());
         self
     }
 
@@ -369,7 +378,7 @@ impl Target {
     }
 
     /// Sets the maximum datagram size in bytes. The default is 1,432, which fits in an Ethernet
-    /// frame.
+    /// frame. For a Unix socket, it is 8,192 on Linux and 2,048 elsewhere.
     ///
     /// A single line that is longer than the limit is sent in a larger datagram.
     pub fn datagram_bytes(mut self, max_bytes: usize) -> Target {
@@ -383,8 +392,8 @@ impl Target {
     /// Validates the settings of the target called `name`, without reading any file.
     pub(super) fn validate(mut self, name: &str) -> Result<ValidatedTarget, Error> {
         let add_name = |error| with_endpoint_name(error, "push target", name);
-        if let Some((setting, reason)) = self.unsupported_setting {
-            return Err(add_name(invalid(setting, reason)));
+        if let Some(error) = self.first_error {
+            return Err(add_name(error));
         }
         self.settings.check().map_err(add_name)?;
         if self.settings.keeps_only_latest {
@@ -427,6 +436,7 @@ impl Settings {
             );
             return Err(invalid("spool", reason));
         }
+        self.check_dropped_labels()?;
         // Use the rules for histograms, which reserve `le`, because the labels go on every series.
         let labels = checked_labels(self.labels.clone(), Kind::Histogram);
         labels.map(drop).map_err(|error| invalid("grouping", error))
@@ -443,6 +453,11 @@ impl Address {
                 Err(invalid("datagram_bytes", "the value must be greater than 0"))
             }
             Address::Datagrams { address, max_bytes } => {
+                if let Some(path) = unix_datagrams::path_in(address) {
+                    check_non_http(http)?;
+                    unix_datagrams::check_path(path)?;
+                    return Ok(Route::UnixDatagrams { path: path.into(), max_bytes: *max_bytes });
+                }
                 let address = parse_non_http(address, http)?;
                 Ok(Route::Datagrams { address, max_bytes: *max_bytes })
             }
@@ -473,13 +488,19 @@ fn url_route(url: &str, url_kind: &UrlKind, http: &settings::Settings) -> Result
     Ok(Route::Http { url, options })
 }
 
-/// Parses the address of a TCP or UDP target, which must not have HTTP settings.
-fn parse_non_http(text: &str, http: &settings::Settings) -> Result<Authority, Error> {
+/// Fails if a target that does not use HTTP has HTTP settings.
+fn check_non_http(http: &settings::Settings) -> Result<(), Error> {
     let header = http.headers.first().map(|_| "header");
     let proxy = http.proxy.as_ref().map(|_| "proxy");
-    if let Some(setting) = header.or(http.tls_setting()).or(proxy) {
-        return Err(invalid(setting, "only HTTP targets have this setting"));
+    match header.or(http.tls_setting()).or(proxy) {
+        Some(setting) => Err(invalid(setting, "only HTTP targets have this setting")),
+        None => Ok(()),
     }
+}
+
+/// Parses the address of a TCP or UDP target.
+fn parse_non_http(text: &str, http: &settings::Settings) -> Result<Authority, Error> {
+    check_non_http(http)?;
     Authority::parse(text)
         .map_err(|reason| invalid("address", format!("bad address {text:?}: {reason}")))
 }

@@ -11,7 +11,7 @@ use super::metrics::{self, DropReason, FailureReason, Reporter, TargetMetrics};
 use super::protocol::{Part, Payload, Protocol};
 use super::spool::Spool;
 use super::status::TargetStatus;
-use super::validated::ValidatedTarget;
+use super::validated::{Route, ValidatedTarget};
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -40,8 +40,8 @@ pub(super) struct TargetState {
     deferred_snapshot: Option<DueSnapshot>,
     /// The final snapshot, until it has been passed to [`Protocol::finish`].
     final_snapshot: Option<DueSnapshot>,
-    /// Implements the engine's `export_worst` setting, which groups series by the value of a label,
-    /// exports the worst-ranked groups and sums the rest. `None` without that setting.
+    /// Implements the target's filter, and the engine's `export_worst` setting, which exports the
+    /// worst values of a label and sums the rest. `None` without either.
     sums: Option<LabelSums>,
     /// Adds the target's labels and the removed series to each snapshot before it is encoded.
     preparer: SnapshotPreparer,
@@ -79,7 +79,6 @@ pub(super) struct TargetState {
 pub(super) struct DueSnapshot {
     pub(super) snapshot: Arc<Snapshot>,
     /// The input for `TargetState::sums`: this snapshot and the series removed before it.
-    /// `None` without the `export_worst` setting.
     pub(super) sum_state: Option<SumState>,
 }
 
@@ -91,8 +90,6 @@ pub(super) struct StartContext<'a> {
     pub(super) labels: &'a Labels,
     /// The generation of the latest snapshot. Only later ones are pushed.
     pub(super) generation: u64,
-    /// Tracks removed series for the `export_worst` setting. `None` without that setting.
-    pub(super) tracker: Option<&'a Arc<SumTracker>>,
     pub(super) now: Instant,
 }
 
@@ -101,6 +98,7 @@ impl TargetState {
         target: ValidatedTarget,
         spool: Spool,
         metrics: Option<TargetMetrics>,
+        tracker: Option<Arc<SumTracker>>,
         start: StartContext<'_>,
     ) -> TargetState {
         let mut state = TargetState {
@@ -112,7 +110,7 @@ impl TargetState {
             metrics,
             deferred_snapshot: None,
             final_snapshot: None,
-            sums: start.tracker.cloned().map(LabelSums::with_tracker),
+            sums: tracker.map(LabelSums::with_tracker),
             removed_series: RemovedSeries::default(),
             max_removed: MAX_PUSH_GONE_SERIES,
             sent_gauges: Cursor::new(Tracked::Scalars),
@@ -170,6 +168,7 @@ impl TargetState {
             && let Some(final_snapshot) = self.final_snapshot.take()
         {
             let final_snapshot = self.select_series(&final_snapshot);
+            let final_snapshot = self.remove_buckets(final_snapshot);
             self.enqueue_payloads(|protocol, payloads| protocol.finish(&final_snapshot, payloads));
         }
         // No later push can carry the end markers that were lost during the flush, so make one
@@ -195,6 +194,20 @@ impl TargetState {
             (Some(sums), Some(sum_state)) => sums.combine_state(sum_state),
             _ => due_snapshot.snapshot.clone(),
         }
+    }
+
+    /// Returns `snapshot` without the histogram buckets that the target's filter drops.
+    fn remove_buckets(&mut self, snapshot: Arc<Snapshot>) -> Arc<Snapshot> {
+        match &mut self.sums {
+            Some(sums) => sums.remove_buckets(snapshot),
+            None => snapshot,
+        }
+    }
+
+    /// Whether the final flush waits for a target that has failed. A local socket that is missing
+    /// or full must not delay the end of the process.
+    pub(super) fn retries_in_flush(&self) -> bool {
+        !matches!(self.target.route, Route::UnixDatagrams { .. })
     }
 
     /// Collects the `removed` series, and prepares the snapshot if it has anything new. If the
@@ -245,6 +258,7 @@ impl TargetState {
         removed.omit_sent(&self.sent_gauges);
         self.sent_gauges.advance(snapshot);
         let (snapshot, has_withheld_series) = self.preparer.prepare(snapshot, &removed, is_final);
+        let snapshot = self.remove_buckets(snapshot);
         self.has_withheld_series = has_withheld_series;
         self.last_prepared = Some(snapshot.clone());
 

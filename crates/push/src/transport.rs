@@ -4,7 +4,7 @@
 use super::grpc;
 use super::protocol::{Answer, Payload};
 use super::target::Method;
-use super::{datagrams, lines};
+use super::{datagrams, lines, unix_datagrams};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_net::client::{self, Client, Deadline, Dialer};
@@ -52,25 +52,40 @@ pub(super) enum Transport {
     /// Lines of text over TCP.
     Lines(Dialer),
     /// Lines of text over UDP.
-    Datagrams { dialer: Dialer, max_bytes: usize },
+    Datagrams {
+        dialer: Dialer,
+        max_bytes: usize,
+    },
+    UnixDatagrams(unix_datagrams::Client),
 }
 
 impl Transport {
-    pub(super) fn dialer(&self) -> &Dialer {
+    /// Returns the dialer, unless the target is at a Unix socket.
+    pub(super) fn dialer(&self) -> Option<&Dialer> {
         match self {
-            Transport::Http { client, .. } => client.dialer().expect("HTTP targets use TCP"),
+            Transport::Http { client, .. } => client.dialer(),
             #[cfg(feature = "grpc")]
-            Transport::Grpc(client) => &client.dialer,
-            Transport::Lines(dialer) | Transport::Datagrams { dialer, .. } => dialer,
+            Transport::Grpc(client) => Some(&client.dialer),
+            Transport::Lines(dialer) | Transport::Datagrams { dialer, .. } => Some(dialer),
+            Transport::UnixDatagrams(_) => None,
         }
     }
 
-    /// Makes one attempt. Adds the bytes that were sent as datagrams to `udp_bytes_sent`.
+    /// Makes the attempt in progress, and all later ones, fail.
+    pub(super) fn abort(&self) {
+        if let Transport::UnixDatagrams(client) = self {
+            client.abort();
+        } else if let Some(dialer) = self.dialer() {
+            dialer.abort();
+        }
+    }
+
+    /// Makes one attempt. Adds the bytes that were sent as datagrams to `datagram_bytes_sent`.
     pub(super) fn send(
         &self,
         payload: &Arc<Payload>,
         timeout: Duration,
-        udp_bytes_sent: &mut usize,
+        datagram_bytes_sent: &mut usize,
     ) -> SendResult {
         let deadline = Deadline::after(timeout);
         let result = match self {
@@ -82,15 +97,20 @@ impl Transport {
             Transport::Grpc(client) => client.export(payload, deadline),
             Transport::Lines(dialer) => lines::send(dialer, &payload.body, deadline),
             Transport::Datagrams { dialer, max_bytes } => {
-                datagrams::send(dialer, &payload.body, *max_bytes, deadline, udp_bytes_sent)
+                datagrams::send(dialer, &payload.body, *max_bytes, deadline, datagram_bytes_sent)
+            }
+            Transport::UnixDatagrams(client) => {
+                client.send(&payload.body, deadline, datagram_bytes_sent)
             }
         };
 
-        if !result.as_ref().is_ok_and(|response| response.as_answer().is_success()) {
+        if !result.as_ref().is_ok_and(|response| response.as_answer().is_success())
+            && let Some(dialer) = self.dialer()
+        {
             let timed_out = matches!(result, Err(Outcome::Failed { reason: Reason::Timeout, .. }));
             // After a timeout, the dialer switches to another address. Prevent that if some
             // datagrams were sent, so that the rest of the payload goes to the same address.
-            self.dialer().record_failure(timed_out && *udp_bytes_sent == 0);
+            dialer.record_failure(timed_out && *datagram_bytes_sent == 0);
         }
         result
     }

@@ -6,8 +6,11 @@ use super::otlp::environment::Environment;
 use super::protocol::Protocol;
 use super::target::{Settings, Target};
 use super::transport::Transport;
+use super::unix_datagrams;
+use std::path::PathBuf;
 use std::sync::Arc;
 use tachometer_engine::Error;
+use tachometer_engine::columns::Filter;
 use tachometer_engine::naming::Labels;
 use tachometer_net::client::{Client, Dialer, Lookup, Options};
 use tachometer_net::identity::add_instance;
@@ -28,13 +31,26 @@ impl ValidatedTarget {
     /// Returns the target's labels, which are added to every series. `engine_labels` are the labels
     /// that the engine already adds.
     pub(super) fn labels(&self, engine_labels: &Labels) -> Labels {
+        let mut labels = self.labels_before_filter(engine_labels);
+        labels.retain(|(name, _)| !self.settings.drops_from_all(name));
+        labels.into()
+    }
+
+    fn labels_before_filter(&self, engine_labels: &Labels) -> Vec<(String, String)> {
         let mut labels = self.settings.labels.clone();
         if self.settings.adds_instance {
             add_instance(&mut labels, engine_labels);
         }
         labels.retain(|(_, value)| !value.is_empty());
         labels.sort_unstable();
-        labels.into()
+        labels
+    }
+
+    /// Returns the target's filter, if it has one. Its selectors also see the target's labels.
+    pub(super) fn filter(&self, engine_labels: &Labels) -> Option<Filter> {
+        let filter = Some(&self.settings.filter).filter(|filter| !filter.is_empty())?.clone();
+        let export = format!("push target {:?}", self.name);
+        Some(filter.for_export(export, self.labels_before_filter(engine_labels)))
     }
 
     /// Creates the target's client and reads its files. This does not connect.
@@ -57,6 +73,9 @@ impl ValidatedTarget {
             Route::Datagrams { address, max_bytes } => {
                 let dialer = Dialer::direct(address.clone(), lookup);
                 Transport::Datagrams { dialer, max_bytes: *max_bytes }
+            }
+            Route::UnixDatagrams { path, max_bytes } => {
+                Transport::UnixDatagrams(unix_datagrams::Client::new(path.clone(), *max_bytes))
             }
         })
     }
@@ -86,6 +105,11 @@ pub(super) enum Route {
     /// Lines of text over UDP.
     Datagrams {
         address: Authority,
+        max_bytes: usize,
+    },
+    /// Lines of text to a Unix datagram socket.
+    UnixDatagrams {
+        path: PathBuf,
         max_bytes: usize,
     },
 }

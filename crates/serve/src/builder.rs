@@ -3,6 +3,7 @@
 mod bind;
 pub mod configure;
 mod endpoints;
+mod filter;
 
 #[cfg(doc)]
 use super::Listener;

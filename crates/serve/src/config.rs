@@ -12,7 +12,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Error;
-use tachometer_engine::columns::SumOver;
+use tachometer_engine::columns::{Filter, SumOver};
 use tachometer_support::limits::{
     HTTP_HEADER_TIMEOUT, HTTP_IDLE_TIMEOUT, MAX_HTTP_CONNECTIONS, MAX_HTTP_HEADER_BYTES,
     MAX_HTTP_PAGES, MAX_HTTP_RENDERS,
@@ -26,6 +26,8 @@ pub(super) struct Config {
     pub(super) formats: Formats,
     /// The labels over which series are summed before a scrape is encoded.
     pub(super) sum_over: SumOver,
+    /// The series and labels that a scrape omits.
+    pub(super) filter: Filter,
     pub(super) auth: Auth,
     pub(super) limits: Limits,
     pub(super) health: Option<Arc<dyn HealthProvider>>,

@@ -92,7 +92,7 @@ pub(super) struct ScrapeRenderer {
     preparer: SnapshotPreparer,
     /// Keyed by format index. Each encoder is created on first use.
     encoders: HashMap<usize, Box<dyn Encoder>>,
-    /// Sums series over the labels in the listener's `sum_over` settings, if there are any.
+    /// Omits and sums series as the listener's settings specify, if they change any.
     sums: Option<LabelSums>,
     cache: Arc<ScrapeCache>,
     /// The number of responses rendered so far, which is also the ID of the latest one.
@@ -115,17 +115,19 @@ impl ScrapeRenderer {
     pub(super) fn new(engine: &EngineHandle, config: &Config) -> ScrapeRenderer {
         let cache = Arc::<ScrapeCache>::default();
         register_cache(Arc::<ScrapeCache>::downgrade(&cache));
+        let filter =
+            config.filter.clone().for_export(format!("{}/metrics", config.prefix), Vec::new());
         ScrapeRenderer {
             formats: config.formats.clone(),
             preparer: SnapshotPreparer::default(),
             encoders: HashMap::new(),
-            sums: LabelSums::new(engine, &config.sum_over),
+            sums: LabelSums::with_filter(engine, &config.sum_over, filter),
             cache,
             render_count: 0,
         }
     }
 
-    /// Returns the response for `key`, after summing the snapshot's series as configured.
+    /// Returns the response for `key`, after filtering and summing the snapshot's series as configured.
     pub(super) fn render(
         &mut self,
         input: &TimedSnapshot,

@@ -30,7 +30,7 @@ pub(crate) struct Service {
 impl Service {
     pub(crate) fn new(engine: &Engine, builder: ListenerBuilder) -> Result<Service, Error> {
         let mut config = builder.config;
-        config.sum_over.extend(&configure::process_sums());
+        configure::add_process_settings(&mut config);
         let metrics = ListenerMetrics::register(engine)?;
         #[cfg(feature = "promql")]
         let api = builder.queries.start(engine, &config)?;

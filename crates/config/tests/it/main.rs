@@ -3,6 +3,7 @@
 mod budget;
 mod connections;
 mod environment;
+mod filter;
 mod keys;
 mod large_numbers;
 mod listener;

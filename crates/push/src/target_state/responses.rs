@@ -25,7 +25,7 @@ impl TargetState {
             Ok(response) => self.apply_response(&response),
             Err(outcome) => {
                 // Datagrams that the operating system accepted must not be sent twice.
-                self.spool.trim_first(attempt.udp_bytes_sent);
+                self.spool.trim_first(attempt.datagram_bytes_sent);
                 self.apply_outcome(outcome)
             }
         };

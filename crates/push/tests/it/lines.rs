@@ -60,17 +60,17 @@ fn requests_to_influxdb_are_as_documented() {
 /// The totals that any StatsD server would store. The tests of `StatsdEncoder` cover the
 /// differences between servers.
 #[derive(Debug, Default)]
-struct StatsdTotals {
+pub struct StatsdTotals {
     /// The sum of each counter, by name and tags.
-    counters: BTreeMap<String, u64>,
+    pub counters: BTreeMap<String, u64>,
     /// The number of values of each histogram, by name and tags.
-    values: BTreeMap<String, u64>,
+    pub values: BTreeMap<String, u64>,
     /// The length of the longest datagram, in bytes.
-    longest: usize,
+    pub longest: usize,
 }
 
 impl StatsdTotals {
-    fn add(&mut self, datagram: &[u8]) {
+    pub fn add(&mut self, datagram: &[u8]) {
         self.longest = self.longest.max(datagram.len());
         let text = std::str::from_utf8(datagram).unwrap();
         assert!(text.ends_with('\n'), "whole lines: {text:?}");
@@ -91,7 +91,7 @@ impl StatsdTotals {
     }
 
     /// Receives datagrams until `is_done` returns `true`.
-    fn receive_until(&mut self, socket: &UdpSocket, is_done: impl Fn(&StatsdTotals) -> bool) {
+    pub fn receive_until(&mut self, socket: &UdpSocket, is_done: impl Fn(&StatsdTotals) -> bool) {
         socket.set_read_timeout(Some(fake::WAIT_TIMEOUT)).unwrap();
         let mut datagram = [0; 65_536];
         while !is_done(self) {
@@ -101,7 +101,7 @@ impl StatsdTotals {
     }
 
     /// Receives the datagrams that have already arrived.
-    fn drain(&mut self, socket: &UdpSocket) {
+    pub fn drain(&mut self, socket: &UdpSocket) {
         socket.set_nonblocking(true).unwrap();
         let mut datagram = [0; 65_536];
         while let Ok(len) = socket.recv(&mut datagram) {

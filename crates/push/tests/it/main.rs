@@ -6,6 +6,7 @@
 mod connections;
 mod delivery;
 mod environment;
+mod filter;
 mod grpc;
 mod grpc_collector;
 mod grpc_server;
@@ -24,3 +25,5 @@ mod retries;
 mod settings;
 mod spool;
 mod tls;
+#[cfg(unix)]
+mod unix_datagrams;

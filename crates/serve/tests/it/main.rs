@@ -10,6 +10,7 @@ mod budget;
 mod content;
 mod dashboard;
 mod degraded;
+mod filter;
 mod grafana;
 mod health;
 mod http;

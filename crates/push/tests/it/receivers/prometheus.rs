@@ -1,8 +1,10 @@
 //! Pushes to Prometheus with remote write.
 
 use super::{TempDir, promql, query_json};
+use std::net::SocketAddr;
 use tachometer::{RemoteWriteVersion, Target};
 use test_support::push::fake::free_address;
+use test_support::push::fixture::{PushFixture, with_short_intervals};
 use test_support::push::load::{Load, SNAPSHOTS, Samples};
 use test_support::push::real::RealServer;
 
@@ -18,9 +20,39 @@ fn default_prometheus_gets_classic_histograms() {
     assert_prometheus_stores_all(&[]);
 }
 
-fn assert_prometheus_stores_all(features: &[&str]) {
-    let folder = TempDir::new(&format!("prometheus-{}", features.len()));
+#[test]
+#[ignore = "needs Prometheus"]
+fn prometheus_stores_only_the_filtered_series_and_sees_no_reset_in_a_sum() {
+    let folder = TempDir::new("prometheus-filter");
     let address = free_address();
+    let _server = start_prometheus(&folder, address, &[]);
+    let fixture = PushFixture::new();
+    let target = Target::remote_write(format!("http://{address}/api/v1/write"))
+        .keep_series([r#"{__name__=~"sent_total|.*_seconds"}"#])
+        .drop_series(["raft_commit_latency_seconds_bucket"])
+        .drop_label("peer", ["*"])
+        .end_series(false);
+    let pusher = fixture.start_pusher(with_short_intervals(target));
+    for peer in 0..10 {
+        let scope = fixture.registry.scope([("peer", peer.to_string())]).unwrap();
+        scope.counter("sent_total", "Sent.").unwrap().add(2);
+        fixture.step(&pusher);
+        scope.unregister();
+    }
+    fixture.record_and_advance();
+    assert!(pusher.stop().is_complete());
+    for (query, expected) in [
+        ("count(count_over_time(sent_total[1h]))", 1.0),
+        (r#"count({instance!=""})"#, 3.0),
+        (r#"sent_total{peer=""}"#, 20.0),
+        ("resets(sent_total[1h])", 0.0),
+        ("raft_commit_latency_seconds_count", 11.0),
+    ] {
+        assert_eq!(promql(address, query, fixture.time(11)), Some(expected), "{query}");
+    }
+}
+
+fn start_prometheus(folder: &TempDir, address: SocketAddr, features: &[&str]) -> RealServer {
     std::fs::write(folder.path("prometheus.yml"), "global: {}\n").unwrap();
     let arguments = [
         format!("--config.file={}", folder.path("prometheus.yml")),
@@ -29,8 +61,13 @@ fn assert_prometheus_stores_all(features: &[&str]) {
         "--web.enable-remote-write-receiver".to_owned(),
     ];
     let arguments = arguments.iter().map(String::as_str).chain(features.iter().copied());
-    let arguments: Vec<&str> = arguments.collect();
-    let start = || RealServer::start("prometheus", &arguments, address, "/-/ready");
+    RealServer::start("prometheus", &arguments.collect::<Vec<_>>(), address, "/-/ready")
+}
+
+fn assert_prometheus_stores_all(features: &[&str]) {
+    let folder = TempDir::new(&format!("prometheus-{}", features.len()));
+    let address = free_address();
+    let start = || start_prometheus(&folder, address, features);
     // Without the feature, Prometheus rejects native histograms. The target then switches to
     // classic histograms, and also converts the payloads that are already queued.
     let is_native = !features.is_empty();

@@ -1,0 +1,281 @@
+//! `/metrics` with series and labels dropped by selectors.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+use tachometer::serve::Responder;
+use tachometer::{
+    Engine, Listener, ListenerBuilder, ManualClock, Peaks, Registry, SummarySettings, Worst,
+};
+use tachometer_engine::columns::{Filter, LabelSums, LabelTest, SumOver};
+use tachometer_engine::runtime::EngineExt as _;
+use test_support::http::client::get;
+use test_support::process::isolated_stderr;
+use test_support::{manual_engine, manual_engine_with_clock};
+
+tachometer::labels! { enum Role("role") { Follower = "follower", Leader = "leader" } }
+
+fn scrape(responder: &Responder, accept: &str) -> String {
+    let response = responder.respond("GET", "/metrics", [("accept", accept.as_bytes())]);
+    assert_eq!(response.status(), 200);
+    String::from_utf8_lossy(response.body()).into_owned()
+}
+
+/// Scrapes, and returns the samples. Each histogram has only its last bucket.
+fn samples(responder: &Responder) -> Vec<String> {
+    let is_shown = |line: &&str| {
+        !line.starts_with('#') && (!line.contains("le=\"") || line.contains("le=\"+Inf\""))
+    };
+    scrape(responder, "text/plain").lines().filter(is_shown).map(Into::into).collect()
+}
+
+fn builder() -> ListenerBuilder {
+    Listener::builder()
+}
+
+/// Starts an engine with a counter and a histogram for the peers `a` and `b`.
+fn engine_with_peers() -> Engine {
+    let registry = Registry::new();
+    for (peer, value) in [("a", 1), ("b", 20)] {
+        let scope = registry.scope([("peer", peer)]).unwrap();
+        scope.counter("sent_total", "Sent.").unwrap().add(value);
+        scope.histogram("size", "Sizes.").unwrap().record(value);
+    }
+    manual_engine(&registry)
+}
+
+#[test]
+fn series_are_kept_then_dropped_then_summed() {
+    let engine = engine_with_peers();
+    let [a, b] = [r#"sent_total{peer="a"} 1"#, r#"sent_total{peer="b"} 20"#];
+    let sent = || builder().keep_series(["sent_*"]);
+    for (builder, expected) in [
+        (sent(), &[a, b][..]),
+        (builder().drop_series([r#"{__name__=~"si.*"}"#]), &[a, b]),
+        (builder().keep_series([r#"sent_total{peer="a" or peer="b"}"#]), &[a, b]),
+        (builder().keep_series([r#"sent_total{peer!="b"}"#]), &[a]),
+        (sent().drop_series([r#"{peer="a"}"#]), &[b]),
+        (sent().drop_label("peer", ["*"]), &["sent_total 21"]),
+        (sent().drop_label("peer", ["size"]), &[a, b]),
+        (sent().drop_label("peer", [r#"{__name__=~".*_total"}"#]), &["sent_total 21"]),
+        (sent().drop_series([r#"{peer="a"}"#]).drop_label("peer", ["*"]), &["sent_total 20"]),
+        (sent().drop_series([r#"{peer="a"}"#]).sum_over("peer", ["*"]), &["sent_total 20"]),
+        (sent().drop_series(["*"]), &[]),
+    ] {
+        let description = format!("{builder:?}");
+        assert_eq!(samples(&builder.responder(&engine).unwrap()), expected, "{description}");
+    }
+    assert_eq!(engine.snapshot().len(), 4);
+}
+
+#[test]
+fn a_histogram_answers_to_the_names_of_its_samples() {
+    let engine = engine_with_peers();
+    let [bucket, sum, count] = [r#"size_bucket{le="+Inf"} 2"#, "size_sum 21", "size_count 2"];
+    let none: &[&str] = &[];
+    for (keep, drop, expected) in [
+        ("size", none, &[bucket, sum, count][..]),
+        ("size_bucket", none, &[bucket, sum, count]),
+        ("size_count", none, &[count]),
+        ("size", &["size_bucket"], &[count, sum]),
+        ("size", &[r#"{__name__=~".*_(bucket|count)"}"#], &[sum]),
+        ("size", &["size_bucket", "size_count", "size_sum"], &[]),
+        ("size", &["size_sum"], &[bucket, sum, count]),
+        ("size_count", &["size"], &[]),
+        (r#"size_sum{peer="b"}"#, none, &["size_sum 20"]),
+        ("size_sum", &[r#"size_sum{peer="b"}"#], &["size_sum 1"]),
+    ] {
+        let builder = builder().keep_series([keep]).drop_series(drop).drop_label("peer", ["*"]);
+        assert_eq!(samples(&builder.responder(&engine).unwrap()), expected, "{keep} {drop:?}");
+    }
+}
+
+#[test]
+fn every_format_and_a_scrapers_own_filter_see_the_same_series() {
+    let engine = engine_with_peers();
+    let builder = builder().drop_series(["sent_total", "size_bucket"]).drop_label("peer", ["*"]);
+    let responder = builder.clone().responder(&engine).unwrap();
+    let protobuf = "application/vnd.google.protobuf; proto=io.prometheus.client.MetricFamily; \
+                    encoding=delimited";
+    for accept in ["application/openmetrics-text", "application/json", "text/csv", protobuf] {
+        let body = scrape(&responder, accept);
+        assert!(body.contains("size_count") && body.contains("size_sum"), "{body}");
+        assert!(!body.contains("sent") && !body.contains("peer"), "{body}");
+    }
+    let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
+    let response = get(listener.local_addr(), "/metrics?name[]=sent_total&name[]=size_sum");
+    assert!(!response.body.contains("sent"), "{}", response.body);
+    assert_eq!(response.value("size_sum"), Some("21"));
+}
+
+#[test]
+fn a_label_is_dropped_from_every_kind_of_metric() {
+    let registry = Registry::new();
+    let clock = ManualClock::at(Duration::ZERO);
+    let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(false);
+    let engine = engine.label("node", "1").peaks(Peaks::new().histograms(["size"]));
+    let engine = engine.start().unwrap();
+    let builder = builder().keep_series([r#"{node="1"}"#]).drop_series([r#"{quantile=~"0.*"}"#]);
+    let builder = builder.drop_label("peer", ["*"]).drop_label("node", ["*"]);
+    let responder = builder.responder(&engine).unwrap();
+    let peers = [("a", 1_u32), ("b", 20)].map(|(peer, value)| {
+        let scope = registry.scope([("peer", peer)]).unwrap();
+        let metric = |name| scope.metric(name, "Help.");
+        metric("build_info").info().unwrap();
+        metric("cost_total").float_counter().unwrap().add(f64::from(value) / 2.0);
+        metric("open").up_down_counter().unwrap().add(-i64::from(value));
+        metric("queue").gauge().unwrap().set(f64::from(value) / 4.0);
+        metric("ratio").float_histogram(&[1.0]).unwrap().record(f64::from(value));
+        metric("role").state_set::<Role>().unwrap().set(Role::Leader);
+        metric("size").histogram().unwrap().record(value.into());
+        let summary = scope.summary("wait", "Help.", SummarySettings::new()).unwrap();
+        summary.record(value.into());
+        (scope, summary)
+    });
+    let totals = [
+        "cost_total 10.5",
+        r#"ratio_bucket{le="+Inf"} 2"#,
+        "ratio_sum 21",
+        "ratio_count 2",
+        r#"size_bucket{le="+Inf"} 2"#,
+        "size_sum 21",
+        "size_count 2",
+        "wait_sum 21",
+        "wait_count 2",
+    ];
+    // `role="…"` contains the text by which `samples` recognizes a bucket, so read all lines.
+    let assert_lines = |gauges: &[&str]| {
+        let body = scrape(&responder, "text/plain");
+        assert!(!body.contains("peer=") && !body.contains("node="), "{body}");
+        for expected in totals.iter().chain(gauges) {
+            assert_eq!(
+                body.lines().filter(|line| line == expected).count(),
+                1,
+                "{expected}: {body}"
+            );
+        }
+        body
+    };
+    let body = assert_lines(&[
+        "build_info 2",
+        "open -21",
+        "queue 5.25",
+        r#"role{role="follower"} 0"#,
+        r#"role{role="leader"} 2"#,
+        "size_max 20",
+        "# TYPE wait summary",
+    ]);
+    let quantiles = Vec::from_iter(body.lines().filter(|line| line.starts_with("wait{")));
+    assert!(matches!(quantiles[..], [highest] if highest.ends_with("} 20")), "{body}");
+    assert!(scrape(&responder, "application/openmetrics-text").contains("# TYPE role gauge"));
+
+    let [_first, (scope, summary)] = peers;
+    drop(summary);
+    scope.unregister();
+    for _ in 0..3 {
+        engine.refresh();
+    }
+    assert_lines(&["build_info 1", "open -1", "queue 0.25", r#"role{role="leader"} 1"#]);
+}
+
+#[test]
+fn the_worst_groups_are_ranked_by_a_dropped_metric_and_summed_over_dropped_labels() {
+    let registry = Registry::new();
+    for (group, peer, value) in [("a", "1", 1), ("b", "1", 20), ("b", "2", 30), ("c", "1", 400)] {
+        let scope = registry.scope([("group", group), ("peer", peer)]).unwrap();
+        for name in ["lag", "queue_bytes"] {
+            scope.gauge(name, "Help.").unwrap().set(f64::from(value));
+        }
+    }
+    let engine = Engine::builder().registry(&registry).manual(&ManualClock::at(Duration::ZERO));
+    let engine = engine.own_metrics(false).export_worst(Worst::new("group", 1).by("lag"));
+    let engine = engine.start().unwrap();
+    let builder = builder().drop_series(["lag", r#"{group="c"}"#]).drop_label("peer", ["*"]);
+    assert_eq!(
+        samples(&builder.responder(&engine).unwrap()),
+        [r#"queue_bytes{group="(other)",remainder="true"} 1"#, r#"queue_bytes{group="b"} 50"#]
+    );
+}
+
+#[test]
+fn selectors_are_evaluated_only_when_the_layout_changes() {
+    static CALLS: AtomicUsize = AtomicUsize::new(0);
+    fn counting_parser(_: &str) -> Result<Vec<Vec<LabelTest>>, String> {
+        let test = |label: &str| -> LabelTest {
+            let is_match = |value: &str| {
+                CALLS.fetch_add(1, Ordering::Relaxed);
+                value != "b"
+            };
+            (label.to_owned(), Arc::new(is_match))
+        };
+        Ok(vec![vec![test("__name__"), test("peer")]])
+    }
+    let engine = engine_with_peers();
+    let mut filter = Filter::new();
+    filter.keep_series([r#"{peer!="b"}"#], Some(counting_parser)).unwrap();
+    let mut sums = LabelSums::with_filter(&engine.handle(), &SumOver::new(), filter).unwrap();
+    let sent = |peer| engine.registry().metric("sent_total", "Sent.").label("peer", peer).counter();
+    let mut export = || {
+        let total = sums.combine(&engine.refresh()).counter("sent_total").unwrap();
+        (total, CALLS.swap(0, Ordering::Relaxed))
+    };
+    assert!(matches!(export(), (1, 1..)));
+    let counter = sent("c").unwrap();
+    assert!(matches!(export(), (1, 1..)));
+    for total in 2..10 {
+        counter.inc();
+        assert_eq!(export(), (total, 0));
+    }
+}
+
+#[test]
+fn a_selector_that_matches_nothing_is_logged_once() {
+    let Some(log) = isolated_stderr(|| {
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+        let engine = manual_engine_with_clock(&registry, &clock);
+        // The time before the listener starts does not count.
+        clock.advance(Duration::from_secs(100));
+        let builder = builder().keep_series(["late_total", "typo_total"]);
+        let _responder = builder.drop_label("pear", ["late_*"]).responder(&engine).unwrap();
+        for second in 0..100 {
+            if second == 20 {
+                registry.counter("late_total", "Late.").unwrap();
+            }
+            registry.counter(&format!("other_{second}_total"), "Changes the layout.").unwrap();
+            engine.refresh();
+            clock.advance(Duration::from_secs(1));
+        }
+        eprintln!("still running");
+    }) else {
+        return;
+    };
+    let (log, after) = log.split_once("still running").unwrap();
+    let lines = Vec::from_iter(log.lines().filter(|line| line.contains("matched no series")));
+    assert!(lines.len() == 2 && !after.contains("matched"), "{log}{after}");
+    assert!(lines[0].contains("/metrics: `typo_total` in `keep`"), "{log}");
+    assert!(lines[1].contains("`late_*` in `drop_labels`") && lines[1].contains("`pear`"), "{log}");
+}
+
+#[test]
+fn invalid_filters_are_refused() {
+    let engine = manual_engine(&Registry::new());
+    let none: [&str; 0] = [];
+    for (builder, expected) in [
+        (builder().keep_series(["up{"]), "`up{` is not a metric name"),
+        (builder().keep_series([""]), "is not a metric name"),
+        (builder().drop_series([r#"{a=~"("}"#]), "regular expression"),
+        (builder().drop_series(["rate(up[1m])"]), "not allowed here"),
+        (builder().drop_series(["up offset 1m"]), "not allowed here"),
+        (builder().drop_series([r#"size_bucket{le!="+Inf"}"#]), "single buckets"),
+        (builder().drop_label("le", ["*"]), "NAME_bucket"),
+        (builder().drop_label("quantile", ["*"]), "has no meaning"),
+        (builder().drop_label("__name__", ["*"]), "reserved"),
+        (builder().drop_label("peer", none), "no metrics are given"),
+        (builder().drop_label("peer", [r#"up{job="a"}"#]), "only from whole metrics"),
+    ] {
+        let error = builder.responder(&engine).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+    let error = Filter::new().keep_series([r#"up{job="a"}"#], None).unwrap_err().to_string();
+    assert!(error.contains("require the `promql` feature"), "{error}");
+}
