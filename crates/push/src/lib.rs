@@ -26,6 +26,7 @@ mod pushgateway;
 #[cfg(feature = "remote-write")]
 mod remote_write;
 pub mod response;
+mod route;
 mod scheduler;
 mod sender;
 mod spool;
@@ -45,6 +46,7 @@ pub use target::{Method, Target};
 pub use validated::check_target;
 
 use connect_order::ConnectOrder;
+use route::Route;
 use scheduler::{Event, LatestSnapshot, Removals, Scheduler, Shared};
 use sender::Sender;
 use spool::Spool;
@@ -68,7 +70,6 @@ use tachometer_support::sync::Mutex;
 use tachometer_support::worker::{Mailbox, Worker};
 use target::invalid;
 use target_state::{StartContext, TargetState};
-use validated::Route;
 
 /// Pushes an engine's snapshots to targets in the background. Requires the `push` feature.
 ///

@@ -4,10 +4,10 @@
 use super::grpc;
 use super::otlp::environment::Environment;
 use super::protocol::Protocol;
+use super::route::Route;
 use super::target::{Settings, Target};
 use super::transport::Transport;
 use super::unix_datagrams;
-use std::path::PathBuf;
 use std::sync::Arc;
 use tachometer_engine::Error;
 use tachometer_engine::columns::Filter;
@@ -15,7 +15,6 @@ use tachometer_engine::naming::Labels;
 use tachometer_net::client::{Client, Dialer, Lookup, Options};
 use tachometer_net::identity::add_instance;
 use tachometer_net::settings::{self, with_endpoint_name};
-use tachometer_net::url::{Authority, Url};
 
 /// A [`Target`] whose address has been parsed and whose protocol has been created.
 pub(super) struct ValidatedTarget {
@@ -90,26 +89,4 @@ pub fn check_target(target: Target, name: &str, read_files: bool) -> Result<(), 
     }
     let target = target.validate(name)?;
     if read_files { target.create_transport(None).map(drop) } else { Ok(()) }
-}
-
-/// A target's transport protocol and parsed address.
-pub(super) enum Route {
-    Http {
-        url: Url,
-        options: Options,
-    },
-    #[cfg(feature = "grpc")]
-    Grpc(Url),
-    /// Lines of text over TCP.
-    Lines(Authority),
-    /// Lines of text over UDP.
-    Datagrams {
-        address: Authority,
-        max_bytes: usize,
-    },
-    /// Lines of text to a Unix datagram socket.
-    UnixDatagrams {
-        path: PathBuf,
-        max_bytes: usize,
-    },
 }

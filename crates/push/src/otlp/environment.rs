@@ -1,7 +1,8 @@
 //! Defaults for OTLP targets from the standard OpenTelemetry environment variables
 //! (<https://opentelemetry.io/docs/specs/otel/protocol/exporter/>).
 
-use crate::target::{Address, Target, UrlKind, check_headers};
+use crate::route::check_headers;
+use crate::target::{Address, Target, UrlKind};
 use percent_encoding::percent_decode_str;
 use std::path::PathBuf;
 use std::time::Duration;
