@@ -86,7 +86,7 @@ impl Plan {
                     series.push(SeriesLayout { value_index, ..recorded.clone() });
                 }
             } else {
-                let accumulates = ended.is_some() || accumulates(source, family);
+                let accumulates = ended.is_some() || accumulates(family);
                 for (mut sum, parts) in group_parts(&rule, exported, ended) {
                     if rule.has_summed_labels()
                         || ended.is_some_and(|ended| ended.sums.contains_key(&sum.labels))

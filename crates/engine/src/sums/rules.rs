@@ -162,9 +162,11 @@ pub(super) fn combination(layout: &Layout, family: &FamilyLayout) -> Combine {
 }
 
 /// Whether the values of `family` are totals of all updates so far.
-pub(super) fn accumulates(layout: &Layout, family: &FamilyLayout) -> bool {
-    let kind = family.definition.kind;
-    is_cumulative(kind) || kind == Kind::Gauge && distribution_name(layout, family).is_some()
+///
+/// The `_sum` of a histogram with separate series is an ordinary gauge. It has no baseline after an
+/// interruption, so keeping its final value would count that value twice.
+pub(super) fn accumulates(family: &FamilyLayout) -> bool {
+    is_cumulative(family.definition.kind) || is_summary_sum(family)
 }
 
 /// If `family` is the `_bucket`, `_count` or `_sum` of a summary, or of a histogram that is

@@ -200,7 +200,7 @@ impl SumTracker {
     /// to their sums.
     fn add_final_values(&self, state: &mut SumState, previous: &Columns) {
         let families = previous.layout.families.iter();
-        for old in families.filter(|family| accumulates(&previous.layout, family)) {
+        for old in families.filter(|family| accumulates(family)) {
             let definition = &old.definition;
             let rule = self.rules.for_family(&previous.layout, old);
             if !state.has_sums(old, &rule) {

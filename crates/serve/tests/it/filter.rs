@@ -5,9 +5,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tachometer::serve::Responder;
 use tachometer::{
-    Engine, Listener, ListenerBuilder, ManualClock, Peaks, Registry, SummarySettings, Worst,
+    Counter, Engine, Listener, ListenerBuilder, ManualClock, Peaks, Registry, SummarySettings,
+    Worst,
 };
 use tachometer_engine::columns::{Filter, LabelSums, LabelTest, SumOver};
+use tachometer_engine::external::{CollectedFamily, CollectedValue, Publisher};
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::http::client::get;
 use test_support::process::isolated_stderr;
@@ -24,7 +26,7 @@ fn scrape(responder: &Responder, accept: &str) -> String {
 /// Scrapes, and returns the samples. Each histogram has only its last bucket.
 fn samples(responder: &Responder) -> Vec<String> {
     let is_shown = |line: &&str| {
-        !line.starts_with('#') && (!line.contains("le=\"") || line.contains("le=\"+Inf\""))
+        !line.starts_with('#') && (!line.contains("_bucket") || line.contains("le=\"+Inf\""))
     };
     scrape(responder, "text/plain").lines().filter(is_shown).map(Into::into).collect()
 }
@@ -143,7 +145,6 @@ fn a_label_is_dropped_from_every_kind_of_metric() {
         "wait_sum 21",
         "wait_count 2",
     ];
-    // `role="…"` contains the text by which `samples` recognizes a bucket, so read all lines.
     let assert_lines = |gauges: &[&str]| {
         let body = scrape(&responder, "text/plain");
         assert!(!body.contains("peer=") && !body.contains("node="), "{body}");
@@ -176,6 +177,64 @@ fn a_label_is_dropped_from_every_kind_of_metric() {
         engine.refresh();
     }
     assert_lines(&["build_info 1", "open -1", "queue 0.25", r#"role{role="leader"} 1"#]);
+}
+
+#[test]
+fn sums_of_series_from_elsewhere_survive_interruptions_and_resets() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let builder = builder().keep_series(["sent_total", "size_sum", "wait"]);
+    let builder = builder.drop_series([r#"{peer="c"}"#, r#"{quantile!=""}"#]);
+    let responder = builder.drop_label("peer", ["sent_total", "size", "wait"]).responder(&engine);
+    let (responder, publisher) = (responder.unwrap(), Publisher::new(&registry));
+    // The bounds differ, so the histograms are published as separate series.
+    type NewValue = fn(f64, u64) -> CollectedValue;
+    let values: [(&str, NewValue); 3] = [
+        ("sent_total", |_, count| CollectedValue::Counter(count as f64)),
+        ("size", |bound, count| CollectedValue::Histogram {
+            buckets: vec![(bound, count)],
+            sum: count as f64,
+            count,
+        }),
+        ("wait", |_, count| CollectedValue::Summary {
+            quantiles: vec![(0.5, -1.0)],
+            sum: -(count as f64),
+            count,
+        }),
+    ];
+    // Each of the two exported peers counts to 10 and then 12, and restarts to reach 1.
+    for (count, total) in [(10, 20), (12, 24), (1, 26)] {
+        publisher.publish(&values.map(|(name, value)| {
+            let series = [("a", 1.0), ("b", 2.0), ("c", 3.0)]
+                .map(|(peer, bound)| (vec![("peer".into(), peer.into())], value(bound, count)));
+            CollectedFamily { name: name.into(), help: "Help.".into(), series: series.into() }
+        }));
+        let expected = [
+            format!("sent_total {total}"),
+            format!("size_sum {}", 2 * count),
+            format!("wait_count {total}"),
+            format!("wait_sum -{total}"),
+        ];
+        engine.refresh();
+        assert_eq!(samples(&responder), expected);
+        publisher.interrupt();
+        engine.refresh();
+        // The `_sum` of separate series is a gauge, so it ends with them.
+        assert_eq!(samples(&responder), [0, 2, 3].map(|index| expected[index].as_str()));
+    }
+}
+
+#[test]
+fn the_counter_of_rejected_records_is_filtered_like_any_other() {
+    static REFUSED: Counter = Counter::new("not a name", "Refused.");
+    test_support::run_isolated(|| {
+        let engine = manual_engine(Registry::global());
+        REFUSED.inc();
+        for (dropped, is_served) in [("other", true), ("tachometer_*", false)] {
+            let body = scrape(&builder().drop_series([dropped]).responder(&engine).unwrap(), "*/*");
+            assert_eq!(body.contains("tachometer_rejected_records_total"), is_served, "{body}");
+        }
+    });
 }
 
 #[test]
