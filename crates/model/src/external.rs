@@ -61,6 +61,8 @@ pub struct ExternalSeries {
     pub has_start_time: bool,
     /// If the series resumes after an interruption, its last value before the interruption.
     pub baseline: Option<Baseline>,
+    /// If the series resumes, the ID of its registration before the first interruption.
+    pub resumed_id: Option<u64>,
 }
 
 impl ExternalSeries {
@@ -75,6 +77,7 @@ impl ExternalSeries {
             starts_at_zero: false,
             has_start_time: false,
             baseline: None,
+            resumed_id: None,
         }
     }
 }

@@ -308,10 +308,17 @@ impl SeriesLayout {
         }
     }
 
-    /// Whether the series resumes a recorded series that only layouts after `layout` have listed.
+    /// Whether the series resumes a series that only layouts after `layout` have listed.
     pub(crate) fn resumes_series_newer_than(&self, layout: &Layout) -> bool {
-        let first = self.source.predecessor().filter(|_| self.source.slot().is_some());
-        first.is_some_and(|first| first.identity.registration_id > layout.id)
+        let recorded = self.source.predecessor().filter(|_| self.source.slot().is_some());
+        let first_id = recorded.map(|first| first.identity.registration_id).or(self.resumed_id());
+        first_id.is_some_and(|first_id| first_id > layout.id)
+    }
+
+    /// Returns [`ExternalSeries::resumed_id`], or `None` if the series is not external.
+    pub(crate) fn resumed_id(&self) -> Option<u64> {
+        let ValueSource::External(external) = &self.source else { return None };
+        external.resumed_id
     }
 
     /// Returns this series as the [`Predecessor`] of a later registration.

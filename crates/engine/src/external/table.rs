@@ -77,6 +77,8 @@ pub(super) struct InterruptedSeries {
     pub(super) kind: Kind,
     pub(super) total: Option<f64>,
     pub(super) baseline: Baseline,
+    /// See [`ExternalHandle::first_id`].
+    pub(super) first_id: Option<u64>,
 }
 
 impl Entry {
@@ -90,7 +92,8 @@ impl Entry {
                 Baseline::Histogram(values.histograms[index].histogram.clone())
             }
         };
-        Some(InterruptedSeries { kind: self.kind, total: self.total, baseline })
+        let first_id = self.handle.as_ref().map(ExternalHandle::first_id);
+        Some(InterruptedSeries { kind: self.kind, total: self.total, baseline, first_id })
     }
 }
 

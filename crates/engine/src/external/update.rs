@@ -135,6 +135,8 @@ struct PendingSeries {
     histogram_name: Option<String>,
     /// The last value of the interrupted histogram that this series resumes, if any.
     baseline: Option<Arc<HistogramSnapshot>>,
+    /// See [`ExternalSeries::resumed_id`].
+    resumed_id: Option<u64>,
 }
 
 impl<'a> Update<'a> {
@@ -321,6 +323,8 @@ impl<'a> Update<'a> {
         };
         external.has_start_time =
             external.starts_at_zero && (was_reset || is_zero || !self.table.has_earlier_totals);
+        let resumed_id = last.as_ref().and_then(|last| last.first_id);
+        external.resumed_id = resumed_id;
         external.baseline = last.map(|last| last.baseline);
         let (definition, labels) = describe();
         let histogram_name = is_histogram(kind).then(|| key.name.to_owned());
@@ -328,7 +332,8 @@ impl<'a> Update<'a> {
             Some(Baseline::Histogram(last)) => Some(last.clone()),
             _ => None,
         };
-        let pending = PendingSeries { key: self.key[..].into(), histogram_name, baseline };
+        let pending =
+            PendingSeries { key: self.key[..].into(), histogram_name, baseline, resumed_id };
         self.added.push((pending, NewSeries { definition, labels, external }));
     }
 
@@ -415,7 +420,9 @@ impl Table {
     /// If the refused `series` is a histogram, prepares the next update to publish it in a form
     /// that the registry accepts.
     fn adapt_histogram(&mut self, registry: &Registry, series: PendingSeries, refusal: &Refusal) {
-        let PendingSeries { key, histogram_name: Some(name), baseline } = series else { return };
+        let PendingSeries { key, histogram_name: Some(name), baseline, resumed_id } = series else {
+            return;
+        };
         if refusal.cause == Cause::Bounds {
             self.split_histograms.insert(name, self.update_number);
         } else if refusal.cause == Cause::BucketLayout
@@ -423,7 +430,12 @@ impl Table {
         {
             if let Some(last) = baseline.and_then(|last| reshape(&last, &target, None)) {
                 let baseline = Baseline::Histogram(Arc::new(last));
-                let interrupted = InterruptedSeries { kind: target.kind, total: None, baseline };
+                let interrupted = InterruptedSeries {
+                    kind: target.kind,
+                    total: None,
+                    baseline,
+                    first_id: resumed_id,
+                };
                 self.interrupted.insert(key, interrupted);
             }
             self.reshaped_histograms.insert(name, (target, self.update_number));

@@ -78,6 +78,11 @@ impl ExternalHandle {
         &self.registration.definition
     }
 
+    /// The ID of the series' registration, or of the first one if the series was resumed.
+    pub(crate) fn first_id(&self) -> u64 {
+        self.value().resumed_id.unwrap_or(self.registration.id())
+    }
+
     /// Returns the location of the series' value.
     pub(crate) fn value(&self) -> Arc<ExternalSeries> {
         match self.registration.source(0) {

@@ -402,3 +402,35 @@ fn a_child_can_publish_after_a_fork_that_raced_with_a_publisher() {
         assert!(child_exits.iter().all(|exit| *exit == ChildExit::Returned), "{child_exits:?}");
     });
 }
+
+#[test]
+fn a_delta_across_interruptions_has_the_whole_increase() {
+    let (registry, engine) = registry_and_engine();
+    let publisher = Publisher::new(&registry);
+    let publish = |total: u64| {
+        let jobs = family("jobs_total", [("a", CollectedValue::Counter(total as f64))]);
+        publisher.publish(&[jobs, family("sizes", [("a", histogram(1.0, total))])]);
+        engine.refresh()
+    };
+    let interrupt = || {
+        publisher.interrupt();
+        engine.refresh();
+        engine.refresh()
+    };
+    let increase = |later: &Snapshot, earlier: &Snapshot| {
+        let delta = later.since(earlier);
+        let count = delta.histogram("sizes").unwrap().count();
+        assert_eq!(delta.float_counter("jobs_total"), Ok(count as f64));
+        count
+    };
+    let before = engine.refresh();
+    let [at_7, at_10, gap, at_15, at_16, last_gap, at_20] =
+        [publish(7), publish(10), interrupt(), publish(15), publish(16), interrupt(), publish(20)];
+    assert_eq!([&before, &at_7, &at_10, &gap].map(|then| increase(&at_15, then)), [15, 8, 5, 5]);
+    let earlier = [&before, &at_7, &at_15, &at_16, &last_gap];
+    assert_eq!(earlier.map(|then| increase(&at_20, then)), [20, 13, 5, 4, 4]);
+
+    // After a reset, the values of the old series are not subtracted.
+    let [_, _, at_9] = [publish(2), interrupt(), publish(9)];
+    assert_eq!([&at_7, &at_20].map(|then| increase(&at_9, then)), [9, 9]);
+}

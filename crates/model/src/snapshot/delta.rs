@@ -1,6 +1,7 @@
 //! The difference between two snapshots.
 
 use super::{HistogramSnapshot, Snapshot, SnapshotExt as _, Value};
+use crate::definition::is_histogram;
 use crate::layout::SeriesLayout;
 use crate::{Definition, Error, Kind};
 use std::time::Duration;
@@ -10,8 +11,7 @@ use std::time::Duration;
 /// A series that is missing from the earlier snapshot counts from zero. A series whose value
 /// decreased, because it expired and was recreated, counts as new. A series that resumes with its
 /// total after an interruption, such as a failed poll, counts from its last value before the
-/// interruption, if the earlier snapshot lacks it. A polled or collected series does so even if it
-/// first appeared after the earlier snapshot.
+/// interruption, if the earlier snapshot was taken during an interruption.
 #[derive(Clone, Copy, Debug)]
 pub struct Delta<'a> {
     earlier: &'a Snapshot,
@@ -135,6 +135,7 @@ impl<'a> Delta<'a> {
         series: &'a SeriesLayout,
     ) -> Option<Value<'a>> {
         let earlier = self.earlier.value_of_same_series(&self.later.view(definition, series));
+        let earlier = earlier.or_else(|| self.value_before_interruption(definition, series));
         let earlier = earlier.map(|value| match value {
             // An integer counter becomes a float counter when a float series with the same name is
             // added. If that happened between the snapshots, convert the earlier value.
@@ -156,5 +157,20 @@ impl<'a> Delta<'a> {
                 .map(|bits| Value::FloatCounter(f64::from_bits(bits))),
             _ => series.baseline_histogram().map(Value::Histogram),
         })
+    }
+
+    /// Returns the earlier snapshot's value of the external series that `series` resumes.
+    fn value_before_interruption(
+        &self,
+        definition: &Definition,
+        series: &SeriesLayout,
+    ) -> Option<Value<'a>> {
+        let first_id = series.resumed_id()?;
+        let family = self.earlier.columns().layout.family(&definition.name)?;
+        let earlier = family.find(&series.labels)?;
+        let is_same = earlier.resumed_id().unwrap_or(earlier.registration_id) == first_id;
+        // A histogram may have been converted to other buckets since.
+        let is_comparable = !is_histogram(definition.kind) || *family.definition == *definition;
+        (is_same && is_comparable).then(|| self.earlier.value(&family.definition, earlier))
     }
 }
