@@ -114,7 +114,7 @@ impl LabelSums {
         if self.plan.source_layout_id != snapshot.columns().layout.id {
             self.plan = Plan::new(rules, state, std::mem::take(&mut self.plan));
         }
-        let mut columns = self.plan.columns(state);
+        let mut columns = self.plan.columns(state, self.last.as_deref().map(Snapshot::columns));
         if let Some(splitter) = &mut self.splitter {
             splitter.apply(rules, &self.plan, snapshot, &mut columns);
         }

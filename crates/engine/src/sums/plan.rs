@@ -9,6 +9,7 @@ use super::tracker::{EndedMetric, SumState, add_start_time};
 use crate::{Combine, Definition, Exemplar, HistogramSnapshot, Kind};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
+use tachometer_kernel::cut::magnitude;
 use tachometer_kernel::histogram::Extremes;
 use tachometer_model::definition::is_histogram;
 use tachometer_model::layout::{FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
@@ -171,7 +172,8 @@ impl Plan {
     }
 
     /// Returns the sums. A [`Splitter`](super::split::Splitter) replaces the sums over groups.
-    pub(super) fn columns(&mut self, state: &SumState) -> Columns {
+    /// `previous` is the reader's last result.
+    pub(super) fn columns(&mut self, state: &SumState, previous: Option<&Columns>) -> Columns {
         let source = &state.latest.columns();
         let mut columns = Columns::with_capacity_for(self.layout.clone());
         let first_value = |&part: &usize| if part == NONE { 0 } else { source.scalars[part] };
@@ -191,7 +193,8 @@ impl Plan {
                 let last = float_sums.as_mut().and_then(|sums| sums.get_mut(&series.labels));
                 if is_histogram(definition.kind) {
                     let parts = &self.histograms[series.value_index];
-                    let mut row = sum_histograms(family, source, parts, ended);
+                    let exported = || exemplars_in(previous?, family, &series.labels);
+                    let mut row = sum_histograms(family, source, parts, ended, exported);
                     if let (Some(last), Some(explicit)) = (last, row.histogram.explicit())
                         && hides_rounding(last, explicit.sum())
                     {
@@ -261,13 +264,14 @@ fn hides_rounding(last: &mut f64, sum: f64) -> bool {
     is_rounding
 }
 
-/// Adds up the histograms at the indices `parts`, plus the total of the `ended` series. The result
-/// has the exemplars of the part with the newest exemplar.
-fn sum_histograms(
+/// Adds up the histograms at the indices `parts`, plus the total of the `ended` series. `exported`
+/// returns the exemplars that the sum had last.
+fn sum_histograms<'a>(
     family: &FamilyLayout,
     source: &Columns,
     parts: &[usize],
     ended: Option<&Amount>,
+    exported: impl FnOnce() -> Option<&'a Arc<[Exemplar]>>,
 ) -> HistogramRow {
     if let ([only], None) = (parts, ended) {
         return source.histogram_row(*only);
@@ -277,15 +281,45 @@ fn sum_histograms(
     for part in live.chain(ended.and_then(Amount::histogram)).filter(|part| !part.is_empty()) {
         merge(&mut sum, part, &family.definition);
     }
-    let newest_time =
-        |exemplars: &&Arc<[Exemplar]>| exemplars.iter().map(|exemplar| exemplar.unix_time).max();
-    let exemplars =
-        parts.iter().filter_map(|part| source.exemplars[*part].as_ref()).max_by_key(newest_time);
+    let of_parts = parts.iter().filter_map(|part| source.exemplars[*part].as_deref()).flatten();
     HistogramRow {
         histogram: Arc::new(sum),
         // The version can ignore `ended`, which changes only when the layout does.
         version: parts.iter().fold(0, |sum: u64, part| sum.wrapping_add(source.versions[*part])),
         extremes: Extremes::default(),
-        exemplars: exemplars.cloned(),
+        exemplars: merge_exemplars(family, of_parts, exported()),
     }
+}
+
+/// Returns the exemplars of a series in `columns`, unless its metric had another definition there.
+fn exemplars_in<'a>(
+    columns: &'a Columns,
+    family: &FamilyLayout,
+    labels: &Labels,
+) -> Option<&'a Arc<[Exemplar]>> {
+    let same = columns.layout.family(&family.definition.name)?;
+    let exemplars = columns.exemplars[same.find(labels)?.value_index].as_ref()?;
+    (same.definition == family.definition).then_some(exemplars)
+}
+
+/// Returns the newest exemplar of each exported bucket and power-of-two range, in ascending order.
+///
+/// The `exported` exemplars remain candidates after their part has replaced them. Otherwise a
+/// bucket could return to an older exemplar of another part, which Prometheus rejects.
+fn merge_exemplars<'a>(
+    family: &FamilyLayout,
+    of_parts: impl Iterator<Item = &'a Exemplar>,
+    exported: Option<&'a Arc<[Exemplar]>>,
+) -> Option<Arc<[Exemplar]>> {
+    let mut newest = BTreeMap::new();
+    for &exemplar in exported.into_iter().flat_map(|list| list.iter()).chain(of_parts) {
+        let range = (family.bucket_of(exemplar.value), magnitude(exemplar.value));
+        let kept = newest.entry(range).or_insert(exemplar);
+        if (exemplar.unix_time, exemplar.value) > (kept.unix_time, kept.value) {
+            *kept = exemplar;
+        }
+    }
+    // Encoders recognize an unchanged list by its address.
+    let unchanged = exported.filter(|list| list.iter().eq(newest.values())).cloned();
+    unchanged.or_else(|| (!newest.is_empty()).then(|| newest.into_values().collect()))
 }
