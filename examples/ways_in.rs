@@ -4,6 +4,7 @@
 //! `cargo run --example ways_in --features axum,metrics,opentelemetry,process,tokio,tracing`.
 
 use axum::{Router, routing::get};
+use opentelemetry::{Context, trace::TraceContextExt as _};
 use std::error::Error;
 use tachometer::{Engine, Registry, TextEncoder, facade};
 use tracing_subscriber::layer::SubscriberExt as _;
@@ -11,6 +12,15 @@ use tracing_subscriber::layer::SubscriberExt as _;
 fn main() -> Result<(), Box<dyn Error>> {
     let runtime = tokio::runtime::Builder::new_current_thread().build()?;
     let handle = runtime.handle().clone();
+
+    // Histograms of `metrics` and OpenTelemetry link their values to the current sampled span.
+    facade::exemplars_from(|| {
+        Context::map_current(|context| {
+            let span = context.span();
+            let ids = Some(span.span_context()).filter(|ids| ids.is_sampled())?;
+            facade::TraceContext::new(ids.trace_id().to_bytes(), ids.span_id().to_bytes())
+        })
+    })?;
 
     // metrics: every crate that uses `counter!`, `gauge!`, `histogram!`
     facade::metrics::Recorder::new(Registry::global())?.install()?;

@@ -14,6 +14,8 @@
 //! | `openraft-0-10` | The same for `openraft` 0.10 |
 //! | `raft`, `raft-base` | The `Ready` loop of a node of tikv's `raft` |
 //! | `tokio` | The workers and tasks of a tokio runtime |
+//!
+//! [`exemplars_from`] links the values of existing histograms to traces. It needs no feature.
 
 #![warn(missing_docs)]
 #![deny(unsafe_code)]
@@ -46,7 +48,6 @@ mod registrar;
 pub mod tokio;
 #[cfg(feature = "tower")]
 pub mod tower;
-#[cfg(any(feature = "tower", feature = "tracing"))]
 mod trace;
 #[cfg(feature = "tracing")]
 pub mod tracing;
@@ -54,5 +55,4 @@ pub mod tracing;
 #[allow(unsafe_code)]
 mod usage;
 
-#[cfg(any(feature = "tower", feature = "tracing"))]
-pub use trace::TraceContext;
+pub use trace::{TraceContext, exemplars_from};

@@ -50,6 +50,11 @@
 //!
 //! Describe a metric before its first use. Later descriptions are ignored.
 //!
+//! # Exemplars
+//!
+//! After [`exemplars_from`](crate::exemplars_from), histograms link their values to the current
+//! trace.
+//!
 //! # Rejected updates
 //!
 //! `tachometer_facade_refused_total{facade="metrics"}` counts what could not be recorded as

@@ -34,6 +34,9 @@
 //! and a warning is logged. The callbacks of observable instruments run before each snapshot, and
 //! the snapshot contains only the series that the callbacks observed.
 //!
+//! After [`exemplars_from`](crate::exemplars_from), histograms link their values to the current
+//! trace.
+//!
 //! # Names and labels
 //!
 //! Attributes become labels, except for empty ones. Names and labels are sanitized as in the
@@ -84,6 +87,7 @@ use std::any::{Any, TypeId};
 use std::borrow::Cow;
 use std::hash::BuildHasher as _;
 use std::sync::Arc;
+use tachometer_engine::adapter::{current_trace, has_trace_source};
 use tachometer_engine::{
     Counter, Error, FloatCounter, Gauge, Histogram, Kind, Registry, Unit, UpDownCounter,
 };
@@ -190,17 +194,36 @@ fn add_signed(resolved: &ResolvedSeries<UpDownCounter>, value: i64, _: &RefusalC
 }
 
 /// Records an integer without converting it to a float, which could round it.
-fn record_integer(resolved: &ResolvedSeries<Histogram>, value: u64, _: &RefusalCounters) {
-    resolved.metric.record(match resolved.conversion.scale {
+fn record_integer<const IS_TRACED: bool>(
+    resolved: &ResolvedSeries<Histogram>,
+    value: u64,
+    _: &RefusalCounters,
+) {
+    let recorded = match resolved.conversion.scale {
         1.0 => value,
         scale => value.saturating_mul(scale as u64),
-    });
+    };
+    observe::<IS_TRACED>(&resolved.metric, recorded);
 }
 
-fn record_float(resolved: &ResolvedSeries<Histogram>, value: f64, refused: &RefusalCounters) {
+fn record_float<const IS_TRACED: bool>(
+    resolved: &ResolvedSeries<Histogram>,
+    value: f64,
+    refused: &RefusalCounters,
+) {
     match resolved.conversion.to_integer(value) {
-        Some(recorded) => resolved.metric.record(recorded),
+        Some(recorded) => observe::<IS_TRACED>(&resolved.metric, recorded),
         None => refused.value.inc(),
+    }
+}
+
+/// Records `value`, with an exemplar if `IS_TRACED` is set and there is a current trace.
+#[inline(always)]
+fn observe<const IS_TRACED: bool>(histogram: &Histogram, value: u64) {
+    if IS_TRACED && let Some((trace_id, span_id)) = current_trace() {
+        histogram.record_with_exemplar(value, trace_id, span_id);
+    } else {
+        histogram.record(value);
     }
 }
 
@@ -388,16 +411,30 @@ impl Instruments {
     }
 }
 
-/// Implements the methods for synchronous instruments. Each row gives the method, the API's handle
-/// and builder types, the metric type, the `Record` implementation, the fallback `Conversion` and,
-/// for a histogram, the builder's field with the bounds.
+/// Implements the methods for synchronous counters and gauges. Each row gives the method, the API's
+/// handle type, the metric type and the `Record` implementation.
 macro_rules! instruments {
-    ($($name:ident: $handle:ident<$number:ty>, $builder:ident, $metric:ident, $record:expr, $conversion:ident $(, $bounds:ident)?;)*) => { $(
-        fn $name(&self, builder: $builder<'_, api::$handle<$number>>) -> api::$handle<$number> {
-            let $builder { name, description, unit, $($bounds,)? .. } = builder;
-            let bounds = None$(.or($bounds))?;
+    ($($name:ident: $handle:ident<$number:ty>, $metric:ident, $record:expr;)*) => { $(
+        fn $name(&self, builder: InstrumentBuilder<'_, api::$handle<$number>>) -> api::$handle<$number> {
+            let InstrumentBuilder { name, description, unit, .. } = builder;
+            let fallback = Conversion::INTEGERS;
+            api::$handle::new(self.instrument::<$metric, _>(name, description, unit, None, $record, fallback))
+        }
+    )* };
+}
+
+/// Implements the methods for histograms. Each row gives the method, the type of value, the
+/// recording function and the fallback `Conversion`.
+macro_rules! histograms {
+    ($($name:ident: $number:ty, $record:ident, $conversion:ident;)*) => { $(
+        fn $name(&self, builder: HistogramBuilder<'_, api::Histogram<$number>>) -> api::Histogram<$number> {
+            let HistogramBuilder { name, description: help, unit, boundaries: bounds, .. } = builder;
             let fallback = Conversion::$conversion;
-            api::$handle::new(self.instrument::<$metric, _>(name, description, unit, bounds, $record, fallback))
+            if has_trace_source() {
+                api::Histogram::new(self.instrument::<Histogram, _>(name, help, unit, bounds, $record::<true>, fallback))
+            } else {
+                api::Histogram::new(self.instrument::<Histogram, _>(name, help, unit, bounds, $record::<false>, fallback))
+            }
         }
     )* };
 }
@@ -422,15 +459,18 @@ macro_rules! observable {
 
 impl InstrumentProvider for Instruments {
     instruments! {
-        u64_counter: Counter<u64>, InstrumentBuilder, Counter, add, INTEGERS;
-        f64_counter: Counter<f64>, InstrumentBuilder, FloatCounter, AddFloat, INTEGERS;
-        i64_up_down_counter: UpDownCounter<i64>, InstrumentBuilder, UpDownCounter, add_signed, INTEGERS;
-        f64_up_down_counter: UpDownCounter<f64>, InstrumentBuilder, Gauge, AddFloat, INTEGERS;
-        u64_gauge: Gauge<u64>, InstrumentBuilder, Gauge, set!(u64), INTEGERS;
-        i64_gauge: Gauge<i64>, InstrumentBuilder, Gauge, set!(i64), INTEGERS;
-        f64_gauge: Gauge<f64>, InstrumentBuilder, Gauge, set!(f64), INTEGERS;
-        u64_histogram: Histogram<u64>, HistogramBuilder, Histogram, record_integer, INTEGERS, boundaries;
-        f64_histogram: Histogram<f64>, HistogramBuilder, Histogram, record_float, BILLIONTHS, boundaries;
+        u64_counter: Counter<u64>, Counter, add;
+        f64_counter: Counter<f64>, FloatCounter, AddFloat;
+        i64_up_down_counter: UpDownCounter<i64>, UpDownCounter, add_signed;
+        f64_up_down_counter: UpDownCounter<f64>, Gauge, AddFloat;
+        u64_gauge: Gauge<u64>, Gauge, set!(u64);
+        i64_gauge: Gauge<i64>, Gauge, set!(i64);
+        f64_gauge: Gauge<f64>, Gauge, set!(f64);
+    }
+
+    histograms! {
+        u64_histogram: u64, record_integer, INTEGERS;
+        f64_histogram: f64, record_float, BILLIONTHS;
     }
 
     observable! {

@@ -1,5 +1,44 @@
-//! Parses trace and span IDs from a request's header or a span's fields. The IDs are used in
-//! exemplars, which link a histogram bucket to a trace.
+//! Gets trace and span IDs from the application, a request's header or a span's fields. The IDs are
+//! used in exemplars, which link a histogram bucket to a trace.
+
+use tachometer_engine::Error;
+use tachometer_engine::adapter::{TraceIds, set_trace_source};
+
+/// Makes histograms of other libraries' APIs record [exemplars](tachometer_engine::Exemplar), with
+/// the trace that `current` returns. A trace that is not sampled gives no exemplar.
+///
+/// The setting applies to the whole process: to the adapters for `metrics` and OpenTelemetry, and
+/// to the packages that replace the `prometheus` crate. It does not affect summaries, the values
+/// that a `LocalHistogram` buffers, or tachometer's own handles.
+///
+/// `current` is called on the recording thread for each value, so it should be fast and must not
+/// panic. Recording takes no lock and does not allocate unless `current` does.
+///
+/// This example reads OpenTelemetry's current span. It also finds the current span of `tracing`,
+/// because `tracing-opentelemetry` activates the context of each span that is entered.
+///
+/// ```
+/// use opentelemetry::{Context, trace::TraceContextExt as _};
+/// use tachometer::facade::{TraceContext, exemplars_from};
+/// exemplars_from(|| {
+///     Context::map_current(|context| {
+///         let span = context.span();
+///         let ids = Some(span.span_context()).filter(|ids| ids.is_sampled())?;
+///         TraceContext::new(ids.trace_id().to_bytes(), ids.span_id().to_bytes())
+///     })
+/// })?;
+/// # Ok::<(), tachometer::Error>(())
+/// ```
+///
+/// # Errors
+/// Returns an error if it was called before, if one of the two adapters already has a histogram, or
+/// if an engine already includes a histogram of the `prometheus` packages. Call it at the start of
+/// `main`.
+pub fn exemplars_from(
+    current: impl Fn() -> Option<TraceContext> + Send + Sync + 'static,
+) -> Result<(), Error> {
+    set_trace_source(Box::new(move || current()?.exemplar()))
+}
 
 /// The trace ID and span ID of an [exemplar](tachometer_engine::Exemplar). A valid ID is not all
 /// zeros.
@@ -55,7 +94,7 @@ impl TraceContext {
     }
 
     /// Returns the trace ID and the span ID for an exemplar, if the trace is sampled.
-    pub(crate) fn exemplar(self) -> Option<([u8; 16], [u8; 8])> {
+    pub(crate) fn exemplar(self) -> Option<TraceIds> {
         self.sampled.then_some((self.trace_id, self.span_id))
     }
 }

@@ -5,11 +5,15 @@
 //!   lease can be revoked, so that a [`Sweep`] can reclaim the slot once the series is
 //!   [idle](IdleState).
 //! - [`Summaries`] records summaries.
+//! - [`current_trace`] returns the IDs for an exemplar.
 //! - [`attached`] keeps an adapter's state in a registry, so that installing the adapter twice
 //!   finds the same series.
 
 pub use crate::aggregate::losses::ADAPTER_REFUSALS;
 pub use crate::record::builder::register_slot;
+pub use crate::record::current_trace::{
+    TraceIds, current_trace, has_trace_source, set_trace_source,
+};
 pub use crate::record::family::lookup::record_duration_with_exemplar;
 pub use crate::record::lease::{Lease, LeasedBuckets};
 pub use crate::record::operations::started_at;

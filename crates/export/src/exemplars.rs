@@ -2,6 +2,7 @@
 
 use crate::escape::hex;
 use tachometer_engine::Exemplar;
+use tachometer_engine::columns::FamilyLayout;
 
 /// The name of an exemplar's trace ID label. This label and [`SPAN_ID`], including their values,
 /// take 63 of the 128 characters that OpenMetrics allows for the labels of an exemplar.
@@ -9,18 +10,21 @@ pub(crate) const TRACE_ID: &str = "trace_id";
 /// The name of an exemplar's span ID label.
 pub(crate) const SPAN_ID: &str = "span_id";
 
-/// Returns the latest exemplar whose value is in `(bounds[index - 1], bounds[index]]`. An `index`
-/// past the last bound selects the `+Inf` bucket.
+/// Returns the latest exemplar in the bucket of `family` at `index`. An `index` past the last bound
+/// selects the `+Inf` bucket.
 pub(crate) fn latest_in_bucket<'a>(
     exemplars: &'a [Exemplar],
-    bounds: &[u64],
+    family: &FamilyLayout,
     index: usize,
 ) -> Option<&'a Exemplar> {
     // Exemplars are sorted by value.
-    let count_up_to = |bound: u64| exemplars.partition_point(|exemplar| exemplar.value <= bound);
-    let start = if index == 0 { 0 } else { count_up_to(bounds[index - 1]) };
-    let end = bounds.get(index).map_or(exemplars.len(), |&bound| count_up_to(bound));
-    exemplars[start..end].iter().max_by_key(|exemplar| (exemplar.unix_time, exemplar.value))
+    let count_up_to = |bucket| {
+        exemplars.partition_point(|exemplar| !family.is_above_bucket(exemplar.value, bucket))
+    };
+    let start = index.checked_sub(1).map_or(0, count_up_to);
+    exemplars[start..count_up_to(index)]
+        .iter()
+        .max_by_key(|exemplar| (exemplar.unix_time, exemplar.value))
 }
 
 /// Returns the trace ID and the span ID in hexadecimal.

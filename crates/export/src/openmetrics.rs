@@ -147,11 +147,10 @@ impl Encoder for OpenMetricsEncoder {
             if let Number::Bucket(index, bucket) = number
                 && let Some(exemplars) = &snapshot.columns().exemplars[index]
                 && let Some(family) = self.histogram_families[index]
+                && let Some(exemplar) =
+                    latest_in_bucket(exemplars, &layout.families[family], bucket)
             {
-                let bounds = &layout.families[family].bounds;
-                if let Some(exemplar) = latest_in_bucket(exemplars, bounds, bucket) {
-                    write_exemplar(out, exemplar, snapshot.columns().histograms[index].unit());
-                }
+                write_exemplar(out, exemplar, snapshot.columns().histograms[index].unit());
             }
         })?;
         if let Some(Header { name, kind }) = &self.rejected_header {

@@ -215,7 +215,27 @@ pub struct FamilyLayout {
 impl FamilyLayout {
     /// Returns the index of the exported bucket that contains `value`, in the recorded unit.
     pub fn bucket_of(&self, value: u64) -> usize {
-        self.bounds.partition_point(|bound| *bound < value)
+        match self.to_float(value) {
+            Some(value) => self.definition.bounds().partition_point(|bound| *bound < value),
+            None => self.bounds.partition_point(|bound| *bound < value),
+        }
+    }
+
+    /// Returns whether `value`, in the recorded unit, is above the exported bucket at `index`.
+    #[inline]
+    pub fn is_above_bucket(&self, value: u64, index: usize) -> bool {
+        match self.to_float(value) {
+            Some(value) => self.definition.bounds().get(index).is_some_and(|bound| *bound < value),
+            None => self.bounds.get(index).is_some_and(|bound| *bound < value),
+        }
+    }
+
+    /// Converts a float histogram's `value` to the exported unit. Its bounds must be compared in
+    /// that unit, because they can be negative or finer than the recorded unit.
+    #[inline]
+    fn to_float(&self, value: u64) -> Option<f64> {
+        let Definition { kind, unit, .. } = &*self.definition;
+        (*kind == Kind::FloatHistogram).then(|| value as f64 / unit.divisor() as f64)
     }
 
     /// Returns the series that has exactly `labels`.

@@ -18,8 +18,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_engine::adapter::{
-    ExpiryAction, IdleState, Lease, LeasedBuckets, SlotGuard, SweepContext,
+    ExpiryAction, IdleState, Lease, LeasedBuckets, SlotGuard, SweepContext, current_trace,
+    has_trace_source,
 };
+use tachometer_engine::columns::is_histogram;
 use tachometer_engine::{Counter, FloatHistogram, Histogram, Kind};
 use tachometer_support::sync::ForkLock;
 
@@ -33,12 +35,30 @@ pub(super) struct Handle<M> {
     buckets: Option<Box<LeasedBuckets>>,
     /// How a histogram converts its values to integers.
     conversion: Conversion,
+    plain_values: PlainValues,
     /// The largest value that was passed to a counter's `absolute`.
     max_absolute: AtomicU64,
     registrar: Arc<Registrar>,
     pub(super) key: AnyKey,
     registration: ForkLock<Registration>,
     metric: PhantomData<fn() -> M>,
+}
+
+/// The operands of the range check with which a histogram's update begins. If the histogram takes
+/// exemplars, they are NaN. Every value then fails the check, so other histograms need no test.
+#[derive(Clone, Copy)]
+struct PlainValues {
+    /// For a [`Histogram`].
+    conversion: Conversion,
+    /// For a [`FloatHistogram`]: the largest absolute value.
+    max: f64,
+}
+
+impl PlainValues {
+    const NONE: PlainValues = PlainValues {
+        conversion: Conversion { scale: f64::NAN, ..Conversion::INTEGERS },
+        max: f64::NAN,
+    };
 }
 
 #[derive(Debug)]
@@ -75,6 +95,11 @@ impl<M: NativeMetric> Handle<M> {
             buckets: (M::KIND == Kind::FloatHistogram)
                 .then(|| Box::new(LeasedBuckets::new(&resolved.metric))),
             conversion: resolved.conversion,
+            plain_values: if is_histogram(M::KIND) && has_trace_source() {
+                PlainValues::NONE
+            } else {
+                PlainValues { conversion: resolved.conversion, max: f64::MAX }
+            },
             max_absolute: AtomicU64::new(0),
             registrar,
             key,
@@ -193,31 +218,62 @@ impl Handle<Counter> {
 impl Handle<Histogram> {
     #[inline(always)]
     pub(super) fn record_n(&self, value: f64, n: u64) {
-        let recorded = self.conversion.to_integer_fast(value);
-        if !recorded.is_some_and(|recorded| self.lease.record_fast(recorded, n)) {
-            self.record_slow(value, n);
+        match self.plain_values.conversion.to_integer_fast(value) {
+            Some(recorded) => self.record_integer(recorded, n),
+            None => self.record_special(value, n),
+        }
+    }
+
+    #[inline(always)]
+    fn record_integer(&self, recorded: u64, n: u64) {
+        if !self.lease.record_fast(recorded, n) {
+            self.record_slow(recorded, n);
         }
     }
 
     #[cold]
     #[inline(never)]
-    fn record_slow(&self, value: f64, n: u64) {
-        match self.conversion.to_integer(value) {
-            Some(recorded) => self.record_or_restore(|| self.lease.record(recorded, n)),
-            None => self.registrar.refused.value.add(n),
+    fn record_slow(&self, recorded: u64, n: u64) {
+        self.record_or_restore(|| self.lease.record(recorded, n));
+    }
+
+    /// Records a value that is very large or invalid, or that may have an exemplar.
+    #[cold]
+    #[inline(never)]
+    fn record_special(&self, value: f64, n: u64) {
+        let Some(recorded) = self.conversion.to_integer(value) else {
+            return self.registrar.refused.value.add(n);
+        };
+        match current_trace() {
+            Some(ids) => self.record_or_restore(|| self.lease.record_traced(recorded, n, ids)),
+            None => self.record_integer(recorded, n),
         }
     }
 }
 
 impl Handle<FloatHistogram> {
     pub(super) fn record_n(&self, value: f64, n: u64) {
-        if value.is_finite()
+        if value.abs() <= self.plain_values.max
             && let Some(buckets) = &self.buckets
         {
             self.record_or_restore(|| buckets.record(&self.lease, value, n));
         } else {
-            self.registrar.refused.value.add(n);
+            self.record_special(value, n);
         }
+    }
+
+    /// Records a value that is invalid, or that may have an exemplar.
+    #[cold]
+    #[inline(never)]
+    fn record_special(&self, value: f64, n: u64) {
+        let Some(buckets) = self.buckets.as_ref().filter(|_| value.is_finite()) else {
+            return self.registrar.refused.value.add(n);
+        };
+        let trace = current_trace();
+        self.record_or_restore(|| match trace {
+            Some(ids) => buckets.record_traced(&self.lease, value, n, ids),
+            None => buckets.record(&self.lease, value, n),
+        });
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod allocations;
 mod bodies;
+mod exemplars;
 mod grpc;
 mod metrics;
 mod metrics_compat;

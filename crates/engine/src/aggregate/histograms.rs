@@ -202,15 +202,10 @@ fn read_changed(
             increases.push(index, next, last);
         }
         let histogram = next.map_or_else(|| last.clone(), |next| spare_rows.histogram(next));
-        let (version, exemplars) = match first_cell {
-            // A float histogram has no version of its own. Use the number of cuts (consistent reads
-            // of all threads) so far.
-            Some(_) => (cutter.cuts(), None),
-            None => {
-                let exemplars = cutter.exemplars(hdr_slot, now, |value| family.bucket_of(value));
-                (cutter.version(hdr_slot), exemplars)
-            }
-        };
+        // A float histogram has no version of its own. Use the number of cuts (consistent reads of
+        // all threads) so far.
+        let version = if first_cell.is_some() { cutter.cuts() } else { cutter.version(hdr_slot) };
+        let exemplars = cutter.exemplars(hdr_slot, now, |value| family.bucket_of(value));
         columns.set(index, HistogramRow { histogram, version, extremes, exemplars });
     }
 }

@@ -3,6 +3,7 @@
 //! Reclaiming a slot takes two steps with a cut between them. A cut collects the updates of all
 //! threads for a snapshot. [`tachometer_kernel::lease`] explains why no update is lost.
 
+use super::current_trace::TraceIds;
 use super::float::bounds::Bounds;
 use super::float::cells::BucketCells;
 use super::gauge::GaugeRef;
@@ -10,7 +11,7 @@ use crate::registry::SlotGuard;
 use std::marker::PhantomData;
 use std::sync::atomic::{AtomicU32, Ordering};
 use tachometer_kernel::lease;
-use tachometer_kernel::record::{Access, FastAccess, Update, try_add_leased};
+use tachometer_kernel::record::{Access, FastAccess, TracedValue, Update, try_add_leased};
 use tachometer_kernel::slots::SINK;
 use tachometer_model::definition::DefinitionExt as _;
 
@@ -68,6 +69,20 @@ impl Lease {
         self.apply(|slot| Update::Record { slot, value, n })
     }
 
+    /// Like [`Lease::record`], but also keeps `value` as an exemplar.
+    pub fn record_traced(&self, value: u64, n: u64, (trace_id, span_id): TraceIds) -> bool {
+        let access = Access::enter();
+        let Some(slot) = self.0.claim() else { return false };
+        if n > 0 {
+            let traced = TracedValue::new(value, trace_id, span_id);
+            access.apply(Update::Traced { slot, traced });
+        }
+        if n > 1 {
+            access.apply(Update::Record { slot, value, n: n - 1 });
+        }
+        true
+    }
+
     /// Returns the slot as a gauge. Use this only with a lease that is never revoked.
     #[inline(always)]
     pub fn gauge(&self) -> GaugeRef<'_> {
@@ -120,11 +135,24 @@ impl LeasedBuckets {
 
     /// Records `value` `n` times. Returns `false` without an effect if `lease` has ended.
     pub fn record(&self, lease: &Lease, value: f64, n: u64) -> bool {
+        self.apply(lease, |cells| cells.updates(self.bounds, value, n).filter(move |_| n > 0))
+    }
+
+    /// Like [`LeasedBuckets::record`], but also keeps `value` as an exemplar.
+    pub fn record_traced(&self, lease: &Lease, value: f64, n: u64, ids: TraceIds) -> bool {
+        self.apply(lease, |cells| cells.traced_updates(self.bounds, value, n, ids))
+    }
+
+    #[inline(always)]
+    fn apply<I: Iterator<Item = Update>>(
+        &self,
+        lease: &Lease,
+        updates: impl FnOnce(BucketCells) -> I,
+    ) -> bool {
         let access = Access::enter();
         let Some(slot) = lease.0.claim() else { return false };
         let hdr_slot = self.hdr_slot.load(Ordering::Relaxed);
-        let cells = BucketCells { slot, hdr_slot, scale: self.scale };
-        for update in cells.updates(self.bounds, value, n).filter(|_| n > 0) {
+        for update in updates(BucketCells { slot, hdr_slot, scale: self.scale }) {
             access.apply(update);
         }
         true

@@ -13,6 +13,7 @@
 pub(crate) mod builder;
 pub(crate) mod bundle;
 pub(crate) mod counter;
+pub(crate) mod current_trace;
 pub(crate) mod family;
 pub(crate) mod float;
 pub(crate) mod gauge;

@@ -9,6 +9,7 @@
 use super::local_buckets::LocalHdrBuckets;
 use super::metric::MetricState;
 use super::series::{NO_SLOT, Series, UNSHARDED};
+use crate::record::current_trace::current_trace;
 use crate::record::float::cells::BucketCells;
 use crate::record::gauge;
 use crate::registry::allocation::NO_HDR_SLOT;
@@ -35,14 +36,15 @@ pub struct Handle {
     /// any thread updates a shard.
     route: AtomicU32,
     /// A copy of the slot of a histogram's HDR buckets, or [`NO_HDR_SLOT`] if that slot is not
-    /// known yet. Accesses use release and acquire ordering, as they do for `Series::hdr_slot`.
+    /// known yet or the series takes exemplars. Accesses use release and acquire ordering, as they
+    /// do for `Series::hdr_slot`.
     hdr_slot: AtomicU32,
 }
 
 impl From<Arc<Series>> for Handle {
     #[inline(always)]
     fn from(series: Arc<Series>) -> Handle {
-        let (route, hdr_slot) = (series.route(), series.hdr_slot.load(Ordering::Acquire));
+        let (route, hdr_slot) = (series.route(), series.hdr_route.load(Ordering::Acquire));
         Handle { series, route: route.into(), hdr_slot: hdr_slot.into() }
     }
 }
@@ -239,15 +241,45 @@ impl HistogramHandle {
     /// Adds a value.
     #[inline(always)]
     pub fn observe(&self, value: f64) {
-        if !self.cells(self.handle.cached_route()).try_observe(&self.metric().bounds, value) {
-            self.observe_slowly(value);
+        let hdr_slot = self.handle.hdr_slot.load(Ordering::Acquire);
+        if hdr_slot == NO_HDR_SLOT && self.metric().is_included.load(Ordering::Relaxed) {
+            return self.observe_without_hdr_route(value);
+        }
+        self.observe_with(hdr_slot, value);
+    }
+
+    #[inline(always)]
+    fn observe_with(&self, hdr_slot: u32, value: f64) {
+        let cells = self.cells(self.handle.cached_route(), hdr_slot);
+        if !cells.try_observe(&self.metric().bounds, value) {
+            self.observe_slowly(hdr_slot, value);
         }
     }
 
     #[inline(never)]
-    fn observe_slowly(&self, value: f64) {
-        let cells = self.cells(self.handle.first_slot());
+    fn observe_slowly(&self, hdr_slot: u32, value: f64) {
+        let cells = self.cells(self.handle.first_slot(), hdr_slot);
         self.handle.apply(cells.updates(&self.metric().bounds, value, 1));
+    }
+
+    /// Adds a value through a handle that is older than the series' HDR buckets, or whose series
+    /// takes exemplars. Such a series gives its handles no HDR slot, so that all of its values
+    /// come here and other series need no check.
+    #[cold]
+    #[inline(never)]
+    fn observe_without_hdr_route(&self, value: f64) {
+        let hdr_slot = self.handle.series.hdr_slot.load(Ordering::Acquire);
+        if hdr_slot != NO_HDR_SLOT {
+            // Relaxed: the load above has acquired the store.
+            if self.handle.series.hdr_route.load(Ordering::Relaxed) == hdr_slot {
+                self.handle.hdr_slot.store(hdr_slot, Ordering::Release);
+            } else if let Some(ids) = current_trace() {
+                let cells = self.cells(self.handle.first_slot(), hdr_slot);
+                let updates = cells.traced_updates(&self.metric().bounds, value, 1, ids);
+                return self.handle.apply(updates);
+            }
+        }
+        self.observe_with(hdr_slot, value);
     }
 
     /// Adds values that were counted elsewhere, as one update. `counts` has one entry for each
@@ -258,7 +290,7 @@ impl HistogramHandle {
         counts: impl Iterator<Item = u64> + Clone,
         hdr_buckets: &LocalHdrBuckets,
     ) {
-        let cells = self.cells(self.handle.first_slot());
+        let cells = self.handle.series.bucket_cells(self.handle.first_slot());
         // The first slot holds the sum, and the buckets follow it.
         let slots = cells.slot + 1..cells.slot + self.metric().value_type.slot_count() as u32;
         let non_empty = slots.zip(counts).filter(|(_, n)| *n != 0);
@@ -270,22 +302,8 @@ impl HistogramHandle {
 
     /// Returns the storage that an update writes to, given the series' first slot or its route.
     #[inline(always)]
-    fn cells(&self, slot: u32) -> BucketCells {
-        let mut hdr_slot = self.handle.hdr_slot.load(Ordering::Acquire);
-        if hdr_slot == NO_HDR_SLOT && self.metric().is_included.load(Ordering::Relaxed) {
-            hdr_slot = self.reload_hdr_slot();
-        }
+    fn cells(&self, slot: u32, hdr_slot: u32) -> BucketCells {
         BucketCells { slot, hdr_slot, scale: self.metric().scale }
-    }
-
-    #[cold]
-    fn reload_hdr_slot(&self) -> u32 {
-        let hdr_slot = self.handle.series.hdr_slot.load(Ordering::Acquire);
-        // Skip a redundant store, which would make threads contend for the handle's cache line.
-        if hdr_slot != NO_HDR_SLOT {
-            self.handle.hdr_slot.store(hdr_slot, Ordering::Release);
-        }
-        hdr_slot
     }
 }
 

@@ -12,6 +12,7 @@ use super::metric::{Metric, Type};
 use super::series::{HDR_PRECISION, Series};
 use crate::external::{CollectedFamily, CollectedValue, Publisher};
 use crate::limits::MAX_HELP_BYTES;
+use crate::record::current_trace::has_trace_source;
 use crate::registry::allocation::{NO_HDR_SLOT, allocate_hdr_slot};
 use crate::registry::borrowed_slots::{BorrowedSlots, RefusedSeries, StandaloneSeries as _};
 use crate::registry::collectors::add_named_collector;
@@ -138,10 +139,12 @@ impl InclusionState {
         let lend_slots = |slots: &mut Slots| {
             let is_histogram = matches!(series.value_type(), Type::Histogram(_));
             if is_histogram && series.hdr_slot.load(Ordering::Relaxed) == NO_HDR_SLOT {
-                // Release: pairs with the acquire load through which an update reads the slot.
-                series
-                    .hdr_slot
-                    .store(allocate_hdr_slot(slots, &self.definition), Ordering::Release);
+                let hdr_slot = allocate_hdr_slot(slots, &self.definition);
+                // Release: pairs with the acquire loads through which an update reads the slot.
+                if !has_trace_source() {
+                    series.hdr_route.store(hdr_slot, Ordering::Release);
+                }
+                series.hdr_slot.store(hdr_slot, Ordering::Release);
             }
             BorrowedSlots::new(series.clone(), &self.refused)
         };

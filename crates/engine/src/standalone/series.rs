@@ -63,6 +63,9 @@ pub struct Series {
     /// The slot of a histogram's HDR buckets, allocated when the series is first included in a
     /// registry. It is stored with release ordering once the slot is ready for updates.
     pub(super) hdr_slot: AtomicU32,
+    /// What handles copy: `hdr_slot`, unless the series takes exemplars. It is stored with release
+    /// ordering, before `hdr_slot`.
+    pub(super) hdr_route: AtomicU32,
     /// See [`next_creation_number`].
     pub(super) creation_number: u64,
     /// The hash of `key`.
@@ -169,6 +172,7 @@ impl Series {
             slot,
             recent_updates: AtomicU32::new(0),
             hdr_slot: AtomicU32::new(NO_HDR_SLOT),
+            hdr_route: AtomicU32::new(NO_HDR_SLOT),
             creation_number: next_creation_number(),
             hash: hash_of(values),
             key: key_of(values),

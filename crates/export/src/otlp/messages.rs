@@ -51,6 +51,7 @@ pub(super) mod field {
     pub const MAX: u32 = 13;
     pub const EXPLICIT_COUNTS: u32 = 6;
     pub const EXPLICIT_BOUNDS: u32 = 7;
+    pub const EXPLICIT_EXEMPLARS: u32 = 8;
     pub const EXPLICIT_ATTRIBUTES: u32 = 9;
     pub const EXPLICIT_MIN: u32 = 11;
     pub const EXPLICIT_MAX: u32 = 12;
@@ -166,8 +167,15 @@ pub(super) fn write_exponential_buckets(
     }
 }
 
-pub(super) fn write_exemplar(out: &mut Vec<u8>, time_ns: u64, value: Number, exemplar: &Exemplar) {
-    out.message(field::EXEMPLARS, |out| {
+/// Writes an `Exemplar` as field `number` of a point.
+pub(super) fn write_exemplar(
+    out: &mut Vec<u8>,
+    number: u32,
+    time_ns: u64,
+    value: Number,
+    exemplar: &Exemplar,
+) {
+    out.message(number, |out| {
         out.fixed64(field::EXEMPLAR_TIME, time_ns);
         match value {
             Number::Int(value) => out.fixed64(field::EXEMPLAR_AS_INT, value as u64),

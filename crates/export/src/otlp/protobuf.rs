@@ -197,19 +197,19 @@ impl Format for Protobuf {
             out.fixed64(field::TIME, point.time_ns);
             out.fixed64(field::COUNT, point.count);
             out.double(field::HISTOGRAM_SUM, point.sum);
-            let (min_field, max_field) = match point.buckets {
+            let (exemplar_field, min_field, max_field) = match point.buckets {
                 PointBuckets::Exponential(buckets) => {
                     write_exponential_buckets(out, buckets, &self.packed_counts);
-                    for (time_ns, value, exemplar) in point.exemplars().into_iter().flatten() {
-                        write_exemplar(out, time_ns, value, exemplar);
-                    }
-                    (field::MIN, field::MAX)
+                    (field::EXEMPLARS, field::MIN, field::MAX)
                 }
                 PointBuckets::Explicit(buckets) => {
                     write_explicit_buckets(out, buckets);
-                    (field::EXPLICIT_MIN, field::EXPLICIT_MAX)
+                    (field::EXPLICIT_EXEMPLARS, field::EXPLICIT_MIN, field::EXPLICIT_MAX)
                 }
             };
+            for (time_ns, value, exemplar) in point.exemplars().into_iter().flatten() {
+                write_exemplar(out, exemplar_field, time_ns, value, exemplar);
+            }
             if let Some((min, max)) = point.extremes {
                 out.double(min_field, min);
                 out.double(max_field, max);

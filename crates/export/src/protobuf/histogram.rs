@@ -60,7 +60,7 @@ impl Writer {
             // The `+Inf` bucket equals the count, so it is written only if it has an exemplar.
             let buckets = counts.chain([(&f64::INFINITY, &count)]);
             for (index, (&bound, &count)) in buckets.enumerate() {
-                let exemplar = latest_in_bucket(exemplars, &family.bounds, index);
+                let exemplar = latest_in_bucket(exemplars, family, index);
                 if bound.is_finite() || exemplar.is_some() {
                     // A `Bucket` has a count (1), an upper bound (2) and an exemplar (3).
                     body.message(BUCKET, |out| {

@@ -182,10 +182,8 @@ impl Request {
         let values = &columns.histograms[item.value_index];
         let count = values.count();
         let cumulative = columns.cumulative(item.value_index).iter().take(bounds);
-        // The bounds in the recorded unit, which is also the unit of the exemplars' values.
-        let recorded_bounds = item.family.map(|family| &*columns.layout.families[family].bounds);
-        let recorded_bounds = recorded_bounds.unwrap_or_default();
-        let bucket_of = |value: u64| recorded_bounds.partition_point(|&bound| bound < value);
+        let family = item.family.map(|family| &columns.layout.families[family]);
+        let bucket_of = |value: u64| family.map_or(0, |family| family.bucket_of(value));
 
         let mut series = item.first_series;
         for (bucket, &cumulative_count) in cumulative.chain([&count]).enumerate() {

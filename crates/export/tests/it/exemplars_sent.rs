@@ -17,7 +17,7 @@ use test_support::protobuf;
 use test_support::protobuf::{Request, Series};
 
 const SECOND: Duration = Duration::from_secs(1);
-const FEATURE_FLAG: &str = "--enable-feature=native-histograms,exemplar-storage";
+pub(crate) const FEATURE_FLAG: &str = "--enable-feature=native-histograms,exemplar-storage";
 
 /// Returns a trace ID and a span ID that are derived from `value`.
 fn ids(value: u64) -> ([u8; 16], [u8; 8]) {
@@ -30,7 +30,7 @@ fn record(histogram: &Histogram, value: u64) {
     histogram.record_with_exemplar(value, trace, span);
 }
 
-fn hex(bytes: &[u8]) -> String {
+pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
@@ -112,7 +112,7 @@ fn protobuf_has_exemplars_in_buckets_and_in_the_native_histogram() {
     assert_eq!(wait.classic_exemplars[1].1.time, 1_700_000_002_250_000_001);
 }
 
-fn decode_request(version: RemoteWriteVersion, message: &[u8]) -> Request {
+pub(crate) fn decode_request(version: RemoteWriteVersion, message: &[u8]) -> Request {
     match version {
         V1 => protobuf::request_v1(message).unwrap(),
         V2 => protobuf::request_v2(message).unwrap(),
@@ -301,7 +301,7 @@ fn contains_exemplar(body: &str, exemplar: &Exemplar, delay_ms: u64) -> bool {
     (value - seconds).abs() <= 1e-12 * seconds && (time - expected).abs() < 0.000_6
 }
 
-fn now() -> Duration {
+pub(crate) fn now() -> Duration {
     SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap()
 }
 
@@ -329,7 +329,7 @@ fn prometheus_scrapes_exemplars_from_protobuf() {
     prometheus.wait_for("sum(histogram_count(wait_seconds))", 4.0);
 }
 
-fn post<'a>(address: SocketAddr, bodies: impl Iterator<Item = &'a [u8]>) {
+pub(crate) fn post<'a>(address: SocketAddr, bodies: impl Iterator<Item = &'a [u8]>) {
     for body in bodies {
         let mut client = Client::connect(address);
         let headers = V1.headers().map(|(name, value)| format!("{name}: {value}\r\n"));
@@ -391,9 +391,8 @@ fn prometheus_accepts_every_exemplar_by_remote_write() {
         assert_eq!(body.matches("span_id").count(), expected.len(), "{body}");
     }
     // No exemplar was rejected as out of order or as a duplicate: both runs stored all five.
+    prometheus.assert_rejected_no_exemplar();
     let metrics = Client::connect(address).get_until_close("/metrics").body;
-    let no_rejections = "prometheus_tsdb_exemplar_out_of_order_exemplars_total 0\n";
-    assert!(metrics.contains(no_rejections), "{metrics}");
     assert!(
         metrics.contains("prometheus_tsdb_exemplar_exemplars_appended_total 10\n"),
         "{metrics}"

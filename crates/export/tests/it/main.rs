@@ -5,6 +5,7 @@ mod csv;
 mod encoding_allocations;
 mod exemplars_sent;
 mod filtered;
+mod float_exemplars;
 mod floats;
 mod golden;
 mod graphite;

@@ -88,4 +88,5 @@ fn prometheus_stores_values_and_exemplars() {
     let body = wait_for_exemplars(&prometheus, "latency_seconds_bucket", &[newest]);
     assert_eq!(body.matches("trace_id").count(), values.len() + 1, "{body}");
     assert_eq!(prometheus.query("min_over_time(up[1m])"), Some(1.0), "every scrape must succeed");
+    prometheus.assert_rejected_no_exemplar();
 }

@@ -121,7 +121,7 @@ impl Snapshot {
         let extremes =
             is_histogram(definition.kind).then(|| self.columns.extremes[series.value_index]);
         let exemplars = match definition.kind {
-            Kind::Histogram => {
+            Kind::Histogram | Kind::FloatHistogram => {
                 self.columns.exemplars[series.value_index].as_deref().unwrap_or_default()
             }
             _ => &[],

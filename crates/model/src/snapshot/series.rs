@@ -38,6 +38,8 @@ impl<'a> SeriesView<'a> {
 
     /// Returns the latest exemplars of a histogram in ascending order of value, at most one per
     /// power of two. An exemplar remains until another replaces it or the series is removed.
+    ///
+    /// Values are in the histogram's [unit](HistogramSnapshot::unit), even for a float histogram.
     pub fn exemplars(&self) -> &'a [Exemplar] {
         self.exemplars
     }

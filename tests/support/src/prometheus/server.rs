@@ -100,6 +100,23 @@ impl Prometheus {
         query(self.address(), expression)
     }
 
+    /// Panics if the server has counted an exemplar as out of order, or has logged a warning or an
+    /// error about exemplars.
+    pub fn assert_rejected_no_exemplar(&self) {
+        let (_, metrics) = self.0.http_request("GET", "/metrics", "", b"");
+        for stage in
+            ["tsdb_exemplar_out_of_order_exemplars", "target_scrapes_exemplar_out_of_order"]
+        {
+            let name = format!("prometheus_{stage}_total ");
+            let count = metrics.lines().find_map(|line| line.strip_prefix(&name));
+            assert_eq!(count, Some("0"), "{name}");
+        }
+        let log = std::fs::read_to_string(self.0.folder.join("errors")).unwrap().to_lowercase();
+        for line in log.lines().filter(|line| line.contains("exemplar")) {
+            assert!(line.contains("level=info"), "{line}");
+        }
+    }
+
     /// Waits until a query returns `expected`.
     pub fn wait_for(&self, query: &str, expected: f64) {
         wait(|| match self.query(query) {

@@ -6,6 +6,7 @@
 mod api;
 mod differential;
 mod engine;
+mod exemplars;
 #[cfg(feature = "extras")]
 mod extras;
 #[cfg(feature = "protobuf")]

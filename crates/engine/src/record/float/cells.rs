@@ -5,11 +5,12 @@
 //!
 //! The series also has an HDR histogram of the same values, which gives accurate quantiles. One
 //! update writes both the cells and the HDR histogram, so a complete snapshot has each value in
-//! both or in neither.
+//! both or in neither. Exemplars are stored with the HDR histogram.
 
 use super::bounds::Bounds;
+use crate::record::current_trace::TraceIds;
 use crate::registry::allocation::NO_HDR_SLOT;
-use tachometer_kernel::record::{Update, try_observe, try_observe_with_hdr};
+use tachometer_kernel::record::{TracedValue, Update, try_observe, try_observe_with_hdr};
 
 /// Where a float histogram records.
 #[derive(Clone, Copy, Debug)]
@@ -49,6 +50,42 @@ impl BucketCells {
         let hdr =
             self.to_hdr_value(value).map(|value| Update::Record { slot: self.hdr_slot, value, n });
         [sum, bucket].into_iter().chain(hdr)
+    }
+
+    /// Like [`BucketCells::updates`], but also keeps `value` as an exemplar if
+    /// [possible](Self::to_exemplar_value).
+    pub(crate) fn traced_updates(
+        self,
+        bounds: &Bounds,
+        value: f64,
+        n: u64,
+        (trace_id, span_id): TraceIds,
+    ) -> impl Iterator<Item = Update> + Clone {
+        let exemplar = self.to_exemplar_value(bounds, value).filter(|_| n > 0).map(|value| {
+            let traced = TracedValue::new(value, trace_id, span_id);
+            Update::Traced { slot: self.hdr_slot, traced }
+        });
+        let others = self.updates(bounds, value, n).filter_map(move |update| match update {
+            // The exemplar's update records one of the values.
+            Update::Record { slot, value, n } if exemplar.is_some() => {
+                (n > 1).then_some(Update::Record { slot, value, n: n - 1 })
+            }
+            update => Some(update),
+        });
+        others.chain(exemplar)
+    }
+
+    /// Like [`BucketCells::to_hdr_value`], but rounds in the other direction if the nearest whole
+    /// number is beyond a bound. An exemplar is then exported with the bucket that counts it.
+    fn to_exemplar_value(self, bounds: &Bounds, value: f64) -> Option<u64> {
+        let nearest = self.to_hdr_value(value)?;
+        let exact = value * self.scale;
+        // Large floats are more than one apart.
+        let step = 1 + (nearest >> 52);
+        [nearest, nearest + step, nearest.saturating_sub(step)].into_iter().find(|&rounded| {
+            (rounded as f64 - exact).abs() <= exact / 512.0
+                && bounds.bucket(rounded as f64 / self.scale) == bounds.bucket(value)
+        })
     }
 
     /// Converts `value` to the unit of the HDR histogram. Returns `None` if there is no HDR

@@ -138,11 +138,32 @@ impl FloatHistogram {
     #[inline(never)]
     pub fn record_n(&self, value: f64, n: u64) {
         if n > 0 {
-            self.route.apply(&self.guard, |guard| {
-                let (slot, hdr_slot) = (guard.slot() as u32, guard.hdr_slot());
-                BucketCells { slot, hdr_slot, scale: self.scale }.updates(self.bounds, value, n)
-            });
+            self.route.apply(&self.guard, |guard| self.cells(guard).updates(self.bounds, value, n));
         }
+    }
+
+    /// Records `value` and attaches its trace and span IDs as an [exemplar](crate::Exemplar); see
+    /// [`Histogram::record_with_exemplar`](crate::Histogram::record_with_exemplar).
+    ///
+    /// The exemplar is stored with the HDR buckets, and its value is rounded to their unit, within
+    /// its exported bucket. A value that they [cannot hold](crate::HistogramSnapshot), such as a
+    /// negative one, is recorded without an exemplar.
+    ///
+    /// ```
+    /// # let registry = tachometer::Registry::new();
+    /// let wait = registry.metric("wait_seconds", "Time in the queue.").float_histogram(&[0.1, 1.0])?;
+    /// wait.record_with_exemplar(0.25, *b"a trace, 16 byte", *b"8 a span");
+    /// # Ok::<(), tachometer::Error>(())
+    /// ```
+    pub fn record_with_exemplar(&self, value: f64, trace_id: [u8; 16], span_id: [u8; 8]) {
+        self.route.apply(&self.guard, |guard| {
+            self.cells(guard).traced_updates(self.bounds, value, 1, (trace_id, span_id))
+        });
+    }
+
+    #[inline(always)]
+    fn cells(&self, guard: &SlotGuard) -> BucketCells {
+        BucketCells { slot: guard.slot() as u32, hdr_slot: guard.hdr_slot(), scale: self.scale }
     }
 
     /// Records a duration in seconds.

@@ -1,0 +1,62 @@
+//! The application's function that returns the current trace, for histograms that are recorded
+//! through another library's API.
+//!
+//! Each such histogram asks [`has_trace_source`] once, before its first update, and chooses its
+//! recording path. An update therefore never checks whether the function is set. The first question
+//! makes the setting final, so all histograms get the same answer.
+
+use crate::Error;
+use once_cell::race::OnceBox;
+use std::cell::Cell;
+
+/// A trace ID and a span ID.
+pub type TraceIds = ([u8; 16], [u8; 8]);
+
+type Source = Box<dyn Fn() -> Option<TraceIds> + Send + Sync>;
+
+/// Holds `None` if a histogram asked before the function was set.
+static SOURCE: OnceBox<Option<Source>> = OnceBox::new();
+
+/// Sets the function that [`current_trace`] calls.
+///
+/// # Errors
+/// Returns an error if the setting is already final.
+pub fn set_trace_source(source: Source) -> Result<(), Error> {
+    SOURCE.set(Box::new(Some(source))).map_err(|_| {
+        let problem = if has_trace_source() {
+            "the function is already set"
+        } else {
+            "a histogram is already set up without exemplars"
+        };
+        let advice = "call it once, before the engine starts and before any histogram is recorded";
+        Error::InvalidSetting { setting: "exemplars_from", reason: format!("{problem}; {advice}") }
+    })
+}
+
+/// Returns whether the function is set, and makes the answer final.
+pub fn has_trace_source() -> bool {
+    SOURCE.get_or_init(|| Box::new(None)).is_some()
+}
+
+thread_local!(static IS_IN_SOURCE: Cell<bool> = const { Cell::new(false) });
+
+/// Returns the trace that the calling thread is working for. This runs the application's code, so
+/// do not call it inside an update.
+///
+/// Returns `None` if the function itself records a value, as it does when it allocates with an
+/// instrumented allocator.
+pub fn current_trace() -> Option<TraceIds> {
+    struct Leave;
+    impl Drop for Leave {
+        fn drop(&mut self) {
+            IS_IN_SOURCE.set(false);
+        }
+    }
+
+    let source = SOURCE.get()?.as_ref()?;
+    if IS_IN_SOURCE.replace(true) {
+        return None;
+    }
+    let _leave = Leave;
+    source()
+}
