@@ -27,6 +27,7 @@ pub(crate) fn add_in_one_instruction(buffer: ArenaPtr, slot: usize, n: u64) {
 }
 
 /// Adds to a counter in a shared buffer.
+#[inline]
 pub(crate) fn add_shared(buffer: ArenaPtr, slot: usize, n: u64) {
     buffer.word(cell_offset(slot)).fetch_add(n, Ordering::Relaxed);
     set_mark(buffer, slot);
@@ -40,6 +41,7 @@ pub(crate) fn add_float(buffer: ArenaPtr, slot: usize, value: f64) {
 }
 
 /// Adds to a float cell in a shared buffer.
+#[inline]
 pub(crate) fn add_float_shared(buffer: ArenaPtr, slot: usize, value: f64) {
     let add = |bits| Some(floats::add(bits, value));
     // Only a mutation test takes the first branch, to show that the addition must be atomic.

@@ -105,6 +105,7 @@ pub(super) struct ActiveBuffer {
 
 impl ActiveBuffer {
     /// The number of the buffer's epoch.
+    #[inline]
     pub(super) fn epoch(self) -> u64 {
         self.shard.stamp(self.shard.index_of(self.buffer))
     }

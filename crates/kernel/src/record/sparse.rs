@@ -21,26 +21,44 @@ use crate::update::Update;
 ///
 /// Returns `None` without an effect if the thread has a staged group open. Such a group holds its
 /// updates back until it closes, and then writes them to the thread's own buffer.
-#[inline]
+#[inline(always)]
 pub fn apply_shared(updates: impl IntoIterator<Item = Update>) -> Option<u64> {
-    // Enter by the fast path (`fast_access`) if possible, or else by the slow path (`access`).
-    // Either guard keeps the thread inside the update until this function returns.
-    let fast_access = FastAccess::try_enter();
-    let active = fast_access.as_ref().and_then(|_| LOCAL.with(|local| local.active()));
-    let fast_access = fast_access.filter(|_| active.is_some());
-    let mut access = None;
-    let target = match active {
-        Some(active) => Target { active: Some(active), epoch: active.epoch() },
-        None => access.insert(Access::enter()).target,
-    };
-    if access.as_ref().is_some_and(|access| access.exit.get() == Exit::State(STAGED)) {
+    // On either path, `access` keeps the thread inside the update until all is written.
+    if let Some(access) = FastAccess::try_enter()
+        && let Some(active) = LOCAL.with(|local| local.active())
+    {
+        let target = Target { active: Some(active), epoch: active.epoch() };
+        write(target, Some(&access), updates);
+        return Some(target.epoch);
+    }
+    apply_slowly(updates)
+}
+
+#[cold]
+#[inline(never)]
+fn apply_slowly(updates: impl IntoIterator<Item = Update>) -> Option<u64> {
+    let access = Access::enter();
+    if access.exit.get() == Exit::State(STAGED) {
         return None;
     }
-    let Some(shared) = domain().shared() else { return Some(target.epoch) };
+    write(access.target, None, updates);
+    Some(access.target.epoch)
+}
+
+/// Writes `updates` in the epoch of `target`, which the thread has entered.
+#[inline(always)]
+fn write(
+    target: Target,
+    fast_access: Option<&FastAccess>,
+    updates: impl IntoIterator<Item = Update>,
+) {
+    let Some(shared) = domain().shared() else { return };
     let buffer = shared.buffer(target.epoch);
     let committed_slots = shared.arena.committed_scalars();
-    for update in updates {
-        match update {
+    // Unlike a loop, `for_each` compiles a chain of known updates to straight code.
+    updates.into_iter().for_each(
+        #[inline(always)]
+        |update| match update {
             Update::Add { slot, n } if (slot as usize) < committed_slots => {
                 scalars::add_shared(buffer, slot as usize, n);
             }
@@ -48,9 +66,8 @@ pub fn apply_shared(updates: impl IntoIterator<Item = Update>) -> Option<u64> {
                 scalars::add_float_shared(buffer, slot as usize, value);
             }
             // Other updates are applied as usual.
-            _ if fast_access.as_ref().is_some_and(|fast_access| fast_access.try_apply(update)) => {}
+            _ if fast_access.is_some_and(|access| access.try_apply(update)) => {}
             _ => target.write(update, /* ends_staged_group */ false),
-        }
-    }
-    Some(target.epoch)
+        },
+    );
 }
