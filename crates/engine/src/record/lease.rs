@@ -152,9 +152,8 @@ impl LeasedBuckets {
         let access = Access::enter();
         let Some(slot) = lease.0.claim() else { return false };
         let hdr_slot = self.hdr_slot.load(Ordering::Relaxed);
-        for update in updates(BucketCells { slot, hdr_slot, scale: self.scale }) {
-            access.apply(update);
-        }
+        let cells = BucketCells { slot, hdr_slot, scale: self.scale };
+        updates(cells).for_each(|update| access.apply(update));
         true
     }
 }

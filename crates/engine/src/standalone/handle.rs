@@ -15,6 +15,7 @@ use crate::record::gauge;
 use crate::registry::allocation::NO_HDR_SLOT;
 use std::cell::Cell;
 use std::fmt;
+use std::iter::once;
 use std::ops::Deref;
 use std::ptr::NonNull;
 use std::sync::Arc;
@@ -77,11 +78,6 @@ impl Handle {
         self.route.load(Ordering::Acquire)
     }
 
-    #[inline(always)]
-    fn first_slot(&self) -> u32 {
-        self.cached_route() & !UNSHARDED
-    }
-
     /// Adds to a counter of integers.
     #[inline(always)]
     pub fn add(&self, n: u64) {
@@ -92,7 +88,7 @@ impl Handle {
 
     #[inline(never)]
     fn add_slowly(&self, n: u64) {
-        self.apply([Update::Add { slot: self.first_slot(), n }].into_iter());
+        self.apply(|slot| once(Update::Add { slot, n }));
     }
 
     /// Adds to a counter of floats.
@@ -105,17 +101,20 @@ impl Handle {
 
     #[inline(never)]
     fn add_float_slowly(&self, value: f64) {
-        self.apply([Update::AddFloat { slot: self.first_slot(), value }].into_iter());
+        self.apply(|slot| once(Update::AddFloat { slot, value }));
     }
 
-    /// Applies `updates` atomically. This is slower than the fast paths, but handles every case.
+    /// Atomically applies the `updates` for the series' first slot. This is slower than the fast
+    /// paths, but handles every case.
     #[inline(always)]
-    fn apply(&self, updates: impl Iterator<Item = Update> + Clone) {
-        if self.first_slot() == NO_SLOT {
-            return self.apply_locked(updates);
+    fn apply<I: Iterator<Item = Update>>(&self, updates: impl Fn(u32) -> I) {
+        let route = self.cached_route();
+        let slot = route & !UNSHARDED;
+        if slot == NO_SLOT {
+            return self.apply_locked(updates(slot));
         }
-        if self.cached_route() & UNSHARDED != 0 {
-            if let Some(epoch) = apply_shared(updates.clone()) {
+        if route & UNSHARDED != 0 {
+            if let Some(epoch) = apply_shared(updates(slot)) {
                 if is_sampled() {
                     self.series.count_updates(epoch, SAMPLE_EVERY);
                     self.route.store(self.series.route(), Ordering::Release);
@@ -128,9 +127,7 @@ impl Handle {
             self.route.store(self.series.slot, Ordering::Release);
         }
         let access = Access::enter();
-        for update in updates {
-            access.apply(update);
-        }
+        updates(slot).for_each(|update| access.apply(update));
     }
 
     /// Applies `updates` to a series that has no slots. Such a series keeps its values behind a
@@ -258,8 +255,10 @@ impl HistogramHandle {
 
     #[inline(never)]
     fn observe_slowly(&self, hdr_slot: u32, value: f64) {
-        let cells = self.cells(self.handle.first_slot(), hdr_slot);
-        self.handle.apply(cells.updates(&self.metric().bounds, value, 1));
+        self.handle.apply(
+            #[inline(always)]
+            |slot| self.cells(slot, hdr_slot).updates(&self.metric().bounds, value, 1),
+        );
     }
 
     /// Adds a value through a handle that is older than the series' HDR buckets, or whose series
@@ -274,8 +273,9 @@ impl HistogramHandle {
             if self.handle.series.hdr_route.load(Ordering::Relaxed) == hdr_slot {
                 self.handle.hdr_slot.store(hdr_slot, Ordering::Release);
             } else if let Some(ids) = current_trace() {
-                let cells = self.cells(self.handle.first_slot(), hdr_slot);
-                let updates = cells.traced_updates(&self.metric().bounds, value, 1, ids);
+                let bounds = &self.metric().bounds;
+                let updates =
+                    |slot| self.cells(slot, hdr_slot).traced_updates(bounds, value, 1, ids);
                 return self.handle.apply(updates);
             }
         }
@@ -290,14 +290,15 @@ impl HistogramHandle {
         counts: impl Iterator<Item = u64> + Clone,
         hdr_buckets: &LocalHdrBuckets,
     ) {
-        let cells = self.handle.series.bucket_cells(self.handle.first_slot());
-        // The first slot holds the sum, and the buckets follow it.
-        let slots = cells.slot + 1..cells.slot + self.metric().value_type.slot_count() as u32;
-        let non_empty = slots.zip(counts).filter(|(_, n)| *n != 0);
-        let sum = Update::AddFloat { slot: cells.slot, value: sum };
-        let buckets = non_empty.map(|(slot, n)| Update::Add { slot, n });
-        self.handle
-            .apply([sum].into_iter().chain(buckets).chain(hdr_buckets.updates(cells.hdr_slot)));
+        let hdr_slot = self.handle.series.hdr_slot.load(Ordering::Acquire);
+        self.handle.apply(|slot| {
+            // The first slot holds the sum, and the buckets follow it.
+            let slots = slot + 1..slot + self.metric().value_type.slot_count() as u32;
+            let non_empty = slots.zip(counts.clone()).filter(|(_, n)| *n != 0);
+            let buckets = non_empty.map(|(slot, n)| Update::Add { slot, n });
+            let sum = Update::AddFloat { slot, value: sum };
+            once(sum).chain(buckets).chain(hdr_buckets.updates(hdr_slot))
+        });
     }
 
     /// Returns the storage that an update writes to, given the series' first slot or its route.

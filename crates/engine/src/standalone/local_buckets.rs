@@ -51,7 +51,7 @@ impl LocalHdrBuckets {
     /// Returns updates that add the buffered counts to the HDR histogram in `slot`. For each
     /// bucket, the smallest observed value is recorded once, and the largest is recorded for the
     /// rest of the count. This keeps the histogram's minimum and maximum exact.
-    pub(super) fn updates(&self, slot: u32) -> impl Iterator<Item = Update> + Clone {
+    pub(super) fn updates(&self, slot: u32) -> impl Iterator<Item = Update> {
         let to_values = |bucket: &Bucket| [(bucket.min, 1), (bucket.max, bucket.count - 1)];
         let values = self.buckets.values().flat_map(to_values);
         values.filter(|(_, n)| *n > 0).map(move |(value, n)| Update::Record { slot, value, n })

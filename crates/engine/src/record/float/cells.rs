@@ -10,6 +10,7 @@
 use super::bounds::Bounds;
 use crate::record::current_trace::TraceIds;
 use crate::registry::allocation::NO_HDR_SLOT;
+use std::iter::once;
 use tachometer_kernel::record::{TracedValue, Update, try_observe, try_observe_with_hdr};
 
 /// Where a float histogram records.
@@ -38,18 +39,18 @@ impl BucketCells {
     }
 
     /// The updates that add `value` `n` times.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn updates(
         self,
         bounds: &Bounds,
         value: f64,
         n: u64,
-    ) -> impl Iterator<Item = Update> + Clone {
+    ) -> impl Iterator<Item = Update> {
         let sum = Update::AddFloat { slot: self.slot, value: value * n as f64 };
         let bucket = Update::Add { slot: self.slot + bounds.bucket(value) as u32 + 1, n };
         let hdr =
             self.to_hdr_value(value).map(|value| Update::Record { slot: self.hdr_slot, value, n });
-        [sum, bucket].into_iter().chain(hdr)
+        once(sum).chain(once(bucket)).chain(hdr)
     }
 
     /// Like [`BucketCells::updates`], but also keeps `value` as an exemplar if
@@ -60,7 +61,7 @@ impl BucketCells {
         value: f64,
         n: u64,
         (trace_id, span_id): TraceIds,
-    ) -> impl Iterator<Item = Update> + Clone {
+    ) -> impl Iterator<Item = Update> {
         let exemplar = self.to_exemplar_value(bounds, value).filter(|_| n > 0).map(|value| {
             let traced = TracedValue::new(value, trace_id, span_id);
             Update::Traced { slot: self.hdr_slot, traced }
