@@ -66,14 +66,16 @@ impl Type {
 }
 
 /// The state that all series of one metric share.
+// Each observation reads the first three fields, so they are kept together.
+#[repr(C)]
 pub(super) struct MetricState {
-    pub(super) value_type: Type,
     pub(super) bounds: Bounds,
     /// The factor that converts an observed value to the integer unit of a histogram's HDR buckets.
     pub(super) scale: f64,
     /// Whether a registry has ever included one of the series, which may then have HDR buckets.
     /// Relaxed: it is only a hint for handles to reload their series' HDR slot.
     pub(super) is_included: AtomicBool,
+    pub(super) value_type: Type,
     /// A value that the creator of the metric supplied; see [`Series::attachment`].
     pub(super) attachment: Box<dyn Any + Send + Sync>,
     /// One entry for each registry that includes the metric. The lock also orders all changes to

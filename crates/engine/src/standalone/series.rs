@@ -50,10 +50,20 @@ pub(super) const HDR_PRECISION: Precision = Precision::Two;
 
 /// One series of a [`Metric`](super::Metric). Callers must use only the methods that apply to its
 /// [`Type`].
+// A lookup reads the first five fields, so they directly follow the reference count of the `Arc`.
+#[repr(C)]
 pub struct Series {
+    /// The hash of `key`.
+    hash: u64,
+    /// The label values.
+    pub(super) key: Box<[Field]>,
     /// Where updates go: the slot, plus [`UNSHARDED`] if they must take the slow path to the shared
     /// storage. Relaxed, because the fast and the slow path both record correctly.
     route: AtomicU32,
+    /// What handles copy: `hdr_slot`, unless the series takes exemplars. It is stored with release
+    /// ordering, before `hdr_slot`.
+    pub(super) hdr_route: AtomicU32,
+    pub(super) metric: Arc<MetricState>,
     /// The first slot, or [`NO_SLOT`].
     pub(super) slot: u32,
     /// Tracks how often an unsharded series is updated. The upper half holds the low 16 bits of an
@@ -63,21 +73,13 @@ pub struct Series {
     /// The slot of a histogram's HDR buckets, allocated when the series is first included in a
     /// registry. It is stored with release ordering once the slot is ready for updates.
     pub(super) hdr_slot: AtomicU32,
-    /// What handles copy: `hdr_slot`, unless the series takes exemplars. It is stored with release
-    /// ordering, before `hdr_slot`.
-    pub(super) hdr_route: AtomicU32,
-    /// See [`next_creation_number`].
-    pub(super) creation_number: u64,
-    /// The hash of `key`.
-    hash: u64,
-    /// The label values.
-    pub(super) key: Box<[Field]>,
-    pub(super) metric: Arc<MetricState>,
-    /// The values of a series for which no slots were available.
-    locked_values: Option<Arc<LockedValues>>,
     /// Whether the series was removed from its `SeriesMap`. Relaxed: a stale `false` matters only
     /// if a registry refused the series, which then appears in one more snapshot.
     pub(super) is_removed: AtomicBool,
+    /// See [`next_creation_number`].
+    pub(super) creation_number: u64,
+    /// The values of a series for which no slots were available.
+    locked_values: Option<Arc<LockedValues>>,
 }
 
 /// The values of a series that has no slots.
