@@ -3,7 +3,8 @@
 //! `cargo bench --features health,page --bench groups` measures everything. Arguments select one
 //! measurement:
 //!
-//! - `watch GROUPS SECONDS`: the memory and CPU time of monitoring.
+//! - `watch GROUPS SECONDS [BUSY [heartbeats]]`: the memory and CPU time of monitoring. After the
+//!   first second, only `BUSY` groups have work. The others send no messages, or only heartbeats.
 //! - `churn GROUPS SECONDS`: like `watch`, but the oldest group is replaced every two seconds.
 //! - `dashboard GROUPS SECONDS`: the CPU time of monitoring for one more minute, while Chromium
 //!   shows the dashboard.
@@ -16,15 +17,20 @@
 //! rules all run inside `Engine::refresh`. The CPU time of that call therefore corresponds to the
 //! CPU time of the monitoring threads in a real process.
 //!
-//! In each group, this process replicates to two followers and commits ten entries per second. One
-//! group in a hundred reports that it has no leader, which fires an alert.
+//! Each group has the series and the callbacks of a Raft adapter. In a busy group, this process
+//! replicates to two followers and commits ten entries per second. One group in a hundred reports
+//! that it has no leader, which fires two alerts.
 
+#[path = "groups/replica.rs"]
+mod replica;
+
+use replica::Group;
 use std::error::Error;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tachometer::catalogue::raft::{NodeState, Outcome, PeerMetrics, RaftMetrics, Rpc};
+use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics, RaftOperationMetrics};
 use tachometer::query::{Answer, Query, Settings};
 use tachometer::rules::{AlertState, RuleFile, RuleManager};
 use tachometer::{Engine, EngineBuilder, Health, History, Listener, ManualClock, Registry, Worst};
@@ -34,9 +40,10 @@ use test_support::process::{cpu_time, signal};
 type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
 
 const START_UNIX_TIME: Duration = Duration::from_secs(1_800_000_000);
-const ENTRIES_PER_SECOND: u64 = 10;
 /// One group in this many has no leader.
 const LEADERLESS_EVERY: usize = 100;
+/// `RaftNoLeader` and `RaftNoQuorum`.
+const ALERTS_PER_LEADERLESS_GROUP: usize = 2;
 const SECONDS_PER_REPLACEMENT: u64 = 2;
 const SCRAPE_INTERVAL: Duration = Duration::from_secs(15);
 const MIB: f64 = (1 << 20) as f64;
@@ -45,9 +52,10 @@ fn main() -> Result {
     let args: Vec<String> = std::env::args().skip(1).filter(|arg| arg != "--bench").collect();
     match &args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         [] => {
-            let measurements: [&[&str]; 6] = [
+            let measurements: [&[&str]; 7] = [
                 &["watch", "1000", "1200"],
                 &["watch", "10000", "400"],
+                &["watch", "10000", "400", "100"],
                 &["churn", "1000", "400"],
                 &["dashboard", "1000", "400"],
                 &["scrape", "1000"],
@@ -57,6 +65,15 @@ fn main() -> Result {
         }
         ["watch", groups, seconds] => {
             measure_monitoring(groups.parse()?, seconds.parse()?, |_, _| Ok(()))
+        }
+        ["watch", groups, seconds, busy, idle @ ..] if matches!(idle, [] | ["heartbeats"]) => {
+            let (busy, has_heartbeats) = (busy.parse()?, !idle.is_empty());
+            measure_monitoring(groups.parse()?, seconds.parse()?, |node, second| {
+                if second > 1 {
+                    (node.busy_count, node.has_idle_heartbeats) = (busy, has_heartbeats);
+                }
+                Ok(())
+            })
         }
         ["churn", groups, seconds] => {
             measure_monitoring(groups.parse()?, seconds.parse()?, replace_group)
@@ -79,7 +96,8 @@ fn main() -> Result {
             write_history(groups.parse()?, seconds.parse()?, Path::new(path))
         }
         ["read", groups, path] => measure_open(groups.parse()?, Path::new(path)),
-        _ => Err("usage: groups [watch|churn|dashboard|open GROUPS SECONDS | scrape|worst GROUPS]"
+        _ => Err("usage: groups [watch GROUPS SECONDS [BUSY [heartbeats]] \
+                  | churn|dashboard|open GROUPS SECONDS | scrape|worst GROUPS]"
             .into()),
     }
 }
@@ -96,25 +114,16 @@ fn status_bytes(field: &str) -> Result<f64> {
     Ok(value.ok_or("no such field")?.trim().parse::<f64>()? * 1024.0)
 }
 
-/// The metrics of one Raft group, and of its two followers.
-type Group = (RaftMetrics, [PeerMetrics; 2]);
-
 fn group_scope(registry: &Registry, number: usize) -> Result<Registry> {
     Ok(registry.scope([("group", format!("orders/{number}"))])?)
-}
-
-fn register_group(registry: &Registry, number: usize, has_leader: bool) -> Result<Group> {
-    let raft = RaftMetrics::register(&group_scope(registry, number)?)?;
-    raft.running.set(1.0);
-    raft.node_state.at(["1"]).set(NodeState::Leader.value());
-    raft.current_leader.set(if has_leader { 1.0 } else { -1.0 });
-    let peers = [raft.peer("2"), raft.peer("3")];
-    Ok((raft, peers))
 }
 
 /// A simulated process that holds one replica of each group.
 struct Node {
     groups: Vec<Group>,
+    /// The number of groups that have work. They are spread evenly among the others.
+    busy_count: usize,
+    has_idle_heartbeats: bool,
     registry: Registry,
     clock: ManualClock,
     engine: Engine,
@@ -133,11 +142,16 @@ impl Node {
         let mut groups = Vec::new();
         for group in 0..group_count {
             let has_leader = !group.is_multiple_of(LEADERLESS_EVERY);
-            groups.push(register_group(&registry, group, has_leader)?);
+            groups.push(Group::register(
+                &group_scope(&registry, group)?,
+                has_leader,
+                START_UNIX_TIME,
+            )?);
         }
         let engine = engine.registry(&registry).own_metrics(true).manual(&clock);
         let engine = engine.label("service", "broker").label("node", "1").start()?;
-        Ok(Node { groups, registry, clock, engine, random: 88_172_645_463_325_252 })
+        let (busy_count, random) = (group_count, 88_172_645_463_325_252);
+        Ok(Node { groups, busy_count, has_idle_heartbeats: false, registry, clock, engine, random })
     }
 
     /// Records one second of work, and returns the CPU time of the snapshot after it.
@@ -158,41 +172,29 @@ impl Node {
             *random ^= *random << 17;
             min + *random % (3 * min)
         };
-        let log_index = (second * ENTRIES_PER_SECOND) as f64;
-        for (raft, peers) in &self.groups {
-            for _ in 0..ENTRIES_PER_SECOND {
-                raft.proposals.at(Outcome::Ok).inc();
-                raft.entries_committed.inc();
-                raft.commit_batch.record(1);
-                raft.commit_latency.record(random_value(1_000_000));
-                raft.log_append_duration.record(random_value(200_000));
-                raft.apply_duration.record(random_value(20_000));
-                for peer in peers {
-                    peer.append_entries_sent.inc();
-                    peer.append_entries_sent_bytes.add(random_value(100));
-                    peer.entries_replicated.inc();
-                    peer.requests(Rpc::AppendEntries).ok.inc();
-                    raft.rpc_duration.at(Rpc::AppendEntries).record(random_value(300_000));
-                }
-            }
-            for gauge in [&raft.last_log_index, &raft.commit_index, &raft.last_applied] {
-                gauge.set(log_index);
-            }
-            for peer in peers {
-                peer.matched_index.set(log_index);
-                peer.last_heartbeat.set((START_UNIX_TIME.as_secs() + second) as f64);
+        for (number, group) in (1..).zip(&self.groups) {
+            if number * self.busy_count % self.groups.len() < self.busy_count {
+                group.commit_for_one_second(second, &mut random_value);
+            } else if self.has_idle_heartbeats {
+                group.send_heartbeats_for_one_second(&mut random_value);
             }
         }
+        replica::set_time(START_UNIX_TIME + Duration::from_secs(second));
         self.clock.advance(Duration::from_secs(1));
     }
 }
 
-/// Returns the rules that the Raft bundle declares.
+/// Returns the rules that the Raft bundles declare.
 fn raft_rules() -> Result<RuleFile> {
-    Ok(RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()])?)
+    let bundles = [
+        RaftMetrics::declaration(),
+        RaftOperationMetrics::declaration(),
+        RaftConditionMetrics::declaration(),
+    ];
+    Ok(RuleFile::of_bundles("raft.yml", &bundles)?)
 }
 
-/// Fails unless every evaluation succeeded and one alert is firing per leaderless group.
+/// Fails unless every evaluation succeeded and only the alerts of the leaderless groups are firing.
 fn check_alerts(manager: &RuleManager, groups: usize) -> Result {
     manager.read(|rules| {
         let mut statuses = rules.status().flat_map(|(_, _, rules)| rules);
@@ -200,7 +202,7 @@ fn check_alerts(manager: &RuleManager, groups: usize) -> Result {
             return Err(format!("a rule failed: {status:?}").into());
         }
         let firing = rules.count(AlertState::Firing);
-        let expected = groups.div_ceil(LEADERLESS_EVERY);
+        let expected = ALERTS_PER_LEADERLESS_GROUP * groups.div_ceil(LEADERLESS_EVERY);
         if firing == expected {
             Ok(())
         } else {
@@ -219,7 +221,9 @@ fn replace_group(node: &mut Node, second: u64) -> Result {
     {
         return Ok(());
     }
-    node.groups[oldest % count] = register_group(&node.registry, oldest + count, true)?;
+    let (scope, now) =
+        (group_scope(&node.registry, oldest + count)?, node.engine.snapshot().unix_time());
+    node.groups[oldest % count] = Group::register(&scope, true, now)?;
     group_scope(&node.registry, oldest)?.unregister();
     Ok(())
 }
@@ -229,7 +233,7 @@ fn replace_group(node: &mut Node, second: u64) -> Result {
 fn measure_monitoring(
     groups: usize,
     seconds: u64,
-    before_second: fn(&mut Node, u64) -> Result,
+    before_second: impl Fn(&mut Node, u64) -> Result,
 ) -> Result {
     let initial_resident = status_bytes("VmRSS:")?;
     let mut node = Node::start(groups)?;
@@ -251,7 +255,11 @@ fn measure_monitoring(
     let percent_of_run =
         |name| -> Result<f64> { Ok(snapshot.histogram(name)?.sum() as f64 / 1e7 / seconds as f64) };
     let (from, to) = history.kept().ok_or("the history is empty")?;
-    println!("{groups} groups for {seconds} s: {} series", snapshot.len());
+    println!(
+        "{groups} groups, {} of them busy, for {seconds} s: {} series",
+        node.busy_count,
+        snapshot.len()
+    );
     println!("  stored: {} series, all of them for {} s", history.series(), (to - from).as_secs());
     println!(
         "  peak resident memory: {:.0} MiB, of which the history {:.0} MiB and the rest {:.1} KB per group",
@@ -362,8 +370,8 @@ fn measure_worst_groups_size(groups: usize) -> Result {
     let responder = Listener::builder().responder(&node.engine)?;
     for second in 1..=5 * SCRAPE_INTERVAL.as_secs() {
         let slow_group_count = if second > 2 * SCRAPE_INTERVAL.as_secs() { COUNT } else { 0 };
-        for (raft, _) in node.groups.iter().rev().take(slow_group_count) {
-            raft.commit_latency.record(100_000_000);
+        for group in node.groups.iter().rev().take(slow_group_count) {
+            group.raft.commit_latency.record(100_000_000);
         }
         node.record_one_second(second);
         if second % SCRAPE_INTERVAL.as_secs() != 0 {
@@ -412,7 +420,7 @@ fn measure_open(groups: usize, directory: &Path) -> Result {
     let firing =
         Query::parse(r#"ALERTS{alertstate="firing"} and ignoring (alertstate) ALERTS_FOR_STATE"#)?;
     let stored = firing.instant(&history, to.as_millis() as i64, &Settings::default())?;
-    let expected = groups.div_ceil(LEADERLESS_EVERY);
+    let expected = ALERTS_PER_LEADERLESS_GROUP * groups.div_ceil(LEADERLESS_EVERY);
     if !matches!(&stored, Answer::Vector(alerts) if alerts.len() == expected) {
         return Err(format!("expected {expected} stored alerts, found {stored:?}").into());
     }
