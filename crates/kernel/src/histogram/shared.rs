@@ -159,6 +159,12 @@ impl SharedCounts {
         Arc::ptr_eq(&self.inner, &other.inner) && self.len == other.len
     }
 
+    /// Returns the shared buckets, and the values of this handle that they do not include.
+    #[inline]
+    pub fn parts(&self) -> (&Counts, impl Iterator<Item = u64> + Clone) {
+        (&self.inner.counts, self.logged_from(0))
+    }
+
     /// Returns the merged buckets without caching them.
     pub fn to_counts(&self) -> Cow<'_, Counts> {
         if self.len == 0 {
