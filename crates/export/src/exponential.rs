@@ -26,9 +26,12 @@ pub(crate) const fn schema(precision: Precision) -> i32 {
     }
 }
 
-/// An integer type for cumulative counts, with wrapping arithmetic.
+/// An integer type for counts, with wrapping arithmetic.
 pub(crate) trait WrappingCount: Copy + Default + Into<u64> {
     fn truncate(count: u64) -> Self;
+
+    /// Returns `counts` if they are 32 bits wide.
+    fn as_narrow(counts: &[Self]) -> Option<&[u32]>;
 
     fn plus(self, count: u64) -> Self {
         Self::truncate(self.into().wrapping_add(count))
@@ -43,71 +46,138 @@ impl WrappingCount for u64 {
     fn truncate(count: u64) -> u64 {
         count
     }
+
+    fn as_narrow(_: &[u64]) -> Option<&[u32]> {
+        None
+    }
 }
 
 impl WrappingCount for u32 {
     fn truncate(count: u64) -> u32 {
         count as u32
     }
+
+    fn as_narrow(counts: &[u32]) -> Option<&[u32]> {
+        Some(counts)
+    }
 }
 
-/// A histogram's cumulative counts by exponential bucket. Reuse it to avoid allocations.
+/// The number of buckets in a block: one per bit of a word.
+pub(crate) const BLOCK_LEN: usize = u64::BITS as usize;
+
+/// A histogram's counts by exponential bucket. Reuse it to avoid allocations.
 #[derive(Debug, Default)]
-pub(crate) struct Cumulative<T> {
+pub(crate) struct Buckets<T> {
     /// The count of the zero bucket: the number of values that are zero.
     pub(crate) zero_count: u64,
     /// The exponential index of the first bucket.
     pub(crate) first_index: i32,
-    /// A zero, then the cumulative count of each bucket, then spare space for padding.
+    /// The count of each bucket except the zero bucket, padded with zeros to whole blocks.
+    pub(crate) counts: Vec<T>,
+    cumulative: Cumulative<T>,
+    /// The indexes of the newest values, which are not in the HDR buckets yet.
+    logged: Vec<i16>,
+}
+
+impl<T: WrappingCount> Buckets<T> {
+    /// Sets the counts to those of `histogram`.
+    ///
+    /// The newest values are read from the histogram's log, because merging them into the HDR
+    /// buckets would copy all of those.
+    pub(crate) fn fill(&mut self, histogram: &HistogramSnapshot) {
+        let Buckets { zero_count, first_index, counts, cumulative, logged } = self;
+        let table = Table::get(histogram.precision(), histogram.unit());
+        let shape = shape_of(histogram.precision());
+        let (hdr_counts, values) = histogram.counts().parts();
+        let octaves = hdr_counts.octaves();
+        cumulative
+            .fill(table, octaves.map(|octave| (shape.first_ordinal(octave.index), octave.cells)));
+        *zero_count = cumulative.zero_count;
+
+        let (mut first, mut end) = match cumulative.bucket_count {
+            0 => (i32::from(i16::MAX), i32::from(i16::MIN)),
+            len => (cumulative.first_index, cumulative.first_index + len as i32),
+        };
+        logged.clear();
+        logged.reserve(BLOCK_LEN);
+        for value in values {
+            let (octave, bucket) = shape.locate(value);
+            match table.indexes[shape.first_ordinal(octave) + bucket] {
+                ZERO_BUCKET => *zero_count += 1,
+                index => {
+                    (first, end) = (first.min(index.into()), end.max(i32::from(index) + 1));
+                    logged.push(index);
+                }
+            }
+        }
+
+        *first_index = first;
+        counts.clear();
+        let len = ((end - first).max(0) as usize).next_multiple_of(BLOCK_LEN);
+        counts.reserve(len.next_power_of_two());
+        counts.resize(len, T::default());
+        if cumulative.bucket_count > 0 {
+            let sums = &cumulative.sums[..=cumulative.bucket_count];
+            let counts = &mut counts[(cumulative.first_index - first) as usize..];
+            for ((count, sum), below) in counts.iter_mut().zip(&sums[1..]).zip(sums) {
+                *count = T::truncate(sum.minus(*below));
+            }
+        }
+        for &index in &*logged {
+            let count = &mut counts[(i32::from(index) - first) as usize];
+            *count = count.plus(1);
+        }
+    }
+
+    /// Makes buckets twice as wide: buckets `2i - 1` and `2i` merge into bucket `i`.
+    pub(crate) fn coarsen(&mut self) {
+        let first = (self.first_index + 1) >> 1;
+        let mut len = 0;
+        for (position, index) in (0..self.counts.len()).zip(self.first_index..) {
+            let count = std::mem::take(&mut self.counts[position]);
+            let merged = (((index + 1) >> 1) - first) as usize;
+            self.counts[merged] = self.counts[merged].plus(count.into());
+            len = merged + 1;
+        }
+        self.first_index = first;
+        self.counts.truncate(len.next_multiple_of(BLOCK_LEN));
+    }
+}
+
+/// The cumulative counts of HDR buckets, by exponential bucket.
+#[derive(Debug, Default)]
+struct Cumulative<T> {
+    /// The number of values that are zero.
+    zero_count: u64,
+    /// The exponential index of the first bucket.
+    first_index: i32,
+    /// A zero, then the cumulative count of each bucket, then spare space.
     sums: Vec<T>,
     /// The number of buckets in use, excluding the zero bucket.
     bucket_count: usize,
 }
 
 impl<T: WrappingCount> Cumulative<T> {
-    /// Returns a zero followed by the cumulative count of each bucket, excluding the zero bucket.
-    /// The last count is repeated to pad the number of buckets to a multiple of `block_len`.
-    pub(crate) fn padded(&mut self, block_len: usize) -> &[T] {
-        let total = self.sums.get(self.bucket_count).copied().unwrap_or_default();
-        let len = self.bucket_count.next_multiple_of(block_len) + 1;
-        self.reserve(len);
-        self.sums[self.bucket_count + 1..len].fill(total);
-        &self.sums[..len]
-    }
-
-    /// Makes buckets twice as wide: buckets `2i - 1` and `2i` merge into bucket `i`.
-    pub(crate) fn coarsen(&mut self) {
-        let first = (self.first_index + 1) >> 1;
-        let last = (self.first_index + self.bucket_count as i32) >> 1;
-        for (offset, index) in (1..).zip(first..=last) {
-            let end = (2 * index - self.first_index + 1) as usize;
-            self.sums[offset] = self.sums[end.min(self.bucket_count)];
-        }
-        self.first_index = first;
-        self.bucket_count = (last - first + 1) as usize;
-    }
-
     fn reserve(&mut self, len: usize) {
         if self.sums.len() < len {
             self.sums.resize(len.next_power_of_two(), T::default());
         }
     }
 
-    /// Sets the counts to those of `histogram`.
+    /// Sets the counts to those of `octaves`, each of which comes with the ordinal of its first
+    /// bucket.
     ///
     /// For each HDR bucket, the running total is stored in the corresponding exponential bucket,
     /// overwriting any earlier total. This avoids branching on how many HDR buckets map to each
     /// exponential bucket.
-    pub(crate) fn fill(&mut self, histogram: &HistogramSnapshot) {
-        let table = Table::get(histogram.precision(), histogram.unit());
+    fn fill<'a>(&mut self, table: &Table, octaves: impl Iterator<Item = (usize, Cells<'a>)>) {
         self.zero_count = 0;
         self.first_index = 0;
         self.bucket_count = 0;
         self.reserve(1);
         self.sums[0] = T::default();
         let mut total = T::default();
-        for (octave, hdr_counts) in histogram.bucket_counts().octaves() {
-            let ordinal = shape_of(histogram.precision()).first_ordinal(octave);
+        for (ordinal, hdr_counts) in octaves {
             total = match hdr_counts {
                 Cells::U8(hdr_counts) => self.fill_octave(table, ordinal, hdr_counts, total),
                 Cells::U16(hdr_counts) => self.fill_octave(table, ordinal, hdr_counts, total),

@@ -131,7 +131,6 @@ impl Encoder for ProtobufEncoder {
     }
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
-        snapshot.columns().request_hdr_buckets();
         let layout = &snapshot.columns().layout;
         let ProtobufEncoder { template, summaries, family_lengths, cache, writer } = self;
         if template.clear_if_stale(layout) {

@@ -22,10 +22,9 @@ fn snapshot(precision: Precision, unit: Unit, values: &[u64]) -> Arc<HistogramSn
 }
 
 /// Returns the index and count of each non-empty bucket, in ascending order.
-fn buckets<T: WrappingCount>(cumulative: &mut Cumulative<T>, block_len: usize) -> Vec<(i32, u64)> {
-    let first = cumulative.first_index;
-    let counts = cumulative.padded(block_len).windows(2).map(|pair| pair[1].minus(pair[0]));
-    (first..).zip(counts).filter(|(_, count)| *count > 0).collect()
+fn buckets<T: WrappingCount>(buckets: &Buckets<T>) -> Vec<(i32, u64)> {
+    let counts = buckets.counts.iter().map(|&count| count.into());
+    (buckets.first_index..).zip(counts).filter(|(_, count)| *count > 0).collect()
 }
 
 #[test]
@@ -41,7 +40,7 @@ fn powers_of_two_are_upper_bounds() {
 
 #[test]
 fn fill_maps_each_hdr_bucket_to_an_exponential_one_and_discards_earlier_counts() {
-    let (mut narrow, mut wide) = (Cumulative::<u32>::default(), Cumulative::<u64>::default());
+    let (mut narrow, mut wide) = (Buckets::<u32>::default(), Buckets::<u64>::default());
     let sparse = [0, 1, 1, 3, 250, 1 << 40, (1 << 40) + (1 << 39), u64::MAX];
     let dense: Vec<u64> = (0..3_000).map(|index| 90 + index * index).collect();
     for values in [&sparse[..], &dense, &[], &[0], &[5], &[u64::MAX; 3], &dense[1_000..]] {
@@ -58,10 +57,9 @@ fn fill_maps_each_hdr_bucket_to_an_exponential_one_and_discards_earlier_counts()
                 let expected = Vec::from_iter(expected);
                 narrow.fill(&histogram);
                 wide.fill(&histogram);
-                assert_eq!(buckets(&mut narrow, 64), expected);
-                assert_eq!(buckets(&mut wide, 64), expected);
-                // A leading zero precedes the padded buckets.
-                assert_eq!(narrow.padded(64).len() % 64, 1);
+                assert_eq!(buckets(&narrow), expected);
+                assert_eq!(buckets(&wide), expected);
+                assert_eq!(narrow.counts.len() % BLOCK_LEN, 0);
                 let zeros = values.iter().filter(|value| **value == 0).count() as u64;
                 assert_eq!((narrow.zero_count, wide.zero_count), (zeros, zeros));
             }
@@ -101,10 +99,10 @@ fn a_power_of_two_lands_in_the_bucket_that_it_bounds() {
         for (value, unit, exported) in
             [(4_096, Unit::None, 4_096f64), (1_000_000_000, Unit::Nanoseconds, 1.0)]
         {
-            let mut native = Cumulative::<u64>::default();
+            let mut native = Buckets::<u64>::default();
             native.fill(&snapshot(precision, unit, &[value]));
             let bucket_index = (exported.log2() * f64::from(schema(precision)).exp2()) as i32;
-            assert_eq!(buckets(&mut native, 64), [(bucket_index, 1)], "{value}");
+            assert_eq!(buckets(&native), [(bucket_index, 1)], "{value}");
         }
     }
 }
