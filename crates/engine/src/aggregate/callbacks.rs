@@ -14,7 +14,7 @@ use crate::budget::cpu::{CpuGuard, Work};
 use crate::degraded::{Condition, Conditions, Part};
 use crate::limits::{CALLBACK_TIMEOUT, MAX_BLOCKED_CALLBACKS};
 use crate::logging::Level;
-use crate::registry::CollectorHook;
+use crate::registry::CollectorCall;
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -137,7 +137,7 @@ impl Callbacks {
     }
 
     /// Calls the collectors at the start of a snapshot, and returns how many panicked.
-    pub(super) fn run_collectors(&mut self, collectors: Vec<CollectorHook>) -> u64 {
+    pub(super) fn run_collectors(&mut self, collectors: Vec<CollectorCall>) -> u64 {
         self.late_results.clear();
         // Move the blocked calls that have returned to `late_results`.
         self.blocked.retain(|(callback, helper)| {
@@ -145,8 +145,7 @@ impl Callbacks {
             self.late_results.extend(value.map(|value| (callback.clone(), value)));
             value.is_none()
         });
-        let callbacks =
-            collectors.into_iter().map(|hook| Callback::Collector(hook.name, hook.call));
+        let callbacks = collectors.into_iter().map(|(name, call)| Callback::Collector(name, call));
         self.run(callbacks.collect()).panics
     }
 

@@ -1,6 +1,6 @@
 //! Collectors: functions of the application that are called before each snapshot.
 
-use super::hook::{CollectorHook, StartCallback};
+use super::hook::{CollectorCall, CollectorHook, StartCallback};
 use super::{Registry, RegistryInner};
 use std::any::Any;
 use std::sync::atomic::Ordering;
@@ -145,20 +145,20 @@ impl RegistryInner {
 
     /// Returns the collectors to call before a snapshot, and removes those whose owner has been
     /// dropped.
-    pub(crate) fn collectors(&self) -> Vec<CollectorHook> {
+    pub(crate) fn collectors(&self) -> Vec<CollectorCall> {
         if !self.had_collectors.load(Ordering::Relaxed) {
             return Vec::new();
         }
         let (mut live_hooks, mut orphaned_ids) = (Vec::new(), Vec::new());
         self.visit_in_chunks(
             |tables| &mut tables.collectors,
-            |id, hook| Some((id, hook.clone())),
-            |(id, hook)| {
-                if hook.owner.as_ref().is_none_or(|owner| owner.strong_count() > 0) {
-                    live_hooks.push(hook)
-                } else {
-                    orphaned_ids.push(id)
-                }
+            |id, hook| {
+                let is_live = hook.owner.as_ref().is_none_or(|owner| owner.strong_count() > 0);
+                Some(is_live.then(|| (hook.name.clone(), hook.call.clone())).ok_or(id))
+            },
+            |call| match call {
+                Ok(call) => live_hooks.push(call),
+                Err(id) => orphaned_ids.push(id),
             },
         );
         for id in orphaned_ids {

@@ -5,7 +5,6 @@ use std::sync::{Arc, Weak};
 use tachometer_model::layout::Labels;
 
 /// A function that is called before the values for each snapshot are read.
-#[derive(Clone)]
 pub(crate) struct CollectorHook {
     pub(crate) call: Arc<dyn Fn() + Send + Sync>,
     /// The name that is logged if the hook blocks.
@@ -17,6 +16,9 @@ pub(crate) struct CollectorHook {
 }
 
 crate::debug! { CollectorHook {} }
+
+/// The name and the function of a [`CollectorHook`].
+pub(crate) type CollectorCall = (Option<Arc<str>>, Arc<dyn Fn() + Send + Sync>);
 
 /// A callback that runs when an engine starts on the registry.
 pub(crate) struct StartCallback(pub(crate) Box<dyn FnOnce() + Send>);
