@@ -4,7 +4,9 @@ use super::current::charge;
 use super::error::QueryError;
 use super::labels::{Labels, METRIC_NAME};
 use regex::{Regex, RegexBuilder};
+use std::collections::BTreeSet;
 use std::fmt;
+use std::sync::Arc;
 use tachometer_support::limits::MAX_QUERY_REGEX_BYTES;
 
 /// The number of automata and caches in a compiled regular expression. The `regex` crate limits the
@@ -51,6 +53,8 @@ pub struct Matcher {
     op: MatchOp,
     value: String,
     regex: Option<Regex>,
+    /// The sorted values that match, in place of `regex`. See [`any_of`].
+    alternatives: Option<Arc<[String]>>,
     /// The size limit within which `regex` was compiled, or 0 if there is no `regex`.
     pub(crate) regex_bytes: usize,
 }
@@ -70,7 +74,14 @@ impl Matcher {
                 (Some(regex), bytes / REGEX_PARTS)
             }
         };
-        Ok(Matcher { name: name.to_owned(), op, value: value.to_owned(), regex, regex_bytes })
+        Ok(Matcher {
+            name: name.to_owned(),
+            op,
+            value: value.to_owned(),
+            regex,
+            alternatives: None,
+            regex_bytes,
+        })
     }
 
     /// Returns the label name.
@@ -98,7 +109,10 @@ impl Matcher {
         match self.op {
             MatchOp::Equal => value == self.value,
             MatchOp::NotEqual => value != self.value,
-            MatchOp::Regex => self.regex.as_ref().is_some_and(|regex| regex.is_match(value)),
+            MatchOp::Regex => match &self.alternatives {
+                Some(all) => all.binary_search_by(|other| other.as_str().cmp(value)).is_ok(),
+                None => self.regex.as_ref().is_some_and(|regex| regex.is_match(value)),
+            },
             MatchOp::NotRegex => self.regex.as_ref().is_some_and(|regex| !regex.is_match(value)),
         }
     }
@@ -106,6 +120,22 @@ impl Matcher {
     /// Returns `true` if a series with these labels matches.
     pub fn matches(&self, labels: &Labels) -> bool {
         self.matches_value(labels.get(&self.name).unwrap_or_default())
+    }
+}
+
+/// Returns a matcher like `name=~"a|b"` for any number of `values`, which must not be empty. It
+/// compiles no regular expression.
+pub fn any_of(name: &str, values: BTreeSet<String>) -> Matcher {
+    let value = Vec::from_iter(values.iter().map(|value| regex::escape(value))).join("|");
+    let (op, alternatives) = (MatchOp::Regex, Some(values.into_iter().collect()));
+    Matcher { name: name.to_owned(), op, value, regex: None, alternatives, regex_bytes: 0 }
+}
+
+/// Returns all values that satisfy `matcher`, in ascending order, if it lists them.
+pub fn listed_values(matcher: &Matcher) -> Option<&[String]> {
+    match matcher.op {
+        MatchOp::Equal => Some(std::slice::from_ref(&matcher.value)),
+        _ => matcher.alternatives.as_deref(),
     }
 }
 

@@ -3,9 +3,10 @@
 //! An alert's template may select a few series for each of thousands of alerts, which would take
 //! quadratic time if each selection read all series of the metric.
 
-use tachometer_query::{Labels, MatchOp, Matcher};
+use tachometer_query::bound::listed_values;
+use tachometer_query::{Labels, Matcher};
 
-/// If a label has no equality matcher, the label sets are split into runs with the same value of
+/// If no matcher lists a label's values, the label sets are split into runs with the same value of
 /// that label. At most this many runs are narrowed by the later labels. All label sets in the
 /// remaining runs count as candidates.
 const MAX_RUNS: usize = 16;
@@ -22,12 +23,14 @@ pub(super) fn is_uniform<T: AsRef<Labels>>(all: &[T]) -> bool {
 /// `all` must be sorted and [uniform](is_uniform).
 pub(super) fn narrow<'a, T: AsRef<Labels>>(all: &'a [T], matchers: &[&Matcher]) -> Vec<&'a [T]> {
     let required = |(name, _): (&str, &str)| {
-        let found = matchers.iter().find(|item| item.op() == MatchOp::Equal && item.name() == name);
-        found.map(|matcher| matcher.value())
+        matchers
+            .iter()
+            .filter(|matcher| matcher.name() == name)
+            .find_map(|matcher| listed_values(matcher))
     };
     let labels = all.first().into_iter().flat_map(|first| first.as_ref().iter());
     let mut values: Vec<_> = labels.map(required).collect();
-    // The labels after the last equality matcher cannot narrow the search.
+    // The labels after the last one with listed values cannot narrow the search.
     while values.pop_if(|last| last.is_none()).is_some() {}
     let mut parts = Vec::new();
     search(all, &values, 0, &mut parts);
@@ -35,11 +38,11 @@ pub(super) fn narrow<'a, T: AsRef<Labels>>(all: &'a [T], matchers: &[&Matcher]) 
 }
 
 /// Searches label sets that agree in their first `depth` labels, and adds the candidates to
-/// `parts`. `values` holds the required value of each label by position, or `None` if any value is
+/// `parts`. `values` holds the allowed values of each label by position, or `None` if any value is
 /// allowed.
 fn search<'a, T: AsRef<Labels>>(
     mut all: &'a [T],
-    values: &[Option<&str>],
+    values: &[Option<&[String]>],
     depth: usize,
     parts: &mut Vec<&'a [T]>,
 ) {
@@ -48,10 +51,13 @@ fn search<'a, T: AsRef<Labels>>(
     }
     match values.get(depth) {
         None => parts.push(all),
-        Some(&Some(required)) => {
-            let start = all.partition_point(|item| value(item, depth) < required);
-            let end = all.partition_point(|item| value(item, depth) <= required);
-            search(&all[start..end], values, depth + 1, parts);
+        Some(&Some(allowed)) => {
+            for required in allowed.iter().map(String::as_str) {
+                let start = all.partition_point(|item| value(item, depth) < required);
+                let end = all.partition_point(|item| value(item, depth) <= required);
+                search(&all[start..end], values, depth + 1, parts);
+                all = &all[end..];
+            }
         }
         Some(None) => {
             for _ in 0..MAX_RUNS {
@@ -69,6 +75,7 @@ fn search<'a, T: AsRef<Labels>>(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tachometer_query::MatchOp;
 
     #[test]
     fn narrowing_keeps_every_match_and_few_other_candidates() {

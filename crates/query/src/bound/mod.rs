@@ -18,6 +18,7 @@ mod selection;
 mod selectors;
 mod series_table;
 
+pub use crate::matcher::{any_of, listed_values};
 pub use changes::{ChangeLog, IndexSet, LogPosition, insert_all};
 pub use selection::{Bind, BucketIncreases, HistogramIncrease, ReadResult, Selection};
 pub use series_table::SeriesTable;
