@@ -6,13 +6,14 @@ use super::entries::SelectedEntry;
 use super::query_series::QuerySeries;
 use super::rule_inputs::is_selected;
 use super::sliding::SlidingWindow;
-use super::window_reader::WindowReader;
+use super::window_reader::{self, WindowReader};
 use crate::History;
 use crate::store::series::Series;
 use crate::store::{PREFETCH_BATCH, REFUSED, Store};
 use std::sync::Arc;
+use tachometer_engine::columns::prefetch;
 use tachometer_query::bound::{
-    Bind, HistogramIncrease, ReadResult, Selection, SeriesTable, insert_all,
+    Bind, FloatSamples, HistogramIncrease, ReadResult, Selection, SeriesTable, insert_all,
 };
 use tachometer_query::{Ends, Labels, Matcher};
 
@@ -37,8 +38,9 @@ struct SelectedSeries {
     entries: Vec<SelectedEntry>,
     /// The distinct label sets of the entries, by [`SelectedEntry::index`].
     series_table: SeriesTable,
-    /// The window of each entry, if the selection is read as histograms.
-    windows: Vec<SlidingWindow>,
+    /// The window of each entry, if the selection is read as histograms. A histogram that has not
+    /// changed in the window has none.
+    windows: Vec<Option<Box<SlidingWindow>>>,
     /// The size of `windows` in bytes, as of the last read.
     window_bytes: usize,
 }
@@ -118,10 +120,56 @@ impl SelectedSeries {
             new.push((position, SelectedEntry::new(series, index)));
         }
         if !windows.is_empty() {
-            let empty = new.iter().map(|(position, _)| (*position, SlidingWindow::default()));
+            let empty = new.iter().map(|(position, _)| (*position, None));
             insert_all(windows, empty.collect());
         }
         insert_all(entries, new);
+    }
+
+    /// See [`Selection::floats`]. Returns `None` if the query must fall back to the general
+    /// evaluator.
+    fn floats(
+        &mut self,
+        history: &History,
+        from_ms: i64,
+        to_ms: i64,
+        each: &mut dyn FnMut(u32, FloatSamples<'_>),
+    ) -> Option<ReadResult> {
+        let store = history.store();
+        self.update(history, &store)?;
+        let rows = store.single_tier_rows(from_ms, to_ms);
+        let mut window = WindowReader::of(&store, &rows);
+        // See `increases`.
+        window.extent.as_ref()?;
+
+        let times = window.times();
+        let (mut previous_index, mut has_data) = (None, false);
+        let cache = history.shared.owner.series_cache().windows(&store);
+        for batch in self.entries.chunks(window_reader::PREFETCH_BATCH) {
+            window.prefetch(batch);
+            for entry in batch {
+                if !store.is_float(entry) || store.scraped_series(entry).is_some() {
+                    return None;
+                }
+                if window.is_unchanged(entry) {
+                    has_data = true;
+                    let value = entry.exported(store.values[entry.id as usize]);
+                    each(entry.index, FloatSamples::Unchanged(&times, value));
+                } else {
+                    let series = store.get(entry.id)?;
+                    has_data = has_data || window.find_ranges_to_end(series);
+                    let Some(data) = store.read(series, &rows) else { continue };
+                    let labels = self.series_table[entry.index].clone();
+                    let queried = QuerySeries::new(series, labels, data, None, &cache);
+                    each(entry.index, FloatSamples::Series(&queried));
+                }
+                // Fall back if the window has a series under both its old and its new definition.
+                if previous_index.replace(entry.index) == Some(entry.index) {
+                    return None;
+                }
+            }
+        }
+        self.read_result(history, &store, has_data)
     }
 
     /// See [`Selection::increases`]. Returns `None` if the query must fall back to the general
@@ -144,37 +192,49 @@ impl SelectedSeries {
         let mut previous_index = None;
         let mut has_data = false;
         let cache = history.shared.owner.series_cache().windows(&store);
-        self.windows.resize_with(self.entries.len(), SlidingWindow::default);
+        self.windows.resize_with(self.entries.len(), || None);
         for (position, entry) in self.entries.iter().enumerate() {
             if position % PREFETCH_BATCH == 0 {
                 let rest = self.entries[position..].iter().zip(&self.windows[position..]);
                 let batch = rest.take(PREFETCH_BATCH);
-                let series = batch.map(|(entry, sliding)| (entry.id, sliding.offsets()));
+                let series = batch
+                    .filter_map(|(entry, sliding)| Some((entry.id, sliding.as_ref()?.offsets())));
                 store.prefetch_columns(extent.first_block, series);
             }
-            // Prefetch two entries ahead, so that the counts are loaded by the time they are read.
-            if let Some(upcoming) = self.windows.get(position + 2) {
+            // Prefetch a batch ahead, and the counts two entries ahead, so that both are loaded by
+            // the time they are read.
+            if let Some(Some(upcoming)) = self.windows.get(position + PREFETCH_BATCH) {
+                prefetch::value(&**upcoming);
+            }
+            if let Some(Some(upcoming)) = self.windows.get(position + 2) {
                 upcoming.prefetch();
             }
 
-            let sliding = &mut self.windows[position];
-            let series = store.get(entry.id)?;
-            if !series.key.is_histogram() || store.may_be_scraped(series) {
+            if store.is_float(entry) || store.scraped_series(entry).is_some() {
                 return None;
             }
-
-            window.find_ranges(series);
-            let is_in_last_row =
-                window.ranges.last().is_some_and(|range| range.last.time == extent.last_ms);
-            has_data |= is_in_last_row;
-            if is_in_last_row && sliding.advance(&store, series, &rows, &window) {
-                sliding.read(series, |counts| each(entry.index, HistogramIncrease::Counts(counts)));
+            if window.is_unchanged(entry) {
+                self.windows[position] = None;
+                has_data = true;
+                if extent.rows.end - extent.rows.start >= 2 {
+                    each(entry.index, HistogramIncrease::Unchanged);
+                }
             } else {
-                sliding.clear();
-                let Some(data) = store.read(series, &rows) else { continue };
-                let labels = self.series_table[entry.index].clone();
-                let queried = QuerySeries::new(series, labels, data, None, &cache);
-                each(entry.index, HistogramIncrease::Series(&queried));
+                let sliding = self.windows[position].get_or_insert_default();
+                let series = store.get(entry.id)?;
+                let is_in_last_row = window.find_ranges_to_end(series);
+                has_data |= is_in_last_row;
+                if is_in_last_row && sliding.advance(&store, series, &rows, &window) {
+                    sliding.read(series, |counts| {
+                        each(entry.index, HistogramIncrease::Counts(counts))
+                    });
+                } else {
+                    sliding.clear();
+                    let Some(data) = store.read(series, &rows) else { continue };
+                    let labels = self.series_table[entry.index].clone();
+                    let queried = QuerySeries::new(series, labels, data, None, &cache);
+                    each(entry.index, HistogramIncrease::Series(&queried));
+                }
             }
 
             // Fall back if the window contains a series under both its old and its new definition.
@@ -220,6 +280,15 @@ impl Selection for BoundSelection {
         series.read_result(history, &store, has_data)
     }
 
+    fn floats(
+        &mut self,
+        from_ms: i64,
+        to_ms: i64,
+        each: &mut dyn FnMut(u32, FloatSamples<'_>),
+    ) -> Option<ReadResult> {
+        self.series.floats(&self.history, from_ms, to_ms, each)
+    }
+
     fn increases(
         &mut self,
         from_ms: i64,
@@ -229,7 +298,8 @@ impl Selection for BoundSelection {
         let BoundSelection { history, series } = self;
         let read_result = series.increases(history, from_ms, to_ms, each);
         // A read that fails may still have filled some windows.
-        series.window_bytes = series.windows.iter().map(SlidingWindow::bytes).sum();
+        series.window_bytes = size_of_val(&*series.windows)
+            + series.windows.iter().flatten().map(|window| window.bytes()).sum::<usize>();
         read_result
     }
 

@@ -56,7 +56,7 @@ struct ReadPosition {
 
 impl SlidingWindow {
     /// Advances to `window`. Returns `false` if the caller must read the series without a sliding
-    /// window. The caller must have called [`WindowReader::find_ranges`], and the series must be
+    /// window. The caller must have called [`WindowReader::find_ranges_to_end`], and the series must be
     /// present in the window's last row.
     pub(super) fn advance(
         &mut self,

@@ -15,7 +15,7 @@ use tachometer_query::Ends;
 use tachometer_query::current::counts_from_zero;
 
 /// The number of series whose columns are prefetched together. Unchanged series are skipped.
-const PREFETCH_BATCH: usize = 64;
+pub(super) const PREFETCH_BATCH: usize = 64;
 
 impl Store {
     /// Returns the time of the latest snapshot, if that time is in `from_ms..=to_ms` and
@@ -79,7 +79,7 @@ impl Store {
     }
 
     #[inline]
-    fn is_float(&self, entry: &SelectedEntry) -> bool {
+    pub(super) fn is_float(&self, entry: &SelectedEntry) -> bool {
         debug_assert_eq!(
             Some(*entry),
             self.get(entry.id).map(|series| SelectedEntry::new(series, entry.index))
@@ -90,7 +90,7 @@ impl Store {
     /// Returns the entry's series if it may have been scraped. The samples of a scraped series have
     /// the times of their scrapes, not those of their rows.
     #[inline]
-    fn scraped_series(&self, entry: &SelectedEntry) -> Option<&Series> {
+    pub(super) fn scraped_series(&self, entry: &SelectedEntry) -> Option<&Series> {
         if !self.has_scrapes {
             return None;
         }
@@ -108,6 +108,9 @@ pub(super) struct WindowReader<'a> {
     pub(super) zeros: Option<&'a Rows>,
     /// Set if the window has rows, and they are in the finest tier.
     pub(super) extent: Option<Extent>,
+    /// The number of the window's first row, if the window is in the finest tier and is known to
+    /// have all rows of every series.
+    complete_from: Option<u64>,
     /// The result of the last call of [`WindowReader::find_ranges`].
     pub(super) ranges: Vec<ContinuousRange<'a>>,
 }
@@ -162,7 +165,41 @@ impl<'a> WindowReader<'a> {
         zeros: Option<&'a Rows>,
     ) -> WindowReader<'a> {
         let extent = Extent::of(store, &slices);
-        WindowReader { store, extent, slices, zeros, ranges: Vec::new() }
+        // A store at its memory limit drops the older rows of some series. Only a window that
+        // starts at or after `trimmed_before_ms` is known to have all rows of every series.
+        let trimmed_before_ms =
+            store.trimmed_before_ms.map_or(i64::MIN, |time| store.timeline.to_engine_time(time));
+        let complete = extent.as_ref().filter(|extent| trimmed_before_ms <= extent.first_ms);
+        let complete_from = complete.map(|extent| extent.rows.start);
+        WindowReader { store, extent, slices, zeros, complete_from, ranges: Vec::new() }
+    }
+
+    /// Returns `true` if a series is known to have had its current value since before the window,
+    /// so that its columns need not be read. The series of recording rules (which are not
+    /// `in_layout`) never qualify, because their current value is not in a row yet.
+    #[inline]
+    pub(super) fn is_unchanged(&self, entry: &SelectedEntry) -> bool {
+        let is_idle_before = |row| self.store.tiers[0].staged.is_idle_before(entry.id, row);
+        entry.in_layout && self.complete_from.is_some_and(is_idle_before)
+    }
+
+    /// Returns the times of the window's rows.
+    pub(super) fn times(&self) -> Vec<i64> {
+        let times = self.slices.iter().filter_map(|(slice, rows)| slice.times.get(rows.clone()));
+        times.flatten().copied().collect()
+    }
+
+    /// Prefetches the columns of the series in `batch` that have changed.
+    pub(super) fn prefetch(&self, batch: &[SelectedEntry]) {
+        let Some(extent) = &self.extent else { return };
+        let (mut changed, mut len) = ([0; PREFETCH_BATCH], 0);
+        for entry in batch.iter().filter(|entry| !self.is_unchanged(entry)) {
+            changed[len] = entry.id;
+            len += 1;
+        }
+        // The read positions are not known yet, so prefetch from offset 0.
+        let series = changed[..len].iter().map(|&id| (id, [0; 2]));
+        self.store.prefetch_columns(extent.first_block, series);
     }
 
     /// Calls `each` with the index and the ends of each entry that has samples. Returns whether any
@@ -173,33 +210,10 @@ impl<'a> WindowReader<'a> {
         mut each: impl FnMut(u32, &Ends),
     ) -> Option<bool> {
         let store = self.store;
-        // A store at its memory limit drops the older rows of some series. Only a window that
-        // starts at or after `trimmed_before_ms` is known to have all rows of every series.
-        let trimmed_before_ms =
-            store.trimmed_before_ms.map_or(i64::MIN, |time| store.timeline.to_engine_time(time));
-        let untrimmed_extent =
-            self.extent.clone().filter(|extent| trimmed_before_ms <= extent.first_ms);
-
-        // Returns the extent if a series has had its current value since before the window. The
-        // series of recording rules (which are not `in_layout`) never qualify, because their
-        // current value is not in a row yet.
-        let constant_extent = |entry: &SelectedEntry| {
-            let staged = &store.tiers[0].staged;
-            let is_idle = |extent: &Extent| staged.is_idle_before(entry.id, extent.rows.start);
-            untrimmed_extent.as_ref().filter(|extent| entry.in_layout && is_idle(extent))
-        };
-
+        let extent = self.extent.clone();
         let mut previous_index = None;
-        let mut changed = Vec::new();
         for batch in entries.chunks(PREFETCH_BATCH) {
-            if let Some(extent) = &self.extent {
-                changed.clear();
-                changed.extend(batch.iter().filter(|entry| constant_extent(entry).is_none()));
-                // The read positions are not known yet, so prefetch from offset 0.
-                let series = changed.iter().map(|entry: &&SelectedEntry| (entry.id, [0; 2]));
-                store.prefetch_columns(extent.first_block, series);
-            }
-
+            self.prefetch(batch);
             for entry in batch {
                 // Fall back for histograms, for scraped series, and for a series that has samples
                 // under both an old and a new definition (two entries with the same index).
@@ -209,7 +223,7 @@ impl<'a> WindowReader<'a> {
                 {
                     return None;
                 }
-                let ends = match constant_extent(entry) {
+                let ends = match extent.as_ref().filter(|_| self.is_unchanged(entry)) {
                     Some(extent) => Some(extent.constant(entry, store.values[entry.id as usize])),
                     None => self.read(store.get(entry.id)?),
                 };
@@ -223,13 +237,21 @@ impl<'a> WindowReader<'a> {
     }
 
     /// Sets `self.ranges` to the ranges of rows in which `series` is present and is not reset.
-    pub(super) fn find_ranges(&mut self, series: &'a Series) {
+    fn find_ranges(&mut self, series: &'a Series) {
         let tiers = &self.store.tiers;
         let slices = self.slices.iter().filter_map(|(slice, rows)| {
             Some((*slice, rows.clone(), series.view(slice.block, &tiers[slice.tier])?))
         });
         self.ranges.clear();
         continuous_ranges(slices, &mut self.ranges);
+    }
+
+    /// Like [`WindowReader::find_ranges`], but also returns whether the series is in the window's
+    /// last row.
+    pub(super) fn find_ranges_to_end(&mut self, series: &'a Series) -> bool {
+        self.find_ranges(series);
+        let ends = self.ranges.last().zip(self.extent.as_ref());
+        ends.is_some_and(|(range, extent)| range.last.time == extent.last_ms)
     }
 
     /// Reads the ends of a series from its columns, in the exported unit. Returns `None` if it has

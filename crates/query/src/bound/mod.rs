@@ -20,7 +20,9 @@ mod series_table;
 
 pub use crate::matcher::{any_of, listed_values};
 pub use changes::{ChangeLog, IndexSet, LogPosition, insert_all};
-pub use selection::{Bind, BucketIncreases, HistogramIncrease, ReadResult, Selection};
+pub use selection::{
+    Bind, BucketIncreases, FloatSamples, HistogramIncrease, ReadResult, Selection,
+};
 pub use series_table::SeriesTable;
 
 use crate::ast::{HistogramNeeds, Node, Type};
@@ -142,6 +144,8 @@ struct NodeState {
     operands: Option<Box<[NodeState; 2]>>,
     /// The selected series, if the node reads a selector directly.
     selection: Option<Box<dyn Selection>>,
+    /// The number of samples in the last result of `selection`. The next has about as many.
+    expected_samples: usize,
     /// Maps the series of both operands to the labels by which they are matched.
     signatures: SeriesGroups,
     /// Maps the series of the operands to the series of the result.
@@ -232,9 +236,7 @@ impl BoundEvaluator<'_> {
             Node::Aggregate(expr) => self.aggregate(state, expr),
             Node::Call(name, function, args) => match (name.as_str(), function.body, &args[..]) {
                 (_, Body::Math(function), _) => self.math_function(state, function, args),
-                (_, Body::Range(function), [matrix]) => {
-                    self.range_function(state, function, matrix)
-                }
+                (_, Body::Range(function), _) => self.range_function(state, function, args),
                 ("histogram_quantile", _, [q, inner]) => self.histogram_quantile(state, q, inner),
                 ("absent", _, [inner]) => self.absent(state, inner),
                 ("timestamp", _, [inner]) => match inner.unwrap_parens() {

@@ -43,6 +43,14 @@ pub trait Selection: Send {
         visit: &mut dyn FnMut(u32, &Ends),
     ) -> Option<ReadResult>;
 
+    /// Reads all samples of each series. Supports only floats.
+    fn floats(
+        &mut self,
+        from_ms: i64,
+        to_ms: i64,
+        visit: &mut dyn FnMut(u32, FloatSamples<'_>),
+    ) -> Option<ReadResult>;
+
     /// Reads the increase of each series. Supports only histograms.
     fn increases(
         &mut self,
@@ -64,8 +72,28 @@ pub struct ReadResult {
     pub has_data: bool,
 }
 
+/// The samples of one float series in a window.
+pub enum FloatSamples<'a> {
+    /// The series has the same value in all samples. Their times are the same for all such series
+    /// of one read.
+    Unchanged(&'a [i64], f64),
+    /// The evaluator must call [`Series::floats`].
+    Series(&'a dyn Series),
+}
+
+impl fmt::Debug for FloatSamples<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            FloatSamples::Unchanged(_, value) => value.fmt(f),
+            FloatSamples::Series(series) => series.labels().fmt(f),
+        }
+    }
+}
+
 /// The increase of one histogram in a window.
 pub enum HistogramIncrease<'a> {
+    /// The histogram has at least two samples, and all are equal.
+    Unchanged,
     /// The source has already computed the bucket counts.
     Counts(BucketIncreases<'a>),
     /// The evaluator must call [`Series::increase`].
@@ -75,6 +103,7 @@ pub enum HistogramIncrease<'a> {
 impl fmt::Debug for HistogramIncrease<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            HistogramIncrease::Unchanged => f.write_str("Unchanged"),
             HistogramIncrease::Counts(counts) => counts.fmt(f),
             HistogramIncrease::Series(series) => series.labels().fmt(f),
         }

@@ -5,17 +5,38 @@
 //! instead.
 
 use super::{
-    BoundEvaluator, BucketIncreases, HistogramIncrease, NodeResult, NodeState, ReadResult,
-    Selection, Vector,
+    BoundEvaluator, BucketIncreases, FloatSamples, HistogramIncrease, NodeResult, NodeState,
+    ReadResult, Selection, Vector,
 };
-use crate::ast::{Node, Selector};
+use crate::ast::{Node, Selector, Type};
 use crate::current::set_counts_from_zero;
+use crate::distribution::Distribution;
 use crate::functions::Body;
 use crate::functions::range::RangeFunction;
-use crate::functions::rate::SampledPeriod;
+use crate::functions::rate::{EndsFunction, SampledPeriod};
 use crate::functions::window::{Span, Window};
+use crate::labels::Labels;
 use crate::select::SampleField;
-use crate::source::is_stale;
+use crate::source::{Content, Series, is_stale};
+use std::sync::Arc;
+
+/// Stands in for the series of a [`Window`] that has all of its samples, which are floats. Bound
+/// evaluation makes no annotations, so it does not need the series' labels.
+struct AnySeries(Labels);
+
+impl Series for AnySeries {
+    fn labels(&self) -> &Labels {
+        &self.0
+    }
+
+    fn content(&self) -> Content {
+        Content::Floats
+    }
+
+    fn floats(&self, _: i64, _: i64, _: &mut Vec<(i64, f64)>) {}
+
+    fn histograms(&self, _: i64, _: i64, _: &mut Vec<(i64, Arc<Distribution>)>) {}
+}
 
 impl BoundEvaluator<'_> {
     /// Returns a selector's series and the window that it reads, which is `length_ms` long. Binds
@@ -55,6 +76,7 @@ impl BoundEvaluator<'_> {
         let Some(ReadResult { series_table, has_data }) = read else { return Ok(None) };
         (self.inputs.on_read)(has_data);
         self.stateless.count_samples(read_count)?;
+        state.expected_samples = samples.len();
         let vector = Vector::new(series_table, samples);
         if keeps_name {
             return Ok(Some(vector));
@@ -70,10 +92,10 @@ impl BoundEvaluator<'_> {
         field: SampleField,
     ) -> NodeResult {
         let lookback_ms = self.stateless.settings.lookback_ms();
+        let mut samples = Vec::with_capacity(state.expected_samples);
         let Some((selection, span)) = self.selection(state, selector, lookback_ms) else {
             return Ok(None);
         };
-        let mut samples = Vec::new();
         let mut read_count = 0;
         let read = selection.latest(span.oldest_ms(), span.to_ms, &mut |index, time_ms, value| {
             read_count += 1;
@@ -87,17 +109,98 @@ impl BoundEvaluator<'_> {
         self.build_result(state, read, samples, read_count, keeps_name)
     }
 
-    /// Evaluates a range function that needs only the first and last samples of each window.
+    /// Evaluates a function of a range selector.
     pub(super) fn range_function(
         &mut self,
         state: &mut NodeState,
         function: RangeFunction,
+        args: &[Node],
+    ) -> NodeResult {
+        let is_matrix = |arg: &&Node| matches!(arg.unwrap_parens(), Node::Matrix(..));
+        let Some(matrix) = args.iter().find(is_matrix) else { return Ok(None) };
+        if let Some(eval_ends) = function.eval_ends {
+            return self.function_of_ends(state, function, eval_ends, matrix);
+        }
+        // An omitted parameter is NaN.
+        let mut parameters = [f64::NAN; 2];
+        let scalars = args.iter().filter(|arg| arg.value_type() == Type::Scalar);
+        for (parameter, arg) in parameters.iter_mut().zip(scalars) {
+            *parameter = self.scalar(arg)?;
+        }
+        if (function.check_parameters)(parameters).is_err() {
+            return Ok(None);
+        }
+        self.function_of_samples(state, function, parameters, matrix)
+    }
+
+    /// Evaluates a range function that reads every sample. Among the series that did not change in
+    /// the window, it runs only once for consecutive series that have the same value.
+    fn function_of_samples(
+        &mut self,
+        state: &mut NodeState,
+        function: RangeFunction,
+        parameters: [f64; 2],
         matrix: &Node,
     ) -> NodeResult {
-        let Some(eval_ends) = function.eval_ends else { return Ok(None) };
+        let mut samples = Vec::with_capacity(state.expected_samples);
         let Some((selection, span)) = self.range_selection(state, matrix) else { return Ok(None) };
         let _scope = set_counts_from_zero(function.counts_from_zero);
-        let mut samples = Vec::new();
+        let any_series = AnySeries(Labels::empty());
+        let evaluate = |floats: &mut Vec<(i64, f64)>| {
+            floats.retain(|(_, value)| !is_stale(*value));
+            let window = self.window(floats, &any_series, span, parameters);
+            (function.eval_window)(&window)?.as_float()
+        };
+
+        let (mut floats, mut read_count) = (Vec::new(), 0);
+        // The bits of the last unchanged series' value, and the result for that series.
+        let mut last_unchanged = None;
+        let read = selection.floats(span.oldest_ms(), span.to_ms, &mut |index, read| {
+            floats.clear();
+            let result = match read {
+                FloatSamples::Unchanged(times, value) => {
+                    read_count += times.len();
+                    last_unchanged.take_if(|(bits, _)| *bits != value.to_bits());
+                    let compute = || {
+                        floats.extend(times.iter().map(|&time| (time, value)));
+                        (value.to_bits(), evaluate(&mut floats))
+                    };
+                    last_unchanged.get_or_insert_with(compute).1
+                }
+                FloatSamples::Series(series) => {
+                    series.floats(span.oldest_ms(), span.to_ms, &mut floats);
+                    read_count += floats.len();
+                    evaluate(&mut floats)
+                }
+            };
+            samples.extend(result.map(|value| (index, value)));
+        });
+        self.build_result(state, read, samples, read_count, function.keeps_name)
+    }
+
+    /// Returns a window without histograms.
+    fn window<'w>(
+        &'w self,
+        floats: &'w [(i64, f64)],
+        series: &'w dyn Series,
+        span: Span,
+        parameters: [f64; 2],
+    ) -> Window<'w> {
+        let (time_ms, annotator) = (self.stateless.start_ms, self.stateless.annotator(None));
+        Window { floats, histograms: &[], series, span, time_ms, parameters, annotator }
+    }
+
+    /// Evaluates a range function that needs only the first and last samples of each window.
+    fn function_of_ends(
+        &mut self,
+        state: &mut NodeState,
+        function: RangeFunction,
+        eval_ends: EndsFunction,
+        matrix: &Node,
+    ) -> NodeResult {
+        let mut samples = Vec::with_capacity(state.expected_samples);
+        let Some((selection, span)) = self.range_selection(state, matrix) else { return Ok(None) };
+        let _scope = set_counts_from_zero(function.counts_from_zero);
         let mut read_count = 0;
         let mut has_reset_data = true;
         let read = selection.ends(span.oldest_ms(), span.to_ms, &mut |index, ends| {
@@ -122,11 +225,14 @@ impl BoundEvaluator<'_> {
         let &Node::Number(q @ 0.0..=1.0) = q.unwrap_parens() else { return Ok(None) };
         let Node::Call(_, function, args) = inner.unwrap_parens() else { return Ok(None) };
         let (Body::Range(function), [matrix]) = (function.body, &args[..]) else { return Ok(None) };
+        let mut samples = Vec::with_capacity(state.expected_samples);
         let Some((selection, span)) = self.range_selection(state, matrix) else { return Ok(None) };
         let Some(scale) = function.counter_scale(span) else { return Ok(None) };
         let _scope = set_counts_from_zero(function.counts_from_zero);
 
         let quantile = |increase: HistogramIncrease<'_>| match increase {
+            // There are no observations to take a quantile of.
+            HistogramIncrease::Unchanged => Some(f64::NAN),
             HistogramIncrease::Counts(
                 counts @ BucketIncreases { first_ms, last_ms, samples, initial, total, .. },
             ) => {
@@ -136,20 +242,11 @@ impl BoundEvaluator<'_> {
             }
             HistogramIncrease::Series(series) => {
                 // Given a window without samples, the function reads the increase from `series`.
-                let increase = (function.eval_window)(&Window {
-                    floats: &[],
-                    histograms: &[],
-                    series,
-                    span,
-                    time_ms: self.stateless.start_ms,
-                    // `rate` and `increase` have no parameters.
-                    parameters: [f64::NAN; 2],
-                    annotator: self.stateless.annotator(None),
-                })?;
+                let increase =
+                    (function.eval_window)(&self.window(&[], series, span, [f64::NAN; 2]))?;
                 Some(increase.as_histogram()?.quantile_with(q, span.is_prometheus_2))
             }
         };
-        let mut samples = Vec::new();
         let read = selection.increases(span.oldest_ms(), span.to_ms, &mut |index, increase| {
             samples.extend(quantile(increase).map(|value| (index, value)));
         });

@@ -32,7 +32,7 @@ pub(crate) struct RangeFunction {
     /// counts as a sample.
     pub(crate) counts_from_zero: bool,
     /// Validates the function's scalar arguments. It is only called for windows that have floats.
-    check_parameters: fn([f64; 2]) -> Result<()>,
+    pub(crate) check_parameters: fn([f64; 2]) -> Result<()>,
 }
 
 /// Determines which samples and modifiers a function accepts.

@@ -4,7 +4,7 @@
 use super::union::{Layer, Union};
 use super::{Layers, Recorded};
 use std::sync::Arc;
-use tachometer_query::bound::{Bind, HistogramIncrease, ReadResult, Selection};
+use tachometer_query::bound::{Bind, FloatSamples, HistogramIncrease, ReadResult, Selection};
 use tachometer_query::{Ends, Matcher};
 
 impl Bind for Layers<&Recorded, &dyn Bind> {
@@ -20,8 +20,8 @@ impl Bind for Layers<&Recorded, &dyn Bind> {
 
 /// A selector that is bound to both layers of an [`Overlay`](super::Overlay).
 ///
-/// Only `latest` can read recorded series. If any recorded series matches, `ends` and `increases`
-/// return `None`, which makes the query read the overlay through the `Source` trait instead.
+/// Only `latest` can read recorded series. If any recorded series matches, the other
+/// methods return `None`, which makes the query read the overlay through the `Source` trait instead.
 struct OverlaySelection {
     /// The same selector, bound to the underlying source.
     base: Box<dyn Selection>,
@@ -102,6 +102,15 @@ impl Selection for OverlaySelection {
         visit: &mut dyn FnMut(u32, &Ends),
     ) -> Option<ReadResult> {
         if self.update_recorded() { None } else { self.base.ends(from_ms, to_ms, visit) }
+    }
+
+    fn floats(
+        &mut self,
+        from_ms: i64,
+        to_ms: i64,
+        visit: &mut dyn FnMut(u32, FloatSamples<'_>),
+    ) -> Option<ReadResult> {
+        if self.update_recorded() { None } else { self.base.floats(from_ms, to_ms, visit) }
     }
 
     fn increases(
