@@ -4,6 +4,7 @@ use super::alert::{Alert, AlertState, Transition};
 use super::binding::{BindingBudget, BindingSlot};
 use super::confirmation::Evidence;
 use super::diagnosis::annotate;
+use super::diagnosis::reader::{Reader, Reading};
 use super::evaluate::{RuleContext, RuleOutput, Samples, duration_to_ms};
 use super::file::{Group, Rule, RuleFile};
 use super::handover::{Tenure, hand_over};
@@ -249,6 +250,7 @@ pub struct Rules {
     pub(crate) ledgers: Arc<Ledgers>,
     /// Limits the total memory of the rules' bindings.
     binding_budget: BindingBudget,
+    diagnosis: Reader,
     /// The total number of rule evaluations, including those of removed rules.
     pub(crate) evaluations: u64,
     /// The time of the last evaluation, as passed to [`Rules::advance_to`].
@@ -272,6 +274,7 @@ impl Rules {
             removed_series: RemovedSeries::new(),
             ledgers: Arc::default(),
             binding_budget: BindingBudget::default(),
+            diagnosis: Reader::default(),
             evaluations: 0,
             last_time_ms: None,
             registry: None,
@@ -330,11 +333,13 @@ impl Rules {
         let mut failing_outputs: HashSet<Labels> =
             failing.map(|(_, rule, _)| rule.common_labels()).collect();
 
-        let Rules { groups, silences, recorded, settings, orphans, binding_budget, .. } = self;
+        let Rules {
+            groups, silences, recorded, settings, orphans, binding_budget, diagnosis, ..
+        } = self;
         let states = groups.iter().flat_map(|group| &group.rules);
-        binding_budget.recount(states.map(|state| &state.bindings));
+        binding_budget.recount(states.map(|state| &state.bindings).chain(diagnosis.bindings()));
         let overlay = Overlay { recorded, base: source };
-        let bind = bind.map(|base| Layers { recorded: &*recorded, base });
+        let overlay_bind = bind.map(|base| Layers { recorded: &*recorded, base });
         let mut evaluation = Evaluation::default();
         orphans.end_alerts(now_ms, silences, &mut evaluation);
         hand_over(groups, &overlay, settings, now_ms);
@@ -373,7 +378,7 @@ impl Rules {
                 let source: &dyn Source = if rule.is_alert { &tracked } else { &overlay };
                 let on_read = |has_data| tracked.record_read(|| has_data);
                 let binding_inputs =
-                    bind.as_ref().map(|bind| Inputs { source, bind, on_read: &on_read });
+                    overlay_bind.as_ref().map(|bind| Inputs { source, bind, on_read: &on_read });
                 let context = RuleContext {
                     source,
                     settings,
@@ -416,7 +421,9 @@ impl Rules {
         }
 
         if evaluation.groups > 0 {
-            annotate(groups, &mut evaluation.transitions, source, now_ms, &settings.query);
+            let reading =
+                Reading { source, bind, budget: binding_budget, now_ms, settings: &settings.query };
+            annotate(groups, &mut evaluation.transitions, diagnosis, reading);
         }
         evaluation.end_removed(recorded, now_ms, ending.into_rest(groups));
         recorded.write().expire(now_ms, duration_to_ms(settings.recorded_retention));

@@ -1,9 +1,9 @@
 //! Reads what the visible replicas and processes say about themselves and about each other.
 
-use crate::rules::cause::GROUP_LABELS;
+use super::topology::{Topology, is_node_label};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
-use tachometer_query::{Answer, Labels, METRIC_NAME, Query, QueryError, Settings, Source};
-use tachometer_support::labels::{CLUSTER_LABELS, PROCESS_LABELS, REPLICA_LABELS};
+use tachometer_query::{Labels, QueryError};
+use tachometer_support::labels::CLUSTER_LABELS;
 
 /// The ranges over which rates are taken. The first one that holds two samples is used.
 const WINDOWS: [&str; 2] = ["15s", "2m"];
@@ -70,6 +70,7 @@ pub(super) struct Process {
 
 #[derive(Debug, Default)]
 pub(super) struct Evidence {
+    /// The replicas of the groups that have alerts, and possibly others.
     pub replicas: Vec<Replica>,
     /// The indices of the replicas in each group.
     pub groups: Vec<Vec<usize>>,
@@ -84,7 +85,7 @@ pub(super) struct Evidence {
     by_labels: HashMap<Vec<String>, usize>,
 }
 
-type Samples = Vec<(Labels, f64)>;
+pub(super) type Samples = Vec<(Labels, f64)>;
 
 fn label(labels: &Labels, name: &str) -> String {
     labels.get(name).unwrap_or_default().to_owned()
@@ -109,41 +110,28 @@ fn quantile(quantile: f64, histogram: &str) -> String {
     })
 }
 
-/// Returns a query for the 99th percentile of the replicas on which `histogram` is slow. A single
-/// slow operation does not count: either the mean must exceed `seconds` too, or the operations must
-/// fill a tenth of the time.
-fn slow_operations(histogram: &str, seconds: f64) -> String {
-    let p99 = quantile(0.99, histogram);
+/// Returns the 99th percentile of the replicas on which `histogram` is slow. A single slow operation
+/// does not count: either the mean must exceed `seconds` too, or the operations must fill a tenth of
+/// the time.
+fn slow_operations(
+    mut query: impl FnMut(&str) -> Result<Samples, QueryError>,
+    histogram: &str,
+    seconds: f64,
+) -> Result<Samples, QueryError> {
+    let slow = format!("{} > {seconds}", quantile(0.99, histogram));
+    // The sums and counts are slower to read, and are seldom needed.
+    if query(&slow)?.is_empty() {
+        return Ok(Vec::new());
+    }
     let [sum, count] = ["sum", "count"].map(|part| {
         recent(|window| {
             format!("histogram_{part}(rate({histogram}[{window}])) or rate({histogram}_{part}[{window}])")
         })
     });
-    format!("{p99} > {seconds} and ({sum} > 0.1 or {sum} / {count} > {seconds})")
+    query(&format!("{slow} and ({sum} > 0.1 or {sum} / {count} > {seconds})"))
 }
 
 impl Evidence {
-    pub fn read(source: &dyn Source, now_ms: i64, settings: &Settings) -> Result<Self, QueryError> {
-        let query = |text: &str| -> Result<Samples, QueryError> {
-            let Answer::Vector(samples) = Query::parse(text)?.instant(source, now_ms, settings)?
-            else {
-                return Ok(Vec::new());
-            };
-            let floats = samples
-                .into_iter()
-                .filter_map(|sample| Some((sample.labels, sample.value.as_float()?)));
-            Ok(floats.filter(|(_, value)| value.is_finite()).collect())
-        };
-        let mut evidence = Evidence::default();
-        evidence.add_replicas(&query("raft_node_info == 1")?);
-        evidence.read_processes(query)?;
-        if !evidence.replicas.is_empty() {
-            evidence.read_replicas(query)?;
-            evidence.read_followers(query)?;
-        }
-        Ok(evidence)
-    }
-
     /// Returns the replica that a series or an alert comes from.
     pub fn replica_of(&self, labels: &Labels) -> Option<&Replica> {
         Some(&self.replicas[*self.by_labels.get(&values(labels, &self.replica_labels))?])
@@ -158,38 +146,18 @@ impl Evidence {
         self.processes.get(&replica.instance).map_or(0.0, |process| process.age)
     }
 
-    fn add_replicas(&mut self, identities: &Samples) {
-        let names = identities.iter().flat_map(|(labels, _)| labels.iter().map(|(name, _)| name));
-        let names: BTreeSet<&str> =
-            names.filter(|name| ![METRIC_NAME, "node"].contains(name)).collect();
-        // A group is identified by the usual labels if no ID then occurs twice in a group. Otherwise
-        // it is identified by the application's own labels, or also by its process.
-        let usual: Vec<&str> = CLUSTER_LABELS.into_iter().chain(GROUP_LABELS).collect();
-        let local: Vec<&str> =
-            names.iter().copied().filter(|name| !REPLICA_LABELS.contains(name)).collect();
-        let own = local.iter().copied().filter(|name| !PROCESS_LABELS.contains(name)).collect();
-        let has_unique_ids = |names: &Vec<&str>| {
-            let mut seen = HashSet::new();
-            identities
-                .iter()
-                .all(|(labels, _)| seen.insert((values(labels, names), labels.get("node"))))
-        };
-        let group_labels = [usual, own].into_iter().find(has_unique_ids).unwrap_or(local);
-
+    /// Adds a replica for each sample of `raft_node_info`.
+    pub fn add_replicas(&mut self, topology: &Topology, identities: &Samples) {
+        let Topology { replica_labels: names, group_labels, shared_processes, .. } = topology;
         let mut groups = HashMap::new();
         for (labels, _) in identities {
-            let group = *groups.entry(values(labels, &group_labels)).or_insert_with(|| {
+            let group = *groups.entry(values(labels, group_labels)).or_insert_with(|| {
                 self.groups.push(Vec::new());
                 self.groups.len() - 1
             });
             let instance = label(labels, "instance");
-            if self.groups[group].iter().any(|other| self.replicas[*other].instance == instance) {
-                self.shared_processes.insert(instance.clone());
-            }
             self.groups[group].push(self.replicas.len());
-            self.by_labels.insert(values(labels, &names), self.replicas.len());
-            let is_node_label =
-                |name| REPLICA_LABELS.contains(name) || PROCESS_LABELS.contains(name);
+            self.by_labels.insert(values(labels, names), self.replicas.len());
             let of_group = names
                 .iter()
                 .map(|name| if is_node_label(name) { String::new() } else { label(labels, name) });
@@ -197,12 +165,13 @@ impl Evidence {
             let (id, cluster) = (label(labels, "node"), values(labels, CLUSTER_LABELS));
             self.replicas.push(Replica { id, instance, cluster, group, ..Replica::default() });
         }
-        self.replica_labels = names.into_iter().map(str::to_owned).collect();
+        self.replica_labels = names.clone();
+        self.shared_processes = shared_processes.clone();
     }
 
-    fn read_processes(
+    pub fn read_processes(
         &mut self,
-        query: impl Fn(&str) -> Result<Samples, QueryError>,
+        mut query: impl FnMut(&str) -> Result<Samples, QueryError>,
     ) -> Result<(), QueryError> {
         let mut read = |text: &str, set: fn(&mut Process, &Labels, f64)| {
             for (labels, value) in query(text)? {
@@ -222,9 +191,9 @@ impl Evidence {
         read(&paused, |process, _, value| process.paused = value.min(1.0))
     }
 
-    fn read_replicas(
+    pub fn read_replicas(
         &mut self,
-        query: impl Fn(&str) -> Result<Samples, QueryError>,
+        mut query: impl FnMut(&str) -> Result<Samples, QueryError>,
     ) -> Result<(), QueryError> {
         let mut read = |text: &str, set: fn(&mut Replica, &Labels, f64)| {
             for (labels, value) in query(text)? {
@@ -254,23 +223,34 @@ impl Evidence {
         read("raft_operations_oldest_age_seconds > 2", |replica, labels, value| {
             replica.stalled.insert(label(labels, "operation"), value);
         })?;
-        let slow_append = slow_operations("raft_log_append_duration_seconds", 0.1)
-            + " or avg_over_time(raft_unflushed_age_seconds[15s]) > 0.1";
-        read(&slow_append, |replica, _, value| replica.slow_append = value)?;
+        read("avg_over_time(raft_unflushed_age_seconds[15s]) > 0.1", |replica, _, value| {
+            replica.slow_append = value
+        })?;
         let longest_append = quantile(1.0, "raft_log_append_duration_seconds") + " > 0.25";
         read(&longest_append, |replica, _, value| replica.longest_append = value)?;
-        let slow_apply = slow_operations("raft_apply_duration_seconds", 0.25);
-        read(&slow_apply, |replica, _, value| replica.slow_apply = value)?;
         let stages =
             recent(|window| format!("rate(raft_slowest_write_stage_seconds_total[{window}])"));
         read(&format!("{stages} > 0"), |replica, labels, value| {
             replica.slow_stages.insert(label(labels, "stage"), value);
-        })
+        })?;
+
+        let mut read_slow = |histogram: &str, seconds: f64, set: fn(&mut Replica, f64)| {
+            for (labels, value) in slow_operations(&mut query, histogram, seconds)? {
+                if let Some(replica) = self.replica_mut(&labels) {
+                    set(replica, value);
+                }
+            }
+            Ok(())
+        };
+        read_slow("raft_log_append_duration_seconds", 0.1, |replica, value| {
+            replica.slow_append = value
+        })?;
+        read_slow("raft_apply_duration_seconds", 0.25, |replica, value| replica.slow_apply = value)
     }
 
-    fn read_followers(
+    pub fn read_followers(
         &mut self,
-        query: impl Fn(&str) -> Result<Samples, QueryError>,
+        mut query: impl FnMut(&str) -> Result<Samples, QueryError>,
     ) -> Result<(), QueryError> {
         let heartbeat = "raft_follower_last_heartbeat_timestamp_seconds";
         for (labels, silence) in query(&format!("timestamp({heartbeat}) - ({heartbeat} > 0)"))? {

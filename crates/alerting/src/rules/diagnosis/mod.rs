@@ -1,22 +1,25 @@
 //! Diagnoses a Raft cluster: names the node and the cause behind its alerts.
 //!
-//! After an evaluation that leaves an alert about Raft active, [`evidence`] reads the series of all
-//! visible replicas, and [`findings`] and [`group`] decide what is wrong with each. The result is
+//! After an evaluation that leaves an alert about Raft active, [`evidence`] reads the series of the
+//! groups that have alerts, and [`findings`] and [`group`] decide what is wrong with each. The result is
 //! attached to the alerts as annotations. The dashboard, the health report, `tacho top` and
 //! notifications all read those, so they agree with each other. [`rows`] groups alerts for display.
 
 mod evidence;
 mod findings;
 mod group;
+pub(super) mod reader;
 pub(super) mod rows;
+mod topology;
 
 use super::alert::{Alert, Transition};
 use super::engine::GroupState;
 use evidence::Evidence;
 use findings::Finding;
 use group::GroupFindings;
+use reader::{Reader, Reading};
 use std::collections::HashMap;
-use tachometer_query::{Labels, Settings, Source};
+use tachometer_query::Labels;
 
 /// The annotations that hold a diagnosis: its sentence, its cause, the Raft ID and the process.
 const TEXT: &str = "diagnosis";
@@ -53,9 +56,8 @@ impl<'a> Diagnosis<'a> {
 pub(super) fn annotate(
     groups: &mut [GroupState],
     transitions: &mut [Transition],
-    source: &dyn Source,
-    now_ms: i64,
-    settings: &Settings,
+    reader: &mut Reader,
+    mut reading: Reading<'_>,
 ) {
     let states = groups.iter().flat_map(|group| &group.rules);
     let active = states.flat_map(|state| state.alerts.values()).filter(|alert| alert.is_active());
@@ -64,11 +66,14 @@ pub(super) fn annotate(
         name.starts_with("Raft") || name.starts_with("FleetTarget")
     };
     if !active.clone().any(is_about_cluster) {
-        return;
+        return reader.release_if_unused(reading.now_ms);
     }
     // Without complete evidence, a diagnosis could blame a healthy node, so none is given. A query
     // limit that is reached here is reached by the rules too, which report it.
-    let Ok(evidence) = Evidence::read(source, now_ms, settings) else { return };
+    let about_cluster = active.clone().filter(|alert| is_about_cluster(alert));
+    let Ok(evidence) = reader.read(&mut reading, about_cluster.map(|alert| &alert.labels)) else {
+        return;
+    };
     let findings = diagnose(&evidence, active);
 
     let states = groups.iter_mut().flat_map(|group| &mut group.rules);

@@ -5,6 +5,7 @@
 //! the next. The general evaluator has no such cache, and provides the expected results.
 
 mod churn;
+mod idle;
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};

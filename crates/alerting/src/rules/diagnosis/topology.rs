@@ -1,0 +1,80 @@
+//! Works out which labels tell the visible replicas and their groups apart. That needs the
+//! identities of all replicas, so the result is kept until one of them changes.
+
+use crate::rules::cause::GROUP_LABELS;
+use std::collections::{BTreeSet, HashSet};
+use tachometer_query::{Labels, METRIC_NAME};
+use tachometer_support::labels::{CLUSTER_LABELS, PROCESS_LABELS, REPLICA_LABELS};
+
+#[derive(Debug, Default)]
+pub(super) struct Topology {
+    /// The labels of each replica's `raft_node_info`.
+    identities: Vec<Labels>,
+    /// The names of the labels that all series of a replica share.
+    pub replica_labels: BTreeSet<String>,
+    /// The names of the labels that identify a group.
+    pub group_labels: Vec<String>,
+    /// The processes that have several replicas of one group.
+    pub shared_processes: HashSet<String>,
+    /// The label that divides the groups most finely, and its number of values. All series of a
+    /// group have the same value.
+    pub dividing_label: Option<(String, usize)>,
+}
+
+/// Whether the replicas of one group can differ in the label `name`.
+pub(super) fn is_node_label(name: &str) -> bool {
+    REPLICA_LABELS.contains(&name) || PROCESS_LABELS.contains(&name)
+}
+
+fn values<'a>(labels: &'a Labels, names: &[&str]) -> Vec<Option<&'a str>> {
+    names.iter().map(|name| labels.get(name)).collect()
+}
+
+impl Topology {
+    /// Brings the topology up to date with the samples of `raft_node_info`.
+    pub fn update(&mut self, samples: Vec<(Labels, f64)>) {
+        if !samples.iter().map(|(labels, _)| labels).eq(&self.identities) {
+            *self = Topology::of(samples.into_iter().map(|(labels, _)| labels).collect());
+        }
+    }
+
+    fn of(identities: Vec<Labels>) -> Topology {
+        let names = identities.iter().flat_map(|labels| labels.iter().map(|(name, _)| name));
+        let mut replica_labels = BTreeSet::new();
+        replica_labels.extend(names.filter(|name| ![METRIC_NAME, "node"].contains(name)));
+        // A group is identified by the usual labels if no ID then occurs twice in a group. Otherwise
+        // it is identified by the application's own labels, or also by its process.
+        let usual: Vec<&str> = CLUSTER_LABELS.into_iter().chain(GROUP_LABELS).collect();
+        let local: Vec<&str> =
+            replica_labels.iter().copied().filter(|name| !REPLICA_LABELS.contains(name)).collect();
+        let own = local.iter().copied().filter(|name| !PROCESS_LABELS.contains(name)).collect();
+        let has_unique_ids = |names: &Vec<&str>| {
+            let mut seen = HashSet::new();
+            identities.iter().all(|labels| seen.insert((values(labels, names), labels.get("node"))))
+        };
+        let group_labels = [usual, own].into_iter().find(has_unique_ids).unwrap_or(local);
+
+        let (mut seen, mut shared_processes) = (HashSet::new(), HashSet::new());
+        for labels in &identities {
+            let instance = labels.get("instance").unwrap_or_default();
+            if !seen.insert((values(labels, &group_labels), instance)) {
+                shared_processes.insert(instance.to_owned());
+            }
+        }
+
+        let candidates = group_labels
+            .iter()
+            .filter(|name| replica_labels.contains(*name) && !is_node_label(name));
+        let with_count = |name: &&str| {
+            let values: HashSet<_> = identities.iter().map(|labels| labels.get(name)).collect();
+            ((*name).to_owned(), values.len())
+        };
+        Topology {
+            dividing_label: candidates.map(with_count).max_by_key(|(_, count)| *count),
+            replica_labels: replica_labels.into_iter().map(str::to_owned).collect(),
+            group_labels: group_labels.into_iter().map(str::to_owned).collect(),
+            shared_processes,
+            identities,
+        }
+    }
+}
