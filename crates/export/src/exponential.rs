@@ -74,9 +74,10 @@ pub(crate) struct Buckets<T> {
     pub(crate) first_index: i32,
     /// The count of each bucket except the zero bucket, padded with zeros to whole blocks.
     pub(crate) counts: Vec<T>,
-    cumulative: Cumulative<T>,
-    /// The indexes of the newest values, which are not in the HDR buckets yet.
-    logged: Vec<i16>,
+    /// For each block, a bitmap of its non-empty buckets.
+    pub(crate) bitmaps: Vec<u64>,
+    /// A zero, then the cumulative counts of one chunk of HDR buckets.
+    sums: Vec<T>,
 }
 
 impl<T: WrappingCount> Buckets<T> {
@@ -85,48 +86,125 @@ impl<T: WrappingCount> Buckets<T> {
     /// The newest values are read from the histogram's log, because merging them into the HDR
     /// buckets would copy all of those.
     pub(crate) fn fill(&mut self, histogram: &HistogramSnapshot) {
-        let Buckets { zero_count, first_index, counts, cumulative, logged } = self;
         let table = Table::get(histogram.precision(), histogram.unit());
         let shape = shape_of(histogram.precision());
-        let (hdr_counts, values) = histogram.counts().parts();
-        let octaves = hdr_counts.octaves();
-        cumulative
-            .fill(table, octaves.map(|octave| (shape.first_ordinal(octave.index), octave.cells)));
-        *zero_count = cumulative.zero_count;
-
-        let (mut first, mut end) = match cumulative.bucket_count {
-            0 => (i32::from(i16::MAX), i32::from(i16::MIN)),
-            len => (cumulative.first_index, cumulative.first_index + len as i32),
-        };
-        logged.clear();
-        logged.reserve(BLOCK_LEN);
-        for value in values {
+        let (hdr_counts, logged) = histogram.counts().parts();
+        let ordinal_of = |value| {
             let (octave, bucket) = shape.locate(value);
-            match table.indexes[shape.first_ordinal(octave) + bucket] {
-                ZERO_BUCKET => *zero_count += 1,
-                index => {
-                    (first, end) = (first.min(index.into()), end.max(i32::from(index) + 1));
-                    logged.push(index);
+            shape.first_ordinal(octave) + bucket
+        };
+        let ends = hdr_counts.octaves().map(|octave| {
+            let first = shape.first_ordinal(octave.index);
+            (first, first + octave.cells.len() - 1)
+        });
+        let ends = ends.chain(logged.clone().map(ordinal_of).map(|ordinal| (ordinal, ordinal)));
+        let (low, high) = ends.reduce(|a, b| (a.0.min(b.0), a.1.max(b.1))).unwrap_or_default();
+        // The ordinal 0 is the zero bucket, which has no index.
+        self.reset(table.indexes[low.max(1)], table.indexes[high.max(1)]);
+
+        let mut has_bitmaps = true;
+        for octave in hdr_counts.octaves() {
+            let first = shape.first_ordinal(octave.index);
+            match octave.cells {
+                Cells::U8(cells) if first == 0 || octave.count <= cells.len() as u64 / 3 => {
+                    self.add_sparse(&table.indexes[first..], cells);
+                    continue;
+                }
+                // In the first octave, neighbours can be several exponential buckets apart.
+                cells if first == 0 => {
+                    cells
+                        .non_empty()
+                        .for_each(|(bucket, count)| self.add(table.indexes[bucket], count));
+                    continue;
+                }
+                Cells::U8(cells) => self.add_dense(table, first, cells),
+                Cells::U16(cells) => self.add_dense(table, first, cells),
+                Cells::U32(cells) => self.add_dense(table, first, cells),
+                Cells::U64(cells) => self.add_dense(table, first, cells),
+            }
+            has_bitmaps = false;
+        }
+        logged.for_each(|value| self.add(table.indexes[ordinal_of(value)], 1));
+        if !has_bitmaps {
+            self.compute_bitmaps();
+        }
+    }
+
+    /// Empties the buckets, and makes them cover the indexes from `first` to `last`.
+    fn reset(&mut self, first: i16, last: i16) {
+        (self.zero_count, self.first_index) = (0, first.into());
+        let blocks = (i32::from(last) - self.first_index) as usize / BLOCK_LEN + 1;
+        self.bitmaps.clear();
+        self.bitmaps.reserve(blocks.next_power_of_two());
+        self.bitmaps.resize(blocks, 0);
+        self.counts.clear();
+        self.counts.reserve(blocks.next_power_of_two() * BLOCK_LEN);
+        self.counts.resize(blocks * BLOCK_LEN, T::default());
+        self.sums.resize(SUMS_LEN, T::default());
+    }
+
+    /// Adds `count`, which must not be zero, to the bucket `index`.
+    #[inline(always)]
+    fn add(&mut self, index: i16, count: u64) {
+        if index == ZERO_BUCKET {
+            self.zero_count += count;
+            return;
+        }
+        let position = (i32::from(index) - self.first_index) as usize;
+        self.counts[position] = self.counts[position].plus(count);
+        self.bitmaps[position / BLOCK_LEN] |= 1 << (position % BLOCK_LEN);
+    }
+
+    /// Adds the HDR buckets of one octave (power-of-two range), by visiting the non-empty ones.
+    fn add_sparse(&mut self, indexes: &[i16], hdr_counts: &[u8]) {
+        const LOW_BITS: u64 = u64::from_le_bytes([0x7F; 8]);
+        for (cells, indexes) in hdr_counts.chunks(BLOCK_LEN).zip(indexes.chunks(BLOCK_LEN)) {
+            let mut bitmap = 0;
+            for group in cells.as_chunks::<8>().0.iter().rev() {
+                let word = u64::from_le_bytes(*group);
+                // Adding 0x7F to the low bits of a byte sets its high bit unless they are zero.
+                let flags = (((word & LOW_BITS) + LOW_BITS) | word) & !LOW_BITS;
+                bitmap = bitmap << 8 | gather_flags(flags >> 7);
+            }
+            while bitmap != 0 {
+                let bucket = bitmap.trailing_zeros() as usize;
+                bitmap &= bitmap - 1;
+                self.add(indexes[bucket], cells[bucket].into());
+            }
+        }
+    }
+
+    /// Adds all HDR buckets of an octave other than the first, without updating the bitmaps.
+    /// `ordinal` is the position of the octave's first bucket among all HDR buckets.
+    ///
+    /// For each HDR bucket, the running total is stored in the corresponding exponential bucket,
+    /// overwriting any earlier total. This avoids branching on how many HDR buckets map to each
+    /// exponential bucket.
+    fn add_dense<C: Copy + Into<u64>>(&mut self, table: &Table, ordinal: usize, hdr_counts: &[C]) {
+        let sums: &mut [T; SUMS_LEN] = self.sums.first_chunk_mut().expect("`reset` sizes the sums");
+        for (chunk, position) in hdr_counts.chunks(CHUNK_LEN).zip((ordinal..).step_by(CHUNK_LEN)) {
+            let offsets = &table.offsets[position..position + chunk.len()];
+            let mut total = T::default();
+            // Unrolled by 16, which divides the length of every chunk.
+            for (counts, offsets) in
+                chunk.as_chunks::<16>().0.iter().zip(offsets.as_chunks::<16>().0)
+            {
+                for (&count, &offset) in counts.iter().zip(offsets) {
+                    total = total.plus(count.into());
+                    sums[usize::from(offset) + 1] = total;
                 }
             }
-        }
-
-        *first_index = first;
-        counts.clear();
-        let len = ((end - first).max(0) as usize).next_multiple_of(BLOCK_LEN);
-        counts.reserve(len.next_power_of_two());
-        counts.resize(len, T::default());
-        if cumulative.bucket_count > 0 {
-            let sums = &cumulative.sums[..=cumulative.bucket_count];
-            let counts = &mut counts[(cumulative.first_index - first) as usize..];
-            for ((count, sum), below) in counts.iter_mut().zip(&sums[1..]).zip(sums) {
-                *count = T::truncate(sum.minus(*below));
+            let start = (i32::from(table.indexes[position]) - self.first_index) as usize;
+            let counts = &mut self.counts[start..=start + usize::from(offsets[chunk.len() - 1])];
+            for ((count, sum), below) in counts.iter_mut().zip(&sums[1..]).zip(&*sums) {
+                *count = count.plus(sum.minus(*below));
             }
         }
-        for &index in &*logged {
-            let count = &mut counts[(i32::from(index) - first) as usize];
-            *count = count.plus(1);
-        }
+    }
+
+    fn compute_bitmaps(&mut self) {
+        self.bitmaps.clear();
+        self.bitmaps.extend(self.counts.chunks(BLOCK_LEN).map(nonzero_bitmap));
     }
 
     /// Makes buckets twice as wide: buckets `2i - 1` and `2i` merge into bucket `i`.
@@ -141,117 +219,29 @@ impl<T: WrappingCount> Buckets<T> {
         }
         self.first_index = first;
         self.counts.truncate(len.next_multiple_of(BLOCK_LEN));
+        self.compute_bitmaps();
     }
 }
 
-/// The cumulative counts of HDR buckets, by exponential bucket.
-#[derive(Debug, Default)]
-struct Cumulative<T> {
-    /// The number of values that are zero.
-    zero_count: u64,
-    /// The exponential index of the first bucket.
-    first_index: i32,
-    /// A zero, then the cumulative count of each bucket, then spare space.
-    sums: Vec<T>,
-    /// The number of buckets in use, excluding the zero bucket.
-    bucket_count: usize,
+/// The length of [`Buckets::sums`]. With it, one more than a `u8` index needs no bounds check.
+const SUMS_LEN: usize = 257;
+
+/// Returns a bitmap of the non-zero counts of a block. It takes a slice of unknown length and is
+/// never inlined, so that the compiler vectorizes its loop.
+#[inline(never)]
+fn nonzero_bitmap<T: WrappingCount>(counts: &[T]) -> u64 {
+    let mut flags = [0u8; BLOCK_LEN];
+    for (flag, &count) in flags.iter_mut().zip(counts) {
+        *flag = u8::from(count.into() != 0);
+    }
+    let groups = flags.as_chunks::<8>().0.iter().rev();
+    groups.fold(0, |bitmap, group| bitmap << 8 | gather_flags(u64::from_le_bytes(*group)))
 }
 
-impl<T: WrappingCount> Cumulative<T> {
-    fn reserve(&mut self, len: usize) {
-        if self.sums.len() < len {
-            self.sums.resize(len.next_power_of_two(), T::default());
-        }
-    }
-
-    /// Sets the counts to those of `octaves`, each of which comes with the ordinal of its first
-    /// bucket.
-    ///
-    /// For each HDR bucket, the running total is stored in the corresponding exponential bucket,
-    /// overwriting any earlier total. This avoids branching on how many HDR buckets map to each
-    /// exponential bucket.
-    fn fill<'a>(&mut self, table: &Table, octaves: impl Iterator<Item = (usize, Cells<'a>)>) {
-        self.zero_count = 0;
-        self.first_index = 0;
-        self.bucket_count = 0;
-        self.reserve(1);
-        self.sums[0] = T::default();
-        let mut total = T::default();
-        for (ordinal, hdr_counts) in octaves {
-            total = match hdr_counts {
-                Cells::U8(hdr_counts) => self.fill_octave(table, ordinal, hdr_counts, total),
-                Cells::U16(hdr_counts) => self.fill_octave(table, ordinal, hdr_counts, total),
-                Cells::U32(hdr_counts) => self.fill_octave(table, ordinal, hdr_counts, total),
-                Cells::U64(hdr_counts) => self.fill_octave(table, ordinal, hdr_counts, total),
-            };
-        }
-    }
-
-    /// Adds the HDR buckets of one octave (power-of-two range). `ordinal` is the position of the
-    /// octave's first bucket among all HDR buckets. `total` is the cumulative count before the
-    /// octave. Returns the cumulative count after the octave.
-    fn fill_octave<C: Copy + Into<u64>>(
-        &mut self,
-        table: &Table,
-        ordinal: usize,
-        hdr_counts: &[C],
-        mut total: T,
-    ) -> T {
-        if ordinal == 0 {
-            self.zero_count = hdr_counts[0].into();
-            return self.fill_first_octave(&table.indexes, hdr_counts);
-        }
-        for (chunk, position) in hdr_counts.chunks(CHUNK_LEN).zip((ordinal..).step_by(CHUNK_LEN)) {
-            let first_index = table.indexes[position];
-            let last_index = table.indexes[position + chunk.len() - 1];
-            let start = self.advance_to(first_index, total);
-            self.bucket_count = start + (last_index - first_index) as usize;
-
-            // With 256 elements, a `u8` index needs no bounds check.
-            self.reserve(start + 256);
-            let Some(sums) = self.sums[start..].first_chunk_mut::<256>() else { return total };
-            let offsets = &table.offsets[position..position + chunk.len()];
-            // Unrolled by 16, which divides the length of every chunk.
-            let offset_groups = offsets.as_chunks::<16>().0;
-            for (counts, offsets) in chunk.as_chunks::<16>().0.iter().zip(offset_groups) {
-                for (&count, offset) in counts.iter().zip(offsets) {
-                    total = total.plus(count.into());
-                    sums[usize::from(*offset)] = total;
-                }
-            }
-        }
-        total
-    }
-
-    /// Returns the position of bucket `index` in `sums`, and fills any skipped buckets with
-    /// `total`.
-    fn advance_to(&mut self, index: i16, total: T) -> usize {
-        if self.bucket_count == 0 {
-            self.first_index = index.into();
-        }
-        let position = (i32::from(index) - self.first_index) as usize + 1;
-        if position > self.bucket_count + 1 {
-            self.reserve(position);
-            self.sums[self.bucket_count + 1..position].fill(total);
-        }
-        position
-    }
-
-    /// Adds the first octave. Its values are small integers, so consecutive ones can be several
-    /// exponential buckets apart. Returns the number of nonzero values in the octave.
-    fn fill_first_octave<C: Copy + Into<u64>>(&mut self, indexes: &[i16], hdr_counts: &[C]) -> T {
-        let mut total = T::default();
-        let counts = hdr_counts.iter().map(|&count| count.into());
-        let non_empty = counts.zip(indexes).skip(1).filter(|(count, _)| *count > 0);
-        for (count, &index) in non_empty {
-            let position = self.advance_to(index, total);
-            self.reserve(position + 1);
-            total = total.plus(count);
-            self.sums[position] = total;
-            self.bucket_count = position;
-        }
-        total
-    }
+/// Returns one bit for each byte of `flags`. Each byte must be 0 or 1.
+#[inline(always)]
+fn gather_flags(flags: u64) -> u64 {
+    flags.wrapping_mul(0x0102_0408_1020_4080) >> 56
 }
 
 /// The number of HDR buckets in a chunk. Within a chunk, exponential indexes are stored as one-byte

@@ -4,7 +4,7 @@
 //! consecutive buckets) and *deltas* (each bucket's count minus the previous bucket's count).
 //!
 //! Counts are first accumulated by exponential bucket ([`Buckets`]). In each block of 64 buckets, a
-//! bitmap then marks the non-empty ones. If they lie close together, the deltas of the whole block
+//! bitmap marks the non-empty ones. If they lie close together, the deltas of the whole block
 //! are encoded at once, in loops that can be vectorized. Otherwise only the non-empty buckets are
 //! visited.
 //!
@@ -105,14 +105,14 @@ impl Spans {
     ) {
         let mut schema = schema(histogram.precision());
         buckets.fill(histogram);
-        self.fill(&buckets.counts);
+        self.fill(buckets);
         while schema > COARSEST_SCHEMA
             && buckets.counts.len() > max_buckets
             && self.iter().map(|(start, end)| (end - start) as usize).sum::<usize>() > max_buckets
         {
             buckets.coarsen();
             schema -= 1;
-            self.fill(&buckets.counts);
+            self.fill(buckets);
         }
 
         out.sint(fields.schema, schema.into());
@@ -137,8 +137,9 @@ impl Spans {
         self.gaps[..=self.len].windows(2).map(|pair| (pair[0].1, pair[1].0))
     }
 
-    /// Computes the spans and the deltas of `counts`, which consists of whole blocks.
-    fn fill<T: WrappingCount>(&mut self, counts: &[T]) {
+    /// Computes the spans and the deltas of `buckets`.
+    fn fill<T: WrappingCount>(&mut self, buckets: &Buckets<T>) {
+        let Buckets { counts, bitmaps, .. } = buckets;
         let Spans { gaps, deltas, .. } = self;
         let max_gaps = counts.len() / MAX_GAP as usize + 2;
         if gaps.len() < max_gaps {
@@ -147,12 +148,11 @@ impl Spans {
         deltas.clear();
         let gaps = &mut gaps[..];
         let mut len = 0;
+        let mut varints = [0; BLOCK_LEN];
         // The position after the last bucket that was written, and that bucket's count.
         let (mut end, mut previous) = (-MAX_GAP - 1, 0);
-        for (block, start) in counts.as_chunks::<BLOCK_LEN>().0.iter().zip((0..).step_by(BLOCK_LEN))
-        {
-            let mut bitmap = nonzero_bitmap(block);
-            let mut varints = [0; BLOCK_LEN];
+        let blocks = counts.as_chunks::<BLOCK_LEN>().0.iter().zip(bitmaps.iter().copied());
+        for ((block, mut bitmap), start) in blocks.zip((0..).step_by(BLOCK_LEN)) {
             let is_dense = is_one_dense_span(bitmap)
                 && T::as_narrow(&counts[start as usize..])
                     .is_some_and(|rest| encode_short_deltas(&mut varints, &rest[1..], rest));
@@ -200,7 +200,7 @@ fn write_deltas(deltas: &mut PaddedBuffer, previous: u64, empty: usize, count: u
 
 /// Writes a span as the field `number`. Its field 1 is the zigzag-encoded `offset` from the end of
 /// the previous span, and its field 2 is its length.
-#[inline]
+#[inline(always)]
 fn write_span(out: &mut Vec<u8>, number: u32, offset: u64, len: u64) {
     if offset != 0 && (offset | len | u64::from(number << 3)) < 0x80 {
         let tag = (number << 3 | LEN) as u8;
@@ -223,11 +223,10 @@ fn is_one_dense_span(bitmap: u64) -> bool {
     (1..=MAX_GAP).fold(empty, |starts, shift| starts & empty >> shift) == 0
 }
 
-// The next two functions take slices of unknown length and are never inlined, so that the compiler
-// vectorizes their loops.
-
 /// Sets each `varints[i]` to the zigzag varint of `counts[i] - previous[i]`. Returns whether every
 /// varint fits into two bytes.
+///
+/// It takes slices of unknown length and is never inlined, so that the compiler vectorizes its loop.
 #[inline(never)]
 fn encode_short_deltas(varints: &mut [u16], counts: &[u32], previous: &[u32]) -> bool {
     let mut all_bits = 0;
@@ -243,22 +242,6 @@ fn encode_short_deltas(varints: &mut [u16], counts: &[u32], previous: &[u32]) ->
         *varint = groups | u16::from(zigzag as i16 > 0x7F) << 7;
     }
     all_bits < 1 << 14
-}
-
-/// Returns a bitmap of the non-zero counts.
-#[inline(never)]
-fn nonzero_bitmap<T: WrappingCount>(counts: &[T]) -> u64 {
-    let mut flags = [0u8; BLOCK_LEN];
-    for (flag, count) in flags.iter_mut().zip(counts) {
-        *flag = u8::from((*count).into() != 0);
-    }
-    let mut bits = 0;
-    for (index, group) in flags.as_chunks::<8>().0.iter().enumerate() {
-        // Gather the lowest bit of each byte into the highest byte.
-        let group = u64::from_le_bytes(*group).wrapping_mul(0x0102_0408_1020_4080) >> 56;
-        bits |= group << (8 * index);
-    }
-    bits
 }
 
 #[cfg(test)]

@@ -214,6 +214,12 @@ impl PaddedBuffer {
         self.len += len;
     }
 
+    /// Lets `write` fill `N` spare bytes, and appends as many of them as it returns.
+    #[inline]
+    pub(crate) fn put_with<const N: usize>(&mut self, write: impl FnOnce(&mut [u8; N]) -> usize) {
+        self.len += write(self.spare());
+    }
+
     pub(crate) fn as_slice(&self) -> &[u8] {
         &self.bytes[..self.len]
     }

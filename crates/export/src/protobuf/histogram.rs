@@ -99,14 +99,15 @@ fn write_bucket(out: &mut PaddedBuffer, bound: f64, count: u64) {
     let (varint, len) = varint_as_word(count);
     // `bytes` receives the bucket's tag and length, the count's tag, the count, the bound's tag and
     // the eight-byte bound. That makes 12 bytes plus the length of the count.
-    let mut bytes = [0; 24];
-    // `len` is at most five, so the mask only serves to let the compiler omit bounds checks.
-    let len = len & 7;
-    bytes[..3].copy_from_slice(&[BUCKET_TAG, (1 + len + DOUBLE_LEN) as u8, COUNT_TAG]);
-    bytes[3..11].copy_from_slice(&varint.to_le_bytes());
-    bytes[3 + len] = BOUND_TAG;
-    bytes[4 + len..12 + len].copy_from_slice(&bound.to_le_bytes());
-    out.put(&bytes, 12 + len);
+    out.put_with(|bytes: &mut [u8; 24]| {
+        // `len` is at most five, so the mask only serves to let the compiler omit bounds checks.
+        let len = len & 7;
+        bytes[..3].copy_from_slice(&[BUCKET_TAG, (1 + len + DOUBLE_LEN) as u8, COUNT_TAG]);
+        bytes[3..11].copy_from_slice(&varint.to_le_bytes());
+        bytes[3 + len] = BOUND_TAG;
+        bytes[4 + len..12 + len].copy_from_slice(&bound.to_le_bytes());
+        12 + len
+    });
 }
 
 /// Like [`write_bucket`], for a count that does not fit in 32 bits.
