@@ -19,6 +19,8 @@ use std::sync::Arc;
 
 const FIELD_BYTES: usize = 16;
 pub(crate) type Field = [u8; FIELD_BYTES];
+/// The longest text that is hashed and compared without a loop. UUIDs and SHA-1 digests fit.
+const MAX_MEDIUM_BYTES: usize = 3 * FIELD_BYTES;
 
 /// The tag of a text that does not fit in one field.
 const LONG: u8 = 0xFF;
@@ -92,11 +94,41 @@ impl fmt::Debug for Packed<'_> {
     }
 }
 
+/// Splits a text of 16 to [`MAX_MEDIUM_BYTES`] bytes into parts of 16 bytes, which may overlap: the
+/// first, the second if the other two leave a gap, and the last.
+#[inline(always)]
+fn thirds(text: &[u8]) -> Option<(&Field, Option<&Field>, &Field)> {
+    let (first, rest) = text.split_first_chunk().filter(|_| text.len() <= MAX_MEDIUM_BYTES)?;
+    Some((first, rest.first_chunk().filter(|_| rest.len() > FIELD_BYTES), text.last_chunk()?))
+}
+
+/// The hash of a text that does not fit in one field. Inlining this function or [`strip_text`] would
+/// take registers from the lookups of short texts.
 #[inline(never)]
 fn hash_long(text: &[u8]) -> u64 {
+    let Some((first, middle, last)) = thirds(text) else { return hash_any_length(text) };
+    // Each part has its own seed, so that the hashes of equal parts do not cancel.
+    let hash = |part, seed: u64| {
+        let [head, tail] = words_of(part);
+        fold(head ^ SEEDS[1], tail ^ seed)
+    };
+    let ends = hash(first, SEEDS[0]) ^ hash(last, SEEDS[0].rotate_left(32));
+    middle.map_or(ends, |middle| ends ^ hash(middle, !SEEDS[0]))
+}
+
+#[cold]
+#[inline(never)]
+fn hash_any_length(text: &[u8]) -> u64 {
     let mut hasher = FixedState::with_seed(SEEDS[0]).build_hasher();
     hasher.write(text);
     hasher.finish()
+}
+
+/// Multiplies two words, and combines the halves of the product.
+#[inline(always)]
+fn fold(first: u64, second: u64) -> u64 {
+    let product = u128::from(first) * u128::from(second);
+    product as u64 ^ (product >> 64) as u64
 }
 
 #[inline(always)]
@@ -110,8 +142,7 @@ fn words_of(field: &Field) -> [u64; 2] {
 pub(crate) fn hash_of(values: &[Packed<'_>]) -> u64 {
     let mut hash = SEEDS[0];
     for &Packed { words: [head, tail], .. } in values {
-        let product = u128::from(head ^ SEEDS[1]) * u128::from(tail ^ hash);
-        hash = product as u64 ^ (product >> 64) as u64;
+        hash = fold(head ^ SEEDS[1], tail ^ hash);
     }
     hash
 }
@@ -153,7 +184,19 @@ pub(crate) fn is_key(mut key: &[Field], values: &[Packed<'_>]) -> bool {
 #[inline(never)]
 fn strip_text<'a>(fields: &'a [Field], text: &str) -> Option<&'a [Field]> {
     let (text_fields, rest) = fields.split_at_checked(text.len().div_ceil(FIELD_BYTES))?;
-    text_fields.as_flattened().starts_with(text.as_bytes()).then_some(rest)
+    let stored = text_fields.as_flattened().get(..text.len())?;
+    let (Some(stored_parts), Some(parts)) = (thirds(stored), thirds(text.as_bytes())) else {
+        return rest_if_equal(stored, text.as_bytes(), rest);
+    };
+    (stored_parts == parts).then_some(rest)
+}
+
+/// The end of [`strip_text`] for a text of any length. It is separate so that the usual path
+/// need not save registers.
+#[cold]
+#[inline(never)]
+fn rest_if_equal<'a>(stored: &[u8], text: &[u8], rest: &'a [Field]) -> Option<&'a [Field]> {
+    (stored == text).then_some(rest)
 }
 
 /// Returns the fields and the text of each value in `key`.
@@ -256,9 +299,16 @@ mod tests {
 
     #[test]
     fn long_texts_with_the_same_hash_have_different_keys() {
-        let stored = Packed::text("a text of more than 15 bytes");
-        let colliding = Packed { text: "a text of more than 15 byteS", ..stored };
-        assert!(!is_key(&key_of(&[stored]), &[colliding]));
+        for len in FIELD_BYTES..2 * MAX_MEDIUM_BYTES {
+            let text = "a".repeat(len);
+            let stored = Packed::text(&text);
+            for index in 0..len {
+                let mut other = text.clone();
+                other.replace_range(index..=index, "b");
+                let colliding = Packed { text: &other, ..stored };
+                assert!(!is_key(&key_of(&[stored]), &[colliding]), "byte {index} of {len}");
+            }
+        }
     }
 
     #[test]
@@ -273,6 +323,13 @@ mod tests {
             check(prefix, &|n| hash_of(&packed(&[&format!("{prefix}{n}")])));
             check(prefix, &|n| hash_of(&packed(&[&format!("{prefix}{n}"), "append"])));
             check(prefix, &|n| hash_of(&packed(&["append", &format!("{prefix}{n}")])));
+        }
+        // Numbers that are padded with zeros, at the end, at the start and in the middle.
+        for width in FIELD_BYTES..=MAX_MEDIUM_BYTES + 1 {
+            let case = format!("{width} digits");
+            check(&case, &|n| hash_of(&packed(&[&format!("{n:0>width$}")])));
+            check(&case, &|n| hash_of(&packed(&[&format!("{n:-<width$}")])));
+            check(&case, &|n| hash_of(&packed(&[&format!("{n:-^width$}")])));
         }
         for shift in [0, 8, 12, 32, 48] {
             let case = format!("shifted by {shift}");
