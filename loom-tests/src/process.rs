@@ -161,6 +161,8 @@ impl Process {
     }
 
     fn cut_within(&mut self, timeout: Duration) -> Cut {
+        // Let so much time pass that every idle buffer is trimmed.
+        self.cutter.skip_time(Duration::MAX);
         let cut = self.cutter.cut(timeout);
         model::recycle(&mut self.cutter, &mut self.slots);
         cut

@@ -3,8 +3,8 @@
 //!
 //! Each of these modules depends only on those before it in the list: `platform`, [`sync`],
 //! [`histogram`], `storage`, `buffer`, `staging`, `shard`, `shared`, [`sizes`], `domain`,
-//! [`record`], [`slots`], [`table`], [`cut`], [`locks`]. Under `--cfg tachometer_loom` the atomics
-//! are loom's, and `loom-tests` explores this code.
+//! [`bell`], [`record`], [`slots`], [`table`], [`cut`], [`locks`]. Under `--cfg tachometer_loom`
+//! the atomics are loom's, and `loom-tests` explores this code.
 //!
 //! # Terms
 //!
@@ -102,6 +102,7 @@
 #[cfg(not(target_has_atomic = "64"))]
 compile_error!("tachometer needs a target with 64-bit atomics");
 
+pub mod bell;
 pub mod binding;
 mod buffer;
 pub mod cut;

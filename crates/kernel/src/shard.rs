@@ -7,12 +7,13 @@
 //! updates it holds. The thread stamps a free buffer before writing to it, and the cut frees the
 //! buffer after draining it. The [crate documentation](crate) defines epochs and cuts.
 
+use crate::buffer::scalars;
 use crate::staging::Staging;
 use crate::storage::ArenaPtr;
 use crate::storage::arena::{Arena, Plan};
 use crate::storage::layout::{
     GAUGE_GATE, HISTOGRAM_GATE, JOURNAL, JOURNAL_BYTES, SCALAR_GATE, SlotCounts, cell_offset,
-    descriptor_link_offset, mark_offset,
+    descriptor_link_offset,
 };
 use crate::sync::weaken::{Site, order};
 use crate::sync::{AtomicPtr, AtomicU32, AtomicU64, AtomicUsize, Ordering};
@@ -25,6 +26,8 @@ pub(crate) const FREE: u64 = 0;
 pub(crate) const TRIMMING: u64 = u64::MAX;
 /// The owner ID of a shard that no thread owns.
 const NO_OWNER: u32 = 0;
+/// A thread asks the aggregator for resident pages once it has faulted in this much of a journal.
+pub(crate) const FAULTED_JOURNAL_BYTES: usize = 8 << 10;
 
 /// The storage in which one thread records.
 #[derive(Debug)]
@@ -44,6 +47,12 @@ pub(crate) struct Shard {
     /// Whether the current owner has called `Slots::prepare_thread`, which keeps the shard's memory
     /// resident. Relaxed: a stale value affects only whether idle memory is released.
     is_prepared: AtomicBool,
+    // The aggregator's hints to the owner. Relaxed: a stale hint changes only where a value is
+    // stored or when the bell rings. The cut reads both the journal and the buckets in any case.
+    /// See [`Shard::bucket_allowance`].
+    bucket_allowance: std::sync::atomic::AtomicUsize,
+    /// See [`Shard::journal_alarm`].
+    journal_alarms: [std::sync::atomic::AtomicUsize; 2],
     pub(crate) staging: Staging,
 }
 
@@ -77,6 +86,7 @@ impl Shard {
     pub(crate) fn release(&self) {
         self.prefaulted_journal_bytes.store(0, Ordering::Relaxed);
         self.is_prepared.store(false, Ordering::Relaxed);
+        self.set_bucket_allowance(0);
         self.owner.store(NO_OWNER, order(Site::HandOver, Ordering::Release));
     }
 
@@ -109,8 +119,7 @@ impl Shard {
         let prefaulted = self.prefaulted_journal_bytes.fetch_max(journal_bytes, Ordering::Relaxed);
         for buffer in self.arena.buffers {
             if start < end {
-                // The slots' dirty marks are single bytes, so round their range to whole words.
-                buffer.prefault(mark_offset(start) / 8 * 8..mark_offset(end - 1) / 8 * 8 + 8);
+                scalars::prefault_marks(buffer, start..end);
                 buffer.prefault(cell_offset(start)..cell_offset(end));
             }
             buffer.prefault(JOURNAL + prefaulted..JOURNAL + journal_bytes);
@@ -148,12 +157,36 @@ impl Shard {
         self.prefaulted_journal_bytes.load(Ordering::Relaxed)
     }
 
+    /// Until its buckets take this many bytes, the owner allocates buckets for a value in
+    /// preference to appending the value to its journal.
+    pub(crate) fn bucket_allowance(&self) -> usize {
+        self.bucket_allowance.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_bucket_allowance(&self, bytes: usize) {
+        self.bucket_allowance.store(bytes, Ordering::Relaxed);
+    }
+
+    /// The position in the journal of a buffer at which the owner rings the [bell](crate::bell).
+    pub(crate) fn journal_alarm(&self, buffer: usize) -> usize {
+        self.journal_alarms[buffer].load(Ordering::Relaxed)
+    }
+
+    /// Tells the owner how many bytes of a buffer's journal are resident. `None` tells it not to
+    /// ask for more.
+    pub(crate) fn set_resident_journal(&self, buffer: usize, bytes: Option<usize>) {
+        let alarm = bytes.map_or(usize::MAX, |bytes| bytes + FAULTED_JOURNAL_BYTES);
+        self.journal_alarms[buffer].store(alarm, Ordering::Relaxed);
+    }
+
     /// Empties and releases the shard, in a forked child.
     pub(crate) fn wipe(&self) {
         self.arena.wipe();
         self.staging.wipe();
-        self.free_buffer(0);
-        self.free_buffer(1);
+        for buffer in [0, 1] {
+            self.set_resident_journal(buffer, Some(0));
+            self.free_buffer(buffer);
+        }
         self.release();
     }
 }
@@ -186,6 +219,8 @@ impl Shards {
             stamps: [FREE; 2].map(AtomicU64::new),
             prefaulted_journal_bytes: AtomicUsize::new(0),
             is_prepared: AtomicBool::new(false),
+            bucket_allowance: 0.into(),
+            journal_alarms: [FAULTED_JOURNAL_BYTES; 2].map(Into::into),
         })?;
         loop {
             shard.next = self.iter().next();

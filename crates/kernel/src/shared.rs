@@ -36,6 +36,7 @@ use crate::storage::layout::{SLOTS_PER_LINE, SlotCounts};
 use crate::sync::weaken::{Site, is_weakened, order};
 use crate::sync::{AtomicU64, Ordering, fence};
 use crate::update::GaugeChange;
+use std::ops::Range;
 
 /// A process-wide count of exceptional events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -183,6 +184,14 @@ impl Shared {
     /// The word in which a gauge's value at the start of `epoch` is saved. Zero means "not saved".
     fn saved(&self, epoch: u64, slot: usize) -> &AtomicU64 {
         self.arena.column(1 + parity(epoch)).word(8 * slot)
+    }
+
+    /// Makes the memory resident that a thread writes when it saves one of the committed `slots`.
+    pub(crate) fn prefault_saves(&self, slots: Range<usize>) {
+        for epoch in [0, 1] {
+            self.arena.column(1 + parity(epoch)).prefault(8 * slots.start..8 * slots.end);
+            scalars::prefault_marks(self.buffer(epoch), slots.clone());
+        }
     }
 
     /// Saves the value that a gauge had when `epoch` began. Returns `false` if it was saved

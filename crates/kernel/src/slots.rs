@@ -231,6 +231,7 @@ impl Slots {
             return Err(AllocError::NoMemory);
         };
         shard.prefault(0..self.used.scalars, usize::MAX);
+        shared.prefault_saves(0..self.used.scalars.min(shared.arena.committed_scalars()));
         shard.prefault_pools(self.used.histograms, busy_pool_bytes(self.used.histograms));
         Ok(())
     }

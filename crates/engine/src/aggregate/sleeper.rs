@@ -2,22 +2,23 @@
 //!
 //! Each recording thread appends histogram values to a ring buffer, its journal. If the journal
 //! fills up, the thread switches to dense arrays of bucket counts. The aggregator sleeps between
-//! snapshots, but wakes up to drain the journals if it needs to prevent that switch.
+//! snapshots, but wakes up to drain the journals while they are busy, so that the kernel can
+//! choose when to switch. A thread that becomes busy rings a [`bell`].
 
 use crate::budget::cpu::{CpuGuard, Work};
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_kernel::locks;
 use tachometer_kernel::time::Instant;
+use tachometer_kernel::{bell, locks};
 use tachometer_support::worker::Mailbox;
 
 const SHORTEST_POLL: Duration = Duration::from_millis(5);
 const LONGEST_POLL: Duration = Duration::from_millis(100);
 /// The poll period adapts so that journals are read at about this fill ratio.
 const TARGET_FILL: f64 = 0.25;
-/// Journals count as busy if, in the previous interval, all threads together wrote at least this
-/// fraction of one journal's initial capacity.
-const BUSY_FILL: f64 = 0.75;
+/// Polling ends if, in the longest period, all threads together wrote less than this fraction of one
+/// journal's initial capacity.
+const QUIET_FILL: f64 = 0.05;
 
 /// The state of the mailbox that wakes the aggregator thread.
 #[derive(Debug, Default)]
@@ -31,15 +32,17 @@ pub(super) struct Sleeper {
     mailbox: Mailbox<WakeState>,
     /// The time between two reads of the journals.
     poll_period: Duration,
-    /// The value of [`Cutter::journals_read`](tachometer_kernel::cut::Cutter::journals_read) when
-    /// the previous sleep began. It is the amount of data read, as a multiple of one journal's
-    /// initial capacity.
+    /// The value of [`Cutter::journals_read`](tachometer_kernel::cut::Cutter::journals_read) after
+    /// the last poll. It is the amount of data read, as a multiple of one journal's initial
+    /// capacity.
     journals_read: f64,
-    /// The value of [`Cutter::discarded_pools`](tachometer_kernel::cut::Cutter::discarded_pools)
-    /// when the previous sleep began. It counts how often a thread's dense buckets were discarded.
-    discarded_pools: u64,
-    /// Whether journals were busy enough to be polled during the previous sleep.
-    was_busy: bool,
+    /// Whether a thread has rung the [`bell`], and the journals have not been quiet since.
+    is_busy: bool,
+    /// Whether the last poll answered the bell. The bell stays silent for the next sleep, which
+    /// limits how often recording threads wake this one.
+    has_answered: bool,
+    /// Ends a sleep, without taking a lock.
+    wake: Arc<dyn Fn() + Send + Sync>,
     /// A callback that sets [`WakeState::must_poll`]. It is stored here to keep it alive, because
     /// `tachometer_kernel`, which calls it, holds only a weak reference.
     _watcher: Arc<dyn Fn() + Send + Sync>,
@@ -64,29 +67,16 @@ impl Sleeper {
         } else {
             slots.watch_histograms(Arc::downgrade(&watcher));
         }
+        let woken_mailbox = mailbox.clone();
         Sleeper {
             mailbox,
             poll_period: SHORTEST_POLL,
             journals_read: 0.0,
-            discarded_pools: 0,
-            was_busy: false,
+            is_busy: false,
+            has_answered: false,
+            wake: Arc::new(move || woken_mailbox.wake()),
             _watcher: watcher,
         }
-    }
-
-    /// Returns whether journals are busy enough to be read during the next sleep.
-    ///
-    /// A full journal makes its thread switch to dense buckets, which are faster for a few busy
-    /// histograms. Polling would prevent that switch. It therefore begins only after a snapshot has
-    /// discarded a thread's dense buckets because they were no faster than the journal.
-    fn check_journals_busy(&mut self) -> bool {
-        let cutter = locks::cutter();
-        let read_before = std::mem::replace(&mut self.journals_read, cutter.journals_read());
-        let discarded_before =
-            std::mem::replace(&mut self.discarded_pools, cutter.discarded_pools());
-        self.was_busy = self.journals_read - read_before >= BUSY_FILL
-            && (self.was_busy || self.discarded_pools > discarded_before);
-        self.was_busy
     }
 
     /// Sleeps until `deadline`, or for ever if that is `None`. Returns `true` if the engine is
@@ -94,7 +84,7 @@ impl Sleeper {
     pub(super) fn sleep_until(&mut self, deadline: Option<Instant>) -> bool {
         // Without a deadline, the loop sleeps for a day at a time.
         const ONE_DAY: Duration = Duration::from_secs(86_400);
-        let is_busy = self.check_journals_busy();
+        bell::listen(&self.wake);
         loop {
             let remaining = deadline
                 .map_or(ONE_DAY, |deadline| deadline.saturating_duration_since(Instant::now()));
@@ -102,14 +92,33 @@ impl Sleeper {
             if self.mailbox.is_stopping() || remaining.is_zero() {
                 return self.mailbox.is_stopping();
             }
-            let will_poll = (state.must_poll || is_busy) && self.poll_period < remaining;
+            let will_poll = (state.must_poll || self.is_busy) && self.poll_period < remaining;
             let timeout = if will_poll { self.poll_period } else { remaining };
-            drop(self.mailbox.wait_timeout(state, timeout));
-            if will_poll {
-                let _cpu_guard = CpuGuard::begin(Work::Snapshots);
-                self.poll_period = next_period(self.poll_period, locks::cutter().poll());
+            let is_called = || !self.has_answered && bell::has_rung();
+            drop(if is_called() { state } else { self.mailbox.wait_timeout(state, timeout) });
+
+            let is_called = is_called();
+            if will_poll || is_called {
+                self.poll();
+            }
+            if is_called {
+                (self.poll_period, self.is_busy) = (SHORTEST_POLL, true);
+            }
+            if std::mem::replace(&mut self.has_answered, is_called) {
+                bell::reset();
             }
         }
+    }
+
+    /// Reads the journals, and decides when to read them again.
+    fn poll(&mut self) {
+        let _cpu_guard = CpuGuard::begin(Work::Snapshots);
+        let mut cutter = locks::cutter();
+        let fill = cutter.poll();
+        let read_before = std::mem::replace(&mut self.journals_read, cutter.journals_read());
+        self.is_busy &=
+            self.poll_period < LONGEST_POLL || self.journals_read - read_before >= QUIET_FILL;
+        self.poll_period = next_period(self.poll_period, fill);
     }
 }
 

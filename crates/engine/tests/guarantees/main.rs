@@ -9,10 +9,12 @@ mod consistency;
 mod cost;
 mod gauges;
 mod groups;
-// The next two modules do not apply to the portable back end, which allocates pages while it
+// The next three modules do not apply to the portable back end, which allocates pages while it
 // records and reserves no address space.
 #[cfg(not(tachometer_portable))]
 mod never_waits;
+#[cfg(not(tachometer_portable))]
+mod page_faults;
 #[cfg(not(tachometer_portable))]
 mod process;
 mod scopes;

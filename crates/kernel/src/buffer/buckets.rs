@@ -164,6 +164,12 @@ fn bucket_indices(position: u32, shift: u32) -> std::ops::Range<u64> {
     if position == 0 { 0..2 } else { 1 << (position - shift)..2 << (position - shift) }
 }
 
+/// Returns the size of the block for `value` in a thread's own pool.
+pub(crate) fn local_block_bytes(shape: Shape, value: u64) -> usize {
+    let indices = bucket_indices((value | 1).ilog2(), shape.octave(value));
+    (LOCAL_COUNT_BYTES * (indices.end - indices.start) as usize).next_multiple_of(POOL_UNIT)
+}
+
 /// Returns the maximum number of bytes that one histogram can occupy in a shared pool.
 pub(crate) fn worst_case_bytes(shape: Shape) -> usize {
     if cfg!(tachometer_loom) {

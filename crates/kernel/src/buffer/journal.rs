@@ -23,6 +23,7 @@ use crate::storage::layout::{
 };
 use crate::sync::Ordering;
 use crate::sync::weaken::{Site, order};
+use std::ops::ControlFlow;
 
 /// The number of low bits that hold the histogram's slot and the `LONG` flag. A short entry is a
 /// single word, whose remaining bits hold the value.
@@ -30,6 +31,8 @@ const SLOT_BITS: u32 = 20;
 /// The flag that marks a long entry, which has three words: the slot with this flag, the value, and
 /// the value's *weight* (the number of times that it was recorded).
 const LONG: u64 = 1 << (SLOT_BITS - 1);
+/// How far a writer continues after an alarm, before it checks for the next one.
+const ALARM_REPEAT_BYTES: usize = 32 << 10;
 
 /// The location of a ring, in bytes. Like all positions, `start` is relative to [`JOURNAL`].
 #[derive(Clone, Copy, Debug)]
@@ -105,10 +108,28 @@ pub(crate) fn append(buffer: ArenaPtr, slot: usize, value: u64, n: u64) -> bool 
     true
 }
 
-/// Calls `each` with the slot, value and weight of every new entry, and frees the entries. Returns
-/// their size in bytes.
-#[inline]
-pub(crate) fn read(buffer: ArenaPtr, mut each: impl FnMut(usize, u64, u64)) -> usize {
+/// Makes [`try_append`] fail once the journal is half full, or has reached the position `alarm` in
+/// its initial ring. If that has already happened, returns `false` and makes it fail again after
+/// [`ALARM_REPEAT_BYTES`]. Only the writer may call this.
+///
+/// This only lowers the limit that [`append`] has stored, so a stale tail does no harm.
+pub(crate) fn set_alarm(buffer: ArenaPtr, alarm: usize) -> bool {
+    let (ring, head) = (Ring::load(buffer), buffer.load(JOURNAL_HEAD) as usize);
+    let unread = ring.distance(buffer.load(JOURNAL_TAIL) as usize, ring.wrap(head));
+    let half_full = head + (ring.len / 2).saturating_sub(unread);
+    let limit = if ring.start == 0 { half_full.min(alarm) } else { half_full };
+    let end = if head < limit { limit } else { head + ALARM_REPEAT_BYTES };
+    buffer.store(JOURNAL_END, buffer.load(JOURNAL_END).min(end as u64));
+    head < limit
+}
+
+/// Calls `each` with the slot, value and weight of the new entries, until it breaks. Returns the
+/// size of all new entries in bytes.
+#[inline(always)]
+pub(crate) fn peek(
+    buffer: ArenaPtr,
+    mut each: impl FnMut(usize, u64, u64) -> ControlFlow<()>,
+) -> usize {
     let head = buffer.word(JOURNAL_HEAD).load(order(Site::JournalHead, Ordering::Acquire));
     let ring = Ring::load(buffer);
     let tail = buffer.load(JOURNAL_TAIL) as usize;
@@ -118,15 +139,28 @@ pub(crate) fn read(buffer: ArenaPtr, mut each: impl FnMut(usize, u64, u64)) -> u
     while position < tail + bytes {
         let first = word(position);
         let slot = (first % LONG) as usize;
-        if first & LONG == 0 {
-            each(slot, first >> SLOT_BITS, 1);
-            position += 8;
+        let (flow, len) = if first & LONG == 0 {
+            (each(slot, first >> SLOT_BITS, 1), 8)
         } else {
-            each(slot, word(position + 8), word(position + 16));
-            position += 24;
+            (each(slot, word(position + 8), word(position + 16)), 24)
+        };
+        if flow.is_break() {
+            break;
         }
+        position += len;
     }
-    let tail = ring.wrap(position) as u64;
+    bytes
+}
+
+/// Calls `each` with the slot, value and weight of every new entry, and frees the entries. Returns
+/// their size in bytes.
+#[inline]
+pub(crate) fn read(buffer: ArenaPtr, mut each: impl FnMut(usize, u64, u64)) -> usize {
+    let bytes = peek(buffer, |slot, value, n| {
+        each(slot, value, n);
+        ControlFlow::Continue(())
+    });
+    let tail = Ring::load(buffer).wrap(tail_position(buffer) + bytes) as u64;
     buffer.word(JOURNAL_TAIL).store(tail, order(Site::JournalTail, Ordering::Release));
     bytes
 }
@@ -178,4 +212,14 @@ pub(crate) fn reset(pool: Pool<'_>, bytes: usize) {
 /// the tail equals the head, so the result is how far the writer has got in its current lap.
 pub(crate) fn tail_position(buffer: ArenaPtr) -> usize {
     buffer.load(JOURNAL_TAIL) as usize
+}
+
+/// Returns how many bytes at [`JOURNAL`] the writer has used, given that the last [`read`] returned
+/// `bytes`. That is none if the ring is in the pool, and all if the read wrapped around.
+pub(crate) fn written_bytes(buffer: ArenaPtr, bytes: usize) -> usize {
+    match tail_position(buffer) {
+        _ if bytes_in_pool(buffer) > 0 => 0,
+        tail if tail < bytes => JOURNAL_BYTES,
+        tail => tail,
+    }
 }

@@ -10,6 +10,7 @@ use crate::storage::ArenaPtr;
 use crate::storage::layout::{MARK_BYTES, SLOTS_PER_LINE, cell_offset, mark_offset};
 use crate::sync::Ordering;
 use crate::sync::weaken::{Site, is_weakened};
+use std::ops::Range;
 
 /// Adds to a counter in the calling thread's own buffer.
 #[inline(always)]
@@ -60,6 +61,15 @@ pub(crate) fn set_mark(buffer: ArenaPtr, slot: usize) {
     if !is_weakened(Site::Mark) {
         buffer.set_mark(mark_offset(slot));
     }
+}
+
+/// Makes the marks of `slots` resident.
+pub(crate) fn prefault_marks(buffer: ArenaPtr, slots: Range<usize>) {
+    if slots.is_empty() {
+        return;
+    }
+    // Marks are single bytes, so round their range to whole words.
+    buffer.prefault(mark_offset(slots.start) / 8 * 8..mark_offset(slots.end - 1) / 8 * 8 + 8);
 }
 
 /// Calls `each` with the first slot of each marked line among the first `scalars` slots. Draining

@@ -8,14 +8,16 @@
 
 use super::exemplars::Exemplar;
 use super::histograms::Histograms;
+use super::modes::{BucketUse, Modes};
+use super::residency::Residency;
 use super::scalars::{Scalars, drained_total};
-use super::trim::Trimmer;
 use super::wait::{StampedBuffer, StuckThreads, Waiter};
-use crate::buffer::{Pool, ReadMode, journal};
+use crate::buffer::{ReadMode, journal};
 use crate::domain::domain;
 use crate::epoch::parity;
 use crate::histogram::{Extremes, SharedCounts};
 use crate::limits::MAX_STRAGGLERS;
+use crate::platform::clock::monotonic;
 use crate::platform::time::Instant;
 use crate::retired::{RETIRED, Retired};
 use crate::shard::close_gates;
@@ -33,15 +35,9 @@ use std::time::Duration;
 const MAX_ROUNDS: u32 = if cfg!(tachometer_loom) { 3 } else { 64 };
 /// A cut does not give up before this many flips have torn a group, even if its timeout has passed.
 const MIN_TORN_ROUNDS: u32 = 16;
-/// A thread's pool of dense buckets is kept for the next epoch only if its blocks had more than
-/// this many values on average. A block holds one histogram's buckets for one power of two.
-const HOT_BLOCK_VALUES: u64 = 64;
-/// The largest pool that stays in the CPU's cache. Above this size, a thread records faster through
-/// its journal, whose values the cut sorts into buckets.
-const CACHED_POOL_BYTES: usize = 64 << 10;
-/// A pool above [`CACHED_POOL_BYTES`] is kept only if it received at least this many values, enough
-/// to fill the journal sixteen times.
-const MIN_LARGE_POOL_VALUES: u64 = 1 << 20;
+/// The most time that one call of [`Cutter::skip_time`] skips. It exceeds every period that the
+/// cutter measures.
+const LONGEST_SKIP: Duration = Duration::from_secs(3_600);
 
 /// The outcome of a cut.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -88,15 +84,18 @@ pub struct Cutter {
     pub(super) scalars: Scalars,
     histograms: Histograms,
     waiter: Waiter,
-    trimmer: Trimmer,
+    modes: Modes,
+    residency: Residency,
     /// The state in which each of the two shared buffers was left when its last epoch ended.
     shared_buffers: [DrainState; 2],
     /// Slots and memory that are to be freed once no update can still use them.
     retired: Retired,
     /// The total number of bytes read from journals.
     journal_bytes: u64,
-    /// The number of times that a thread's dense buckets were discarded.
-    discarded_pools: u64,
+    /// The time of the latest cut or poll, which includes `skipped`.
+    now: Duration,
+    /// The sum of the calls of [`Cutter::skip_time`].
+    skipped: Duration,
     /// Ranges of slots that were reset and can be allocated again.
     pub(crate) recycled: Vec<SlotRange>,
 }
@@ -132,11 +131,13 @@ impl Cutter {
             scalars: Scalars::new(),
             histograms: Histograms::new(cuts + 1),
             waiter: Waiter::new(),
-            trimmer: Trimmer::new(),
+            modes: Modes::new(),
+            residency: Residency::new(),
             shared_buffers: [DrainState::Drained; 2],
             retired: Retired::new(),
             journal_bytes: 0,
-            discarded_pools: 0,
+            now: Duration::ZERO,
+            skipped: Duration::ZERO,
             recycled: Vec::new(),
         }
     }
@@ -168,6 +169,7 @@ impl Cutter {
         }
         self.histograms.roll_back();
 
+        self.read_clock();
         let began = Instant::now();
         let mut cut = Cut::default();
         let mut torn_rounds = 0;
@@ -207,7 +209,8 @@ impl Cutter {
             }
         }
 
-        self.trimmer.trim(self.histograms.version);
+        self.modes.end_cut(self.now);
+        self.residency.trim(self.histograms.version, self.now);
         for shard in domain().shards.iter() {
             shard.staging.trim();
         }
@@ -289,7 +292,7 @@ impl Cutter {
         };
         if !is_stuck && let Some(shared) = shared {
             self.histograms.read_pool(shared.pool(round.epoch), ReadMode::Drain);
-            self.trimmer.clear_shared(shared, round.epoch);
+            self.residency.clear_shared(shared, round.epoch);
         }
         for &(buffer, _) in &round.stuck.buffers {
             self.read_journal(buffer);
@@ -301,7 +304,7 @@ impl Cutter {
         // Pools that a stuck thread may still write cannot be drained, so their values are added
         // provisionally.
         for &(buffer, _) in &round.stuck.buffers {
-            self.histograms.read_pool(pool(buffer), ReadMode::Peek);
+            self.histograms.read_pool(buffer.pool(), ReadMode::Peek);
         }
         if is_stuck && let Some(shared) = shared {
             self.histograms.read_pool(shared.pool(0), ReadMode::Peek);
@@ -340,28 +343,21 @@ impl Cutter {
     fn drain_histograms(&mut self, buffer: StampedBuffer) {
         self.read_journal(buffer);
         journal::rewind(buffer.ptr());
-        let pool = pool(buffer);
+        let pool = buffer.pool();
         let (blocks, values) = self.histograms.read_pool(pool, ReadMode::Drain);
         // Double the usable size of a pool that ran out of space.
         if pool.take_exhausted() {
             pool.arena.commit_pool(2 * pool.arena.committed_pool_bytes());
         }
 
-        let backlog = self.trimmer.take_backlog(buffer);
-        let bucket_bytes = pool.used_bytes() - journal::bytes_in_pool(pool.buffer);
-        let prefers_journal = bucket_bytes > CACHED_POOL_BYTES && values < MIN_LARGE_POOL_VALUES;
+        let backlog = self.residency.take_backlog(buffer);
+        let bytes = pool.used_bytes() - journal::bytes_in_pool(pool.buffer);
         // Discard buckets that are no faster than the journal, and resize the journal.
-        if values <= HOT_BLOCK_VALUES * blocks || prefers_journal {
-            self.discarded_pools += u64::from(blocks > 0);
-            let old_used = pool.used_bytes();
+        if !self.modes.review_buckets(buffer.shard, BucketUse { blocks, values, bytes }, self.now) {
             let capacity = journal::capacity(pool.buffer);
-            journal::reset(pool, next_journal_bytes(capacity, backlog, values, bucket_bytes));
-            // After a resize, return the part of the pool that is no longer used to the system. A
-            // thread that was prepared with `Slots::prepare_thread` keeps its memory resident.
-            if journal::capacity(pool.buffer) != capacity && !buffer.shard.is_prepared() {
-                let start = pool.arena.plan.pool_start();
-                let new_used = pool.used_bytes();
-                pool.buffer.release_memory(start + new_used..start + old_used.max(new_used));
+            journal::reset(pool, next_journal_bytes(capacity, backlog, values, bytes));
+            if journal::capacity(pool.buffer) != capacity {
+                self.residency.shrink_pool(buffer, self.now);
             }
         }
         buffer.shard.free_buffer(buffer.index);
@@ -369,9 +365,10 @@ impl Cutter {
 
     /// Reads the new entries of a buffer's journal. Returns their size in bytes.
     fn read_journal(&mut self, buffer: StampedBuffer) -> usize {
+        self.modes.review_journal(buffer, self.now);
         let bytes = self.histograms.read_journal(buffer.ptr());
         self.journal_bytes += bytes as u64;
-        self.trimmer.record_use(buffer, self.histograms.version, bytes, pool(buffer).used_bytes());
+        self.residency.record_use(buffer, bytes, self.histograms.version, self.now);
         bytes
     }
 
@@ -416,27 +413,36 @@ impl Cutter {
         }
     }
 
-    /// Reads the journals between two cuts, so that they do not fill up. Returns the
-    /// most data that one journal held, as a multiple of a journal's initial capacity.
+    /// Reads the journals between two cuts, so that they do not fill up, and makes the pages ahead
+    /// of their threads resident. Returns the most data that one journal held, as a multiple of a
+    /// journal's initial capacity.
     ///
     /// The caller must not read any histogram until after the next cut.
     pub fn poll(&mut self) -> f64 {
+        self.read_clock();
         self.histograms.roll_back();
         let buffers = StampedBuffer::up_to(domain().epoch.load().number());
-        buffers.map(|buffer| self.read_journal(buffer)).max().unwrap_or(0) as f64
-            / JOURNAL_BYTES as f64
+        let polled = Vec::from_iter(buffers.map(|buffer| (buffer, self.read_journal(buffer))));
+        self.residency.populate(&polled, self.histograms.version, self.now);
+        polled.iter().map(|(_, bytes)| *bytes).max().unwrap_or(0) as f64 / JOURNAL_BYTES as f64
+    }
+
+    /// Moves the cutter's clock forward, for an engine whose clock is simulated. The clock affects
+    /// only where threads record and how long their memory stays resident.
+    pub fn skip_time(&mut self, time: Duration) {
+        self.skipped += time.min(LONGEST_SKIP);
+    }
+
+    fn read_clock(&mut self) {
+        // Tests and models must not depend on the real time.
+        let is_real = !cfg!(any(test, tachometer_loom));
+        self.now = self.skipped + if is_real { monotonic() } else { Duration::ZERO };
     }
 
     /// Returns the total amount of journal data that cuts and polls have read, as a multiple of one
     /// journal's initial capacity.
     pub fn journals_read(&self) -> f64 {
         self.journal_bytes as f64 / JOURNAL_BYTES as f64
-    }
-
-    /// Returns the number of times that a cut has discarded a thread's dense buckets, because they
-    /// were too large or too rarely used to be faster than the thread's journal.
-    pub fn discarded_pools(&self) -> u64 {
-        self.discarded_pools
     }
 
     /// The total of a counter, or the bits of a gauge.
@@ -528,8 +534,4 @@ fn next_journal_bytes(capacity: usize, backlog: usize, values: u64, bucket_bytes
     } else {
         capacity.min(2 * backlog)
     }
-}
-
-fn pool(buffer: StampedBuffer) -> Pool<'static> {
-    Pool { arena: &buffer.shard.arena, buffer: buffer.ptr() }
 }

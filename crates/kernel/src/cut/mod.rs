@@ -8,10 +8,11 @@ mod cutter;
 mod exemplars;
 mod histograms;
 mod latest;
+mod modes;
+mod residency;
 mod scalars;
 #[cfg(all(test, not(tachometer_loom)))]
 mod tests;
-mod trim;
 mod wait;
 
 pub use crate::buffer::exemplars::magnitude;

@@ -5,6 +5,7 @@
 //! writers, which record in a shared buffer, have no such state. The cut instead checks how many of
 //! them are still writing. See the [crate documentation](crate).
 
+use crate::buffer::Pool;
 use crate::domain::domain;
 use crate::epoch::parity;
 use crate::limits::MAX_PREEMPTION;
@@ -50,6 +51,15 @@ impl StampedBuffer {
 
     pub(super) fn ptr(self) -> ArenaPtr {
         self.shard.arena.buffers[self.index]
+    }
+
+    pub(super) fn pool(self) -> Pool<'static> {
+        Pool { arena: &self.shard.arena, buffer: self.ptr() }
+    }
+
+    /// The shard's other buffer, which may be free.
+    pub(super) fn other(self) -> StampedBuffer {
+        StampedBuffer { index: 1 - self.index, ..self }
     }
 
     /// Identifies the buffer by the index of its shard and its own index in the shard.

@@ -38,6 +38,23 @@ mod system {
         unsafe { libc::mprotect(base.as_ptr().add(start).cast(), end - start, access) == 0 }
     }
 
+    /// Makes every committed page that overlaps `range` resident, without changing its content.
+    /// Returns `false` on failure, which is the only outcome except on Linux 5.14 or later.
+    ///
+    /// # Safety
+    /// As for [`commit`].
+    pub(crate) unsafe fn populate(base: NonNull<u8>, range: Range<usize>) -> bool {
+        /// Older versions of the `libc` crate lack this constant.
+        const MADV_POPULATE_WRITE: libc::c_int = 23;
+        let page = page_bytes();
+        let (start, end) = (range.start / page * page, range.end.next_multiple_of(page));
+        // SAFETY: advice on our own mapping, as in `commit`.
+        cfg!(target_os = "linux")
+            && unsafe {
+                libc::madvise(base.as_ptr().add(start).cast(), end - start, MADV_POPULATE_WRITE)
+            } == 0
+    }
+
     /// Offers the pages that lie entirely within `range` back to the system. They stay committed,
     /// and keep their content or become zero.
     ///
@@ -151,6 +168,10 @@ mod system {
             let start = base.as_ptr().add(range.start);
             !VirtualAlloc(start.cast(), range.len(), MEM_COMMIT, PAGE_READWRITE).is_null()
         }
+    }
+
+    pub(crate) unsafe fn populate(_: NonNull<u8>, _: Range<usize>) -> bool {
+        false
     }
 
     pub(crate) unsafe fn release(base: NonNull<u8>, range: Range<usize>) {

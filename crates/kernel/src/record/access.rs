@@ -5,8 +5,10 @@
 
 use super::fork;
 use super::local::{ActiveBuffer, LOCAL, ShardlessGroups, leave, usable_slots};
+use crate::bell;
 use crate::buffer::{Pool, buckets, exemplars, journal, scalars};
 use crate::domain::domain;
+use crate::shard::Shard;
 use crate::shared::{SectionKind, Shared, Statistic};
 use crate::staging::Staging;
 use crate::storage::layout::{
@@ -242,21 +244,43 @@ impl Target {
         }
     }
 
-    /// Records a value in the first place that accepts it: an existing block of buckets, the
-    /// journal, a new block, or the shared buffer.
+    /// Records a value in the thread's own buffer, or else in the shared buffer.
     fn record(self, shared: &Shared, slot: u32, value: u64, n: u64) {
         let index = slot as usize;
         if index >= shared.arena.committed_histograms() {
             return;
         }
-        let is_recorded = self.pool_for(slot).is_some_and(|pool| {
-            let descriptor = buckets::local_descriptor(pool.buffer, index);
-            buckets::try_record(pool.buffer, descriptor, value, n)
-                || pool.arena.plan.has_journal && journal::append(pool.buffer, index, value, n)
-                || buckets::record(pool, index, domain().shape(index), value, n)
-        });
-        if !is_recorded {
+        let own = self.active.zip(self.pool_for(slot));
+        if !own.is_some_and(|(active, pool)| record_own(active.shard, pool, index, value, n)) {
             shared.record(self.epoch, index, domain().shape(index), value, n);
         }
     }
+}
+
+/// Records a value in the first place that accepts it: an existing block of buckets, a new block
+/// within the shard's allowance, the journal, or any new block. Returns `false` if none does.
+fn record_own(shard: &Shard, pool: Pool<'_>, slot: usize, value: u64, n: u64) -> bool {
+    let buffer = pool.buffer;
+    let is_allowed = || match shard.bucket_allowance() {
+        0 => false,
+        allowance => pool.used_bytes() < allowance + journal::bytes_in_pool(buffer),
+    };
+    let allocate = || buckets::record(pool, slot, domain().shape(slot), value, n);
+    if buckets::try_record(buffer, buckets::local_descriptor(buffer, slot), value, n)
+        || is_allowed() && allocate()
+    {
+        return true;
+    }
+    if !(pool.arena.plan.has_journal && journal::append(buffer, slot, value, n)) {
+        return allocate();
+    }
+    // Ringing can make a system call, which a prepared thread must not. The aggregator polls the
+    // journal of such a thread without being asked.
+    if bell::has_listener()
+        && !shard.is_prepared()
+        && !journal::set_alarm(buffer, shard.journal_alarm(shard.index_of(buffer)))
+    {
+        bell::ring();
+    }
+    true
 }

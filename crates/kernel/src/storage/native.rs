@@ -269,6 +269,13 @@ impl ArenaPtr {
         range.is_empty() || unsafe { memory::commit(self.0, range) }
     }
 
+    /// Makes the pages of a committed range resident without accessing them, so another thread may
+    /// be using them. Returns `false` if the system cannot do that.
+    pub(crate) fn populate(self, range: Range<usize>) -> bool {
+        // SAFETY: see above.
+        unsafe { memory::populate(self.0, range) }
+    }
+
     /// Releases the memory of a range to the system. Its content must no longer be needed.
     pub(crate) fn release_memory(self, range: Range<usize>) {
         // SAFETY: see above.

@@ -162,6 +162,10 @@ impl ArenaPtr {
 
     pub(crate) fn prefault(self, _: Range<usize>) {}
 
+    pub(crate) fn populate(self, _: Range<usize>) -> bool {
+        true
+    }
+
     pub(crate) fn release_memory(self, _: Range<usize>) {}
 
     pub(crate) fn exclude_from_forks(self, _: usize) {}

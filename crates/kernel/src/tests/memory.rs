@@ -179,9 +179,9 @@ fn an_idle_buffer_releases_its_histogram_storage() {
         let (kept, released) = (JOURNAL + (16 << 10) - 8, JOURNAL + JOURNAL_BYTES - (64 << 10));
         let pool = local_shard().arena.plan.pool_start() + (128 << 10);
         // Each case has the number of values for the journal, the number of values for the pool,
-        // and whether the buffer's memory is then released. Memory is released after two idle cuts,
-        // if the buffer used its pool or more than 16 KiB (2,048 values) of its journal. The first
-        // 16 KiB of the journal are always kept.
+        // and whether the buffer's memory is then released. Memory is released after two idle cuts
+        // and 90 seconds, if the buffer used its pool or more than 16 KiB (2,048 values) of its
+        // journal. The first 16 KiB of the journal are always kept.
         for (values, n, is_released) in
             [(2_048, 0, false), (2_049, 0, true), (1, 0, false), (0, 99, true)]
         {
@@ -192,9 +192,11 @@ fn an_idle_buffer_releases_its_histogram_storage() {
             for offset in [kept, released, pool] {
                 buffer.store(offset, 1);
             }
-            cut();
+            for _ in 0..89 {
+                cut_after(Duration::from_secs(1));
+            }
             assert_eq!([kept, released, pool].map(|offset| buffer.load(offset)), [1; 3]);
-            cut();
+            cut_after(Duration::from_secs(1));
             let expected = u64::from(!is_released);
             assert_eq!(
                 [kept, released, pool].map(|offset| buffer.take(offset)),
@@ -229,7 +231,7 @@ fn a_prepared_thread_has_its_histogram_storage_resident_and_keeps_it() {
         let buffer = local_buffer();
         assert!((380 << 10..420 << 10).contains(&buffer.load(POOL_USED)));
         for _ in 0..4 {
-            cut();
+            cut_after(Duration::from_secs(60));
         }
         assert!(resident(journal) && resident(buckets));
         assert_eq!((count_and_sum(first).0, statistic(Statistic::OverflowRecords)), (17, 0));
@@ -279,7 +281,7 @@ fn a_shared_pool_is_released_after_an_epoch_that_did_not_use_it() {
     });
 }
 
-fn is_resident(buffer: ArenaPtr, offset: usize) -> bool {
+pub(super) fn is_resident(buffer: ArenaPtr, offset: usize) -> bool {
     let mut state = 0;
     // SAFETY: queries one page of an arena, and writes one byte.
     unsafe {

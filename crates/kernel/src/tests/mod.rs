@@ -7,11 +7,14 @@ mod gauges;
 mod groups;
 #[cfg(all(target_os = "linux", not(tachometer_portable)))]
 mod memory;
+mod modes;
 mod primitives;
 #[cfg(target_os = "linux")]
 mod process;
 mod randomized;
 mod recording;
+#[cfg(all(target_os = "linux", not(tachometer_portable)))]
+mod residency;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", not(tachometer_portable)))]
 mod signals;
 mod slots;
@@ -228,6 +231,18 @@ fn new_histogram() -> u32 {
 /// Takes a cut without waiting for any thread.
 fn cut() -> Cut {
     locks::cut(&mut locks::cutter(), Duration::ZERO)
+}
+
+/// Takes a cut once `time` has passed. In these tests, no time passes otherwise.
+fn cut_after(time: Duration) -> Cut {
+    locks::cutter().skip_time(time);
+    cut()
+}
+
+/// Reads the journals once `time` has passed.
+fn poll_after(time: Duration) {
+    locks::cutter().skip_time(time);
+    locks::cutter().poll();
 }
 
 /// Starts a cut without a timeout on another thread, and returns once that cut has switched to the

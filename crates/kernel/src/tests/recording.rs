@@ -138,7 +138,7 @@ fn the_journal_grows_for_bursts_over_many_histograms_and_shrinks_after_them() {
         // An idle buffer loses its pool, and with it the enlarged journal.
         assert!((0..8).map(|_| burst(50)).last().unwrap().0 > JOURNAL_BYTES);
         for _ in 0..4 {
-            cut();
+            cut_after(Duration::from_secs(60));
         }
         assert_eq!(burst(10), (JOURNAL_BYTES, false));
     });
@@ -176,41 +176,6 @@ fn a_full_count_overflows_into_the_shared_buffer() {
         assert_eq!(statistic(Statistic::OverflowRecords), 1);
         cut();
         assert_eq!(count_and_sum(slot), (max_count + 1, u128::from(max_count) * 600 + 601));
-    });
-}
-
-#[test]
-fn a_pool_is_kept_only_with_more_than_64_values_per_block() {
-    in_new_process(|| {
-        let slot = new_histogram();
-        for (n, is_kept) in [(65, true), (64, false)] {
-            with_full_journal(|| {
-                for value in [1, 10, 100] {
-                    update(Update::Record { slot, value, n });
-                }
-            });
-            let buffer = local_buffer();
-            cut();
-            assert_eq!(buffer.load(POOL_USED) > 0, is_kept);
-        }
-        assert_eq!(count_and_sum(slot), (3 * (65 + 64), (1 + 10 + 100) * (65 + 64)));
-    });
-}
-
-#[test]
-fn a_large_pool_is_kept_only_for_more_values_than_the_journal_can_take() {
-    in_new_process(|| {
-        let slot = allocate(Class::Histogram(3), 1);
-        // A large pool is kept if it received at least 2²⁰ values. The test records `n` values in
-        // each of 32 blocks.
-        for (n, is_kept) in [(1 << 15, true), (1 << 14, false)] {
-            let record = |bit: u32| _ = update(Update::Record { slot, value: 1 << bit, n });
-            with_full_journal(|| (10..42).for_each(record));
-            let buffer = local_buffer();
-            cut();
-            assert_eq!(buffer.load(POOL_USED) > 0, is_kept);
-        }
-        assert_eq!(count_and_sum(slot).0, (1 << 20) + (1 << 19));
     });
 }
 
