@@ -126,6 +126,7 @@ fn slots_are_committed_in_steps_in_every_shard() {
 }
 
 #[test]
+#[cfg_attr(tachometer_portable, ignore = "committed memory is resident, so less is committed")]
 fn preparing_a_thread_commits_enough_of_the_shared_pool_for_the_worst_case() {
     in_new_process(|| {
         use crate::buffer::buckets::worst_case_bytes;
