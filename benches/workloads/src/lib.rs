@@ -7,4 +7,4 @@ pub mod fresh;
 mod report;
 pub mod scrape;
 pub mod shapes;
-mod system;
+pub mod system;

@@ -29,18 +29,23 @@ pub fn ticks() -> u64 {
 }
 
 /// Resources used so far.
+#[derive(Debug)]
 pub struct Usage {
+    /// User and system time.
     pub cpu_seconds: f64,
     /// Minor page faults only.
     pub page_faults: u64,
+    /// The peak of the whole process.
     pub peak_resident_kib: u64,
 }
 
 impl Usage {
+    /// Returns the usage of all threads.
     pub fn of_process() -> Self {
         Self::of(libc::RUSAGE_SELF)
     }
 
+    /// Returns the usage of the calling thread.
     pub fn of_thread() -> Self {
         Self::of(libc::RUSAGE_THREAD)
     }

@@ -1,7 +1,8 @@
 //! The shapes of the hot loop, and the measurement of one library in one shape.
 
 use crate::libraries;
-use crate::system::{Usage, interrupts, pin, ticks};
+use crate::system::{interrupts, pin};
+use bench_workloads::system::{Usage, ticks};
 use std::hint::black_box;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -151,7 +152,7 @@ pub fn measure(library: &str, shape: Shape) -> [f64; COLUMNS.len()] {
     };
     let faults_at_start = Usage::of_thread().page_faults;
     run(WARM_UP_SECONDS, &mut step_ticks);
-    let first_faults = Usage::of_thread().page_faults - faults_at_start;
+    let first_faults = (Usage::of_thread().page_faults - faults_at_start) as f64;
 
     let interrupts_before = interrupts(LOOP_CPU);
     let (process_before, thread_before) = (Usage::of_process(), Usage::of_thread());
@@ -172,7 +173,7 @@ pub fn measure(library: &str, shape: Shape) -> [f64; COLUMNS.len()] {
         quantile(0.99),
         quantile(0.999),
         quantile(0.9999),
-        thread.page_faults - thread_before.page_faults,
+        (thread.page_faults - thread_before.page_faults) as f64,
         interrupts_per_second,
         other_seconds.max(0.0) / elapsed * 100.0,
         first_faults,
