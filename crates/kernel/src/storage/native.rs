@@ -255,7 +255,8 @@ impl ArenaPtr {
         // the range does not begin at a page boundary. Exchanging zero for zero counts as a write,
         // but cannot overwrite a concurrent update.
         let last = range.end.checked_sub(8).filter(|last| *last > range.start);
-        for offset in range.step_by(4096).chain(last) {
+        // A range that comes from a budget of bytes need not be aligned.
+        for offset in range.step_by(4096).chain(last).map(|offset| offset / 8 * 8) {
             let _ = self.word(offset).compare_exchange(0, 0, Ordering::Relaxed, Ordering::Relaxed);
         }
     }
@@ -292,5 +293,22 @@ impl ArenaPtr {
     pub(crate) fn reset(self, bytes: usize) {
         // SAFETY: see above. The caller commits the range again.
         unsafe { memory::reset(self.0, bytes) };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// `word` asserts the alignment in debug builds.
+    #[test]
+    fn prefaulting_a_misaligned_range_accesses_aligned_words_and_changes_none() {
+        const BYTES: usize = 1 << 16;
+        let memory = ArenaPtr::reserve(BYTES).unwrap();
+        assert!(memory.commit(0..BYTES));
+        memory.word(4_096).store(7, Ordering::Relaxed);
+        memory.prefault(3..9_001);
+        assert_eq!(memory.word(4_096).load(Ordering::Relaxed), 7);
+        memory.unreserve(BYTES);
     }
 }
