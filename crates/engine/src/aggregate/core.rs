@@ -329,7 +329,8 @@ impl Core {
         // `refresh`.
         let cut_number = self.started_cuts.fetch_add(1, Ordering::Relaxed) + 1;
         let last = self.publisher.latest();
-        if self.heartbeat.is_none() {
+        // Where threads exist, only an engine with a manual clock has no heartbeat.
+        if HAS_THREADS && self.heartbeat.is_none() {
             locks::cutter().skip_time(self.clock.elapsed().saturating_sub(last.elapsed()));
         }
         let BuiltSnapshot { snapshot, cut, panics } = state.builder.build(&*self.clock, &last);
