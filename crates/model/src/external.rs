@@ -35,7 +35,7 @@ pub enum StoreIndex {
 pub enum Role {
     /// An ordinary series.
     Plain,
-    /// The `_sum` of a summary, which is cumulative although it is a gauge.
+    /// The `_sum` of a summary or histogram, which is cumulative although it can fall.
     SummarySum,
     /// The gauge [`SCRAPE_TIME`].
     ScrapeTime,

@@ -5,7 +5,7 @@ use crate::{Definition, HistogramSnapshot, Kind, Snapshot, Unit};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 use tachometer_model::definition::{DefinitionExt as _, is_histogram};
-use tachometer_model::external::Baseline;
+use tachometer_model::external::{Baseline, ExternalSeries, Role, StoreIndex, ValueStore};
 use tachometer_model::layout::{FamilyLayout, Layout, SeriesLayout, ValueSource};
 use tachometer_model::snapshot::{Columns, SnapshotExt as _};
 
@@ -79,24 +79,35 @@ impl BucketRemover {
         histograms: &FamilyLayout,
         first_index: usize,
     ) -> Vec<SeriesLayout> {
+        let source = if kind == Kind::FloatCounter { sum_source() } else { ValueSource::One };
         let mut series = Vec::new();
         for histogram in &histograms.series {
             let value_index = first_index + self.counters.len();
             self.counters.push((kind, histogram.value_index));
-            series.push(SeriesLayout { value_index, ..counter_of(kind, histogram) });
+            series
+                .push(SeriesLayout { value_index, ..counter_of(kind, histogram, source.clone()) });
         }
         series
     }
 }
 
+/// Returns a source that marks a counter as a sum of values, so that encoders of deltas do not take
+/// a negative value for a reset. Its store is never read.
+fn sum_source() -> ValueSource {
+    let is_scraped = false;
+    let store = Arc::new(ValueStore::new(is_scraped));
+    let mut sum = ExternalSeries::new(store, StoreIndex::Scalar(0), Role::SummarySum);
+    (sum.starts_at_zero, sum.has_start_time) = (true, true);
+    ValueSource::External(Arc::new(sum))
+}
+
 /// Returns the count or the sum of `histogram`, as a series that starts and ends with it.
-fn counter_of(kind: Kind, histogram: &SeriesLayout) -> SeriesLayout {
+fn counter_of(kind: Kind, histogram: &SeriesLayout, source: ValueSource) -> SeriesLayout {
     let mut hasher = DefaultHasher::new();
     (kind, histogram.identity()).hash(&mut hasher);
     // The highest bit avoids the IDs of real registrations, which count up from one.
     let id = hasher.finish() | (1 << 63);
-    let series =
-        SeriesLayout::new(histogram.labels.clone(), ValueSource::One, id, histogram.created());
+    let series = SeriesLayout::new(histogram.labels.clone(), source, id, histogram.created());
     let to_baseline = |earlier: &Arc<HistogramSnapshot>| match kind {
         Kind::Counter => Baseline::Integer(earlier.count()),
         _ => Baseline::Float(earlier.sum_exported()),

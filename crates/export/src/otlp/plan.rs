@@ -45,6 +45,8 @@ impl SummaryMetric {
 pub(super) struct Metric {
     pub(super) kind: Kind,
     pub(super) unit: Unit,
+    /// Whether the series are the sums of distributions, which can fall without a reset.
+    pub(super) is_signed_sum: bool,
     /// The position of the pre-rendered bytes in the format's buffer.
     pub(super) rendered_range: Range<usize>,
     /// A range of [`RequestPlan::points`].
@@ -179,7 +181,9 @@ impl RequestPlan {
                     let created_ns = start_ns(series, temporality);
                     points.push(Point { rendered_range, value_index, created_ns });
                 }
-                metrics.push(Metric { kind, unit, rendered_range, points: start..points.len() });
+                let is_signed_sum = series.iter().any(|series| series.is_summary_sum());
+                let points = start..points.len();
+                metrics.push(Metric { kind, unit, is_signed_sum, rendered_range, points });
             }
         }
         RequestPlan { metrics, points, summaries }

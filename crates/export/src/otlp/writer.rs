@@ -228,7 +228,11 @@ impl<F: Format> RequestWriter<'_, F> {
                 (Some(self.start_time(increase.change, point)), number)
             }
             Kind::FloatCounter => {
-                let increase = self.diff.float_counter(point.value_index);
+                let increase = if metric.is_signed_sum {
+                    self.diff.signed_sum(point.value_index)
+                } else {
+                    self.diff.float_counter(point.value_index)
+                };
                 let number = Number::Double(normalize_nan(increase.amount()));
                 (Some(self.start_time(increase.change, point)), number)
             }

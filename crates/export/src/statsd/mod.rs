@@ -247,7 +247,12 @@ impl Dialect {
                 }
             }
             Kind::FloatCounter => {
-                let increase = diff.float_counter(row.value_index);
+                let family = &snapshot.columns().layout.families[row.family];
+                let increase = if family.series[0].is_summary_sum() {
+                    diff.signed_sum(row.value_index)
+                } else {
+                    diff.float_counter(row.value_index)
+                };
                 let delta = self.float_amount(increase.amount(), increase.from, increase.to);
                 if let Some(delta) = delta {
                     writer.write("c", 1, |out| number::write_float(out, delta));

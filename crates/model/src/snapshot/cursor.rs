@@ -294,6 +294,18 @@ impl<'a> Diff<'a> {
         CounterIncrease::new(earlier, now, now.is_nan() || earlier == Some(now))
     }
 
+    /// Like [`Diff::float_counter`], for the `_sum` of a histogram.
+    /// Negative values lower such a sum, so a fall is a negative increase and not a reset.
+    pub fn signed_sum(self, index: usize) -> CounterIncrease<f64> {
+        let increase = self.float_counter(index);
+        match self.earlier_and_current_bits(index).0.map(f64::from_bits) {
+            Some(from) if from > increase.to => {
+                CounterIncrease { change: Change::Increased, from, ..increase }
+            }
+            _ => increase,
+        }
+    }
+
     /// Returns the bits of the value to count from, if there is one, and of the current value.
     #[inline]
     fn earlier_and_current_bits(self, index: usize) -> (Option<u64>, u64) {
