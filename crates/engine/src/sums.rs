@@ -10,16 +10,18 @@
 //! | Module | Step |
 //! |---|---|
 //! | `filter` | Decides which series are exported, and which labels they lose. |
-//! | `unmatched` | Logs the selectors of a filter that match no series. |
+//! | `unmatched` | Logs the selectors of a filter that match no series, or cannot be followed. |
 //! | `rules` | Decides which sum a series belongs to. |
 //! | `tracker` | Keeps the final values of removed series. It sees every snapshot. |
 //! | `plan` | Computes the sums. This and the following steps run only for an export. |
+//! | `bounds` | Omits the summed buckets whose bounds some parts lack. |
 //! | `ranking` | Selects the worst groups. |
 //! | `breakdown` | Divides the increases of one sum between those groups and the remainder. |
 //! | `split` | Replaces each sum by its parts, and combines gauges. |
 //! | `totals` | Replaces histograms whose buckets are dropped by their count and sum. |
 
 mod amount;
+mod bounds;
 mod breakdown;
 mod filter;
 mod plan;

@@ -89,6 +89,10 @@ fn flatten_sample<'a>(
         SampleKind::GaugeHistogram => (Kind::Gauge, "_gcount", "_gsum"),
         _ => (Kind::FloatCounter, "_count", "_sum"),
     };
+    let sum_value = |sum, count| match family.kind {
+        SampleKind::GaugeHistogram => Number(sum),
+        _ => ExternalValue::SummarySum { sum, count },
+    };
     match &sample.value {
         SampleValue::Malformed(_) => {}
         SampleValue::Number(value) => emit("", None, scalar_kind(family, *value), Number(*value)),
@@ -103,7 +107,7 @@ fn flatten_sample<'a>(
             }
             emit(count_suffix, None, count_kind, Number(*count));
             if let Some(sum) = *sum {
-                emit(sum_suffix, None, Kind::Gauge, Number(sum));
+                emit(sum_suffix, None, Kind::Gauge, sum_value(sum, *count));
             }
         }
         SampleValue::Native(NativeHistogram { classic, count, sum, .. }) => {
@@ -111,7 +115,7 @@ fn flatten_sample<'a>(
                 emit("_bucket", Some(("le", le)), count_kind, Number(cumulative));
             }
             emit("_count", None, count_kind, Number(*count));
-            emit("_sum", None, Kind::Gauge, Number(*sum));
+            emit("_sum", None, Kind::Gauge, sum_value(*sum, *count));
         }
         SampleValue::Summary(summary) => {
             for &(quantile, value) in &summary.quantiles {

@@ -4,12 +4,18 @@
 //! series with the snapshots, and each update replaces all of the values at once.
 
 use super::update::{SeriesKey, Update};
+use crate::logging::{Level, log_message};
 use crate::registry::external::{Cause, ExternalHandle, Refusal};
 use crate::sketch::FinalQuantile;
 use crate::{Definition, Kind, Registry, WeakRegistry};
 use std::collections::HashMap;
 use std::sync::Arc;
 use tachometer_model::external::{Baseline, StoreIndex, ValueStore, Values};
+
+/// The number of successful polls that may omit a series, which then still resumes.
+const MAX_MISSED_UPDATES: u32 = 240;
+/// The lowest value of [`Table::absent_limit`].
+const MIN_ABSENT_LIMIT: usize = 10_000;
 
 /// A map keyed by the bytes of a [`SeriesKey`].
 type ByKey<T> = HashMap<Box<[u8]>, T, foldhash::fast::RandomState>;
@@ -39,8 +45,13 @@ pub struct Table {
     /// The values that snapshots read.
     pub(super) published: Arc<ValueStore>,
     pub(super) series: ByKey<Entry>,
-    /// The series that [`Table::interrupt`] removed, until the next update.
+    /// The series that [`Table::interrupt`] removed, until the next update. A scraped table keeps
+    /// them longer, together with the series that an update omitted.
     pub(super) interrupted: ByKey<InterruptedSeries>,
+    /// The most series that `interrupted` keeps after an update. It is at least the highest number
+    /// of series so far, so that all of them can resume after an empty page.
+    absent_limit: usize,
+    has_logged_absent_limit: bool,
     /// The float histograms that are published as `_bucket`, `_sum` and `_count` series. Maps each
     /// name to the number of the last update that set the histogram.
     pub(super) split_histograms: HashMap<String, u64>,
@@ -79,6 +90,8 @@ pub(super) struct InterruptedSeries {
     pub(super) baseline: Baseline,
     /// See [`ExternalHandle::first_id`].
     pub(super) first_id: Option<u64>,
+    /// The number of successful updates that have not had the series.
+    pub(super) missed_updates: u32,
 }
 
 impl Entry {
@@ -93,7 +106,8 @@ impl Entry {
             }
         };
         let first_id = self.handle.as_ref().map(ExternalHandle::first_id);
-        Some(InterruptedSeries { kind: self.kind, total: self.total, baseline, first_id })
+        let Entry { kind, total, .. } = *self;
+        Some(InterruptedSeries { kind, total, baseline, first_id, missed_updates: 0 })
     }
 }
 
@@ -106,6 +120,8 @@ impl Table {
             published: Arc::new(ValueStore::new(origin == Origin::Scraped)),
             series: ByKey::default(),
             interrupted: ByKey::default(),
+            absent_limit: MIN_ABSENT_LIMIT,
+            has_logged_absent_limit: false,
             split_histograms: HashMap::new(),
             reshaped_histograms: HashMap::new(),
             free_scalars: Vec::new(),
@@ -134,11 +150,42 @@ impl Table {
         {
             refusals = self.run_update(&fill);
         }
-        self.interrupted = ByKey::default();
+        self.forget_absent_series();
         self.split_histograms.retain(|_, update_number| *update_number == self.update_number);
         self.reshaped_histograms
             .retain(|_, (_, update_number)| *update_number == self.update_number);
         refusals
+    }
+
+    /// Forgets the interrupted series that can no longer resume after a successful update.
+    ///
+    /// A series of this process that is omitted has ended. Another process may omit a series that
+    /// it is still counting, for example because one of its collectors has failed.
+    fn forget_absent_series(&mut self) {
+        if self.origin != Origin::Scraped {
+            self.interrupted = ByKey::default();
+            return;
+        }
+        self.interrupted.retain(|_, series| {
+            series.missed_updates += 1;
+            series.missed_updates <= MAX_MISSED_UPDATES
+        });
+        self.absent_limit = self.absent_limit.max(self.series.len());
+        let limit = self.absent_limit;
+        if self.interrupted.len() > limit {
+            let mut absent = Vec::from_iter(self.interrupted.drain());
+            absent.select_nth_unstable_by_key(limit, |(_, series)| series.missed_updates);
+            self.interrupted.extend(absent.into_iter().take(limit));
+            if !std::mem::replace(&mut self.has_logged_absent_limit, true) {
+                let message = format!(
+                    "more than {limit} series have disappeared from the recent polls of a source, \
+                     so the oldest are forgotten, and are counted again if they return; remove \
+                     the labels whose values keep changing"
+                );
+                log_message(Level::Warn, message);
+            }
+        }
+        self.interrupted.shrink_to(2 * self.interrupted.len());
     }
 
     /// Removes all series except those that `fill` sets, for use when the other values cannot be

@@ -58,7 +58,8 @@ impl<'a> SeriesKey<'a> {
 pub enum ExternalValue<'a> {
     /// The value of a counter, a gauge or a quantile.
     Number(f64),
-    /// The `_sum` of a summary. The sum can decrease, so only the count indicates a reset.
+    /// The `_sum` of a summary, or of a histogram with separate series. The sum can decrease, so
+    /// only the count indicates a reset.
     SummarySum {
         /// The sum of all values.
         sum: f64,
@@ -260,14 +261,14 @@ impl<'a> Update<'a> {
             // count as an increase.
             let is_counted_from_zero = false;
             let key = SeriesKey { suffix, bound, ..histogram_key };
-            let value = ExternalValue::Number(value);
             self.set_series(key, kind, value, &describe, is_counted_from_zero);
         };
+        let number = |count: u64| ExternalValue::Number(count as f64);
         for (bound, cumulative_count) in buckets.chain([(f64::INFINITY, count)]) {
-            set("_bucket", Some(bound), Kind::FloatCounter, cumulative_count as f64);
+            set("_bucket", Some(bound), Kind::FloatCounter, number(cumulative_count));
         }
-        set("_sum", None, Kind::Gauge, sum);
-        set("_count", None, Kind::FloatCounter, count as f64);
+        set("_sum", None, Kind::Gauge, ExternalValue::SummarySum { sum, count: count as f64 });
+        set("_count", None, Kind::FloatCounter, number(count));
     }
 
     /// Continues the series `key` with `value`, or replaces it with a new series.
@@ -370,7 +371,12 @@ impl<'a> Update<'a> {
         let Update { table, values, added, mut removed, mut refusals, .. } = self;
         let update_number = table.update_number;
         let unset = table.series.extract_if(|_, entry| entry.update_number != update_number);
-        removed.extend(unset.map(|(_, entry)| entry));
+        for (key, entry) in unset {
+            if table.origin == Origin::Scraped {
+                table.interrupted.extend(entry.to_interrupted(&values).map(|last| (key, last)));
+            }
+            removed.push(entry);
+        }
         let has_changed = !(removed.is_empty() && added.is_empty());
         let registry = if has_changed { table.registry.upgrade() } else { None };
         let Some(registry) = registry else {
@@ -435,6 +441,7 @@ impl Table {
                     total: None,
                     baseline,
                     first_id: resumed_id,
+                    missed_updates: 0,
                 };
                 self.interrupted.insert(key, interrupted);
             }

@@ -224,7 +224,7 @@ impl Filter {
         if self.drop_labels.is_empty() {
             return Vec::new();
         }
-        let names = names_of(layout, family);
+        let names = names_with_siblings(layout, family);
         let entries = self.drop_labels.iter().filter(|(_, selector)| {
             selector.alternatives.iter().any(|alternative| alternative.matches_any_name(&names))
         });
@@ -266,6 +266,24 @@ impl Filter {
             selection.keep = Some(Vec::new());
         }
         selection
+    }
+
+    /// Whether `family` of `layout` has a series that is exported with its buckets, although `keep`
+    /// selects only its count or sum.
+    pub(super) fn exports_unselected_buckets(
+        &self,
+        layout: &Layout,
+        family: &FamilyLayout,
+    ) -> bool {
+        let has_labels = alternatives(&self.keep).any(|keep| !keep.labels.is_empty());
+        if !has_labels || !is_histogram(family.definition.kind) {
+            return false;
+        }
+        let exported = self.selection(layout, family);
+        let selected = self.select_by_names(&names_of(layout, family)[..2]);
+        let mut labels = family.series.iter().map(|series| &series.labels);
+        exported.totals.is_none()
+            && labels.any(|labels| exported.contains(labels) && !selected.contains(labels))
     }
 
     /// Whether the counter of rejected records, which is not in any layout, is exported.
@@ -325,6 +343,19 @@ fn parse_all(
     let selectors = texts.into_iter().map(|text| Selector::parse(text.as_ref(), parser));
     let selectors: Result<_, String> = selectors.collect();
     selectors.map_err(|reason| Error::InvalidSetting { setting, reason })
+}
+
+/// Like [`names_of`], with the names of all metrics of the same summary or histogram. These must
+/// have the same labels.
+fn names_with_siblings(layout: &Layout, family: &FamilyLayout) -> Vec<String> {
+    let mut names = names_of(layout, family);
+    let is_quantiles = family.definition.kind == Kind::Summary;
+    let own_name = is_quantiles.then_some(family.definition.name.as_str());
+    if let Some(base) = own_name.or_else(|| distribution_name(layout, family)) {
+        let siblings = ["_bucket", "_count", "_sum"].map(|suffix| format!("{base}{suffix}"));
+        names.extend(siblings.into_iter().filter(|name| layout.family(name).is_some()));
+    }
+    names
 }
 
 /// Returns the names that `family` of `layout` answers to, starting with its own.

@@ -4,6 +4,7 @@
 //! expired or were unregistered. A series that no rule combines is treated as a sum of one part.
 
 use super::amount::{Amount, combine, merge};
+use super::bounds::SharedBounds;
 use super::rules::{Rule, Rules, accumulates, combination};
 use super::tracker::{EndedMetric, SumState, add_start_time};
 use crate::{Combine, Definition, Exemplar, HistogramSnapshot, Kind};
@@ -45,6 +46,7 @@ pub(super) struct Plan {
     float_sums: HashMap<String, HashMap<Labels, f64>>,
     /// The scalars of the last result.
     last_scalars: Vec<u64>,
+    shared_bounds: SharedBounds,
 }
 
 impl Plan {
@@ -54,6 +56,7 @@ impl Plan {
             source_layout_id: source.id,
             scalars: vec![NONE; source.scalars],
             has_histogram: vec![false; source.histograms],
+            shared_bounds: std::mem::take(&mut previous.shared_bounds),
             ..Plan::default()
         };
         let mut layout = Layout::unique();
@@ -88,7 +91,10 @@ impl Plan {
                 }
             } else {
                 let accumulates = ended.is_some() || accumulates(family);
-                for (mut sum, parts) in group_parts(&rule, exported, ended) {
+                let mut sums = group_parts(&rule, exported, ended);
+                let last = previous.layout.family(&definition.name);
+                plan.shared_bounds.retain(&mut sums, family, &rule, ended, last);
+                for (mut sum, parts) in sums {
                     if rule.has_summed_labels()
                         || ended.is_some_and(|ended| ended.sums.contains_key(&sum.labels))
                     {

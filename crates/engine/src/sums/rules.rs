@@ -162,9 +162,6 @@ pub(super) fn combination(layout: &Layout, family: &FamilyLayout) -> Combine {
 }
 
 /// Whether the values of `family` are totals of all updates so far.
-///
-/// The `_sum` of a histogram with separate series is an ordinary gauge. It has no baseline after an
-/// interruption, so keeping its final value would count that value twice.
 pub(super) fn accumulates(family: &FamilyLayout) -> bool {
     is_cumulative(family.definition.kind) || is_summary_sum(family)
 }
@@ -173,13 +170,8 @@ pub(super) fn accumulates(family: &FamilyLayout) -> bool {
 /// exported as separate series, returns the name of that summary or histogram.
 pub(super) fn distribution_name<'a>(layout: &Layout, family: &'a FamilyLayout) -> Option<&'a str> {
     let (name, suffix) = family.definition.name.rsplit_once('_')?;
-    let is_part = if suffix == "sum" {
-        let count = layout.family(&format!("{name}_count"));
-        is_summary_sum(family) || count.is_some_and(|count| is_part_of_distribution(layout, count))
-    } else {
-        is_part_of_distribution(layout, family)
-    };
-    is_part.then_some(name)
+    let is_sum = suffix == "sum" && is_summary_sum(family);
+    (is_sum || is_part_of_distribution(layout, family)).then_some(name)
 }
 
 fn is_summary_sum(family: &FamilyLayout) -> bool {

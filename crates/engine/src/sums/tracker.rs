@@ -4,6 +4,7 @@
 //! reader may never request. A tracker therefore looks at every snapshot.
 
 use super::amount::{Amount, can_add};
+use super::bounds::{Bounds, BoundsByHistogram};
 use super::filter::Filter;
 use super::rules::{Rule, Rules, SumOver, accumulates};
 use super::unmatched::Unmatched;
@@ -36,6 +37,8 @@ pub(super) struct EndedSum {
     /// time of all the ended series.
     pub(super) series: SeriesLayout,
     pub(super) total: Amount,
+    /// For a sum of buckets, the bounds that all histograms of the ended series had.
+    pub(super) bounds: Option<Bounds>,
 }
 
 /// Makes the start time of `sum` account for `part`. A sum starts with its first part, and has no
@@ -48,11 +51,22 @@ pub(super) fn add_start_time(sum: &mut SeriesLayout, part: &SeriesLayout) {
 }
 
 impl EndedMetric {
-    fn add(&mut self, series: &SeriesLayout, rule: &Rule<'_>, columns: &Columns) {
+    fn add(
+        &mut self,
+        series: &SeriesLayout,
+        rule: &Rule<'_>,
+        columns: &Columns,
+        bounds: &BoundsByHistogram,
+    ) {
         let labels: Labels = rule.sum_labels(&series.labels).into_iter().cloned().collect();
-        let empty = || EndedSum { series: series.clone(), total: Amount::zero(&self.definition) };
+        let empty = || EndedSum {
+            series: series.clone(),
+            total: Amount::zero(&self.definition),
+            bounds: None,
+        };
         let sum = self.sums.entry(labels).or_insert_with(empty);
         add_start_time(&mut sum.series, series);
+        bounds.restrict(&mut sum.bounds, &series.labels);
         sum.total
             .add(&Amount::read(&self.definition, columns, series.value_index), &self.definition);
     }
@@ -224,8 +238,9 @@ impl SumTracker {
             let sums = existing.map(|existing| existing.sums).unwrap_or_default();
             let mut ended =
                 EndedMetric { definition: definition.clone(), bounds: old.bounds.clone(), sums };
+            let bounds = BoundsByHistogram::new(old, &rule);
             for series in removed {
-                ended.add(series, &rule, previous);
+                ended.add(series, &rule, previous, &bounds);
             }
             ended_metrics.insert(definition.name.clone(), ended);
         }

@@ -1,8 +1,10 @@
-//! Logs the selectors of a [`Filter`] that match no series, which are probably misspelled.
+//! Logs the selectors of a [`Filter`] that match no series, which are probably misspelled, and
+//! those that cannot be followed exactly.
 
 use super::filter::{Filter, Selector};
 use crate::Snapshot;
 use crate::logging::{Level, log_message};
+use std::collections::HashSet;
 use std::time::Duration;
 use tachometer_model::snapshot::SnapshotExt as _;
 
@@ -15,8 +17,9 @@ const GRACE: Duration = Duration::from_secs(30);
 pub(super) struct Unmatched {
     /// Each selector with its setting, and the label that it drops.
     selectors: Vec<(Selector, &'static str, Option<String>)>,
-    export: String,
-    added_labels: Vec<(String, String)>,
+    filter: Filter,
+    /// The histograms for which unselected buckets have been logged.
+    logged_histograms: HashSet<String>,
     /// The start of the export on the engine's monotonic clock.
     started_at: Duration,
     /// The ID of the last layout that was searched.
@@ -31,8 +34,8 @@ impl Unmatched {
         let labels = labels.map(|(label, selector)| (selector, "drop_labels", Some(label)));
         Unmatched {
             selectors: keep.chain(drop).chain(labels).collect(),
-            export: filter.export.clone(),
-            added_labels: filter.added_labels.clone(),
+            filter: filter.clone(),
+            logged_histograms: HashSet::new(),
             started_at,
             layout_id: None,
         }
@@ -42,8 +45,22 @@ impl Unmatched {
         let layout = &snapshot.columns().layout;
         if self.layout_id.replace(layout.id) != Some(layout.id) {
             self.selectors.retain(|(selector, _, label)| {
-                !selector.matches_in(layout, label.as_deref(), &self.added_labels)
+                !selector.matches_in(layout, label.as_deref(), &self.filter.added_labels)
             });
+            for family in &layout.families {
+                let name = &family.definition.name;
+                if self.filter.exports_unselected_buckets(layout, family)
+                    && self.logged_histograms.insert(name.clone())
+                {
+                    let message = format!(
+                        "{}: `keep` selects the buckets of only some series of `{name}`, but all \
+                         its exported series have buckets; select `{name}_count` and `{name}_sum` \
+                         with the same labels as the buckets, or drop `{name}_bucket`",
+                        self.filter.export
+                    );
+                    log_message(Level::Warn, message);
+                }
+            }
         }
         if snapshot.elapsed().saturating_sub(self.started_at) >= GRACE {
             self.log();
@@ -60,7 +77,7 @@ impl Unmatched {
             let message = format!(
                 "{}: `{text}` in `{setting}` has matched no series{label} so far; check the \
                  selector, unless such series appear later",
-                self.export
+                self.filter.export
             );
             log_message(Level::Warn, message);
         }

@@ -211,7 +211,7 @@ fn sums_of_series_from_elsewhere_survive_interruptions_and_resets() {
         }));
         let expected = [
             format!("sent_total {total}"),
-            format!("size_sum {}", 2 * count),
+            format!("size_sum {total}"),
             format!("wait_count {total}"),
             format!("wait_sum -{total}"),
         ];
@@ -219,8 +219,7 @@ fn sums_of_series_from_elsewhere_survive_interruptions_and_resets() {
         assert_eq!(samples(&responder), expected);
         publisher.interrupt();
         engine.refresh();
-        // The `_sum` of separate series is a gauge, so it ends with them.
-        assert_eq!(samples(&responder), [0, 2, 3].map(|index| expected[index].as_str()));
+        assert_eq!(samples(&responder), expected);
     }
 }
 
@@ -313,6 +312,44 @@ fn a_selector_that_matches_nothing_is_logged_once() {
     assert!(lines.len() == 2 && !after.contains("matched"), "{log}{after}");
     assert!(lines[0].contains("/metrics: `typo_total` in `keep`"), "{log}");
     assert!(lines[1].contains("`late_*` in `drop_labels`") && lines[1].contains("`pear`"), "{log}");
+}
+
+#[test]
+fn any_name_of_a_summary_drops_a_label_from_all_of_it() {
+    let registry = Registry::new();
+    let _summaries = [("a", 1_u32), ("b", 20)].map(|(peer, value)| {
+        let scope = registry.scope([("peer", peer)]).unwrap();
+        let summary = scope.summary("wait", "Help.", SummarySettings::new()).unwrap();
+        summary.record(value.into());
+        summary
+    });
+    let engine = manual_engine(&registry);
+    for name in ["wait", "wait_count", "wait_sum", "wait_*"] {
+        let body = scrape(&builder().drop_label("peer", [name]).responder(&engine).unwrap(), "*/*");
+        assert!(!body.contains("peer=") && body.contains("wait_sum 21\nwait_count 2\n"), "{body}");
+    }
+    let builder = builder().drop_label("peer", ["wait_bucket"]);
+    assert!(scrape(&builder.responder(&engine).unwrap(), "*/*").contains("wait_count{peer="));
+}
+
+#[test]
+fn buckets_that_are_exported_without_being_kept_are_logged_once() {
+    let Some(log) = isolated_stderr(|| {
+        let engine = engine_with_peers();
+        let _responders = [
+            [r#"size_bucket{peer="a"}"#, "size_count"],
+            [r#"size_bucket{peer="a"}"#, r#"size_count{peer="a"}"#],
+            [r#"size_sum{peer="a"}"#, "size_count"],
+        ]
+        .map(|keep| builder().keep_series(keep).responder(&engine).unwrap());
+        for name in ["first_total", "second_total"] {
+            engine.registry().counter(name, "Changes the layout.").unwrap();
+            engine.refresh();
+        }
+    }) else {
+        return;
+    };
+    assert_eq!(log.matches("the buckets of only some series of `size`").count(), 1, "{log}");
 }
 
 #[test]

@@ -16,6 +16,7 @@ mod mixed_formats;
 mod real;
 mod scraped;
 mod set;
+mod summed;
 mod threads;
 
 use std::time::Duration;

@@ -144,7 +144,9 @@ fn decreasing_counter_is_a_reset() {
     assert_eq!(third.counter("sent_total"), Ok(3));
     assert_eq!(third.since(&second).counter("sent_total"), Ok(3), "the reset starts a new series");
     assert!(created(&third, "sent_total") > created(&second, "sent_total"));
-    assert_eq!(created(&third, "wait_seconds_sum"), created(&first, "wait_seconds_sum"));
+    // The sum of a histogram is reset with its count, although its value is the same.
+    assert_eq!(created(&second, "wait_seconds_sum"), created(&first, "wait_seconds_sum"));
+    assert_eq!(created(&third, "wait_seconds_sum"), created(&third, "sent_total"));
 }
 
 #[test]

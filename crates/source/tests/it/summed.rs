@@ -1,0 +1,161 @@
+//! Exports that drop labels or buckets, while polled series are reset, omitted and resumed.
+
+use crate::Fixture;
+use crate::set::settable_source;
+use std::sync::Arc;
+use tachometer::source::{PageFormat, Samples};
+use tachometer::{Encoder, OtlpEncoder, Snapshot, StatsdEncoder, Temporality};
+use tachometer_engine::columns::{Filter, LabelSums, SumOver};
+use tachometer_engine::runtime::EngineExt as _;
+use test_support::process::isolated_stderr;
+
+/// Returns a page with a counter, a histogram and a summary. Each member has a value of the label
+/// `p`, the bound of its histogram, and the value of all its series.
+fn page(members: &[(&str, u32, u32)]) -> String {
+    let mut text = "# TYPE n_total counter\n# TYPE h histogram\n# TYPE s summary\n".to_owned();
+    for (p, bound, value) in members {
+        for le in [&bound.to_string(), "+Inf"] {
+            text += &format!("h_bucket{{p=\"{p}\",le=\"{le}\"}} {value}\n");
+        }
+        for name in TOTALS {
+            text += &format!("{name}{{p=\"{p}\"}} {value}\n");
+        }
+    }
+    text
+}
+
+const TOTALS: [&str; 5] = ["n_total", "h_count", "h_sum", "s_count", "s_sum"];
+
+/// Returns a function that polls a page, and returns the snapshot without and with `p` dropped from
+/// `metrics`. `None` makes the poll fail.
+fn poller(metrics: &str) -> impl FnMut(Option<String>) -> [Arc<Snapshot>; 2] + use<> {
+    let fixture = Fixture::new();
+    let (next, source) = settable_source("a");
+    fixture.add(source);
+    let mut filter = Filter::new();
+    filter.drop_label("p", [metrics], None).unwrap();
+    let sums = LabelSums::with_filter(&fixture.engine.handle(), &SumOver::new(), filter);
+    let mut sums = sums.unwrap();
+    move |page| {
+        *next.lock().unwrap() =
+            page.map(|page| Samples::parse(PageFormat::Text, page.as_bytes()).unwrap());
+        fixture.advance(15);
+        let snapshot = fixture.engine.refresh();
+        [snapshot.clone(), sums.combine(&snapshot)]
+    }
+}
+
+fn value(snapshot: &Snapshot, name: &str) -> f64 {
+    snapshot.float_counter(name).or_else(|_| snapshot.gauge(name)).unwrap()
+}
+
+/// Returns the sum of the increases of the counter `name` that `encoder` sends for `snapshot`.
+fn send(encoder: &mut StatsdEncoder, snapshot: &Arc<Snapshot>, name: &str) -> f64 {
+    let lines = String::from_utf8(encoder.to_vec(snapshot)).unwrap();
+    encoder.acknowledge(snapshot);
+    let values = lines.lines().filter_map(|line| line.strip_prefix(name)?.split_once("|c"));
+    values.map(|(value, _)| value[1..].parse::<f64>().unwrap()).sum()
+}
+
+#[test]
+fn totals_count_each_increase_once() {
+    let mut poll = poller("*");
+    let mut receivers = [(); 2].map(|()| (StatsdEncoder::new(), 0.0));
+    for (members, total) in [
+        (Some(&[("a", 1, 110), ("b", 1, 1_000)][..]), 1_110.0),
+        (Some(&[("a", 1, 3), ("b", 1, 1_000)]), 1_113.0),
+        (None, 1_113.0),
+        (Some(&[("a", 1, 5), ("b", 1, 1_001)]), 1_116.0),
+        (Some(&[("a", 1, 5)]), 1_116.0),
+        (Some(&[("a", 1, 5), ("b", 1, 1_002)]), 1_117.0),
+        (None, 1_117.0),
+        (Some(&[("a", 1, 5)]), 1_117.0),
+        (Some(&[]), 1_117.0),
+        (Some(&[("a", 1, 2), ("b", 1, 1_003)]), 1_120.0),
+    ] {
+        let snapshots = poll(members.map(page));
+        assert_eq!(TOTALS.map(|name| value(&snapshots[1], name)), [total; 5], "{members:?}");
+        assert_eq!(value(&snapshots[1], "h_bucket"), 2.0 * total);
+        for ((encoder, received), snapshot) in receivers.iter_mut().zip(&snapshots) {
+            *received += send(encoder, snapshot, "n_total");
+            assert_eq!(*received, total, "{members:?}");
+        }
+    }
+}
+
+#[test]
+fn an_omitted_series_is_forgotten_after_240_polls() {
+    for (polls, total) in [(240, 11.0), (241, 21.0)] {
+        let mut poll = poller("*");
+        poll(Some(page(&[("a", 1, 10)])));
+        for _ in 0..polls {
+            poll(Some(page(&[])));
+        }
+        assert_eq!(value(&poll(Some(page(&[("a", 1, 11)])))[1], "n_total"), total);
+    }
+}
+
+#[test]
+fn the_oldest_of_too_many_omitted_series_are_forgotten_with_a_warning() {
+    let Some(log) = isolated_stderr(|| {
+        let mut poll = poller("*");
+        let mut total = |range: std::ops::Range<u32>| {
+            let lines = String::from_iter(range.map(|p| format!("n_total{{p=\"{p}\"}} 1\n")));
+            value(&poll(Some(format!("# TYPE n_total counter\n{lines}")))[1], "n_total")
+        };
+        // The third poll omits 10,001 series, of which the first has been absent longest.
+        let totals = [0..1, 1..10_001, 10_001..10_002, 1..2, 0..1].map(&mut total);
+        assert_eq!(totals, [1.0, 10_001.0, 10_002.0, 10_002.0, 10_003.0]);
+    }) else {
+        return;
+    };
+    assert_eq!(log.matches("more than 10000 series have disappeared").count(), 1, "{log}");
+}
+
+#[test]
+fn a_sum_of_histograms_has_only_their_shared_bounds() {
+    let Some(log) = isolated_stderr(|| {
+        let mut poll = poller("h_count");
+        let buckets = |snapshot: &Snapshot| {
+            let bounds = snapshot.select("h_bucket", &[]).map(|series| {
+                let le = series.label("le").unwrap().to_owned();
+                format!("{le} {}", snapshot.float_counter_with("h_bucket", &[("le", &le)]).unwrap())
+            });
+            Vec::from_iter(bounds)
+        };
+        for (members, expected) in [
+            (&[("a", 1, 100), ("b", 1, 2)][..], &["+Inf 102", "1.0 102"][..]),
+            (&[("a", 1, 100), ("b", 1, 2), ("c", 5, 3)], &["+Inf 105"]),
+            (&[("c", 5, 4)], &["+Inf 106"]),
+            (&[("a", 1, 101)], &["+Inf 107"]),
+        ] {
+            let [_, summed] = poll(Some(page(members)));
+            assert_eq!(buckets(&summed), expected);
+            assert_eq!(value(&summed, "h_sum"), value(&summed, "h_count"));
+        }
+    }) else {
+        return;
+    };
+    assert_eq!(log.matches("`h_bucket` has only the bounds").count(), 1, "{log}");
+}
+
+#[test]
+fn negative_values_lower_the_sum_of_a_histogram_without_buckets() {
+    let fixture = Fixture::new();
+    let histogram = fixture.registry.metric("n", "Numbers.").float_histogram(&[1.0]).unwrap();
+    let mut filter = Filter::new();
+    filter.drop_series(["n_bucket", "n_count"], None).unwrap();
+    let sums = LabelSums::with_filter(&fixture.engine.handle(), &SumOver::new(), filter);
+    let (mut sums, mut statsd) = (sums.unwrap(), StatsdEncoder::new());
+    let mut otlp = OtlpEncoder::json().temporality(Temporality::Delta);
+    for number in [100.0, -1.0, -1.0, -200.0, 3.0] {
+        histogram.record(number);
+        fixture.advance(1);
+        let snapshot = sums.combine(&fixture.engine.refresh());
+        assert_eq!(send(&mut statsd, &snapshot, "n_sum"), number);
+        let json = String::from_utf8(otlp.to_vec(&snapshot)).unwrap();
+        let sent = json.split_once("\"asDouble\":").unwrap().1.split([',', '}']).next();
+        assert_eq!(sent.unwrap().parse(), Ok(number), "{json}");
+        otlp.commit();
+    }
+}
