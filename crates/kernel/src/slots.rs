@@ -10,6 +10,7 @@
 //! *pool*, from which histogram buckets are allocated.
 
 use crate::buffer::buckets::worst_case_bytes;
+use crate::buffer::scalars;
 use crate::domain::{busy_pool_bytes, domain};
 use crate::floats;
 use crate::histogram::Shape;
@@ -29,6 +30,8 @@ pub const DISCARD_SLOT: usize = 1;
 /// A registering thread makes this many bytes of its journal resident for each histogram. That is
 /// enough for 16 values.
 const JOURNAL_BYTES_PER_HISTOGRAM: usize = 128;
+/// The number of scalars in the smallest page.
+const SLOTS_PER_PAGE: usize = 512;
 
 /// The kind of metric that a slot stores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -129,6 +132,7 @@ impl Slots {
     /// updates](crate::record::apply_shared) cause no page faults.
     pub fn prepare_shared(&self, SlotRange { slot, len, .. }: SlotRange) {
         for buffer in domain().shared().into_iter().flat_map(|shared| shared.arena.buffers) {
+            scalars::prefault_marks(buffer, slot..slot + len);
             buffer.prefault(cell_offset(slot)..cell_offset(slot + len));
         }
     }
@@ -149,13 +153,32 @@ impl Slots {
     /// The calling thread is not [prepared](Slots::prepare_for).
     pub fn try_allocate_counters(&mut self, len: usize, has_float: bool) -> Option<SlotRange> {
         let capacity = domain().create_shared()?.arena.plan.capacity.scalars;
-        let range = if self.used.scalars.saturating_add(len) <= capacity - capacity / 4 {
+        let room = (capacity - capacity / 4).saturating_sub(self.used.scalars);
+        if len == 1 && room >= SLOTS_PER_PAGE {
+            self.set_aside_single_scalars();
+        }
+        let range = if len <= room {
             self.allocate_unprepared(Class::Scalar, len).ok()?
         } else {
             self.take_free(Class::Scalar, len)?
         };
         floats::set(range.slot, has_float);
         Some(range)
+    }
+
+    /// Makes the next single scalars neighbours, in a process that has many scalars. Scattered among
+    /// the buckets of float histograms, a few gauges would fault in every page of the gauges'
+    /// columns.
+    fn set_aside_single_scalars(&mut self) {
+        let singles = (Class::Scalar, 1);
+        if self.used.scalars >= 8 * SLOTS_PER_PAGE
+            && self.free.get(&singles).is_none_or(Vec::is_empty)
+            && let Ok(SlotRange { slot, len, .. }) =
+                self.allocate_unprepared(Class::Scalar, SLOTS_PER_PAGE)
+        {
+            self.last_partition = None;
+            self.free.insert(singles, (slot..slot + len).rev().collect());
+        }
     }
 
     /// Allocates `len` slots that have never been used, and makes their memory writable.

@@ -5,6 +5,7 @@ use crate::limits::{MANY_HISTOGRAMS, MAX_HISTOGRAMS, MAX_SHARDS};
 use crate::retire;
 use crate::slots::{AllocError, SlotRange};
 use crate::storage::layout::SlotCounts;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -48,6 +49,19 @@ fn a_retired_slot_is_zero_when_a_complete_cut_has_freed_it() {
         // Slot 8 was allocated after the last cut, so no cut has seen it yet.
         retire(SlotRange { class: Class::Scalar, slot: 8, len: 1 });
         assert!(locks::reclaim(Duration::ZERO));
+    });
+}
+
+#[test]
+fn single_scalars_are_not_scattered_among_buckets() {
+    in_new_process(|| {
+        let allocate = |len| locks::setup().try_allocate_counters(len, false).unwrap().slot;
+        let groups = Vec::from_iter((0..2_000).map(|_| (allocate(1), allocate(50))));
+        let pages = BTreeSet::from_iter(groups.iter().map(|(single, _)| single / 512));
+        // The first eight pages are mixed. Each of the four runs after them can span two pages.
+        assert!(pages.len() <= 16, "{} pages", pages.len());
+        let slots = groups.iter().flat_map(|&(single, first)| (first..first + 50).chain([single]));
+        assert_eq!(BTreeSet::from_iter(slots).len(), 2_000 * 51);
     });
 }
 
