@@ -101,13 +101,26 @@ impl BucketCells {
             return None;
         }
         let exact = value * self.scale;
-        let rounded = (exact + 0.5) as i64;
         // The allowed relative error is 1/512. Rounding changes a value by at most 0.5, so values
-        // of at least 256 are always accurate enough.
-        let is_accurate = exact >= 256.0 || (rounded as f64 - exact).abs() <= exact / 512.0;
-        let fits = is_accurate && exact < i64::MAX as f64;
-        fits.then_some(rounded as u64)
+        // of at least 2⁸ are always accurate enough. They are rounded in integers, because each
+        // float constant would be another cache line to load.
+        let bits = exact.to_bits();
+        // The sign bit makes the exponent of a negative value too large.
+        let exponent = (bits >> 52).wrapping_sub(1023);
+        if !(8..63).contains(&exponent) {
+            return round_small(exact);
+        }
+        let doubled = (bits << 11 | 1 << 63) >> (62 - exponent);
+        Some(doubled.div_ceil(2))
     }
+}
+
+/// Rounds `exact`, if it is less than 2⁸ and changes by at most 0.2 %.
+#[cold]
+#[inline(never)]
+fn round_small(exact: f64) -> Option<u64> {
+    let rounded = (exact + 0.5) as u64;
+    (exact < 256.0 && (rounded as f64 - exact).abs() <= exact / 512.0).then_some(rounded)
 }
 
 /// Converts bucket counts, which end with the `+Inf` bucket, to cumulative counts. Returns the
@@ -134,6 +147,22 @@ mod tests {
         // These values are negative, too small to round accurately, too large, or not finite.
         for value in [-1e-12, -3.0, 1e-12, 1.5e-9, 1e10, f64::INFINITY, f64::NAN] {
             assert_eq!(cells.to_hdr_value(value), None, "{value}");
+        }
+    }
+
+    #[test]
+    fn values_of_every_magnitude_are_rounded_to_the_nearest_whole_number() {
+        let cells = BucketCells { slot: 0, hdr_slot: 2, scale: 1.0 };
+        for power in (0..66).map(|exponent| 2_f64.powi(exponent)) {
+            for base in [power, power + 0.5, power * 1.37, power * 1.5] {
+                for value in [base.next_down(), base, base.next_up()] {
+                    let nearest = value.round();
+                    let fits = (nearest - value).abs() <= value / 512.0 && value < 2_f64.powi(63);
+                    let expected = fits.then_some(nearest as u64);
+                    assert_eq!(cells.to_hdr_value(value), expected, "{value}");
+                    assert_eq!(cells.to_hdr_value(-value), None, "-{value}");
+                }
+            }
         }
     }
 }
