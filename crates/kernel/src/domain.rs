@@ -236,6 +236,11 @@ pub fn has_recorded() -> bool {
     domain().has_recorded.load(Ordering::Relaxed)
 }
 
+/// Returns the most threads that have recorded at once.
+pub fn shard_count() -> usize {
+    domain().shards.len()
+}
+
 /// Statistics about the shards of the process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Usage {

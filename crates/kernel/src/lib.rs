@@ -138,7 +138,7 @@ pub mod table;
 mod tests;
 mod update;
 
-pub use domain::{Usage, count, has_recorded, statistic};
+pub use domain::{Usage, count, has_recorded, shard_count, statistic};
 #[cfg(tachometer_loom)]
 use model::sizes;
 pub use platform::clock::{monotonic, process_time, thread_time, uptime};

@@ -32,14 +32,12 @@ use tachometer_kernel::slots::{self, Class};
 use tachometer_kernel::sync::forking::{ResetInChild, reset_in_children};
 use tachometer_kernel::sync::reentrancy::{BusyMutexGuard, lock};
 use tachometer_kernel::table::Hashed;
-use tachometer_kernel::{locks, retire};
+use tachometer_kernel::{locks, retire, shard_count};
 use tachometer_model::layout::ValueSource;
 
 /// A series whose slot is below this number uses shards from the start. These slots take at most
 /// 256 KiB per thread.
 const INITIALLY_SHARDED_SLOTS: usize = 1 << 14;
-/// An unsharded series moves to the shards permanently after this many updates between two cuts.
-const HOT_UPDATES: u32 = 512;
 /// The flag in [`Series::route`] for a series that uses the shared storage. It makes the route
 /// exceed every valid slot, so the bounds check of each fast path rejects the series.
 pub(super) const UNSHARDED: u32 = 2 * MAX_SCALARS as u32;
@@ -202,7 +200,7 @@ impl Series {
     /// Returns the bounds of a histogram. Other types have none.
     #[inline]
     pub fn bounds(&self) -> &Bounds {
-        &self.metric.bounds
+        &self.metric.bucketing.bounds
     }
 
     /// Returns the type of its metric.
