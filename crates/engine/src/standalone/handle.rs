@@ -6,6 +6,7 @@
 //! A series is normally updated in the calling thread's private shard. An unsharded series is
 //! updated in storage that all threads share; see [`series`](super::series).
 
+use super::bucketing::Bucketing;
 use super::local_buckets::LocalHdrBuckets;
 use super::metric::MetricState;
 use super::series::{NO_SLOT, Series, UNSHARDED};
@@ -192,10 +193,12 @@ pub struct HistogramHandle {
     /// Points to the `MetricState` that the series keeps alive. A second `Arc` would make all
     /// threads that look up series of one metric contend for its reference count.
     metric: NonNull<MetricState>,
+    /// Points to the metric's `Bucketing`, so that an observation need not wait for `metric`.
+    bucketing: NonNull<Bucketing>,
 }
 
 #[allow(unsafe_code)]
-// SAFETY: the pointer stands for a `&MetricState`, and `MetricState` is `Sync`.
+// SAFETY: the pointers stand for shared references to types that are `Sync`.
 unsafe impl Send for HistogramHandle {}
 #[allow(unsafe_code)]
 // SAFETY: as above.
@@ -208,7 +211,9 @@ impl std::panic::RefUnwindSafe for HistogramHandle {}
 impl From<Arc<Series>> for HistogramHandle {
     #[inline(always)]
     fn from(series: Arc<Series>) -> HistogramHandle {
-        HistogramHandle { metric: NonNull::from(&*series.metric), handle: series.into() }
+        let metric = NonNull::from(&*series.metric);
+        let bucketing = NonNull::from(&*series.metric.bucketing);
+        HistogramHandle { metric, bucketing, handle: series.into() }
     }
 }
 
@@ -235,6 +240,13 @@ impl HistogramHandle {
         unsafe { self.metric.as_ref() }
     }
 
+    #[inline(always)]
+    #[allow(unsafe_code)]
+    fn bucketing(&self) -> &Bucketing {
+        // SAFETY: as above, and the metric's `bucketing` field is never replaced either.
+        unsafe { self.bucketing.as_ref() }
+    }
+
     /// Adds a value.
     #[inline(always)]
     pub fn observe(&self, value: f64) {
@@ -248,7 +260,7 @@ impl HistogramHandle {
     #[inline(always)]
     fn observe_with(&self, hdr_slot: u32, value: f64) {
         let cells = self.cells(self.handle.cached_route(), hdr_slot);
-        if !cells.try_observe(&self.metric().bounds, value) {
+        if !cells.try_observe(&self.bucketing().bounds, value) {
             self.observe_slowly(hdr_slot, value);
         }
     }
@@ -257,7 +269,7 @@ impl HistogramHandle {
     fn observe_slowly(&self, hdr_slot: u32, value: f64) {
         self.handle.apply(
             #[inline(always)]
-            |slot| self.cells(slot, hdr_slot).updates(&self.metric().bounds, value, 1),
+            |slot| self.cells(slot, hdr_slot).updates(&self.bucketing().bounds, value, 1),
         );
     }
 
@@ -273,7 +285,7 @@ impl HistogramHandle {
             if self.handle.series.hdr_route.load(Ordering::Relaxed) == hdr_slot {
                 self.handle.hdr_slot.store(hdr_slot, Ordering::Release);
             } else if let Some(ids) = current_trace() {
-                let bounds = &self.metric().bounds;
+                let bounds = &self.bucketing().bounds;
                 let updates =
                     |slot| self.cells(slot, hdr_slot).traced_updates(bounds, value, 1, ids);
                 return self.handle.apply(updates);
@@ -304,7 +316,7 @@ impl HistogramHandle {
     /// Returns the storage that an update writes to, given the series' first slot or its route.
     #[inline(always)]
     fn cells(&self, slot: u32, hdr_slot: u32) -> BucketCells {
-        BucketCells { slot, hdr_slot, scale: self.metric().scale }
+        BucketCells { slot, hdr_slot, scale: self.bucketing().scale }
     }
 }
 

@@ -1,9 +1,9 @@
 //! A standalone metric, with one series or with a map of them.
 
+use super::bucketing::Bucketing;
 use super::inclusion::InclusionState;
 use super::series::Series;
 use crate::LabelSet;
-use crate::record::float::bounds::Bounds;
 use crate::record::label_values::with_packed;
 use crate::registry::dynamic::key::{Packed, hash_of, is_key};
 use crate::registry::standalone::EndReason;
@@ -14,7 +14,6 @@ use tachometer_kernel::locks;
 use tachometer_kernel::record::{Access, FastAccess, InUpdate};
 use tachometer_kernel::sync::reentrancy::{BusyMutexGuard, lock};
 use tachometer_kernel::table::Table;
-use tachometer_model::definition::hdr_unit;
 
 /// The type of value that the series of a metric store.
 #[derive(Clone, Debug, PartialEq)]
@@ -66,12 +65,8 @@ impl Type {
 }
 
 /// The state that all series of one metric share.
-// Each observation reads the first three fields, so they are kept together.
-#[repr(C)]
 pub(super) struct MetricState {
-    pub(super) bounds: Bounds,
-    /// The factor that converts an observed value to the integer unit of a histogram's HDR buckets.
-    pub(super) scale: f64,
+    pub(super) bucketing: Arc<Bucketing>,
     /// Whether a registry has ever included one of the series, which may then have HDR buckets.
     /// Relaxed: it is only a hint for handles to reload their series' HDR slot.
     pub(super) is_included: AtomicBool,
@@ -88,10 +83,9 @@ crate::debug! { MetricState { value_type } }
 impl MetricState {
     fn new(value_type: Type, attachment: Box<dyn Any + Send + Sync>) -> Arc<MetricState> {
         let bounds = if let Type::Histogram(bounds) = &value_type { &bounds[..] } else { &[] };
-        let scale = hdr_unit("", bounds).divisor() as f64;
-        let bounds = Bounds::new(bounds);
+        let bucketing = Bucketing::shared(bounds);
         let (is_included, inclusions) = Default::default();
-        Arc::new(MetricState { value_type, bounds, scale, is_included, attachment, inclusions })
+        Arc::new(MetricState { value_type, bucketing, is_included, attachment, inclusions })
     }
 
     /// Locks the list of inclusions.

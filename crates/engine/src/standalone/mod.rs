@@ -12,6 +12,7 @@
 //! `locks::setup`, and a registry's lock. No application code runs under any of these locks, or
 //! during a lookup.
 
+mod bucketing;
 mod handle;
 mod inclusion;
 mod local_buckets;

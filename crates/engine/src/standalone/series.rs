@@ -230,19 +230,19 @@ impl Series {
         BucketCells {
             slot,
             hdr_slot: self.hdr_slot.load(Ordering::Acquire),
-            scale: self.metric.scale,
+            scale: self.metric.bucketing.scale,
         }
     }
 
     /// Counts `n` updates of an unsharded series in `epoch`, and moves it to the shards once it
-    /// reaches [`HOT_UPDATES`] in one epoch.
+    /// reaches [`hot_updates`] in one epoch.
     pub(super) fn count_updates(&self, epoch: u64, n: u32) {
         let recent_updates = self.recent_updates.load(Ordering::Relaxed);
         let epoch = u32::from(epoch as u16);
         let updates =
             if recent_updates >> 16 == epoch { u32::from(recent_updates as u16) + n } else { n };
         self.recent_updates.store(epoch << 16 | updates, Ordering::Relaxed);
-        if updates >= HOT_UPDATES {
+        if updates >= hot_updates() {
             self.move_to_shards();
         }
     }
@@ -388,6 +388,12 @@ impl Drop for Series {
             retire_hdr_slot(*self.hdr_slot.get_mut(), HDR_PRECISION);
         }
     }
+}
+
+/// An unsharded series moves to the shards permanently after this many updates between two cuts.
+/// It may then take memory in every thread, so the number grows with the number of threads.
+fn hot_updates() -> u32 {
+    (8 * shard_count()).clamp(32, 512) as u32
 }
 
 #[cold]

@@ -41,6 +41,21 @@ fn handles_count_every_update_while_a_sparse_series_becomes_dense() {
 }
 
 #[test]
+fn histograms_keep_their_own_bounds_among_many_similar_ones() {
+    let lists =
+        (0..100).map(|n| vec![if n % 2 == 0 { 0.0 } else { -0.0 }, f64::from(1 + n / 2 % 40)]);
+    let create = |bounds: Vec<f64>| {
+        let series = Metric::new_series(Type::Histogram(bounds.clone()), (), NO_LABELS);
+        (HistogramHandle::from(series), bounds)
+    };
+    for (handle, bounds) in Vec::from_iter(lists.map(create)) {
+        assert_eq!(format!("{:?}", handle.bounds().as_slice()), format!("{bounds:?}"));
+        handle.observe(20.0);
+        assert_eq!(handle.histogram().cumulative, [0, u64::from(bounds[1] >= 20.0)]);
+    }
+}
+
+#[test]
 fn a_handle_created_before_its_series_joins_a_registry_records_precise_quantiles() {
     let series = Metric::new_series(Type::Histogram(vec![1.0, 100.0]), (), NO_LABELS);
     let handle = HistogramHandle::from(series.clone());
