@@ -6,16 +6,14 @@
 //!
 //! `is_weakened` is always `false`, except in mutation tests that break one step of the protocol.
 
-use super::exemplars::Exemplar;
 use super::histograms::Histograms;
 use super::modes::{BucketUse, Modes};
 use super::residency::Residency;
-use super::scalars::{Scalars, drained_total};
+use super::scalars::Scalars;
 use super::wait::{StampedBuffer, StuckThreads, Waiter};
 use crate::buffer::{ReadMode, journal};
 use crate::domain::domain;
 use crate::epoch::parity;
-use crate::histogram::{Extremes, SharedCounts};
 use crate::limits::MAX_STRAGGLERS;
 use crate::platform::clock::monotonic;
 use crate::platform::time::Instant;
@@ -26,7 +24,6 @@ use crate::slots::{Class, SlotRange};
 use crate::storage::layout::{DEFERRED, GROUP_FLAGS, GROUPED, JOURNAL_BYTES, SLOTS_PER_LINE, TORN};
 use crate::sync::weaken::{Site, is_weakened};
 use crate::sync::{Ordering, barrier, fence};
-use std::sync::Arc;
 use std::time::Duration;
 
 /// The maximum number of flips that a cut makes to find a moment at which no group is open. It is
@@ -82,7 +79,7 @@ impl Cut {
 #[derive(Debug)]
 pub struct Cutter {
     pub(super) scalars: Scalars,
-    histograms: Histograms,
+    pub(super) histograms: Histograms,
     waiter: Waiter,
     modes: Modes,
     residency: Residency,
@@ -443,57 +440,6 @@ impl Cutter {
     /// journal's initial capacity.
     pub fn journals_read(&self) -> f64 {
         self.journal_bytes as f64 / JOURNAL_BYTES as f64
-    }
-
-    /// The total of a counter, or the bits of a gauge.
-    #[inline]
-    pub fn scalar(&self, slot: usize) -> u64 {
-        self.scalars.value(slot)
-    }
-
-    /// Moves `n` from the total of one counter to that of another. Call it right after a cut.
-    pub fn transfer(&mut self, from: usize, to: usize, n: u64) {
-        let scalars = &mut self.scalars;
-        scalars.set_drained_total(from, drained_total(from).wrapping_sub(n));
-        scalars.set_drained_total(to, drained_total(to).wrapping_add(n));
-    }
-
-    /// Adds the values of one histogram to another of the same shape. Call it right after a cut.
-    pub fn merge(&mut self, from: usize, to: usize) {
-        self.histograms.merge(from, to);
-    }
-
-    /// The scalars that have changed after the cut numbered `since` (see [`Cutter::cuts`]), or
-    /// `None` if those changes are no longer tracked.
-    pub fn changed_scalars(&self, since: u64) -> Option<impl Iterator<Item = usize>> {
-        self.scalars.changes.changed_in_last(self.cuts().checked_sub(since)?)
-    }
-
-    /// Returns the cumulative counts of a histogram, or `None` if they have not been allocated.
-    pub fn counts(&self, slot: usize) -> Option<&SharedCounts> {
-        self.histograms.counts(slot)
-    }
-
-    /// A number that rises whenever a histogram changes.
-    #[inline]
-    pub fn version(&self, slot: usize) -> u64 {
-        self.histograms.version_of(slot)
-    }
-
-    /// The extremes of a histogram since the last call.
-    pub fn take_extremes(&mut self, slot: usize) -> Extremes {
-        self.histograms.take_recent_extremes(slot)
-    }
-
-    /// The latest exemplars of a histogram. Exemplars added since the last call get the timestamp
-    /// `now`. `bucket_of` returns the index of a value's exported bucket.
-    pub fn exemplars(
-        &mut self,
-        slot: usize,
-        now: Duration,
-        bucket_of: impl Fn(u64) -> usize,
-    ) -> Option<Arc<[Exemplar]>> {
-        self.histograms.exemplars(slot, now, bucket_of)
     }
 }
 

@@ -13,6 +13,7 @@ mod residency;
 mod scalars;
 #[cfg(all(test, not(tachometer_loom)))]
 mod tests;
+mod totals;
 mod wait;
 
 pub use crate::buffer::exemplars::magnitude;
