@@ -28,14 +28,17 @@ export function throughput(prefix) {
   /** @param {string} matcher */
   const writes = (matcher) => `sum(rate(${prefix}proposals_total{${matcher}}[$window]))`;
   const committed = `${prefix}entries_committed_total`;
+  /** @param {string} condition */
+  const entries = (condition) => `max by (${GROUPS.join(", ")}) (rate(${committed}[$window])${condition})`;
   return {
     metric: "throughput", title: "Throughput", question: "How much do all groups write, and do writes fail?",
     kind: "lines", unit: "per_second", thresholds: [], states: [], labels: [], histogram: null, sumOf: committed,
     targets: [
       { expression: writes('result="ok"'), legend: "writes" },
       { expression: writes('result!="ok"'), legend: "failed writes" },
-      // Every node of a group commits the same entries.
-      { expression: `sum(max by (${GROUPS.join(", ")}) (rate(${committed}[$window])))`, legend: "entries" },
+      // Every node of a group commits the same entries, but a follower that catches up does so faster. Only a leader has
+      // replicas in sync.
+      { expression: `sum(${entries(` and ${prefix}isr_size > 0`)} or ${entries("")})`, legend: "entries" },
     ],
   };
 }

@@ -52,11 +52,11 @@ fn serve(registry: &Registry) -> Process {
     Process::start(registry, RuleFile::parse("rules.yml", "groups: []").expect("rules"), has_health)
 }
 
-/// Records 20 writes per second, which the nodes commit in 10 entries.
+/// Records 20 writes per second, which the nodes commit in 10 entries. Node 2 is catching up.
 fn run(process: &mut Process, nodes: &[Node], seconds: u32) {
     for _ in 0..seconds {
         for Node { id, raft, .. } in nodes {
-            raft.entries_committed.add(10);
+            raft.entries_committed.add(if *id == 2 { 400 } else { 10 });
             raft.log_append_duration.record(u64::from(*id) * 1_000_000);
         }
         nodes[0].raft.proposals.at(Outcome::Ok).add(20);
