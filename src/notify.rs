@@ -43,9 +43,9 @@
 //!   then. If it resolved during the silence, no notification is sent, which matches Alertmanager.
 //! - Alerts with the same labels are one alert, even if several rules produce them.
 //! - If a reload removes a rule, it is unknown whether the rule's alerts have resolved. Logs and
-//!   callbacks are notified that the alerts are inactive, webhooks are not notified, and in
+//!   callbacks are notified that the alerts are inactive, webhooks that they are resolved, and in
 //!   Alertmanager the alerts expire. The same happens if a longer `for` makes an alert pending
-//!   again, except that webhooks are notified that it is resolved.
+//!   again.
 //! - After a process restart, firing alerts are sent again. With a rule manager's state file, they
 //!   keep their external labels, and a webhook is sent only what it has not accepted yet.
 //!
