@@ -1,6 +1,5 @@
 //! Under abusive clients, the listener's memory stays bounded and a well-behaved scraper is still
 //! served. Each test runs in its own process, because it measures that process's memory.
-//! `benches/abuse.rs` measures the cost to recording threads.
 #![cfg(target_os = "linux")]
 
 use std::io::Write as _;
