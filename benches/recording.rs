@@ -144,5 +144,24 @@ fn lower_bounds(c: &mut Criterion) {
 #[cfg(not(target_arch = "x86_64"))]
 fn lower_bounds(_: &mut Criterion) {}
 
-criterion_group!(benches, handles, timers, stages, groups_and_families, lower_bounds);
+/// Measures the extra cost of recording an exemplar.
+fn exemplars(c: &mut Criterion) {
+    let registry = Registry::new();
+    let histogram = registry.histogram("h", "A histogram.").expect("a new name");
+    let mut value = 0u64;
+    c.bench_function("record", |b| {
+        b.iter(|| {
+            value = (value + 1) & 1023;
+            black_box(&histogram).record(value);
+        });
+    });
+    c.bench_function("record with an exemplar", |b| {
+        b.iter(|| {
+            value = (value + 1) & 1023;
+            black_box(&histogram).record_with_exemplar(value, black_box([1; 16]), [2; 8]);
+        });
+    });
+}
+
+criterion_group!(benches, handles, exemplars, timers, stages, groups_and_families, lower_bounds);
 criterion_main!(benches);
