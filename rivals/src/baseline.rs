@@ -8,13 +8,12 @@
 //! All atomic operations are relaxed, because the counts publish no other data and the harness
 //! joins the threads before reading them.
 
-use std::cell::Cell;
 use std::hash::Hash;
-use std::ptr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use hashbrown::{Equivalent, HashMap};
+use tacho_bench::lower_bound::{bucket_of, unsynchronized, with_cells};
 
 use crate::harness::workload::label_pairs;
 use crate::harness::{Recording, Rival};
@@ -52,43 +51,9 @@ impl Rival for EmptyLoop {
 /// writes but any thread may read.
 pub struct ThreadLocalSlot;
 
-/// The number of counters per thread. It is a power of two, so that a mask replaces the bounds
-/// check.
-const SLOTS: usize = 128;
-
-/// One thread's counters.
-struct Block([AtomicU64; SLOTS]);
-
-thread_local! {
-    static BLOCK: Cell<*const Block> = const { Cell::new(ptr::null()) };
-}
-
-#[cold]
-#[inline(never)]
-fn panic_without_block() -> ! {
-    panic!("the thread has no block")
-}
-
 #[inline(always)]
 fn add_to_slot(slot: usize) {
-    let block = BLOCK.get();
-    if block.is_null() {
-        panic_without_block();
-    }
-    // SAFETY: only `with_block` sets the pointer, and it resets the pointer before the block is
-    // freed.
-    let cell = unsafe { &(*block).0[slot & (SLOTS - 1)] };
-    cell.store(cell.load(Relaxed).wrapping_add(1), Relaxed);
-}
-
-/// Gives the thread a block while `work` runs, and then adds the sum of the block's slots to
-/// `total`.
-fn with_block(total: &AtomicU64, work: impl FnOnce()) {
-    let block = Box::new(Block([const { AtomicU64::new(0) }; SLOTS]));
-    BLOCK.set(&raw const *block);
-    work();
-    BLOCK.set(ptr::null());
-    total.fetch_add(block.0.iter().map(|slot| slot.load(Relaxed)).sum(), Relaxed);
+    unsynchronized(|buffer| buffer.add(slot, 1));
 }
 
 /// Two borrowed label values, for looking up an owned pair in a map.
@@ -115,7 +80,8 @@ impl Rival for ThreadLocalSlot {
             AtomicU64::new(0),
             move |total, lap| {
                 let slots: Vec<usize> = (0..count).collect();
-                with_block(total, || lap.time_in_turn(&slots, |&slot| add_to_slot(slot)));
+                let added = with_cells(|| lap.time_in_turn(&slots, |&slot| add_to_slot(slot)));
+                total.fetch_add(added, Relaxed);
             },
             |total| total.load(Relaxed),
         ))
@@ -127,11 +93,12 @@ impl Rival for ThreadLocalSlot {
             |total, lap| {
                 let series: HashMap<(String, String), usize> =
                     label_pairs().iter().cloned().zip(0..).collect();
-                with_block(total, || {
+                let added = with_cells(|| {
                     lap.time_label_pairs(|rpc, peer| {
                         add_to_slot(series[&BorrowedLabels(rpc, peer)])
                     });
                 });
+                total.fetch_add(added, Relaxed);
             },
             |total| total.load(Relaxed),
         ))
@@ -140,17 +107,6 @@ impl Rival for ThreadLocalSlot {
 
 /// One atomic that all threads add to; for a histogram, shared buckets 0.8 % wide and a shared sum.
 pub struct SharedAtomic;
-
-/// Each power-of-two range has 2^7 buckets, as in `hdrhistogram` with two significant figures.
-const SUB_BUCKET_BITS: u32 = 7;
-
-/// Returns the index of the bucket for `value`. Values below 2^8 have one bucket each. A larger
-/// value is shifted right until it has 8 bits, and each bit of shift adds 2^7 to the index.
-#[inline(always)]
-fn bucket_of(value: u64) -> usize {
-    let shift = 63 - SUB_BUCKET_BITS - (value | ((1 << (SUB_BUCKET_BITS + 1)) - 1)).leading_zeros();
-    ((shift as usize) << SUB_BUCKET_BITS) + (value >> shift) as usize
-}
 
 impl Rival for SharedAtomic {
     fn name(&self) -> &'static str {

@@ -176,7 +176,7 @@ fn main() -> ExitCode {
         quick: options.quick,
         rounds: options.rounds(),
         lap_ms: options.lap_length.as_secs_f64() * 1e3,
-        started: machine::now(),
+        machine: tacho_bench::Machine::current(),
         load_at_start: machine::load_averages(),
     };
     let mut rows = calibrate_rows(&options);
@@ -255,7 +255,7 @@ fn print_legend(run: &Run) {
     println!();
     println!("ns per call and thread, and ms per page; the median of {} rounds.", run.rounds);
     println!("+Na: N allocations per call or page. —: the crate has no such feature.");
-    println!("{} on {}, load {}.", run.started, machine::cpu_model(), run.load_at_start);
+    println!("{}, load {}.", run.machine, run.load_at_start);
     if run.quick {
         println!("A quick run: the numbers mean little.");
     }

@@ -48,8 +48,8 @@ pub struct Run {
     pub quick: bool,
     pub rounds: usize,
     pub lap_ms: f64,
-    /// The date and time in UTC.
-    pub started: String,
+    /// The machine and the start time.
+    pub machine: tacho_bench::Machine,
     /// The machine's load averages.
     pub load_at_start: String,
 }
@@ -136,11 +136,10 @@ fn render(lines: &[Vec<String>]) -> String {
 /// Returns all results as JSON, including the individual samples.
 pub fn raw_json(run: &Run, rows: &[Row]) -> Value {
     json!({
-        "date": run.started,
         "quick": run.quick,
         "rounds": run.rounds,
         "lap_ms": run.lap_ms,
-        "machine": machine::machine(),
+        "machine": run.machine,
         "load_average": { "at_start": run.load_at_start, "at_end": machine::load_averages() },
         "build": machine::build(),
         "rivals": rows.iter().map(raw_row).collect::<Vec<_>>(),

@@ -85,6 +85,14 @@ pub fn unsynchronized(record: impl FnOnce(&Buffer)) {
     record(&unsafe { CELLS.get().as_ref() }.unwrap_or_else(|| no_cells()).buffers[0]);
 }
 
+/// Returns the index of the bucket for `value`. Values below 256 each have their own bucket. Above
+/// that, each power-of-two range has 2^7 buckets.
+#[inline(always)]
+pub fn bucket_of(value: u64) -> usize {
+    let shift = (63 - (value | 255).leading_zeros()) - 7;
+    ((shift as usize) << 7) + (value >> shift) as usize
+}
+
 #[inline(always)]
 fn add_to_cell(cell: &AtomicU64, n: u64) {
     cell.store(cell.load(Relaxed).wrapping_add(n), Relaxed);
@@ -100,11 +108,7 @@ impl Buffer {
     /// Adds to the histogram's bucket and sum.
     #[inline(always)]
     pub fn add_value(&self, value: u64) {
-        // Values below 256 each have their own bucket. Above that, each power-of-two range has 2^7
-        // buckets.
-        let shift = (63 - (value | 255).leading_zeros()) - 7;
-        let bucket = ((shift as usize) << 7) + (value >> shift) as usize;
-        add_to_cell(&self.buckets[bucket & (BUCKETS - 1)], 1);
+        add_to_cell(&self.buckets[bucket_of(value) & (BUCKETS - 1)], 1);
         add_to_cell(&self.sum, value);
     }
 
