@@ -1,5 +1,4 @@
-//! The overhead of the adapters: `cargo bench --bench facades --features
-//! metrics,opentelemetry-bound`.
+//! The overhead of the adapters: `cargo bench --bench facades`.
 //!
 //! In the benchmarks' names, "own" is tachometer's native handle, and "kept" is a `metrics` handle
 //! that the caller retains. "nothing" is a `metrics` handle that discards updates, so it measures
@@ -73,7 +72,6 @@ fn gauges_and_histograms(criterion: &mut Criterion, registry: &Registry) {
     });
 }
 
-#[cfg(feature = "opentelemetry-bound")]
 fn open_telemetry(criterion: &mut Criterion, registry: &Registry) {
     use opentelemetry::{KeyValue, metrics::MeterProvider as _};
     use tachometer::facade::opentelemetry::MeterProvider;
@@ -104,7 +102,6 @@ fn adapters(criterion: &mut Criterion) {
         .expect("no other recorder is installed");
     counters(criterion, &registry);
     gauges_and_histograms(criterion, &registry);
-    #[cfg(feature = "opentelemetry-bound")]
     open_telemetry(criterion, &registry);
 }
 

@@ -1,4 +1,4 @@
-//! The overhead of the HTTP layer per request: `cargo bench --bench http_layer --features axum`.
+//! The overhead of the HTTP layer per request: `cargo bench --bench http_layer`.
 //!
 //! "bare" is a service that responds immediately, and the "layer" cases wrap that service in the
 //! layer. The "axum" cases send the request through a router, with and without the layer. In a

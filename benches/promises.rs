@@ -1,7 +1,7 @@
 //! Costs that no other benchmark measures: snapshots of a million series, scrapes of 100,000,
 //! `/metrics/aggregated`, memory per Raft group and per thread, memory growth, and alert latency.
 //!
-//! `cargo bench --bench promises --features http,history,notify,promql,rules` runs each case in a
+//! `cargo bench --bench promises` runs each case in a
 //! fresh process. Name cases after `--` to run only those.
 
 use bench_workloads::application::XorShift;

@@ -1,6 +1,6 @@
 //! The time that each Raft adapter adds to a log entry with one command.
 //!
-//! `cargo bench --features openraft,openraft-0-10,raft --bench raft_hooks`
+//! `cargo bench --bench raft_hooks`
 //!
 //! Three nodes run on one thread, with their logs in memory and one write in flight, so the caches
 //! are warm. A cluster with probes and one without take turns. The figure is the median difference

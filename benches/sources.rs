@@ -3,7 +3,7 @@
 //! The listener serves 1,000 counters and 10 histograms, and is polled in each format.
 //!
 //! This does not use criterion, because the tail of a poll's latency matters as well as its median.
-//! Run it with `cargo bench --features source,http --bench sources`.
+//! Run it with `cargo bench --bench sources`.
 
 use std::time::{Duration, Instant};
 use tachometer::source::{

@@ -1,6 +1,6 @@
 //! The cost of the history: memory, appending a snapshot, and reading windows.
 //!
-//! `cargo bench --bench history --features history` first prints the tables for memory, appending
+//! `cargo bench --bench history` first prints the tables for memory, appending
 //! and reopening. Each row of the memory table is measured in a fresh process.
 //!
 //! The history has a fine tier for recent snapshots, and a coarse (long-term) tier that keeps one
