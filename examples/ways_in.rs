@@ -6,7 +6,7 @@
 use axum::{Router, routing::get};
 use opentelemetry::{Context, trace::TraceContextExt as _};
 use std::error::Error;
-use tachometer::{Engine, Registry, TextEncoder, facade};
+use tachometer::{Encoder as _, Engine, OpenMetricsEncoder, Registry, facade};
 use tracing_subscriber::layer::SubscriberExt as _;
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -24,7 +24,6 @@ fn main() -> Result<(), Box<dyn Error>> {
 
     // metrics: every crate that uses `counter!`, `gauge!`, `histogram!`
     facade::metrics::Recorder::new(Registry::global())?.install()?;
-    metrics::counter!("jobs_total", "queue" => "mail").increment(1);
 
     // tracing: durations by span, events by level, exemplars of the current trace
     let layer = facade::tracing::MetricsLayer::builder().exemplars(true);
@@ -44,17 +43,44 @@ fn main() -> Result<(), Box<dyn Error>> {
     facade::process::register(Registry::global())?;
     facade::tokio::register(Registry::global(), &handle)?;
 
-    // Exercise the remaining libraries, and print everything that was recorded.
-    tracing::info_span!("start").in_scope(|| tracing::info!("started"));
-    opentelemetry::global::meter("shop").u64_counter("orders_total").build().add(1, &[]);
-    runtime.block_on(async {
-        let request = http::Request::builder().uri("/users/7").body(axum::body::Body::empty())?;
-        tower::ServiceExt::oneshot(app, request).await?;
-        Ok::<(), Box<dyn Error>>(())
-    })?;
+    use_metrics();
+    use_tracing();
+    use_opentelemetry();
+    runtime.block_on(send_requests(app))?;
+
+    // In OpenMetrics, a bucket links to the trace of one of its values.
     let engine = Engine::builder().start()?;
-    let mut output = Vec::new();
-    TextEncoder::new().encode(&engine.refresh(), &mut output);
+    let output = OpenMetricsEncoder::new().to_vec(&engine.refresh());
     print!("{}", String::from_utf8_lossy(&output));
+    Ok(())
+}
+
+// The rest is ordinary instrumented code, which does not mention tachometer.
+
+fn use_metrics() {
+    metrics::describe_histogram!("job.duration", metrics::Unit::Milliseconds, "Time per job.");
+    metrics::histogram!("job.duration").record(12.5);
+    metrics::counter!("jobs_total", "queue" => "mail").increment(1);
+    metrics::gauge!("pool.connections").set(8.0);
+}
+
+fn use_tracing() {
+    tracing::info_span!("query").in_scope(|| tracing::info!("done"));
+}
+
+fn use_opentelemetry() {
+    let meter = opentelemetry::global::meter("shop");
+    let orders = meter.u64_counter("orders.placed").with_description("Orders placed.").build();
+    orders.add(1, &[opentelemetry::KeyValue::new("country", "is")]);
+    meter.f64_histogram("orders.latency").with_unit("ms").build().record(2.5, &[]);
+}
+
+/// Calls the router directly instead of listening on a socket, so that the example ends.
+async fn send_requests(app: Router) -> Result<(), Box<dyn Error>> {
+    for path in ["/users/1", "/users/2", "/nowhere"] {
+        let trace = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
+        let request = http::Request::builder().uri(path).header("traceparent", trace);
+        tower::ServiceExt::oneshot(app.clone(), request.body(axum::body::Body::empty())?).await?;
+    }
     Ok(())
 }

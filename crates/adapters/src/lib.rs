@@ -1,7 +1,7 @@
 //! Adapters that record metrics from other libraries, the process and its runtime.
 //!
 //! Applications use this crate as `tachometer::facade`. Each adapter has its own Cargo feature,
-//! which is off by default, and an example in `examples/`:
+//! which is off by default, and is shown in `examples/`:
 //!
 //! | Feature | What it records |
 //! |---|---|
