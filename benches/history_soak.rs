@@ -1,5 +1,5 @@
-//! A soak test of the engine, history, rules and queries: `cargo run --release --example
-//! history_soak --features history,rules -- SECONDS`.
+//! A soak test of the engine, history, rules and queries:
+//! `cargo bench --bench history_soak -- SECONDS`.
 //!
 //! It keeps 10,000 live series (9,000 counters and gauges, and 1,000 histograms), a tenth of which
 //! are continually replaced. It takes a snapshot every 100 ms, evaluates rules every second, and
@@ -163,7 +163,9 @@ impl SharedState<'_> {
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let seconds: u64 = std::env::args().nth(1).map_or(Ok(20), |text| text.parse())?;
+    // `cargo bench` adds `--bench` to the arguments.
+    let argument = std::env::args().skip(1).find(|argument| argument != "--bench");
+    let seconds: u64 = argument.map_or(Ok(20), |text| text.parse())?;
     let report_interval = Duration::from_millis((seconds * 250).clamp(250, 10_000));
     let registry = Registry::new();
     let requests =
