@@ -1,5 +1,6 @@
 //! Checks the README and the pages under docs/. Snippets marked `rust,ignore` must come from code
-//! that is compiled, links must resolve, and the benchmark chart must match the raw results.
+//! that is compiled, links must resolve, and the benchmark chart must match the raw results. Also
+//! checks the rule of CONTRIBUTING.md that keeps unit tests from being skipped.
 
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
@@ -67,6 +68,43 @@ fn relative_links_resolve() {
         }
     }
     assert!(link_count > 40, "{link_count} links");
+}
+
+/// Cargo silently skips the unit tests of a library or program that has `test = false`.
+#[test]
+fn targets_without_a_test_binary_have_no_unit_tests() {
+    let mut cargo = std::process::Command::new(env!("CARGO"));
+    cargo.args(["metadata", "--no-deps", "--offline", "--format-version=1"]);
+    let output = cargo.current_dir(env!("CARGO_MANIFEST_DIR")).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let metadata: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    let mut paths = Vec::new();
+    for package in metadata["packages"].as_array().unwrap() {
+        let targets = package["targets"].as_array().unwrap().iter().filter(|target| {
+            !matches!(target["kind"][0].as_str().unwrap(), "bench" | "example" | "test")
+        });
+        for target in targets.filter(|target| target["test"] == false) {
+            let root = Path::new(target["src_path"].as_str().unwrap());
+            // A library's modules are beside it. The programs are single files.
+            let folder = root.parent().filter(|_| root.ends_with("src/lib.rs"));
+            paths.push(folder.unwrap_or(root).to_owned());
+        }
+    }
+    assert!(paths.contains(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src")), "{paths:?}");
+    while let Some(path) = paths.pop() {
+        if path.is_dir() {
+            paths.extend(path.read_dir().unwrap().map(|entry| entry.unwrap().path()));
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            let text = read(&path);
+            let mut lines = text.lines().map(str::trim).zip(text.lines().skip(1));
+            // A macro may declare tests for other crates.
+            let has_test = lines.any(|(line, next)| {
+                ["#[test]", "#[tokio::test", "#[cfg(test)]"].iter().any(|it| line.starts_with(it))
+                    && !next.contains("fn $")
+            });
+            assert!(!has_test, "{} has a test: remove `test = false`", path.display());
+        }
+    }
 }
 
 /// Reads the median time of one step of the application benchmark, in nanoseconds, from a file of

@@ -5,9 +5,7 @@
 //! The crate documentation of `tachometer-kernel` defines the terms and the numbered claims that
 //! the models check.
 //!
-//! The models are in `tests`, and `README.md` describes them. Run them with
-//! `RUSTFLAGS="--cfg tachometer_loom" cargo test -p loom-tests --profile bench --target-dir
-//! target/loom`.
+//! The models are in `tests`, and `README.md` describes them. Run them with `./check models`.
 
 #![cfg(tachometer_loom)]
 
