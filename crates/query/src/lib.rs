@@ -33,6 +33,7 @@ mod eval;
 mod explain;
 mod export_selector;
 mod format;
+pub mod forward;
 mod functions;
 mod label_index;
 mod label_map;

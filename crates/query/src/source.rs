@@ -197,76 +197,8 @@ pub type VisitBatch<'a> = dyn FnMut(&dyn Source, &[Matcher]) -> Result<(), Query
 
 /// Allows a shared source, such as `rules.source()` or an `Arc<History>`, to be used directly.
 impl<S: Source + ?Sized> Source for Arc<S> {
-    fn select(
-        &self,
-        matchers: &[Matcher],
-        from_ms: i64,
-        to_ms: i64,
-    ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
-        (**self).select(matchers, from_ms, to_ms)
-    }
-
-    fn latest(
-        &self,
-        matchers: &[Matcher],
-        from_ms: i64,
-        to_ms: i64,
-    ) -> Result<Option<Vec<InstantSample>>, QueryError> {
-        (**self).latest(matchers, from_ms, to_ms)
-    }
-
-    fn ends(
-        &self,
-        matchers: &[Matcher],
-        from_ms: i64,
-        to_ms: i64,
-    ) -> Result<Option<Vec<(Labels, Ends)>>, QueryError> {
-        (**self).ends(matchers, from_ms, to_ms)
-    }
-
-    fn label_names(
-        &self,
-        matchers: &[Matcher],
-        from_ms: i64,
-        to_ms: i64,
-    ) -> Result<Vec<String>, QueryError> {
-        (**self).label_names(matchers, from_ms, to_ms)
-    }
-
-    fn label_values(
-        &self,
-        name: &str,
-        matchers: &[Matcher],
-        from_ms: i64,
-        to_ms: i64,
-    ) -> Result<Vec<String>, QueryError> {
-        (**self).label_values(name, matchers, from_ms, to_ms)
-    }
-
-    fn metadata(&self, metric: Option<&str>) -> Vec<Metadata> {
-        (**self).metadata(metric)
-    }
-
-    fn slowest_operations(
-        &self,
-        from_ms: i64,
-        to_ms: i64,
-    ) -> Result<Vec<SlowOperation>, QueryError> {
-        (**self).slowest_operations(from_ms, to_ms)
-    }
-
-    fn evaluate(
-        &self,
-        query: &Query,
-        times: Times,
-        settings: &Settings,
-    ) -> Option<Result<Answer, QueryError>> {
-        (**self).evaluate(query, times, settings)
-    }
-
-    fn evaluates(&self) -> bool {
-        (**self).evaluates()
-    }
+    crate::forward_source!(self => **self; select, latest, ends, label_names, label_values);
+    crate::forward_source!(self => **self; metadata, slowest_operations, evaluate, evaluates);
 
     fn as_bind(&self) -> Option<&dyn Bind> {
         (**self).as_bind()

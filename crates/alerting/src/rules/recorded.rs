@@ -11,7 +11,6 @@ use std::collections::{BTreeSet, HashMap};
 use std::ops::Deref;
 use std::sync::Arc;
 use table::RecordedTable;
-use tachometer_engine::SlowOperation;
 use tachometer_query::syntax::Inspect;
 use tachometer_query::{
     Answer, Distribution, Ends, InstantSample, Labels, METRIC_NAME, MatchOp, Matcher, Query,
@@ -233,21 +232,7 @@ where
         self.base.evaluate(query, times, settings)
     }
 
-    fn evaluates(&self) -> bool {
-        self.base.evaluates()
-    }
-
-    fn metadata(&self, metric: Option<&str>) -> Vec<tachometer_query::Metadata> {
-        self.base.metadata(metric)
-    }
-
-    fn slowest_operations(
-        &self,
-        from_ms: i64,
-        to_ms: i64,
-    ) -> Result<Vec<SlowOperation>, QueryError> {
-        self.base.slowest_operations(from_ms, to_ms)
-    }
+    tachometer_query::forward_source!(self => self.base; evaluates, metadata, slowest_operations);
 
     /// The metrics that have recorded series form the last batch, which is read from both layers.
     fn for_each_batch(

@@ -5,8 +5,7 @@ use super::resolution::is_present;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer_query::{
-    Answer, Ends, InstantSample, Labels, Matcher, Query, QueryError, Series, Settings, Source,
-    Times,
+    Ends, InstantSample, Labels, Matcher, QueryError, Series, Source, forward_source,
 };
 
 /// Wraps a source to track whether one rule's reads find data.
@@ -71,16 +70,5 @@ impl Source for TrackedSource<'_> {
         Ok(selected.inspect(|selected| self.record_read(|| !selected.is_empty())))
     }
 
-    fn evaluate(
-        &self,
-        query: &Query,
-        times: Times,
-        settings: &Settings,
-    ) -> Option<Result<Answer, QueryError>> {
-        self.source.evaluate(query, times, settings)
-    }
-
-    fn evaluates(&self) -> bool {
-        self.source.evaluates()
-    }
+    forward_source!(self => self.source; evaluate, evaluates);
 }

@@ -4,8 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_query::{
-    Answer, Content, Distribution, Increase, Labels, Matcher, Metadata, Query, QueryError, Series,
-    Settings, Source, Times,
+    Content, Distribution, Increase, Labels, Matcher, QueryError, Series, Source, forward_source,
 };
 
 /// A source that counts the samples read from it.
@@ -45,22 +44,7 @@ impl Source for CountingSource {
         Ok(self.source.select(matchers, from_ms, to_ms)?.into_iter().map(wrap).collect())
     }
 
-    fn metadata(&self, metric: Option<&str>) -> Vec<Metadata> {
-        self.source.metadata(metric)
-    }
-
-    fn evaluate(
-        &self,
-        query: &Query,
-        times: Times,
-        settings: &Settings,
-    ) -> Option<Result<Answer, QueryError>> {
-        self.source.evaluate(query, times, settings)
-    }
-
-    fn evaluates(&self) -> bool {
-        self.source.evaluates()
-    }
+    forward_source!(self => self.source; metadata, evaluate, evaluates);
 }
 
 /// A series that adds the number of samples read from it to its source's count.

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use tachometer_query::bound::{Bind, Inputs, Selection, any_of};
 use tachometer_query::{
-    Answer, Ends, InstantSample, Labels, Matcher, Query, QueryError, Series, Settings, Source,
+    Answer, Labels, Matcher, Query, QueryError, Settings, Source, forward_source,
 };
 
 /// A group stays selected for this many milliseconds after its last alert, so that an alert that
@@ -151,30 +151,5 @@ impl Bind for Restricted<'_, &dyn Bind> {
 }
 
 impl Source for Restricted<'_, &dyn Source> {
-    fn select(
-        &self,
-        matchers: &[Matcher],
-        from_ms: i64,
-        to_ms: i64,
-    ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
-        self.0.select(&[matchers, self.1].concat(), from_ms, to_ms)
-    }
-
-    fn latest(
-        &self,
-        matchers: &[Matcher],
-        from_ms: i64,
-        to_ms: i64,
-    ) -> Result<Option<Vec<InstantSample>>, QueryError> {
-        self.0.latest(&[matchers, self.1].concat(), from_ms, to_ms)
-    }
-
-    fn ends(
-        &self,
-        matchers: &[Matcher],
-        from_ms: i64,
-        to_ms: i64,
-    ) -> Result<Option<Vec<(Labels, Ends)>>, QueryError> {
-        self.0.ends(&[matchers, self.1].concat(), from_ms, to_ms)
-    }
+    forward_source!(self => self.0, given => &[given, self.1].concat(); select, latest, ends);
 }

@@ -13,7 +13,7 @@ use std::time::Duration;
 use tachometer::catalogue::raft::{RaftMetrics, Rpc, RpcError};
 use tachometer::history::HistoryBuilder;
 use tachometer::query::{
-    Answer, Ends, InstantSample, Labels, Matcher, Query, QueryError, Series, Settings, Source,
+    Answer, InstantSample, Matcher, Query, QueryError, Series, Settings, Source,
 };
 use tachometer::rules::{Evaluation, RuleFile, RuleManager, RuleObserver, RuleSettings, Rules};
 use tachometer::{Counter, Engine, Gauge, Histogram, History, ManualClock, Registry, Unit};
@@ -179,32 +179,7 @@ impl Source for CountingSource<'_> {
 struct GeneralSource(History);
 
 impl Source for GeneralSource {
-    fn select(
-        &self,
-        matchers: &[Matcher],
-        from_ms: i64,
-        to_ms: i64,
-    ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
-        self.0.select(matchers, from_ms, to_ms)
-    }
-
-    fn latest(
-        &self,
-        matchers: &[Matcher],
-        from_ms: i64,
-        to_ms: i64,
-    ) -> Result<Option<Vec<InstantSample>>, QueryError> {
-        self.0.latest(matchers, from_ms, to_ms)
-    }
-
-    fn ends(
-        &self,
-        matchers: &[Matcher],
-        from_ms: i64,
-        to_ms: i64,
-    ) -> Result<Option<Vec<(Labels, Ends)>>, QueryError> {
-        self.0.ends(matchers, from_ms, to_ms)
-    }
+    tachometer_query::forward_source!(self => self.0; select, latest, ends);
 }
 
 /// Returns `true` if two results have the same `Debug` text, in which NaN equals NaN and the sign

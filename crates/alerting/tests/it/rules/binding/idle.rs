@@ -8,8 +8,7 @@ use tachometer::catalogue::raft::{
     PeerMetrics, RaftConditionMetrics, RaftMetrics, RaftOperationMetrics, Rpc, RpcError, WriteStage,
 };
 use tachometer::query::{
-    Answer, Context, Ends, InstantSample, Labels, Language, Matcher, Query, QueryError, Series,
-    Settings, Source,
+    Answer, Context, Language, Matcher, Query, QueryError, Series, Settings, Source,
 };
 use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{Gauge, History, Registry, Unit};
@@ -175,32 +174,7 @@ impl Group {
 struct Unrestricted(GeneralSource);
 
 impl Source for Unrestricted {
-    fn select(
-        &self,
-        matchers: &[Matcher],
-        from_ms: i64,
-        to_ms: i64,
-    ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
-        self.0.select(matchers, from_ms, to_ms)
-    }
-
-    fn latest(
-        &self,
-        matchers: &[Matcher],
-        from_ms: i64,
-        to_ms: i64,
-    ) -> Result<Option<Vec<InstantSample>>, QueryError> {
-        self.0.latest(matchers, from_ms, to_ms)
-    }
-
-    fn ends(
-        &self,
-        matchers: &[Matcher],
-        from_ms: i64,
-        to_ms: i64,
-    ) -> Result<Option<Vec<(Labels, Ends)>>, QueryError> {
-        self.0.ends(matchers, from_ms, to_ms)
-    }
+    tachometer_query::forward_source!(self => self.0; select, latest, ends);
 
     fn evaluates(&self) -> bool {
         true
