@@ -7,24 +7,11 @@ use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::Part;
 use tachometer_engine::runtime::{EngineHandle, in_scope};
 use tachometer_engine::{Counter, EnumFamily, Gauge, Histogram, Unit};
-use tachometer_net::delivery::{self, LogPhrases, Metrics, Reason};
+use tachometer_net::delivery::{self, LogPhrases, Metrics};
+
+tachometer_net::failure_reasons!(IncompleteWrite = "partial", Spool = "spool");
 
 tachometer_engine::labels! {
-    /// The `reason` label of `failures_total`.
-    pub(super) enum FailureReason("reason") {
-        Resolve = "resolve",
-        Connect = "connect",
-        Tls = "tls",
-        Timeout = "timeout",
-        Closed = "closed",
-        Malformed = "malformed",
-        Status = "status",
-        Refused = "refused",
-        Partial = "partial",
-        Spool = "spool",
-        Panic = "panic",
-    }
-
     /// Why a payload was dropped.
     pub(super) enum DropReason("reason") {
         /// It was the oldest in a full spool.
@@ -41,23 +28,6 @@ tachometer_engine::labels! {
         TooManyEnded = "gone",
         /// It was in a corrupt part of the spool file. This is counted once per file.
         Damaged = "damaged",
-    }
-}
-
-impl From<Reason> for FailureReason {
-    fn from(reason: Reason) -> Self {
-        match reason {
-            Reason::Resolve => Self::Resolve,
-            Reason::Connect => Self::Connect,
-            Reason::Tls => Self::Tls,
-            Reason::Timeout => Self::Timeout,
-            Reason::Closed => Self::Closed,
-            Reason::Malformed => Self::Malformed,
-            Reason::RetryableStatus => Self::Status,
-            Reason::Refused => Self::Refused,
-            Reason::IncompleteWrite => Self::Partial,
-            Reason::Panic => Self::Panic,
-        }
     }
 }
 

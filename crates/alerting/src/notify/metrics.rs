@@ -5,23 +5,11 @@ use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::Part;
 use tachometer_engine::runtime::{EngineHandle, in_scope, register_self_metrics};
 use tachometer_engine::{Counter, EnumFamily, Error, Gauge, Registry, Unit};
-use tachometer_net::delivery::{self, LogPhrases, Metrics, Reason};
+use tachometer_net::delivery::{self, LogPhrases, Metrics};
+
+tachometer_net::failure_reasons!(IncompleteWrite = "write");
 
 tachometer_engine::labels! {
-    /// The `reason` label of `failures_total`.
-    pub(super) enum FailureReason("reason") {
-        Resolve = "resolve",
-        Connect = "connect",
-        Tls = "tls",
-        Timeout = "timeout",
-        Closed = "closed",
-        Malformed = "malformed",
-        Status = "status",
-        Refused = "refused",
-        Write = "write",
-        Panic = "panic",
-    }
-
     /// The reason a notification was dropped.
     pub(super) enum DropReason("reason") {
         /// The queue was full, and this notification had the lowest priority.
@@ -32,23 +20,6 @@ tachometer_engine::labels! {
         Panic = "panic",
         /// The notifier was shut down before it was delivered.
         Shutdown = "shutdown",
-    }
-}
-
-impl From<Reason> for FailureReason {
-    fn from(reason: Reason) -> Self {
-        match reason {
-            Reason::Resolve => Self::Resolve,
-            Reason::Connect => Self::Connect,
-            Reason::Tls => Self::Tls,
-            Reason::Timeout => Self::Timeout,
-            Reason::Closed => Self::Closed,
-            Reason::Malformed => Self::Malformed,
-            Reason::RetryableStatus => Self::Status,
-            Reason::Refused => Self::Refused,
-            Reason::IncompleteWrite => Self::Write,
-            Reason::Panic => Self::Panic,
-        }
     }
 }
 

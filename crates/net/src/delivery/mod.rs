@@ -7,6 +7,7 @@
 //! At shutdown, a final flush keeps sending until the queue is empty or a deadline passes.
 
 mod backoff;
+mod label;
 mod outcome;
 mod reporter;
 
