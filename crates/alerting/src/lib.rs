@@ -15,6 +15,7 @@ pub mod health;
 pub mod notify;
 #[cfg(feature = "rules")]
 pub mod rules;
+pub mod severity;
 #[cfg(feature = "thresholds")]
 mod span;
 #[cfg(feature = "thresholds")]

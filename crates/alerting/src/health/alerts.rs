@@ -264,11 +264,11 @@ fn build_issue(candidate: &Candidate<'_>) -> Issue {
 /// severity, which callers treat as a warning. Informational alerts, such as a dead man's switch
 /// that always fires, leave the component healthy.
 pub(super) fn state_for_severity(severity: Option<&str>) -> Option<HealthState> {
-    Some(match severity.map(str::to_ascii_lowercase).as_deref() {
-        None | Some("warning" | "warn") => HealthState::Warning,
-        Some("critical" | "error") => HealthState::Critical,
-        Some("page" | "failing") => HealthState::Failing,
-        Some("info" | "none") => HealthState::Healthy,
-        Some(_) => return None,
+    use tachometer_engine::declare::Severity;
+    Some(match severity.map_or(Some(Severity::Warning), crate::severity::parse)? {
+        Severity::None => HealthState::Healthy,
+        Severity::Warning => HealthState::Warning,
+        Severity::Critical => HealthState::Critical,
+        Severity::Page => HealthState::Failing,
     })
 }

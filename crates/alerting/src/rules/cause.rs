@@ -500,7 +500,5 @@ impl<'a> NodeDirectory<'a> {
 
 /// The rank of an alert's severity, where 0 is `page`, 1 is `critical`, and higher is less severe.
 pub(super) fn severity_rank(labels: &Labels) -> usize {
-    let order = ["page", "critical", "warning", "info"];
-    let severity = labels.get("severity").unwrap_or_default();
-    order.iter().position(|name| *name == severity).unwrap_or(order.len())
+    crate::severity::rank(labels.get("severity").unwrap_or_default())
 }

@@ -134,7 +134,7 @@ impl Subscriber for Evaluator {
 
 /// Returns `true` for the severities that make a component's health critical or failing.
 fn is_at_least_critical(severity: &str) -> bool {
-    ["critical", "error", "page", "failing"].iter().any(|name| name.eq_ignore_ascii_case(severity))
+    crate::severity::parse(severity) >= Some(tachometer_engine::declare::Severity::Critical)
 }
 
 impl ActiveAlerts for Evaluator {
