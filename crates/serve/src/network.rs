@@ -60,13 +60,13 @@ impl FromStr for Network {
     type Err = InvalidNetwork;
 
     fn from_str(text: &str) -> Result<Network, InvalidNetwork> {
-        let excerpt: String = text.chars().take(80).collect();
+        let excerpt = tachometer_support::input::text::excerpt(text, 80);
         let (address, prefix) = text.split_once('/').unzip();
         // Parse the address with the standard library first, because it rejects leading zeros,
         // which other programs read as octal.
         let address = address.unwrap_or(text).parse::<IpAddr>();
         let invalid = |reason: &str| InvalidNetwork {
-            message: format!("{excerpt:?} {reason}"),
+            message: format!("{excerpt} {reason}"),
             source: address.clone().err(),
         };
 

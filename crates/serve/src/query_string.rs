@@ -87,7 +87,7 @@ pub(super) fn parse(query: &str) -> Result<ScrapeOptions, String> {
 /// Quotes and truncates client input for an error message.
 pub(super) fn excerpt(text: &str) -> String {
     const MAX_CHARS: usize = 60;
-    let start: String = text.chars().take(MAX_CHARS).collect();
+    let start = tachometer_support::input::text::first_chars(text, MAX_CHARS);
     if start.len() < text.len() { format!("{start:?}…") } else { format!("{start:?}") }
 }
 

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use tachometer_engine::diagnostics::escape;
 use tachometer_net::client::{Client, Failure, FailureKind, Method};
 use tachometer_net::url::encode_form;
+use tachometer_support::input::text::first_chars;
 
 /// The maximum number of characters of a response that an error message quotes.
 const EXCERPT_CHARS: usize = 200;
@@ -143,26 +144,25 @@ impl Backend {
 }
 
 /// Truncates untrusted text and makes it a single line.
-fn excerpt(text: &str) -> String {
+fn one_line(text: &str) -> String {
     // Start with more characters than are needed, because collapsing whitespace shortens the text.
-    let text: String = text.chars().take(4 * EXCERPT_CHARS).collect();
-    let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    escape(&words.chars().take(EXCERPT_CHARS).collect::<String>()).into_owned()
+    let words = Vec::from_iter(first_chars(text, 4 * EXCERPT_CHARS).split_whitespace()).join(" ");
+    escape(first_chars(&words, EXCERPT_CHARS)).into_owned()
 }
 
 /// Describes an unexpected response body, as the end of an error message.
 pub(crate) fn describe_body(text: &str) -> String {
     match text.trim() {
         "" => "with an empty body".to_owned(),
-        text if text.starts_with('<') => format!("an HTML page: {}", excerpt(&title(text))),
-        text => format!("which begins: {}", excerpt(text)),
+        text if text.starts_with('<') => format!("an HTML page: {}", one_line(&title(text))),
+        text => format!("which begins: {}", one_line(text)),
     }
 }
 
 /// Returns the title of an HTML page, or its start if it has no title.
 fn title(html: &str) -> String {
     let title = html.split_once("<title>").and_then(|(_, rest)| rest.split_once("</title>"));
-    title.map_or(html, |(title, _)| title).chars().take(EXCERPT_CHARS).collect()
+    first_chars(title.map_or(html, |(title, _)| title), EXCERPT_CHARS).to_owned()
 }
 
 /// Formats milliseconds as seconds for the API.

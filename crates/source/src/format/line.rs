@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+pub(crate) use tachometer_support::input::text::excerpt;
+
 /// The maximum number of characters of an invalid value that an error message quotes.
 pub(crate) const EXCERPT_CHARS: usize = 40;
 
@@ -207,11 +209,6 @@ fn parse_timestamp(word: &str, is_open_metrics: bool) -> Result<i64, String> {
         word.parse().ok()
     };
     ms.ok_or_else(|| format!("expected a timestamp, found {}", excerpt(word, EXCERPT_CHARS)))
-}
-
-/// Quotes at most the first `max_chars` characters of `text`, for an error message.
-pub(crate) fn excerpt(text: &str, max_chars: usize) -> String {
-    format!("{:?}", text.chars().take(max_chars).collect::<String>())
 }
 
 /// Resolves the escapes `\n` and `\\`. If `allow_escaped_quotes` is set, also resolves `\"`, which

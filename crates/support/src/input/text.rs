@@ -9,6 +9,16 @@ pub fn truncate(text: &str, max_bytes: usize) -> &str {
     &text[..end.unwrap_or(0)]
 }
 
+/// Returns at most the first `max_chars` characters of `text`.
+pub fn first_chars(text: &str, max_chars: usize) -> &str {
+    text.char_indices().nth(max_chars).map_or(text, |(end, _)| &text[..end])
+}
+
+/// Quotes at most the first `max_chars` characters of `text`, for an error message.
+pub fn excerpt(text: &str, max_chars: usize) -> String {
+    format!("{:?}", first_chars(text, max_chars))
+}
+
 /// Hashes `texts` as Prometheus hashes the names and values of labels: FNV-1a with the byte 255
 /// after each string. Returns the hash in hexadecimal.
 pub fn fingerprint<'a>(texts: impl Iterator<Item = &'a str>) -> String {

@@ -338,8 +338,8 @@ impl<'a> Parser<'a> {
                 break;
             }
             if !args.is_empty() && before_spaces == self.offset {
-                let excerpt: String = rest.chars().take(10).collect();
-                return self.fail(format!("unexpected {excerpt:?}: a space was expected"));
+                let excerpt = tachometer_support::input::text::excerpt(rest, 10);
+                return self.fail(format!("unexpected {excerpt}: a space was expected"));
             }
             args.push(self.arg(depth)?);
             end = self.offset;
