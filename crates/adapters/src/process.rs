@@ -34,8 +34,6 @@
 
 use crate::pauses::Pauses;
 use crate::usage::usage;
-use procfs_core::FromRead;
-use procfs_core::process::{Stat, StatM};
 use rustix::param::{clock_ticks_per_second, page_size};
 use rustix::process::{Resource, getrlimit};
 use std::borrow::Cow;
@@ -243,21 +241,11 @@ impl Procfs {
     }
 
     fn stat(&mut self) -> Option<Stat> {
-        let text = self.read_file("stat");
-        // `procfs-core` can panic unless the text has the form `PID (NAME) FIELDS`.
-        let (pid, rest) = text.trim().split_once('(')?;
-        let (_, fields) = rest.rsplit_once(')')?;
-        if !pid.ends_with(' ') || !fields.starts_with(' ') {
-            return None;
-        }
-        // `procfs-core` also requires 37 fields. Only the first 23 are used here, so append zeros
-        // in case the others are missing.
-        let padded = text.trim().to_owned() + &" 0".repeat(37 - 23);
-        Stat::from_read(padded.as_bytes()).ok()
+        Stat::parse(&self.read_file("stat"))
     }
 
     /// The process's ID and start time, which together identify it.
-    fn identity(&mut self) -> Option<(i32, u64)> {
+    fn identity(&mut self) -> Option<(u64, u64)> {
         self.stat().map(|stat| (stat.pid, stat.starttime))
     }
 
@@ -287,8 +275,7 @@ impl Procfs {
         let io = self.read_file("io");
         let read_bytes = number_after(&io, "read_bytes:");
         let written_bytes = number_after(&io, "write_bytes:");
-        let memory = StatM::from_read(self.read_file("statm").as_bytes()).ok();
-        let resident_pages = memory.map(|memory| memory.resident as f64);
+        let resident_pages = resident_pages(&self.read_file("statm"));
         let [received, sent] = self.network();
         let [max_files, max_address_space] = self.limits();
         let since_boot = stat.map(|stat| stat.starttime as f64 / ticks_per_second);
@@ -388,6 +375,42 @@ impl Procfs {
         // Listing this process's own directory takes a descriptor, which is not counted.
         Some(entries.saturating_sub(usize::from(self.is_self)) as f64)
     }
+}
+
+/// The fields of a process's `stat` file that are exported, with their names in proc_pid_stat(5).
+struct Stat {
+    pid: u64,
+    minflt: u64,
+    majflt: u64,
+    utime: u64,
+    stime: u64,
+    num_threads: u64,
+    starttime: u64,
+    vsize: u64,
+}
+
+impl Stat {
+    /// Parses `PID (NAME) FIELDS`. The name may contain spaces and parentheses.
+    fn parse(text: &str) -> Option<Stat> {
+        let (pid, rest) = text.trim().split_once(" (")?;
+        let fields = Vec::from_iter(rest.rsplit_once(") ")?.1.split(' '));
+        // The manual numbers the fields from 1, so the first one after the name is 3.
+        let field = |number: usize| fields.get(number - 3)?.parse().ok();
+        Some(Stat {
+            pid: pid.parse().ok()?,
+            minflt: field(10)?,
+            majflt: field(12)?,
+            utime: field(14)?,
+            stime: field(15)?,
+            num_threads: field(20)?,
+            starttime: field(22)?,
+            vsize: field(23)?,
+        })
+    }
+}
+
+fn resident_pages(statm: &str) -> Option<f64> {
+    Some(statm.split_whitespace().nth(1)?.parse::<u64>().ok()? as f64)
 }
 
 /// Returns the value of `column` in the `IpExt` section of `net/netstat`. That section consists of

@@ -173,6 +173,8 @@ fn malformed_and_deleted_files_affect_only_their_own_series() {
         let exported = |name: &str| text_format::value(&samples, name, &[]).map(str::to_owned);
         assert_eq!(exported("process_threads").as_deref(), Some("7"));
         assert_eq!(exported("process_max_fds").as_deref(), Some("+Inf"));
+        assert_eq!(exported("process_minor_page_faults_total").as_deref(), Some("11"));
+        assert_eq!(exported("process_start_time_seconds").as_deref(), Some("1003"));
         assert_eq!(exported("process_major_page_faults_total").as_deref(), Some("22"));
         assert_eq!(exported("process_disk_written_bytes_total").as_deref(), Some("77"));
         assert_eq!(exported("process_network_receive_bytes_total").as_deref(), Some("5"));
