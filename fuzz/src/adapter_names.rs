@@ -1,11 +1,10 @@
 //! Fuzzes the `metrics` and OpenTelemetry adapters with arbitrary names, labels and units. A strict
-//! parser ([`crate::text_parser`]) must accept the output, metrics with different names must stay
+//! parser (`test_support::text_format`) must accept the output, metrics with different names must stay
 //! separate, and every update must be either exported exactly or counted as refused.
 //!
 //! The oracle does not predict the exported names. It identifies each metric by its unique total.
 
 use crate::text::{LabelName, MetricName, Text};
-use crate::text_parser;
 use arbitrary::Arbitrary;
 use metrics::{Key, Label, Level, Metadata, Recorder as _};
 use opentelemetry::KeyValue;
@@ -14,6 +13,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer::facade::{metrics::Recorder, opentelemetry::MeterProvider};
 use tachometer::{Engine, ManualClock, Registry, TextEncoder};
+use test_support::text_format;
 
 /// The fuzz input.
 #[derive(Arbitrary, Debug)]
@@ -223,22 +223,22 @@ fn check(plan: &Plan, registry: &Registry, adapter: &dyn Adapter) {
     let mut bytes = Vec::new();
     let mut encoder = TextEncoder::new();
     encoder.encode(&engine.expect("a new registry").refresh(), &mut bytes);
-    let families = text_parser::read(&bytes)
+    let families = text_format::read(&bytes)
         .unwrap_or_else(|error| panic!("{error}:\n{}", String::from_utf8_lossy(&bytes)));
 
     let mut totals: Vec<(f64, String)> = Vec::new();
     let mut refused = 0;
     for family in &families {
-        let value = |sample: &text_parser::Sample| sample.value.parse::<f64>().expect("a number");
+        let value = |sample: &text_format::Sample| sample.value.parse::<f64>().expect("a number");
         if family.name == REFUSED {
             let is_conflict =
-                |sample: &&text_parser::Sample| sample.labels.contains(&pair("reason", "conflict"));
+                |sample: &&text_format::Sample| sample.labels.contains(&pair("reason", "conflict"));
             refused = family.samples.iter().filter(is_conflict).map(value).sum::<f64>() as u32;
             continue;
         }
         let sum_name = format!("{}_sum", family.name);
         let is_histogram = family.kind.as_deref() == Some("histogram");
-        let is_total = |sample: &&text_parser::Sample| !is_histogram || sample.name == sum_name;
+        let is_total = |sample: &&text_format::Sample| !is_histogram || sample.name == sum_name;
         totals.push((family.samples.iter().filter(is_total).map(value).sum(), family.name.clone()));
     }
 

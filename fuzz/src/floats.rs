@@ -3,13 +3,13 @@
 //! the text and OpenMetrics output. Arbitrary fields in a version 2 JSON snapshot must give an
 //! error or a consistent histogram.
 
-use crate::{openmetrics_parser, text_parser};
 use arbitrary::Arbitrary;
 use tachometer::{
     Encoder, HistogramSnapshot, JsonSnapshot, JsonValue, OpenMetricsEncoder, Precision,
     TextEncoder, Unit,
 };
 use test_support::floats::{self, BOUNDS, Operation};
+use test_support::{openmetrics, text_format};
 
 /// The fuzz input.
 #[derive(Arbitrary, Debug)]
@@ -47,10 +47,10 @@ pub fn run(plan: &Plan) {
     };
     let operations = Vec::from_iter(plan.operations.iter().take(MAX_OPERATIONS).map(operation));
     let mut text = TextEncoder::new();
-    let mut openmetrics = OpenMetricsEncoder::new();
+    let mut open_metrics = OpenMetricsEncoder::new();
     floats::run(BOUNDS[usize::from(plan.bounds) % BOUNDS.len()], &operations, |snapshot| {
-        text_parser::read(&text.to_vec(snapshot)).expect("valid text");
-        openmetrics_parser::read(&openmetrics.to_vec(snapshot)).expect("valid OpenMetrics");
+        text_format::read(&text.to_vec(snapshot)).expect("valid text");
+        openmetrics::read(&open_metrics.to_vec(snapshot)).expect("valid OpenMetrics");
     });
     plan.document.check();
 }

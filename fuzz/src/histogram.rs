@@ -4,13 +4,13 @@
 
 use crate::naive::{NaiveHistogram, bucket_range, empty_hdr, precision};
 use crate::operations::Amount;
-use crate::text_parser;
 use arbitrary::Arbitrary;
 use std::time::Duration;
 use tachometer::{
     Buckets, Engine, Error, Histogram, HistogramSnapshot, ManualClock, Registry, Snapshot,
     TextEncoder, Unit,
 };
+use test_support::text_format;
 
 /// The fuzz input.
 #[derive(Arbitrary, Debug)]
@@ -230,14 +230,14 @@ fn check_text_format(
 ) {
     let mut text = Vec::new();
     TextEncoder::new().encode(snapshot, &mut text);
-    let families = text_parser::read(&text).expect("valid text");
+    let families = text_format::read(&text).expect("valid text");
     let family = families.iter().find(|family| family.name == name).expect("an exported family");
-    let histogram = text_parser::histograms(family).expect("a histogram").remove(0);
+    let histogram = text_format::histograms(family).expect("a histogram").remove(0);
     let divisor = if is_nanoseconds { 1_000_000_000 } else { 1 };
     let actual = find(snapshot, name);
     assert_eq!(histogram.count, total.count);
     assert_eq!(
-        text_parser::parse_scaled(&histogram.sum, divisor),
+        text_format::parse_scaled(&histogram.sum, divisor),
         i128::try_from(actual.sum()).ok(),
         "sum"
     );

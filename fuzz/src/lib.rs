@@ -68,13 +68,11 @@ pub mod traceparent;
 
 mod coverage;
 mod naive;
-mod openmetrics_parser;
 #[cfg(test)]
 mod random_inputs;
 #[cfg(test)]
 mod replay;
 mod text;
-mod text_parser;
 
 #[cfg(fuzzing)]
 pub use libfuzzer_sys::fuzz_target;

@@ -1,8 +1,7 @@
 //! Fuzzes OpenMetrics with arbitrary definitions, labels, values and exemplars. A strict parser
-//! ([`crate::openmetrics_parser`]) must accept the output even if names collide. It must find every
+//! (`test_support::openmetrics`) must accept the output even if names collide. It must find every
 //! series with its value, and only exemplars that were recorded.
 
-use crate::openmetrics_parser::{self, Family, Labels, Sample};
 use crate::text::{LabelName, MetricName, Text};
 use arbitrary::Arbitrary;
 use std::collections::BTreeSet;
@@ -11,6 +10,7 @@ use tachometer::{
     Buckets, Definition, Encoder, Engine, Error, Kind, ManualClock, OpenMetricsEncoder, Registry,
     SeriesView, Snapshot, StateSet, Unit, Value, labels,
 };
+use test_support::openmetrics::{self, Family, Labels, Sample};
 
 /// The fuzz input.
 #[derive(Arbitrary, Debug)]
@@ -74,7 +74,7 @@ pub fn run(plan: &Plan) {
         clock.advance(Duration::from_millis(1_500));
         let snapshot = engine.refresh();
         let body = encoder.to_vec(&snapshot);
-        let families = openmetrics_parser::read(&body).unwrap_or_else(|error| {
+        let families = openmetrics::read(&body).unwrap_or_else(|error| {
             panic!("{error}, in the output {}", String::from_utf8_lossy(&body));
         });
         check(&snapshot, &families, plan.created);
@@ -262,7 +262,7 @@ fn check_series(samples: &[Sample], name: &str, series: &SeriesView<'_>, has_exe
     }
 }
 
-fn check_exemplar(series: &SeriesView<'_>, exported: &openmetrics_parser::Exemplar, divisor: f64) {
+fn check_exemplar(series: &SeriesView<'_>, exported: &openmetrics::Exemplar, divisor: f64) {
     let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
     let was_recorded = series.exemplars().iter().any(|recorded| {
         let (trace, span) = exemplar_ids(recorded.value);

@@ -1,5 +1,5 @@
 //! Fuzzes the text format with arbitrary definitions, labels and values. Invalid metrics must be
-//! rejected without affecting the output. A strict parser ([`crate::text_parser`]) must read back
+//! rejected without affecting the output. A strict parser (`test_support::text_format`) must read back
 //! all valid metrics exactly.
 
 mod model;

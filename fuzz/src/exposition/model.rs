@@ -10,7 +10,7 @@ use tachometer::{Buckets, Kind, Unit, limits};
 use super::{KEY, Labels, Metric, Type, without_empty};
 use crate::histogram::expected_count_up_to;
 use crate::naive::NaiveHistogram;
-use crate::text_parser::{self, Sample};
+use test_support::text_format::{self, Sample};
 
 /// The expected value of a series.
 #[derive(Debug)]
@@ -178,7 +178,7 @@ impl Model {
 
     /// Panics unless `text` shows exactly the model's series, with the `constant_labels` added.
     pub fn check(&self, text: &[u8], constant_labels: &Labels) {
-        let families = text_parser::read(text).unwrap_or_else(|error| {
+        let families = text_format::read(text).unwrap_or_else(|error| {
             panic!("{error}, in the output {}", String::from_utf8_lossy(text));
         });
         let expected = self.families.iter().filter(|(_, family)| !family.series.is_empty());
@@ -226,7 +226,7 @@ impl Expected {
     fn check_scalar(&self, sample: &Sample, unit: Unit) {
         match self {
             Expected::Integer(value) => {
-                assert_eq!(text_parser::parse_scaled(&sample.value, unit.divisor()), Some(*value));
+                assert_eq!(text_format::parse_scaled(&sample.value, unit.divisor()), Some(*value));
             }
             Expected::Float(value) => {
                 let value = value / unit.divisor() as f64;
@@ -242,7 +242,7 @@ impl Expected {
 }
 
 impl ModelFamily {
-    fn check(&self, actual: &text_parser::Family, constant_labels: &Labels) {
+    fn check(&self, actual: &text_format::Family, constant_labels: &Labels) {
         let kind = match self.kind {
             Kind::Counter => "counter",
             Kind::Histogram => "histogram",
@@ -269,9 +269,9 @@ impl ModelFamily {
         }
     }
 
-    fn check_histograms(&self, actual: &text_parser::Family, expected: &[(Labels, &Expected)]) {
+    fn check_histograms(&self, actual: &text_format::Family, expected: &[(Labels, &Expected)]) {
         let histograms =
-            text_parser::histograms(actual).expect("the parser validated the histograms");
+            text_format::histograms(actual).expect("the parser validated the histograms");
         assert_eq!(histograms.len(), expected.len());
         let bounds = self.buckets.bounds(self.unit).iter().copied().chain([f64::INFINITY]);
         for ((labels, naive_histogram), actual) in expected.iter().zip(&histograms) {
@@ -289,7 +289,7 @@ impl ModelFamily {
                 );
             }
             if naive_histogram.is_sum_exact() {
-                let sum = text_parser::parse_scaled(&actual.sum, self.unit.divisor());
+                let sum = text_format::parse_scaled(&actual.sum, self.unit.divisor());
                 assert_eq!(sum, i128::try_from(naive_histogram.sum()).ok(), "sum");
             }
         }

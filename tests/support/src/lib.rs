@@ -19,6 +19,7 @@ pub mod generated;
 pub mod http;
 pub mod loopback;
 pub mod mounts;
+pub mod openmetrics;
 #[cfg(feature = "otlp")]
 pub mod otlp;
 pub mod process;

@@ -8,26 +8,23 @@ use std::time::Duration;
 use tachometer::facade::metrics::{Matcher, PrometheusCompat, Recorder};
 use tachometer::query::{Answer, Query, Settings};
 use tachometer::{Engine, History, ManualClock, Registry, RegistrySettings, SummarySettings};
-use test_support::{manual_engine, manual_engine_with_clock, render_text};
+use test_support::{manual_engine, manual_engine_with_clock, render_text, text_format};
 
-/// Parses a scrape response into its `# TYPE` lines and its values by series. Labels are sorted and
-/// `le` bounds are reformatted, so that the output of both exporters can be compared.
-fn parse(scrape_text: &str) -> (BTreeSet<&str>, BTreeMap<String, f64>) {
-    let lines =
-        scrape_text.lines().filter(|line| !line.is_empty() && !line.contains("tachometer_"));
-    let (comments, samples): (Vec<_>, Vec<_>) = lines.partition(|line| line.starts_with('#'));
-    let sample = |line: &str| {
-        let (series, value) = line.rsplit_once(' ').unwrap();
-        let (name, labels) = series.trim_end_matches('}').split_once('{').unwrap_or((series, ""));
-        let label = |label: &str| match label.strip_prefix("le=") {
-            Some(bound) => format!("le={}", bound.trim_matches('"').parse::<f64>().unwrap()),
-            None => label.to_owned(),
-        };
-        let labels: BTreeSet<String> = labels.split(',').map(label).collect();
-        (format!("{name} {labels:?}"), value.parse().unwrap())
+/// Parses a scrape response into its types and its values by series. Labels are sorted and `le`
+/// bounds are reformatted, so that the output of both exporters can be compared.
+fn parse(scrape_text: &str) -> (BTreeMap<String, Option<String>>, BTreeMap<String, f64>) {
+    let mut families = text_format::read(scrape_text.as_bytes()).unwrap();
+    families.retain(|family| !family.name.starts_with("tachometer_"));
+    let label = |(label, value): &(String, String)| match label.as_str() {
+        "le" => format!("le={}", value.parse::<f64>().unwrap()),
+        _ => format!("{label}={value}"),
     };
-    let types = comments.into_iter().filter(|line| line.starts_with("# TYPE")).collect();
-    (types, samples.into_iter().map(sample).collect())
+    let samples = families.iter().flat_map(|family| &family.samples).map(|sample| {
+        let labels = BTreeSet::from_iter(sample.labels.iter().map(label));
+        (format!("{} {labels:?}", sample.name), sample.number())
+    });
+    let types = families.iter().map(|family| (family.name.clone(), family.kind.clone()));
+    (types.collect(), samples.collect())
 }
 
 /// Applies 2,000 pseudorandom updates, which `seed` determines, to the current recorder.

@@ -2,14 +2,14 @@
 //! exported series, panels (built-in dashboard and Grafana), rules and documentation.
 
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tachometer::declare::{Bundle, Condition, Panel, PanelKind, PanelUnit};
 use tachometer::query::Settings;
 use tachometer::rules::RuleFile;
 use tachometer::{History, Kind, Listener, Registry, generate};
 use test_support::http::client::get;
-use test_support::manual_engine;
+use test_support::{manual_engine, text_format};
 
 /// The artefacts of a bundle.
 #[derive(Clone)]
@@ -92,7 +92,7 @@ impl Artefacts {
             let mut sample_count = 0;
             for line in samples {
                 sample_count += 1;
-                let labels = crate::text_format::labels(line);
+                let labels = BTreeMap::from_iter(text_format::read_sample(line).unwrap().labels);
                 let actual: BTreeSet<_> =
                     labels.keys().filter(|label| *label != "le").cloned().collect();
                 require(

@@ -7,7 +7,6 @@ mod custom;
 mod declared;
 mod drive;
 mod inventory;
-mod text_format;
 mod units;
 
 use artefacts::Artefacts;
@@ -17,7 +16,7 @@ use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings};
 use tachometer::rules::{RuleFile, RuleSettings, Rules};
 use tachometer::{History, ManualClock, Registry, catalogue};
-use test_support::{manual_engine, manual_engine_with_clock, render_text};
+use test_support::{manual_engine, manual_engine_with_clock, render_text, text_format};
 
 /// Records through every handle once, and returns the resulting scrape response.
 fn record_and_scrape() -> (Recording, String) {
@@ -31,7 +30,12 @@ fn record_and_scrape() -> (Recording, String) {
 #[test]
 fn every_inventory_metric_is_recorded_and_exported() {
     let (recording, scrape_text) = record_and_scrape();
-    let samples = text_format::samples(&scrape_text);
+    let samples: BTreeMap<drive::Key, f64> = text_format::parse(&scrape_text)
+        .into_iter()
+        .map(|((name, labels), value)| {
+            ((name, BTreeMap::from_iter(labels)), value.parse().unwrap())
+        })
+        .collect();
     let wrong: Vec<_> = recording
         .samples
         .iter()

@@ -24,6 +24,7 @@ mod protobuf;
 mod remote_write;
 mod start_times;
 mod statsd;
+mod text_parser;
 
 use test_support::counting::CountingAllocator;
 

@@ -1,7 +1,9 @@
-//! Scrapes a listener's `/metrics`, and parses the Prometheus text format.
+//! Scrapes a listener's `/metrics`.
 
 use std::io;
 use std::net::SocketAddr;
+
+use test_support::text_format;
 
 /// Sends a GET request and returns the status and body of the response.
 pub fn get(address: SocketAddr, path: &str) -> io::Result<(u16, String)> {
@@ -16,16 +18,14 @@ pub struct ScrapeResponse(Vec<Sample>);
 #[derive(Debug)]
 pub struct Sample {
     pub name: String,
-    /// The text between the braces, such as `group="a",replica="1"`.
-    pub labels: String,
+    labels: Vec<(String, String)>,
     pub value: f64,
 }
 
 impl Sample {
     /// Whether the series carries the label.
     pub fn has(&self, key: &str, value: &str) -> bool {
-        let pair = format!("{key}=\"{value}\"");
-        self.labels.split(',').any(|label| label == pair)
+        self.labels.iter().any(|label| label.0 == key && label.1 == value)
     }
 }
 
@@ -34,16 +34,11 @@ impl ScrapeResponse {
     pub fn fetch(address: SocketAddr) -> Self {
         let (status, body) = get(address, "/metrics").expect("the listener is running");
         assert_eq!(status, 200, "{body}");
-        Self::parse(&body)
-    }
-
-    pub fn parse(text: &str) -> Self {
-        let samples = text.lines().filter(|line| !line.starts_with('#')).map(|line| {
-            let (series, value) = line.rsplit_once(' ').expect("a value");
-            let (name, labels) = series.split_once('{').unwrap_or((series, "}"));
-            let labels = labels.strip_suffix('}').expect("labels end").to_owned();
-            let value = value.parse().unwrap_or_else(|_| panic!("{line}"));
-            Sample { name: name.to_owned(), labels, value }
+        let families = text_format::read(body.as_bytes()).unwrap_or_else(|error| panic!("{error}"));
+        let samples = families.into_iter().flat_map(|family| family.samples).map(|sample| Sample {
+            value: sample.number(),
+            name: sample.name,
+            labels: sample.labels,
         });
         Self(samples.collect())
     }
@@ -70,21 +65,12 @@ impl ScrapeResponse {
         self.samples(metric).chain(self.samples(&count)).any(|sample| sample.value > 0.0)
     }
 
-    /// Asserts that each histogram's buckets are cumulative and end at its count.
+    /// Asserts that each count has buckets. The parser has checked that they are cumulative and end
+    /// at the count.
     pub fn assert_histograms_are_consistent(&self) {
-        for count in self.0.iter().filter(|sample| sample.name.ends_with("_count")) {
-            let metric = count.name.trim_end_matches("_count");
-            // Splits a bucket's labels into the series' own labels and the value of `le`.
-            let labels = |bucket: &Sample| {
-                let (rest, bound) = bucket.labels.rsplit_once("le=").expect("a bound");
-                (rest.trim_end_matches(',').to_owned(), bound.to_owned())
-            };
-            let name = format!("{metric}_bucket");
-            let matching = self.samples(&name).filter(|bucket| labels(bucket).0 == count.labels);
-            let buckets: Vec<&Sample> = matching.collect();
-            assert!(buckets.windows(2).all(|pair| pair[0].value <= pair[1].value), "{buckets:?}");
-            let last = buckets.last().unwrap_or_else(|| panic!("{metric} has buckets"));
-            assert_eq!((last.value, labels(last).1.as_str()), (count.value, "\"+Inf\""));
+        for metric in self.0.iter().filter_map(|sample| sample.name.strip_suffix("_count")) {
+            let has_buckets = self.samples(&format!("{metric}_bucket")).next().is_some();
+            assert!(has_buckets, "{metric} has no buckets");
         }
     }
 }

@@ -54,7 +54,7 @@ fn read_line(text: &str, families: &mut Vec<Family>) -> Result<()> {
     if line.consume('#') {
         return read_comment(line, families);
     }
-    let sample = read_sample(line)?;
+    let sample = read_sample(line.0)?;
     let current = families.last_mut().filter(|family| family.owns(&sample.name));
     match current {
         Some(family) => family.samples.push(sample),
@@ -92,7 +92,9 @@ fn read_comment(mut line: Line<'_>, families: &mut Vec<Family>) -> Result<()> {
     }
 }
 
-fn read_sample(mut line: Line<'_>) -> Result<Sample> {
+/// Parses the line of one sample.
+pub fn read_sample(text: &str) -> Result<Sample> {
+    let mut line = Line(text);
     let name = line.parse_name_allowing(':')?;
     line.skip_blanks();
     let mut labels = Vec::new();
@@ -232,6 +234,13 @@ impl<'a> Line<'a> {
     }
 }
 
+impl Sample {
+    /// Returns the value as a number.
+    pub fn number(&self) -> f64 {
+        self.value.parse().expect("the parser has checked the value")
+    }
+}
+
 impl Family {
     /// Whether a sample of this name belongs to the family.
     fn owns(&self, sample: &str) -> bool {
@@ -295,20 +304,20 @@ pub fn histograms(family: &Family) -> Result<Vec<Histogram>> {
     let parse_count =
         |value: &str| value.parse::<u64>().map_err(|error| format!("{value}: {error}"));
     let mut all: Vec<Histogram> = Vec::new();
+    let mut label_sets = HashSet::new();
     // The indexes in `all` of the histograms whose sum or count has been read.
     let mut has_sum = HashSet::new();
     let mut has_count = HashSet::new();
     for Sample { name, labels, value } in &family.samples {
         let (le, other_labels): (Vec<_>, Vec<_>) =
             labels.iter().cloned().partition(|label| label.0 == "le");
-        let existing = all.iter().position(|histogram| histogram.labels == other_labels);
-        let index = existing.unwrap_or_else(|| {
+        if all.last().is_none_or(|histogram| histogram.labels != other_labels) {
+            if !label_sets.insert(other_labels.clone()) {
+                return Err("the lines of a histogram are not contiguous".to_owned());
+            }
             all.push(Histogram { labels: other_labels, ..Histogram::default() });
-            all.len() - 1
-        });
-        if index + 1 != all.len() {
-            return Err("the lines of a histogram are not contiguous".to_owned());
         }
+        let index = all.len() - 1;
         match (&name[family.name.len()..], &le[..]) {
             ("_bucket", [(_, bound)]) => {
                 check_number(bound)?;
@@ -337,77 +346,4 @@ pub fn parse_scaled(text: &str, unit: u64) -> Option<i128> {
         fraction.len() <= places && digits.chars().all(|c| c.is_ascii_digit() || c == '.');
     let padded = format!("{whole}{fraction:0<places$}");
     if is_exact { Some(sign * padded.parse::<i128>().ok()?) } else { None }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn parses_the_documented_example() {
-        let body = r#"# HELP http_requests_total The total number of HTTP requests.
-# TYPE http_requests_total counter
-http_requests_total{method="post",code="200"} 1027 1395066363000
-http_requests_total{method="post",code="400"}    3 1395066363000
-
-# Escaping in label values:
-msdos_file_access_time_seconds{path="C:\\DIR\\FILE.TXT",error="Cannot find file:\n\"FILE.TXT\""} 1.458255915e9
-
-# Minimalistic line:
-metric_without_timestamp_and_labels 12.47
-
-# A weird metric from before the epoch:
-something_weird{problem="division by zero"} +Inf -3982045
-
-# HELP http_request_duration_seconds A histogram of the request duration.
-# TYPE http_request_duration_seconds histogram
-http_request_duration_seconds_bucket{le="0.05"} 24054
-http_request_duration_seconds_bucket{le="1"} 133988
-http_request_duration_seconds_bucket{le="+Inf"} 144320
-http_request_duration_seconds_sum 53423
-http_request_duration_seconds_count 144320
-"#;
-        let families = read(body.as_bytes()).unwrap();
-        let names: Vec<_> = families.iter().map(|family| family.name.as_str()).collect();
-        assert_eq!(names[0], "http_requests_total");
-        assert_eq!(families[0].samples[1].value, "3");
-        assert_eq!(families[1].samples[0].labels[0].1, "C:\\DIR\\FILE.TXT");
-        assert_eq!(families[1].samples[0].labels[1].1, "Cannot find file:\n\"FILE.TXT\"");
-        assert_eq!(histograms(&families[4]).unwrap()[0].buckets[1], (1.0, 133988));
-    }
-
-    #[test]
-    fn rejects_invalid_input() {
-        for body in [
-            "a 1",
-            "a{b=\"\\x\"} 1\n",
-            "a{b=\"1\",b=\"2\"} 1\n",
-            "a{b=\"1\"c=\"2\"} 1\n",
-            "a 1\na 2\n",
-            "a 1\nb 1\na{x=\"\"} 1\n",
-            "a x\n",
-            "a inf\n",
-            "1a 1\n",
-            "a 1 2 3\n",
-            "# TYPE a counter\n# TYPE a counter\n",
-            "# TYPE a number\n",
-            "a 1\n# TYPE a counter\n",
-            "# HELP a \\\"\n",
-            "# TYPE h histogram\nh_bucket{le=\"+Inf\"} 1\nh_sum 1\nh_count 2\n",
-            "# TYPE h histogram\nh_bucket{le=\"2\"} 1\nh_bucket{le=\"1\"} 1\nh_bucket{le=\"+Inf\"} 1\nh_sum 1\nh_count 1\n",
-            "# TYPE h histogram\nh_bucket{le=\"1\"} 2\nh_bucket{le=\"+Inf\"} 1\nh_sum 1\nh_count 1\n",
-            "# TYPE h histogram\nh_bucket{le=\"+Inf\"} 1\nh_count 1\n",
-        ] {
-            assert!(read(body.as_bytes()).is_err(), "{body}");
-        }
-    }
-
-    #[test]
-    fn decimals_are_parsed_exactly() {
-        assert_eq!(parse_scaled("1.5", 1_000_000_000), Some(1_500_000_000));
-        assert_eq!(parse_scaled("-0.000000001", 1_000_000_000), Some(-1));
-        assert_eq!(parse_scaled("7", 1), Some(7));
-        assert_eq!(parse_scaled("7.5", 1), None);
-        assert_eq!(parse_scaled("1e5", 1), None);
-    }
 }
