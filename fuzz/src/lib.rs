@@ -11,7 +11,7 @@
 //! | [`protobuf`] | metrics in two snapshots | an independent decoder, also for remote write |
 //! | [`family_key`] | label values | one series per label set |
 //! | [`adapter_names`] | names, labels, units | every update is exported or counted as refused |
-//! | [`lines`] | definitions, labels, values | parsers for Influx, Graphite, StatsD, CSV and JSON |
+//! | [`lines`] | definitions, labels, values | decoders for Influx, Graphite, StatsD, CSV and JSON |
 //! | [`floats`] | float metric updates; JSON version 2 | a model; consistent histograms |
 //! | [`json`] | JSON snapshots, compressed histograms | the `hdrhistogram` crate |
 //! | [`alert_config`] | alert thresholds and recipes | round trips through YAML and TOML |

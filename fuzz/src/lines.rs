@@ -1,17 +1,18 @@
-//! Fuzzes the line-based formats and JSON with arbitrary definitions, labels and values. Parsers
-//! written from each format's documentation must find every number, and no duplicate series.
+//! Fuzzes the line-based formats and JSON with arbitrary definitions, labels and values. The
+//! decoders in `test_support::decode` must find every number, and no duplicate series.
 
 use crate::naive::precision;
 use crate::operations::Amount;
 use crate::text::{LabelName, MetricName, Text};
 use arbitrary::Arbitrary;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer::{
     CsvEncoder, Encoder, Engine, Error, GraphiteEncoder, HistogramSnapshot, InfluxEncoder,
     JsonEncoder, JsonSnapshot, JsonValue, ManualClock, Registry, SeriesView, Snapshot,
     StatsdEncoder, Unit, Value, limits,
 };
+use test_support::decode::{self, Field, Point, Type};
 
 /// The fuzz input.
 #[derive(Arbitrary, Debug)]
@@ -95,9 +96,20 @@ pub fn run(plan: &Plan) {
         .start()
         .expect("the registry has no engine");
     let snapshot = engine.refresh();
-    check_influx(&snapshot);
-    check_graphite(&snapshot);
-    check_csv(&snapshot);
+    let influx = InfluxEncoder::new().with_buckets(true).to_vec(&snapshot);
+    // The bucket counts are not compared.
+    let mut points = decode::influx(&influx);
+    points.retain(|point| !matches!(point.field, Field::Bucket(_)));
+    assert_same_numbers(
+        numbers(points, "1700000000000000000"),
+        expected_numbers(&snapshot, true),
+        &influx,
+    );
+    let graphite = GraphiteEncoder::new().to_vec(&snapshot);
+    let actual = numbers(decode::graphite(&graphite), "1700000000");
+    assert_same_numbers(actual, expected_numbers(&snapshot, true), &graphite);
+    let csv = CsvEncoder::new().to_vec(&snapshot);
+    assert_same_numbers(numbers(decode::csv(&csv), ""), expected_numbers(&snapshot, false), &csv);
     check_json(&snapshot);
     let max_datagram_bytes =
         limits::MIN_STATSD_DATAGRAM_BYTES + usize::from(plan.extra_datagram_bytes);
@@ -118,21 +130,21 @@ pub(crate) fn scalar(series: &SeriesView<'_>) -> Option<f64> {
 }
 
 /// The statistics that are exported for a histogram.
-fn statistics(histogram: &HistogramSnapshot) -> Vec<(&'static str, f64)> {
+fn statistics(histogram: &HistogramSnapshot) -> Vec<(Field, f64)> {
     let divisor = histogram.unit().divisor() as f64;
-    let mut all = vec![("count", histogram.count() as f64), ("sum", histogram.sum_exported())];
-    let quantiles = [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p999", 0.999)];
-    let quantiles = quantiles.map(|(name, q)| (name, histogram.quantile(q)));
+    let mut all =
+        vec![(Field::Count, histogram.count() as f64), (Field::Sum, histogram.sum_exported())];
+    let quantiles = [0.5, 0.9, 0.99, 0.999].map(|q| (Field::Quantile(q), histogram.quantile(q)));
     for (name, value) in
-        quantiles.into_iter().chain([("min", histogram.min()), ("max", histogram.max())])
+        quantiles.into_iter().chain([(Field::Min, histogram.min()), (Field::Max, histogram.max())])
     {
         all.extend(value.map(|value| (name, value as f64 / divisor)));
     }
     all
 }
 
-/// Returns the numbers that an export must contain. A counter or gauge is named `name.value`, and
-/// a histogram's statistics `name.count` and so on. `only_finite` leaves out NaN and infinite
+/// Returns the numbers that an export must contain. A counter or gauge is named `name.Value`, and
+/// a histogram's statistics `name.Count` and so on. `only_finite` leaves out NaN and infinite
 /// values, for formats that omit them.
 fn expected_numbers(snapshot: &Snapshot, only_finite: bool) -> Numbers {
     let mut all = Numbers::new();
@@ -141,12 +153,14 @@ fn expected_numbers(snapshot: &Snapshot, only_finite: bool) -> Numbers {
         match series.value {
             Value::Histogram(histogram) => {
                 let pairs = statistics(histogram).into_iter();
-                all.extend(pairs.map(|(statistic, value)| (format!("{name}.{statistic}"), value)));
+                all.extend(
+                    pairs.map(|(statistic, value)| (format!("{name}.{statistic:?}"), value)),
+                );
             }
             _ => {
                 let value = scalar(&series).expect("a scalar");
                 if value.is_finite() || !only_finite {
-                    all.push((format!("{name}.value"), value));
+                    all.push((format!("{name}.Value"), value));
                 }
             }
         }
@@ -166,126 +180,13 @@ fn assert_same_numbers(mut actual: Numbers, mut expected: Numbers, output: &[u8]
     assert!(is_match, "{actual:?}\n{expected:?}\n{}", String::from_utf8_lossy(output));
 }
 
-/// Returns `output` as text, after checking that it ends with a complete line.
-fn checked_text(output: &[u8]) -> &str {
-    let text = std::str::from_utf8(output).expect("UTF-8");
-    assert!(text.is_empty() || text.ends_with('\n'), "the last line is ended");
-    text
-}
-
-/// Splits at each `separator` that no backslash precedes.
-fn split_unescaped(text: &str, separator: char) -> Vec<&str> {
-    let mut parts = Vec::new();
-    let mut from = 0;
-    let mut is_escaped = false;
-    for (offset, c) in text.char_indices() {
-        if c == separator && !is_escaped {
-            parts.push(&text[from..offset]);
-            from = offset + 1;
-        }
-        is_escaped = c == '\\';
-    }
-    parts.push(&text[from..]);
-    parts
-}
-
-/// Checks lines of the form `name,tag=value field=1i,field=2.5 time`. The suffix `i` marks an
-/// integer.
-fn check_influx(snapshot: &Snapshot) {
-    let output = InfluxEncoder::new().with_buckets(true).to_vec(snapshot);
-    let mut actual = Numbers::new();
-    let mut keys = BTreeSet::new();
-    for line in checked_text(&output).split_terminator('\n') {
-        let parts = split_unescaped(line, ' ');
-        let [key, fields, time] = parts[..] else { panic!("{line:?}") };
-        assert_eq!(time, "1700000000000000000");
-        assert!(keys.insert(key), "{key} appears twice");
-        let key = split_unescaped(key, ',');
-        let tags: Vec<_> = key[1..].iter().map(|tag| split_unescaped(tag, '=')).collect();
-        assert!(tags.iter().all(|tag| tag.len() == 2 && tag.iter().all(|part| !part.is_empty())));
-        let names: BTreeSet<_> = tags.iter().map(|tag| tag[0]).collect();
-        // InfluxDB reserves the tag name `time`.
-        assert!(names.len() == tags.len() && !names.contains("time"), "{line:?}");
-        for field in fields.split(',') {
-            let (name, value) = field.split_once('=').expect("a field");
-            let (digits, is_integer) =
-                value.strip_suffix('i').map_or((value, false), |v| (v, true));
-            assert!(!is_integer || digits.parse::<i64>().is_ok(), "{line:?}");
-            // The bucket counts are not compared.
-            if !name.starts_with("le_") {
-                actual.push((format!("{}.{name}", key[0]), digits.parse().expect("a number")));
-            }
-        }
-    }
-    assert_same_numbers(actual, expected_numbers(snapshot, true), &output);
-}
-
-/// Checks lines of the form `name;tag=value number time`.
-fn check_graphite(snapshot: &Snapshot) {
-    let output = GraphiteEncoder::new().to_vec(snapshot);
-    let mut actual = Numbers::new();
-    let mut paths = BTreeSet::new();
-    for line in checked_text(&output).split_terminator('\n') {
-        // Split at any whitespace, as Graphite's receiver, Carbon, does.
-        let parts: Vec<_> = line.split_whitespace().collect();
-        let [path, value, "1700000000"] = parts[..] else { panic!("{line:?}") };
-        assert!(path.is_ascii() && paths.insert(path), "{path} appears twice");
-        let mut parts = path.split(';');
-        let name = parts.next().expect("a name");
-        for (label, value) in parts.map(|part| part.split_once('=').expect("a tag")) {
-            // Graphite reserves the tag name `name`, and forbids `~` at the start of a value.
-            assert!(!label.is_empty() && label != "name" && !value.is_empty(), "{line:?}");
-            assert!(!value.starts_with('~') && has_valid_escapes(value), "{line:?}");
-        }
-        let name = if name.contains('.') { name.to_owned() } else { format!("{name}.value") };
-        actual.push((name, value.parse().expect("a number")));
-    }
-    assert_same_numbers(actual, expected_numbers(snapshot, true), &output);
-}
-
-/// Returns whether two hexadecimal digits follow each `%`.
-fn has_valid_escapes(value: &str) -> bool {
-    let hex = |part: &str| part.len() >= 2 && part.bytes().take(2).all(|b| b.is_ascii_hexdigit());
-    value.split('%').skip(1).all(hex)
-}
-
-/// Parses CSV records according to RFC 4180.
-fn parse_csv(output: &str) -> Vec<Vec<String>> {
-    let mut rows = Vec::new();
-    let mut row = Vec::new();
-    let mut field = String::new();
-    let mut chars = output.chars().peekable();
-    let mut in_quotes = false;
-    while let Some(c) = chars.next() {
-        match c {
-            '"' if in_quotes && chars.peek() == Some(&'"') => field.extend(chars.next()),
-            '"' => in_quotes = !in_quotes,
-            c if in_quotes => field.push(c),
-            ',' => row.push(std::mem::take(&mut field)),
-            '\r' => {
-                assert_eq!(chars.next(), Some('\n'));
-                row.push(std::mem::take(&mut field));
-                rows.push(std::mem::take(&mut row));
-            }
-            '\n' => panic!("a line feed without a carriage return"),
-            c => field.push(c),
-        }
-    }
-    assert!(!in_quotes && row.is_empty() && field.is_empty());
-    rows
-}
-
-fn check_csv(snapshot: &Snapshot) {
-    let output = CsvEncoder::new().to_vec(snapshot);
-    let mut actual = Numbers::new();
-    let mut keys = BTreeSet::new();
-    // The first row is the header: `unix_time_ns,name,type,unit,labels,statistic,value`.
-    for row in &parse_csv(checked_text(&output))[1..] {
-        assert_eq!(row.len(), 7);
-        assert!(keys.insert(&row[1..6]), "{row:?} appears twice");
-        actual.push((format!("{}.{}", row[1], row[5]), row[6].parse().expect("a number")));
-    }
-    assert_same_numbers(actual, expected_numbers(snapshot, false), &output);
+/// Names the numbers of `points` as [`expected_numbers`] does, and checks their timestamps.
+fn numbers(points: Vec<Point>, time: &str) -> Numbers {
+    let number = |point: Point| {
+        assert_eq!(point.time, time);
+        (format!("{}.{:?}", point.name, point.field), point.value)
+    };
+    points.into_iter().map(number).collect()
 }
 
 fn check_json(snapshot: &Snapshot) {
@@ -313,27 +214,6 @@ fn check_json(snapshot: &Snapshot) {
     }
 }
 
-/// Parses a StatsD line, such as `name:0.5|h|@0.1|#tag:value`, into its key (name and tags), value,
-/// type and sample rate.
-fn parse_statsd_line(line: &str) -> (String, f64, &str, f64) {
-    let (name, rest) = line.split_once(':').expect("a value");
-    let mut parts = rest.split('|');
-    let value = parts.next().expect("a value").parse().expect("a number");
-    let kind = parts.next().expect("a type");
-    let mut rate = 1.0;
-    let mut tags = "";
-    for part in parts {
-        match part.as_bytes()[0] {
-            b'@' => rate = part[1..].parse().expect("a rate"),
-            b'#' => tags = &part[1..],
-            _ => panic!("{line:?}"),
-        }
-    }
-    let tag = |tag: &str| tag.split_once(':').is_some_and(|(k, v)| !k.is_empty() && !v.is_empty());
-    assert!(tags.is_empty() || tags.split(',').all(tag), "{line:?}");
-    (format!("{name}|{tags}"), value, kind, rate)
-}
-
 /// Checks plain StatsD if `plain` is set, and DogStatsD otherwise.
 fn check_statsd(snapshot: &Snapshot, plain: bool, max_datagram_bytes: usize) {
     let encoder = if plain { StatsdEncoder::plain() } else { StatsdEncoder::new() };
@@ -348,13 +228,18 @@ fn check_statsd(snapshot: &Snapshot, plain: bool, max_datagram_bytes: usize) {
     let mut histograms = BTreeMap::<_, (u64, usize)>::new();
     for datagram in datagrams {
         for line in std::str::from_utf8(datagram).expect("UTF-8").split('\n') {
-            let (key, value, kind, rate) = parse_statsd_line(line);
+            let Point { name, labels, value, kind, rate, .. } = decode::statsd_line(line);
+            let key = (name, labels);
             match kind {
-                "c" => assert!(counters.insert(key, value).is_none(), "{line:?} appears twice"),
+                Type::Counter => {
+                    assert!(counters.insert(key, value).is_none(), "{line:?} appears twice")
+                }
                 // A negative gauge is sent as zero, followed by a decrement.
-                "g" if value < 0.0 => *gauges.get_mut(&key).expect("a zero") += value,
-                "g" if plain => _ = gauges.insert(key, value),
-                "g" => assert!(gauges.insert(key, value).is_none(), "{line:?} appears twice"),
+                Type::Gauge if value < 0.0 => *gauges.get_mut(&key).expect("a zero") += value,
+                Type::Gauge if plain => _ = gauges.insert(key, value),
+                Type::Gauge => {
+                    assert!(gauges.insert(key, value).is_none(), "{line:?} appears twice")
+                }
                 _ => {
                     let (count, lines) = histograms.entry(key).or_default();
                     // A histogram line with the sample rate 1/n stands for n values.

@@ -11,7 +11,9 @@
 pub mod causality;
 pub mod conservation;
 pub mod counting;
-#[cfg(feature = "floats")]
+#[cfg(feature = "decode")]
+pub mod decode;
+#[cfg(feature = "decode")]
 pub mod floats;
 pub mod folders;
 pub mod forked;

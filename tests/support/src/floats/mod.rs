@@ -2,7 +2,6 @@
 //! received in each export format against a simple model. Values are multiples of a quarter, so
 //! that all sums are exact.
 
-mod decode;
 mod receivers;
 
 use crate::manual_engine_with_clock;

@@ -44,6 +44,10 @@ pub enum Kind {
 }
 
 impl Kind {
+    pub fn is_counter(self) -> bool {
+        matches!(self, Kind::Counter | Kind::FloatCounter)
+    }
+
     pub fn is_histogram(self) -> bool {
         matches!(self, Kind::Hdr | Kind::Explicit)
     }
@@ -51,22 +55,12 @@ impl Kind {
     /// Whether this is a counter or a histogram. These kinds have increases, and can be summed over
     /// a label.
     pub fn is_cumulative(self) -> bool {
-        self.is_histogram() || matches!(self, Kind::Counter | Kind::FloatCounter)
+        self.is_histogram() || self.is_counter()
     }
 
     /// Whether this kind is exported as a gauge.
     pub fn is_gauge(self) -> bool {
         matches!(self, Kind::UpDownCounter | Kind::Gauge | Kind::IntGauge)
-    }
-
-    /// The name of this kind in the Prometheus formats.
-    pub fn prometheus_type(self) -> &'static str {
-        match self {
-            Kind::Counter | Kind::FloatCounter => "counter",
-            Kind::UpDownCounter | Kind::Gauge | Kind::IntGauge => "gauge",
-            Kind::Hdr | Kind::Explicit => "histogram",
-            Kind::Summary => "summary",
-        }
     }
 }
 

@@ -4,18 +4,19 @@ use crate::catalogue::Kind;
 use crate::expected::{self, compare};
 use crate::model::{self, State};
 use crate::samples::{Part, Samples};
-use crate::{decode, snapshots};
+use crate::{received, snapshots};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tachometer::{
-    CsvEncoder, Encoder, GraphiteEncoder, InfluxEncoder, JsonEncoder, OpenMetricsEncoder,
-    OtlpEncoder, ProtobufEncoder, RemoteWriteEncoder, RemoteWriteVersion, Snapshot, StatsdEncoder,
-    Temporality, TextEncoder,
+    CsvEncoder, GraphiteEncoder, InfluxEncoder, JsonEncoder, OpenMetricsEncoder, OtlpEncoder,
+    ProtobufEncoder, RemoteWriteEncoder, RemoteWriteVersion, Snapshot, StatsdEncoder, Temporality,
+    TextEncoder,
 };
+use test_support::decode::transport::{Transport, otlp, remote_write, stateless, statsd};
+use test_support::decode::{self, Point};
 
-/// Encodes a snapshot and decodes the output. The `bool` tells the encoder whether the output
-/// counts as delivered.
-type Transport = Box<dyn FnMut(&Arc<Snapshot>, bool) -> Samples>;
+/// Converts the points of a format to samples.
+type Convert = fn(&[Point]) -> Samples;
 /// Selects samples by the kind of their metric and by their part.
 type Selector = fn(Kind, Part) -> bool;
 
@@ -23,6 +24,7 @@ type Selector = fn(Kind, Part) -> bool;
 pub struct Receiver {
     format: &'static str,
     transport: Transport,
+    convert: Convert,
     /// The samples that the format has.
     has_part: Selector,
     /// The samples that are sent as increases since the last delivery.
@@ -36,53 +38,51 @@ pub struct Receiver {
 }
 
 pub fn receivers() -> Vec<Receiver> {
-    let text = |format, transport| Receiver::new(format, transport, text_has_part);
-    let lines = |format, transport, has_part| Receiver {
-        omits_nan: true,
-        ..Receiver::new(format, transport, has_part)
-    };
-    let stream = |format, transport, has_part| Receiver {
-        marks_ended_series: true,
-        ..Receiver::new(format, transport, has_part)
+    let new = Receiver::new;
+    let lines = |receiver| Receiver { omits_nan: true, ..receiver };
+    let stream = |receiver| Receiver { marks_ended_series: true, ..receiver };
+    let exported = |format, encoder, temporality| {
+        new(format, otlp(encoder, temporality), received::otlp, otlp_has_part)
     };
     let delta = |format, encoder| Receiver {
         is_increase: |kind, _| kind.is_cumulative(),
-        ..Receiver::new(format, otlp(encoder, Temporality::Delta), otlp_has_part)
+        ..exported(format, encoder, Temporality::Delta)
     };
-    let classic = RemoteWriteEncoder::new(RemoteWriteVersion::V1).classic_histograms(true);
-    let native = RemoteWriteEncoder::new(RemoteWriteVersion::V2);
+    let openmetrics = stateless(OpenMetricsEncoder::new(), decode::openmetrics);
+    let protobuf = stateless(ProtobufEncoder::new(), decode::protobuf);
+    let json = stateless(JsonEncoder::new(), decode::json);
+    let csv = stateless(CsvEncoder::new(), decode::csv);
+    let influx = stateless(InfluxEncoder::new(), decode::influx);
+    let graphite = stateless(GraphiteEncoder::new(), decode::graphite);
+    let statsd = statsd(StatsdEncoder::new());
+    let v1 = remote_write(RemoteWriteEncoder::new(RemoteWriteVersion::V1).classic_histograms(true));
+    let v2 = remote_write(RemoteWriteEncoder::new(RemoteWriteVersion::V2));
     vec![
-        text("text", stateless(TextEncoder::new(), decode::text)),
-        text("OpenMetrics", stateless(OpenMetricsEncoder::new(), decode::text)),
-        Receiver::new(
-            "protobuf",
-            stateless(ProtobufEncoder::new(), decode::protobuf),
-            |kind, part| text_has_part(kind, part) && part != Part::InfiniteBucket,
-        ),
-        Receiver::new("JSON", stateless(JsonEncoder::new(), decode::json), snapshots::has_part),
-        Receiver::new("CSV", stateless(CsvEncoder::new(), decode::csv), snapshots::has_part),
-        lines(
-            "Influx",
-            stateless(InfluxEncoder::new(), decode::influx),
-            snapshots::has_part as Selector,
-        ),
-        lines("Graphite", stateless(GraphiteEncoder::new(), decode::graphite), |kind, part| {
-            kind == Kind::Explicit || snapshots::has_part(kind, part)
+        new("text", stateless(TextEncoder::new(), decode::text), received::text, text_has_part),
+        new("OpenMetrics", openmetrics, received::openmetrics, text_has_part),
+        new("protobuf", protobuf, received::protobuf, |kind, part| {
+            text_has_part(kind, part) && part != Part::InfiniteBucket
         }),
+        new("JSON", json, received::json, snapshots::has_part),
+        new("CSV", csv, received::untyped, snapshots::has_part),
+        lines(new("Influx", influx, received::influx, snapshots::has_part)),
+        lines(new("Graphite", graphite, received::untyped, |kind, part| {
+            kind == Kind::Explicit || snapshots::has_part(kind, part)
+        })),
         Receiver {
             is_increase: |kind, part| kind.is_cumulative() || part == Part::Count,
-            ..lines("StatsD", statsd(), |kind, part| match kind {
+            ..lines(new("StatsD", statsd, received::statsd, |kind, part| match kind {
                 Kind::Hdr => part == Part::Count,
                 _ => text_has_part(kind, part),
-            })
+            }))
         },
-        stream("remote write 1.0", remote_write(classic), text_has_part as Selector),
-        stream("remote write 2.0", remote_write(native), |kind, part| match kind {
+        stream(new("remote write 1.0", v1, received::remote_write, text_has_part)),
+        stream(new("remote write 2.0", v2, received::remote_write, |kind, part| match kind {
             Kind::Hdr => matches!(part, Part::Count | Part::Sum),
             _ => text_has_part(kind, part),
-        }),
-        stream("OTLP", otlp(OtlpEncoder::protobuf(), Temporality::Cumulative), otlp_has_part),
-        stream("OTLP JSON", otlp(OtlpEncoder::json(), Temporality::Cumulative), otlp_has_part),
+        })),
+        stream(exported("OTLP", OtlpEncoder::protobuf(), Temporality::Cumulative)),
+        stream(exported("OTLP JSON", OtlpEncoder::json(), Temporality::Cumulative)),
         delta("OTLP delta", OtlpEncoder::protobuf()),
         delta("OTLP JSON delta", OtlpEncoder::json()),
     ]
@@ -103,10 +103,16 @@ fn otlp_has_part(kind: Kind, part: Part) -> bool {
 }
 
 impl Receiver {
-    fn new(format: &'static str, transport: Transport, has_part: Selector) -> Receiver {
+    fn new(
+        format: &'static str,
+        transport: Transport,
+        convert: Convert,
+        has_part: Selector,
+    ) -> Receiver {
         Receiver {
             format,
             transport,
+            convert,
             has_part,
             is_increase: |_, _| false,
             omits_nan: false,
@@ -117,7 +123,7 @@ impl Receiver {
 
     /// Sends `snapshot`. If it is delivered, compares what arrives with the model's `state`.
     pub fn check(&mut self, snapshot: &Arc<Snapshot>, state: &State, is_delivered: bool) {
-        let actual = (self.transport)(snapshot, is_delivered);
+        let actual = (self.convert)(&(self.transport)(snapshot, is_delivered));
         if !is_delivered {
             return;
         }
@@ -144,47 +150,4 @@ impl Receiver {
         }
         self.delivered.clone_from(state);
     }
-}
-
-/// Returns a transport for a format whose output does not depend on earlier deliveries.
-fn stateless(mut encoder: impl Encoder + 'static, decode: fn(&[u8]) -> Samples) -> Transport {
-    Box::new(move |snapshot, _| decode(&encoder.to_vec(snapshot)))
-}
-
-fn remote_write(mut encoder: RemoteWriteEncoder) -> Transport {
-    Box::new(move |snapshot, is_delivered| {
-        let (mut samples, version) = (Samples::default(), encoder.version());
-        // Do not encode a request that is lost, because the encoder would not resend its markers
-        // for ended series.
-        if is_delivered {
-            encoder.encode_messages(snapshot, |message| {
-                decode::remote_write(version, message, &mut samples)
-            });
-        }
-        samples
-    })
-}
-
-fn otlp(encoder: OtlpEncoder, temporality: Temporality) -> Transport {
-    let mut encoder = encoder.temporality(temporality);
-    Box::new(move |snapshot, is_delivered| {
-        let body = encoder.to_vec(snapshot);
-        if is_delivered {
-            encoder.commit();
-        } else {
-            encoder.rollback();
-        }
-        decode::otlp(encoder.content_type(), &body)
-    })
-}
-
-fn statsd() -> Transport {
-    let mut encoder = StatsdEncoder::new();
-    Box::new(move |snapshot, is_delivered| {
-        let lines = encoder.to_vec(snapshot);
-        if is_delivered {
-            encoder.acknowledge(snapshot);
-        }
-        decode::statsd(&lines)
-    })
 }

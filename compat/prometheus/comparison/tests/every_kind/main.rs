@@ -9,13 +9,13 @@
 //! `EVERY_KIND_SEEDS=17..18` selects other seeds.
 
 mod catalogue;
-mod decode;
 mod expected;
 mod exports;
 mod history;
 mod model;
 mod operations;
 mod program;
+mod received;
 mod samples;
 mod snapshots;
 

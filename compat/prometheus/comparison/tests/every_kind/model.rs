@@ -80,7 +80,7 @@ impl Model {
         else {
             return;
         };
-        if series.0.kind.prometheus_type() != "counter" || current.id != last_published.id {
+        if !series.0.kind.is_counter() || current.id != last_published.id {
             return;
         }
         let increase =

@@ -85,7 +85,7 @@ fn random_update(
     Metric { api, kind, .. }: Metric,
     unusual_one_in: u64,
 ) -> Update {
-    if api == Api::DropIn && kind.prometheus_type() == "counter" && random.below(4) == 0 {
+    if api == Api::DropIn && kind.is_counter() && random.below(4) == 0 {
         return Update::Reset;
     }
     let is_unsigned = kind == Kind::Counter

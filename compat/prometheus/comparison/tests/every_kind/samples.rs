@@ -1,9 +1,10 @@
 //! The common form to which snapshots, query results and decoded exports are converted, so that
 //! they can be compared with the model.
 
-use crate::catalogue::{HISTOGRAM_QUANTILES, KEYS, Kind, Series, split_name};
+use crate::catalogue::{KEYS, Kind, Series, split_name};
 use std::collections::{BTreeMap, BTreeSet};
 use tachometer::HistogramSnapshot;
+use test_support::decode::{Field, histogram_fields};
 
 /// One number of a series. Bounds and quantiles are in thousandths.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,6 +20,19 @@ pub enum Part {
 }
 
 impl Part {
+    /// Returns `None` for a field whose part follows from its name and labels.
+    pub fn of_field(field: Field) -> Option<Part> {
+        Some(match field {
+            Field::Value | Field::Metadata => return None,
+            Field::Count => Part::Count,
+            Field::Sum => Part::Sum,
+            Field::Min => Part::Min,
+            Field::Max => Part::Max,
+            Field::Bucket(bound) => Part::bucket(bound),
+            Field::Quantile(q) => Part::quantile(q),
+        })
+    }
+
     pub fn bucket(bound: f64) -> Part {
         if bound.is_finite() { Part::Bucket((bound * 1e3) as i64) } else { Part::InfiniteBucket }
     }
@@ -41,27 +55,12 @@ impl Samples {
         assert_eq!(earlier, None, "{series:?} has {part:?} twice");
     }
 
-    pub fn add_totals(&mut self, series: Series, count: u64, sum: f64) {
-        self.add(series, Part::Count, count as f64);
-        self.add(series, Part::Sum, sum);
-    }
-
     pub fn add_histogram(&mut self, series: Series, histogram: &HistogramSnapshot) {
-        self.add_totals(series, histogram.count(), histogram.sum_exported());
-        if let Some(explicit) = histogram.explicit() {
-            for (bound, count) in explicit.bounds().iter().zip(explicit.cumulative()) {
-                self.add(series, Part::bucket(*bound), *count as f64);
-            }
-        } else if series.0.kind == Kind::Explicit {
+        if series.0.kind == Kind::Explicit && histogram.explicit().is_none() {
             assert!(histogram.is_empty(), "{series:?} has lost its explicit buckets");
         }
-        // A histogram without a minimum and maximum has only estimated quantiles, so skip them.
-        let Some((min, max)) = histogram.min().zip(histogram.max()) else { return };
-        let exported = |value: u64| value as f64 / histogram.unit().divisor() as f64;
-        self.add(series, Part::Min, exported(min));
-        self.add(series, Part::Max, exported(max));
-        for q in HISTOGRAM_QUANTILES {
-            self.add(series, Part::quantile(q), exported(histogram.quantile(q).unwrap()));
+        for (field, value) in histogram_fields(histogram) {
+            self.add(series, Part::of_field(field).unwrap(), value);
         }
     }
 }
@@ -82,7 +81,7 @@ pub fn identify<K: AsRef<str>, V: AsRef<str>>(
     };
     for label in labels {
         let (label, value) = label.borrow();
-        match (label.as_ref(), value.as_ref().trim_matches('"')) {
+        match (label.as_ref(), value.as_ref()) {
             ("key", value) => key = KEYS.into_iter().find(|key| *key == value).unwrap(),
             ("le", value) if suffix == "_bucket" => part = Part::bucket(value.parse().unwrap()),
             ("quantile", value) if suffix.is_empty() => {
