@@ -12,12 +12,17 @@ const NAMES: [(Severity, &str, &str); 4] = [
 
 /// Returns the severity that `label` stands for, by either name and in any letter case.
 pub fn parse(label: &str) -> Option<Severity> {
-    let is_label = |name: &str| name.eq_ignore_ascii_case(label);
-    NAMES.iter().find(|(_, name, synonym)| is_label(name) || is_label(synonym)).map(|row| row.0)
+    NAMES.get(rank(label)).map(|row| row.0)
 }
 
-/// Returns a sort key, in which 0 is `page` and 1 is `critical`. Any label other than a usual name
-/// comes last.
+/// Returns the usual name of the severity that `label` stands for, or else `label`.
+pub fn usual_name(label: &str) -> &str {
+    NAMES.get(rank(label)).map_or(label, |row| row.1)
+}
+
+/// Returns a sort key, in which 0 is `page` and 1 is `critical`. An unknown label comes last.
 pub fn rank(label: &str) -> usize {
-    NAMES.iter().position(|(_, name, _)| *name == label).unwrap_or(NAMES.len())
+    let is_label = |name: &str| name.eq_ignore_ascii_case(label);
+    let row = NAMES.iter().position(|(_, name, synonym)| is_label(name) || is_label(synonym));
+    row.unwrap_or(NAMES.len())
 }

@@ -9,6 +9,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use serde::Deserialize;
 use tachometer::query::Labels;
 use tachometer::rules::{AlertState, causes_by_state};
+use tachometer_alerting::severity;
 
 use super::view::Alert;
 
@@ -122,13 +123,8 @@ pub(super) fn group_by_cause(alerts: &[RawAlert], now: Duration) -> Vec<Alert> {
 fn sort(rows: &mut [Alert]) {
     rows.sort_by_key(|row| {
         let age = row.age.unwrap_or(Duration::MAX);
-        (row.state != "firing", severity_rank(&row.severity), row.node.is_none(), age)
+        (row.state != "firing", severity::rank(&row.severity), row.node.is_none(), age)
     });
-}
-
-/// Returns a sort key that is lowest for the most severe alerts.
-fn severity_rank(severity: &str) -> usize {
-    ["page", "critical", "warning"].iter().position(|&name| name == severity).unwrap_or(usize::MAX)
 }
 
 /// Merges the alerts of one cause into a row. The name and summary come from the first alert. The
@@ -142,7 +138,7 @@ fn merge_alerts(
 ) -> Option<Alert> {
     let first = *members.first()?;
     let firing_alerts = members.iter().copied().filter(|alert| alert.is_firing());
-    let worst = firing_alerts.min_by_key(|alert| severity_rank(alert.severity())).unwrap_or(first);
+    let worst = firing_alerts.min_by_key(|alert| severity::rank(alert.severity())).unwrap_or(first);
     let mut common_labels = Vec::new();
     for (name, value) in &first.labels {
         let is_common = members.iter().all(|alert| alert.labels.get(name) == Some(value));

@@ -2,6 +2,7 @@
 
 use ratatui::style::{Style, Stylize};
 use ratatui::text::{Line as Row, Span};
+use tachometer_alerting::severity::usual_name;
 
 use super::view::{Alert, View};
 use crate::text::{format_integer, format_whole_seconds};
@@ -16,10 +17,10 @@ const INDENT: usize = 18;
 /// Returns the style of a status or severity. Warnings use a background colour, because yellow text
 /// is unreadable on white.
 pub(super) fn severity_style(name: &str) -> Style {
-    match name {
+    match usual_name(name) {
         "healthy" => Style::new().green(),
         "warning" | "degraded" | "pending" | "unknown" => Style::new().black().on_yellow(),
-        "critical" | "page" | "failing" => Style::new().white().on_red().bold(),
+        "critical" | "page" => Style::new().white().on_red().bold(),
         _ => Style::new().dim(),
     }
 }

@@ -123,6 +123,8 @@ fn the_status_is_not_healthy_while_something_is_pending_degraded_or_unknown() {
     let mut view = view();
     view.health.status = "healthy".into();
     assert_eq!(view.status(), "warning", "a process without a health report ignores its alerts");
+    view.alerts[0].severity = "Error".into();
+    assert_eq!(view.status(), "critical");
     // With `rules` present, the process's status already takes its alerts into account.
     view.health.rules = Some(serde::de::IgnoredAny);
     assert_eq!(view.status(), "healthy", "the alert is silenced");

@@ -3,6 +3,7 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde::Deserialize;
+use tachometer_alerting::severity::usual_name;
 
 use super::slowest::Operation;
 use crate::time::unix_now;
@@ -82,13 +83,14 @@ impl View {
         if !["healthy", "ok", "degraded"].contains(&&*health.status) {
             return &health.status;
         }
-        let is_problem = |alert: &&Alert| {
-            alert.state == "firing" && !["none", "info"].contains(&&*alert.severity)
-        };
+        let is_problem =
+            |alert: &&Alert| alert.state == "firing" && usual_name(&alert.severity) != "info";
         let ignored_alert =
             if health.rules.is_none() { self.alerts.iter().find(is_problem) } else { None };
         match ignored_alert {
-            Some(alert) if ["page", "critical"].contains(&&*alert.severity) => "critical",
+            Some(alert) if ["page", "critical"].contains(&usual_name(&alert.severity)) => {
+                "critical"
+            }
             Some(_) => "warning",
             None if self.alerts_error.is_some() || health.is_stale() => "unknown",
             None if !health.degraded.is_empty() => "degraded",

@@ -1,7 +1,7 @@
 // The alerts, with one row for each cause.
 
 import { byId, make, prose } from "./dom.js";
-import { clock, counted, inUnit, lasting, moment } from "./format.js";
+import { clock, counted, inUnit, lasting, moment, usualSeverity } from "./format.js";
 import { showGroup } from "./groups.js";
 import { causeName, labelName } from "./nodes.js";
 
@@ -22,7 +22,7 @@ let shownGroup = null;
 
 const seconds = (time) => Date.parse(time) / 1000;
 const isFiring = ({ state }) => state === "firing";
-const rankOf = ({ severity }) => RANK[severity] ?? 3;
+const rankOf = ({ severity }) => RANK[usualSeverity(severity)] ?? 3;
 const labelsOf = ({ labels }) => JSON.stringify(Object.entries(labels).sort());
 
 /** One alert of a cause. */
@@ -71,7 +71,7 @@ function row(cause, now) {
   const severity = cause.severity ?? "";
   const isResolved = state === "resolved";
   const since = seconds(cause.since);
-  const [badge, tone] = isResolved ? [state, "good"] : isFiring(cause) ? [severity || state, severity] : [state, state];
+  const [badge, tone] = isResolved ? [state, "good"] : isFiring(cause) ? [severity || state, usualSeverity(severity)] : [state, state];
   const element = make("li", { class: `alert ${state} ${severity}`, "data-alert": labels.alertname, "data-kind": state, "data-node": node },
     make("p", { class: "line" },
       make("span", { class: `badge ${tone}` }, badge),

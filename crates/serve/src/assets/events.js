@@ -2,7 +2,7 @@
 // The list of events below a timeline, newest first.
 
 import { make } from "./dom.js";
-import { moment } from "./format.js";
+import { moment, usualSeverity } from "./format.js";
 
 /**
  * @typedef {object} Event
@@ -29,7 +29,7 @@ export class EventList {
     if (signature === this.signature) return;
     this.signature = signature;
     const items = events.slice(this.isUnfolded ? 0 : -NEWEST).reverse().map(({ time, text, node, severity }) => make(
-      "li", { "data-time": String(time), "data-severity": severity },
+      "li", { "data-time": String(time), "data-severity": severity && usualSeverity(severity) },
       make("time", {}, moment(time)), " ", node === undefined ? null : make("strong", { class: "node" }, node), make("span", {}, text),
     ));
     if (events.length > NEWEST) {

@@ -108,3 +108,15 @@ export function named(labels, legend, names, fallback, nameOf = labelName) {
   });
   return parts.join(" · ") || labels.__name__ || fallback;
 }
+
+const SEVERITY_SYNONYMS = new Map([["failing", "page"], ["error", "critical"], ["warn", "warning"], ["none", "info"]]);
+
+/**
+ * The usual name of the severity that an alert's label stands for.
+ * @param {string | null | undefined} label
+ * @returns {string}
+ */
+export function usualSeverity(label) {
+  const name = (label ?? "").toLowerCase();
+  return SEVERITY_SYNONYMS.get(name) ?? name;
+}

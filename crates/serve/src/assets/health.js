@@ -1,7 +1,7 @@
 // The health card. It shows the process's own status, unless that claims more than is known.
 
 import { byId, make } from "./dom.js";
-import { counted } from "./format.js";
+import { counted, usualSeverity } from "./format.js";
 
 /** The maximum number of monitoring problems that are listed. */
 const DEGRADATIONS = 3;
@@ -16,9 +16,9 @@ function verdict({ health, causes }, isCurrent) {
   if (!isCurrent) return ["unknown", "There is no current data."];
   if (!causes) return ["unknown", "The alerts cannot be read."];
   // Only a health report that observes the rules takes alerts and their silences into account. It never sees those of a backend.
-  const firing = causes.filter(({ state, severity }) => state === "firing" && !["none", "info"].includes(severity));
+  const firing = causes.filter(({ state, severity }) => state === "firing" && usualSeverity(severity) !== "info");
   if (!health.rules && firing.length) {
-    const isCritical = firing.some(({ severity }) => ["page", "critical"].includes(severity));
+    const isCritical = firing.some(({ severity }) => ["page", "critical"].includes(usualSeverity(severity)));
     return [isCritical ? "critical" : "warning", `${counted(total(firing, "firing"), "alert")} firing.`];
   }
   if (health.status === "degraded" || health.degraded?.length) return ["degraded", "Monitoring is impaired, so problems may go unnoticed."];

@@ -266,3 +266,16 @@ fn a_leader_whose_followers_are_known_to_be_down_is_not_cut_off() {
     let down = |node| cause_of(node, &["TargetDown", "Silent", "Stale"]);
     assert_eq!(causes, [(None, vec!["LeaderIsolated".to_owned()]), down("n1"), down("n3")]);
 }
+
+#[test]
+fn the_alerts_of_a_cause_are_ordered_by_any_spelling_of_their_severity() {
+    let alerts = [
+        "Unknown replica=1 follower=2 severity=urgent",
+        "Quiet replica=1 follower=2 severity=none",
+        "Slow replica=1 follower=2 severity=warn",
+        "Broken replica=1 follower=2 severity=Critical",
+        "Down replica=1 follower=2 severity=failing",
+    ];
+    let ordered = ["Down", "Broken", "Slow", "Quiet", "Unknown"];
+    assert_eq!(causes_of(&alerts), [cause_of("replica 2", &ordered)]);
+}
