@@ -5,6 +5,7 @@
 //! the section's [`TargetUrl`].
 
 use super::check::Inputs;
+use super::detached;
 use super::error::KeyError;
 use super::{Secret, TargetUrl};
 use std::collections::BTreeMap;
@@ -128,6 +129,9 @@ impl ConnectionKeys {
         // the table sets its own.
         http.ca_file = self.ca_file.or(http.ca_file.take());
         http.identity = self.client_certificate.zip(self.client_key).or(http.identity.take());
+        if inputs == Inputs::Read && self.proxy.is_none() {
+            detached::warn_if_proxy_was_loaded(path);
+        }
         if let (Some(proxy), Inputs::Read) = (self.proxy, inputs) {
             // An empty `proxy` selects a direct connection. Handle it here, because `reveal`
             // rejects empty secrets.

@@ -57,7 +57,8 @@ settings! {
 settings! {
     /// A `[targets.NAME]` section. See `Target` (feature `push`).
     ///
-    /// [`EXAMPLE`](super::EXAMPLE) shows which keys apply to each target type.
+    /// [`EXAMPLE`](super::EXAMPLE) shows which keys apply to each target type. The keys `keep`,
+    /// `drop` and `drop_labels` are in [`SharedConfig`](super::SharedConfig).
     #[serde(try_from = "TargetSchema", into = "TargetSchema")]
     pub struct TargetConfig {
         /// The type of the target. Required.
@@ -136,10 +137,13 @@ settings! {
         pub datagram_bytes: Option<usize> => only_for(&["statsd", "telegraf"]),
     }
     // Further keys of this section. Their values are stored inside the `TargetUrl` in `url`.
-    struct TargetSchema adds {
+    struct TargetSchema adds to url {
         /// The HTTP proxy, which is a secret because it may contain a password. `""` connects
         /// directly. By default, `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY` apply.
-        pub proxy: Option<Secret>,
+        proxy: Option<Secret>,
+    }
+    // The keys of the target's filter, which is part of `SharedConfig`.
+    struct TargetSection adds {
         /// The series to send, as metric names, prefixes followed by `*`, or PromQL selectors
         /// (feature `promql`). An empty list keeps all series.
         pub keep: Vec<String>,
@@ -152,27 +156,13 @@ settings! {
     }
 }
 
-impl TryFrom<TargetSchema> for TargetConfig {
-    type Error = String;
-
-    fn try_from(mut schema: TargetSchema) -> Result<Self, String> {
-        let connection = ConnectionKeys { proxy: schema.proxy.take(), ..Default::default() };
-        connection.store_in(&mut schema.url, "url")?;
-        let TargetSchema { keep, drop, drop_labels, .. } = schema.clone();
-        let filter = FilterKeys { keep, drop, drop_labels };
-        if filter != FilterKeys::default() {
-            let placeholder = TargetUrl { is_placeholder: true, ..TargetUrl::new("") };
-            *schema.url.get_or_insert(placeholder).filter = filter;
-        }
-        Ok(schema.into_public())
-    }
-}
-
-impl From<TargetConfig> for TargetSchema {
-    fn from(public: TargetConfig) -> Self {
-        let FilterKeys { keep, drop, drop_labels } = public.filter();
-        let (url, proxy) = (public.given_url().cloned(), public.connection().proxy);
-        TargetSchema { url, proxy, keep, drop, drop_labels, ..TargetSchema::from_public(public) }
+impl TargetSection {
+    /// Separates the target `name` from its filter.
+    pub(super) fn split(self, name: &str) -> Result<(TargetConfig, FilterKeys), KeyError> {
+        let TargetSection { keep, drop, drop_labels, .. } = self.clone();
+        let target = TargetConfig::try_from(self.into_public());
+        let target = target.map_err(|reason| KeyError::at(&["targets", name], reason))?;
+        Ok((target, FilterKeys { keep, drop, drop_labels }))
     }
 }
 
@@ -247,16 +237,6 @@ pub enum TargetVersion {
 }
 
 impl TargetConfig {
-    /// Returns the value of the key `url`.
-    pub(super) fn given_url(&self) -> Option<&TargetUrl> {
-        self.url.as_ref().filter(|url| !url.is_placeholder)
-    }
-
-    /// Returns the filter keys, which have no fields here and are stored in the URL.
-    pub(super) fn filter(&self) -> FilterKeys {
-        self.url.as_ref().map(|url| (*url.filter).clone()).unwrap_or_default()
-    }
-
     /// Returns the connection keys. `proxy` has no field here, and is stored in the URL.
     pub(super) fn connection(&self) -> ConnectionKeys {
         let target = self.clone();
@@ -286,7 +266,6 @@ impl TargetConfig {
             },
         )?;
         self.connection().check(&path)?;
-        self.filter().check(&path)?;
         #[cfg(feature = "push")]
         {
             let target = self.instantiate(name, inputs)?;
