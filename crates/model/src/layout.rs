@@ -371,8 +371,9 @@ impl SeriesLayout {
         self.has_role(Role::ScrapeTime)
     }
 
-    /// Whether this is the `_sum` of a summary. Such a series is a gauge, but accumulates like a
-    /// counter and is reset together with the summary's `_count`.
+    /// Whether this is the `_sum` of a summary, or of a histogram that is exported as separate
+    /// series. It accumulates but can fall, so only its `_count` shows a reset. It is a gauge,
+    /// unless an export has derived it from a histogram, in which case it is a float counter.
     pub fn is_summary_sum(&self) -> bool {
         self.has_role(Role::SummarySum)
     }

@@ -41,8 +41,8 @@ impl Alternative {
         self.name.iter().all(|(_, test)| test(name))
     }
 
-    fn matches_any_name(&self, names: &[String]) -> bool {
-        names.iter().any(|name| self.matches_name(name))
+    fn matches_any_name(&self, names: &[impl AsRef<str>]) -> bool {
+        names.iter().any(|name| self.matches_name(name.as_ref()))
     }
 
     /// `added` are the labels that the export adds to a series that lacks them.
@@ -234,12 +234,12 @@ impl Filter {
     /// Returns what is exported of `family` of `layout`.
     pub(super) fn selection(&self, layout: &Layout, family: &FamilyLayout) -> Selection<'_> {
         if self.keep.is_empty() && self.drop.is_empty() {
-            return self.select_by_names(&[]);
+            return self.select_by_names(&[] as &[&str]);
         }
-        let mut names = names_of(layout, family);
-        if !is_histogram(family.definition.kind) {
-            return self.select_by_names(&names);
-        }
+        let Some(names) = HistogramNames::of(family) else {
+            return self.select_by_names(&names_of(layout, family));
+        };
+        let HistogramNames { whole, bucket, count, sum } = &names;
 
         // Which samples a histogram has depends on its name alone, so all its series have one form.
         let is_kept = |name: &str| {
@@ -248,19 +248,15 @@ impl Filter {
         let is_dropped = |name: &str| {
             alternatives(&self.drop).any(|drop| drop.labels.is_empty() && drop.matches_name(name))
         };
-        let mut samples = names.split_off(1);
-        let [has_buckets, has_count, has_sum] = [0, 1, 2].map(|index| {
-            (is_kept(&names[0]) || is_kept(&samples[index])) && !is_dropped(&samples[index])
-        });
+        let [has_buckets, has_count, has_sum] = [bucket, count, sum]
+            .map(|sample| (is_kept(whole) || is_kept(sample)) && !is_dropped(sample));
         if has_buckets {
             // No format has buckets without their count and sum, so those names drop nothing.
-            samples.insert(0, names.remove(0));
-            let drop = self.select_by_names(&samples[..2]).drop;
-            return Selection { drop, ..self.select_by_names(&samples) };
+            let drop = self.select_by_names(&[whole, bucket]).drop;
+            return Selection { drop, ..self.select_by_names(&[whole, bucket, count, sum]) };
         }
-        let totals = samples.drain(1..).zip([has_count, has_sum]);
-        names.extend(totals.filter_map(|(name, is_exported)| is_exported.then_some(name)));
-        let mut selection = self.select_by_names(&names);
+        let exported = [Some(whole), has_count.then_some(count), has_sum.then_some(sum)];
+        let mut selection = self.select_by_names(&Vec::from_iter(exported.into_iter().flatten()));
         selection.totals = Some(Totals { has_count, has_sum });
         if !has_count && !has_sum {
             selection.keep = Some(Vec::new());
@@ -276,11 +272,11 @@ impl Filter {
         family: &FamilyLayout,
     ) -> bool {
         let has_labels = alternatives(&self.keep).any(|keep| !keep.labels.is_empty());
-        if !has_labels || !is_histogram(family.definition.kind) {
+        let Some(names) = has_labels.then(|| HistogramNames::of(family)).flatten() else {
             return false;
-        }
+        };
         let exported = self.selection(layout, family);
-        let selected = self.select_by_names(&names_of(layout, family)[..2]);
+        let selected = self.select_by_names(&[names.whole, names.bucket]);
         let mut labels = family.series.iter().map(|series| &series.labels);
         exported.totals.is_none()
             && labels.any(|labels| exported.contains(labels) && !selected.contains(labels))
@@ -288,10 +284,10 @@ impl Filter {
 
     /// Whether the counter of rejected records, which is not in any layout, is exported.
     pub(super) fn exports_rejected_records(&self) -> bool {
-        self.select_by_names(&[REJECTED_RECORDS.to_owned()]).contains(&Labels::default())
+        self.select_by_names(&[REJECTED_RECORDS]).contains(&Labels::default())
     }
 
-    fn select_by_names<'a>(&'a self, names: &[String]) -> Selection<'a> {
+    fn select_by_names<'a>(&'a self, names: &[impl AsRef<str>]) -> Selection<'a> {
         let matching = |selectors: &'a [Selector]| -> Vec<&'a Alternative> {
             alternatives(selectors).filter(|entry| entry.matches_any_name(names)).collect()
         };
@@ -331,6 +327,27 @@ impl Selection<'_> {
     }
 }
 
+/// The name of a histogram, and those of its samples.
+struct HistogramNames {
+    whole: String,
+    bucket: String,
+    count: String,
+    sum: String,
+}
+
+impl HistogramNames {
+    /// Returns `None` if `family` is not a histogram.
+    fn of(family: &FamilyLayout) -> Option<HistogramNames> {
+        let name = &family.definition.name;
+        is_histogram(family.definition.kind).then(|| HistogramNames {
+            whole: name.clone(),
+            bucket: format!("{name}_bucket"),
+            count: format!("{name}_count"),
+            sum: format!("{name}_sum"),
+        })
+    }
+}
+
 fn alternatives(selectors: &[Selector]) -> impl Iterator<Item = &Alternative> {
     selectors.iter().flat_map(|selector| &selector.alternatives)
 }
@@ -360,9 +377,9 @@ fn names_with_siblings(layout: &Layout, family: &FamilyLayout) -> Vec<String> {
 
 /// Returns the names that `family` of `layout` answers to, starting with its own.
 fn names_of(layout: &Layout, family: &FamilyLayout) -> Vec<String> {
-    let name = family.definition.name.as_str();
-    if is_histogram(family.definition.kind) {
-        return ["", "_bucket", "_count", "_sum"].map(|suffix| format!("{name}{suffix}")).into();
+    if let Some(HistogramNames { whole, bucket, count, sum }) = HistogramNames::of(family) {
+        return vec![whole, bucket, count, sum];
     }
+    let name = family.definition.name.as_str();
     [name].into_iter().chain(distribution_name(layout, family)).map(str::to_owned).collect()
 }
