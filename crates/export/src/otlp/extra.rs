@@ -5,7 +5,7 @@
 //! Otherwise a receiver that keeps the last value of each series would keep showing that value for
 //! minutes. A delta stream needs no marker, because it ends when its points stop.
 
-use super::plan::{SummaryMetric, split_into_metrics, start_ns};
+use super::plan::{SummaryMetric, is_monotonic, split_into_metrics, start_ns};
 use super::{Settings, Temporality};
 use crate::rejected;
 use crate::summaries::{Role, Summaries};
@@ -22,6 +22,7 @@ pub(super) const NO_RECORDED_VALUE: u64 = 1;
 pub(super) struct ExtraMetric {
     pub(super) definition: Arc<Definition>,
     pub(super) temporality: Temporality,
+    pub(super) is_monotonic: bool,
     pub(super) points: Vec<ExtraPoint>,
 }
 
@@ -87,9 +88,10 @@ impl EndMarkers {
                     created_ns: has_start_time.then(|| start_ns(series, temporality)),
                     count: None,
                 });
-                let definition = definition.clone();
+                let (is_monotonic, definition) =
+                    (is_monotonic(definition, chunk), definition.clone());
                 let points = points.collect();
-                markers.metrics.push(ExtraMetric { definition, temporality, points });
+                markers.metrics.push(ExtraMetric { definition, temporality, is_monotonic, points });
             }
         }
         markers
@@ -143,6 +145,7 @@ pub(super) fn rejected_handles(snapshot: &Snapshot) -> Option<ExtraMetric> {
     Some(ExtraMetric {
         definition: Arc::new(rejected::definition(snapshot)?),
         temporality: Temporality::Cumulative,
+        is_monotonic: true,
         points: rejected::series(snapshot).map(point).collect(),
     })
 }

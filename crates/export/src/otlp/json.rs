@@ -6,7 +6,9 @@
 
 use super::buckets::Buckets;
 use super::extra::{ExtraMetric, NO_RECORDED_VALUE};
-use super::plan::{Format, Metric, SummaryMetric, start_ns, temporality_number, ucum_unit};
+use super::plan::{
+    Format, Metric, SummaryMetric, is_monotonic, start_ns, temporality_number, ucum_unit,
+};
 use super::writer::{ExplicitBuckets, HistogramPoint, Number, NumberPoint, PointBuckets};
 use super::{SCOPE_NAME, Settings, Temporality};
 use crate::escape::comma_separated;
@@ -15,7 +17,7 @@ use crate::summaries::Scalar;
 use crate::{escape, number};
 use std::io::Write as _;
 use std::ops::Range;
-use tachometer_engine::columns::{Layout, SeriesLayout, is_counter, is_gauge};
+use tachometer_engine::columns::{Layout, SeriesLayout, is_gauge};
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, Exemplar, Kind, Snapshot};
 
@@ -58,7 +60,8 @@ impl Format for Json {
         points: &mut Vec<Range<usize>>,
     ) -> Range<usize> {
         let start = self.metrics.len();
-        write_metric_prefix(&mut self.metrics, definition, temporality);
+        let is_monotonic = is_monotonic(definition, series);
+        write_metric_prefix(&mut self.metrics, definition, temporality, is_monotonic);
         let prefix = start..self.metrics.len();
         for series in series {
             let start = self.metrics.len();
@@ -151,7 +154,7 @@ impl Format for Json {
 
     fn write_extra(&self, out: &mut Vec<u8>, time_ns: u64, metric: &ExtraMetric) {
         write_separator(out);
-        write_metric_prefix(out, &metric.definition, metric.temporality);
+        write_metric_prefix(out, &metric.definition, metric.temporality, metric.is_monotonic);
         comma_separated(out, &metric.points, |out, point| {
             open_point(out, &point.labels);
             // List the buckets of an ended histogram, so that Prometheus marks each one as stale.
@@ -198,7 +201,12 @@ fn write_metadata(out: &mut Vec<u8>, definition: &Definition) {
 }
 
 /// Writes a metric up to its first point.
-fn write_metric_prefix(out: &mut Vec<u8>, definition: &Definition, temporality: Temporality) {
+fn write_metric_prefix(
+    out: &mut Vec<u8>,
+    definition: &Definition,
+    temporality: Temporality,
+    is_monotonic: bool,
+) {
     write_metadata(out, definition);
     let is_gauge = is_gauge(definition.kind);
     out.extend_from_slice(match definition.kind {
@@ -211,7 +219,7 @@ fn write_metric_prefix(out: &mut Vec<u8>, definition: &Definition, temporality: 
         write_int32(out, b"\"aggregationTemporality\":", temporality_number(temporality) as i32);
         out.push(b',');
     }
-    if is_counter(definition.kind) {
+    if is_monotonic {
         out.extend_from_slice(b"\"isMonotonic\":true,");
     }
     out.extend_from_slice(b"\"dataPoints\":[");

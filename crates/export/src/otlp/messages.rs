@@ -5,7 +5,7 @@ use super::buckets::Buckets;
 use super::plan::{temporality_number, ucum_unit};
 use super::writer::{ExplicitBuckets, Number};
 use crate::wire::Wire;
-use tachometer_engine::columns::{is_counter, is_gauge};
+use tachometer_engine::columns::is_gauge;
 use tachometer_engine::{Definition, Exemplar, Kind};
 
 /// Field numbers. Where a field name would be ambiguous, the constant starts with the name of the
@@ -116,6 +116,7 @@ pub(super) fn write_metric(
     out: &mut Vec<u8>,
     definition: &Definition,
     temporality: Temporality,
+    is_monotonic: bool,
     points: &[u8],
 ) {
     let kind = definition.kind;
@@ -125,7 +126,7 @@ pub(super) fn write_metric(
             if !is_gauge(kind) {
                 out.uint(field::TEMPORALITY, temporality_number(temporality));
             }
-            out.uint(field::IS_MONOTONIC, is_counter(kind).into());
+            out.uint(field::IS_MONOTONIC, is_monotonic.into());
             out.extend_from_slice(points);
         });
     });

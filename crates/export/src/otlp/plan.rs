@@ -7,7 +7,7 @@ use super::{Settings, Sink, Temporality};
 use crate::summaries::{Role, Summaries, SummaryPoint};
 use std::ops::Range;
 use std::sync::Arc;
-use tachometer_engine::columns::{Layout, SeriesLayout};
+use tachometer_engine::columns::{Layout, SeriesLayout, is_counter};
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 
@@ -188,6 +188,11 @@ impl RequestPlan {
         }
         RequestPlan { metrics, points, summaries }
     }
+}
+
+/// Whether `series`, of the metric `definition`, are totals that cannot fall.
+pub(super) fn is_monotonic(definition: &Definition, series: &[&SeriesLayout]) -> bool {
+    is_counter(definition.kind) && !series.iter().any(|series| series.is_summary_sum())
 }
 
 /// Divides a family's series among metrics.

@@ -13,7 +13,9 @@ use super::messages::{
     FIXED64_LEN, attributes_field, data_field, field, write_attributes, write_exemplar,
     write_explicit_buckets, write_exponential_buckets, write_metadata, write_metric,
 };
-use super::plan::{Format, Metric, Point, SummaryMetric, start_ns, temporality_number};
+use super::plan::{
+    Format, Metric, Point, SummaryMetric, is_monotonic, start_ns, temporality_number,
+};
 use super::writer::{ExplicitBuckets, HistogramPoint, Number, NumberPoint, PointBuckets};
 use super::{SCOPE_NAME, Settings, Temporality};
 use crate::cache::HistogramCache;
@@ -96,7 +98,8 @@ impl Format for Protobuf {
             });
             points.push(0..rendered.len());
         }
-        write_metric(&mut self.metrics, definition, temporality, &rendered);
+        let is_monotonic = is_monotonic(definition, series);
+        write_metric(&mut self.metrics, definition, temporality, is_monotonic, &rendered);
         // The end of each point is an offset in `rendered`, which now forms the last bytes of the
         // metric. Make these offsets relative to the start of the metric.
         let points_offset = self.metrics.len() - rendered.len() - start;
@@ -277,7 +280,7 @@ impl Format for Protobuf {
                 }
             });
         }
-        write_metric(out, &extra.definition, extra.temporality, &points);
+        write_metric(out, &extra.definition, extra.temporality, extra.is_monotonic, &points);
     }
 }
 
