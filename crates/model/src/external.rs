@@ -8,6 +8,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer_kernel::sync::ArcSwap;
+use tachometer_support::sync::Mutex;
 
 /// The name of the gauge that holds the time of a source's last scrape, in seconds since the Unix
 /// epoch. The history uses that time as the timestamp of the source's samples.
@@ -51,6 +52,8 @@ pub struct ExternalSeries {
     pub frozen_store: OnceBox<ValueStore>,
     /// The scalar bits or the histogram version that the latest snapshot read, or [`UNREAD`].
     pub last_read_fingerprint: AtomicU64,
+    /// The histogram that the latest snapshot read.
+    last_read_histogram: Mutex<Option<Arc<HistogramSnapshot>>>,
     /// The position of the value in the store.
     pub index: StoreIndex,
     /// The special meaning of the series, if any.
@@ -59,7 +62,7 @@ pub struct ExternalSeries {
     pub starts_at_zero: bool,
     /// Whether the series was also zero at the snapshot before its first.
     pub has_start_time: bool,
-    /// If the series resumes after an interruption, its last value before the interruption.
+    /// If the series resumes after an interruption, its last value in a snapshot before that.
     pub baseline: Option<Baseline>,
     /// If the series resumes, the ID of its registration before the first interruption.
     pub resumed_id: Option<u64>,
@@ -72,6 +75,7 @@ impl ExternalSeries {
             store,
             frozen_store: OnceBox::new(),
             last_read_fingerprint: AtomicU64::new(UNREAD),
+            last_read_histogram: Mutex::default(),
             index,
             role,
             starts_at_zero: false,
@@ -97,8 +101,20 @@ pub struct Values {
     pub histograms: Vec<VersionedHistogram>,
 }
 
-/// The last value of a counter or histogram before its series was interrupted, for example by a
-/// failed scrape.
+impl Values {
+    /// Returns the value at `index`.
+    pub fn get(&self, index: StoreIndex) -> Baseline {
+        match index {
+            StoreIndex::Scalar(index) => Baseline::Float(self.scalars[index]),
+            StoreIndex::Histogram(index) => {
+                Baseline::Histogram(self.histograms[index].histogram.clone())
+            }
+        }
+    }
+}
+
+/// The last value that a snapshot had for a counter or histogram before its series was interrupted,
+/// for example by a failed scrape.
 ///
 /// The resumed series includes this value, so a reader that has already counted the value
 /// must subtract it.
@@ -177,9 +193,18 @@ impl ExternalSeries {
         }
     }
 
-    /// Returns `true` if any snapshot has read the series.
-    pub fn was_read(&self) -> bool {
-        self.last_read_fingerprint.load(Ordering::Relaxed) != UNREAD
+    /// For a series that has ended, returns the last value that snapshots have of it, or of the
+    /// series that it resumes. A later value that no snapshot read has not been counted by anyone.
+    pub fn last_value_in_snapshots(&self) -> Option<Baseline> {
+        if let Some(frozen) = self.frozen_store.get() {
+            // One more snapshot reads this value.
+            return Some(frozen.values().get(self.index));
+        }
+        match (self.last_read_fingerprint.load(Ordering::Relaxed), self.index) {
+            (UNREAD, _) => self.baseline.clone(),
+            (bits, StoreIndex::Scalar(_)) => Some(Baseline::Float(f64::from_bits(bits))),
+            _ => self.last_read_histogram.lock().clone().map(Baseline::Histogram),
+        }
     }
 
     /// If no snapshot has read the current value, keeps that value in
@@ -243,7 +268,13 @@ impl StoreReader {
     pub fn values(&mut self, external: &ExternalSeries) -> &Values {
         let store = ValueStore::of(external);
         let values = self.0.entry(std::ptr::from_ref(store)).or_insert_with(|| store.values());
-        external.last_read_fingerprint.store(external.fingerprint_in(values), Ordering::Relaxed);
+        let fingerprint = external.fingerprint_in(values);
+        if let StoreIndex::Histogram(index) = external.index
+            && external.last_read_fingerprint.load(Ordering::Relaxed) != fingerprint
+        {
+            *external.last_read_histogram.lock() = Some(values.histograms[index].histogram.clone());
+        }
+        external.last_read_fingerprint.store(fingerprint, Ordering::Relaxed);
         values
     }
 }

@@ -29,11 +29,18 @@ struct State {
 impl Publisher {
     /// Creates a publisher that holds a weak reference to `registry`.
     pub fn new(registry: &Registry) -> Publisher {
-        let state = ForkLock::new(State {
-            collected: Collected::new(registry),
-            refusal_condition: None,
-            is_closed: false,
-        });
+        let mut collected = Collected::new(registry);
+        collected.table.resumes_omitted = true;
+        Publisher::of(collected, registry)
+    }
+
+    /// Like [`Publisher::new`], for a caller that omits a series only when it has ended.
+    pub(crate) fn without_gaps(registry: &Registry) -> Publisher {
+        Publisher::of(Collected::new(registry), registry)
+    }
+
+    fn of(collected: Collected, registry: &Registry) -> Publisher {
+        let state = ForkLock::new(State { collected, refusal_condition: None, is_closed: false });
         Publisher { registry: registry.downgrade(), state }
     }
 
@@ -47,7 +54,8 @@ impl Publisher {
         (!state.is_closed).then(|| change(&registry, &mut state))
     }
 
-    /// Replaces all series by those of `families`.
+    /// Replaces all series by those of `families`. A counter or histogram that was omitted for a
+    /// while resumes, unless its value has fallen.
     pub fn publish(&self, families: &[CollectedFamily]) {
         let outcome = self.with_state(|registry, State { collected, refusal_condition, .. }| {
             // A series that an earlier reading lacked may still have been counting then.

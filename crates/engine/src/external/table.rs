@@ -12,7 +12,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use tachometer_model::external::{Baseline, StoreIndex, ValueStore, Values};
 
-/// The number of successful polls that may omit a series, which then still resumes.
+/// The number of successful updates that may omit a series, which then still resumes.
 const MAX_MISSED_UPDATES: u32 = 240;
 /// The lowest value of [`Table::absent_limit`].
 const MIN_ABSENT_LIMIT: usize = 10_000;
@@ -45,9 +45,11 @@ pub struct Table {
     /// The values that snapshots read.
     pub(super) published: Arc<ValueStore>,
     pub(super) series: ByKey<Entry>,
-    /// The series that [`Table::interrupt`] removed, until the next update. A scraped table keeps
-    /// them longer, together with the series that an update omitted.
+    /// The cumulative series that were omitted, and that resume if they return.
     pub(super) interrupted: ByKey<InterruptedSeries>,
+    /// Whether a series can still resume after a successful update has omitted it. Another process
+    /// or library may omit a series that it is still counting, for example if a collector fails.
+    pub(super) resumes_omitted: bool,
     /// The most series that `interrupted` keeps after an update. It is at least the highest number
     /// of series so far, so that all of them can resume after an empty page.
     absent_limit: usize,
@@ -87,6 +89,9 @@ pub(super) struct Entry {
 pub(super) struct InterruptedSeries {
     pub(super) kind: Kind,
     pub(super) total: Option<f64>,
+    /// The value of the last update, with which a reset is detected.
+    pub(super) value: Baseline,
+    /// The part of `value` that snapshots have had.
     pub(super) baseline: Baseline,
     /// See [`ExternalHandle::first_id`].
     pub(super) first_id: Option<u64>,
@@ -96,18 +101,16 @@ pub(super) struct InterruptedSeries {
 
 impl Entry {
     /// Returns the state from which a later series can resume, or `None` if this series is not
-    /// cumulative.
+    /// cumulative or no snapshot has had it. The registry must have removed or ended the series.
     pub(super) fn to_interrupted(&self, values: &Values) -> Option<InterruptedSeries> {
-        let baseline = match self.store_index {
-            StoreIndex::Scalar(_) if self.total.is_none() => return None,
-            StoreIndex::Scalar(index) => Baseline::Float(values.scalars[index]),
-            StoreIndex::Histogram(index) => {
-                Baseline::Histogram(values.histograms[index].histogram.clone())
-            }
-        };
-        let first_id = self.handle.as_ref().map(ExternalHandle::first_id);
-        let Entry { kind, total, .. } = *self;
-        Some(InterruptedSeries { kind, total, baseline, first_id, missed_updates: 0 })
+        let Entry { kind, total, store_index, .. } = *self;
+        if total.is_none() && matches!(store_index, StoreIndex::Scalar(_)) {
+            return None;
+        }
+        let handle = self.handle.as_ref()?;
+        let baseline = handle.value().last_value_in_snapshots()?;
+        let (value, first_id) = (values.get(store_index), Some(handle.first_id()));
+        Some(InterruptedSeries { kind, total, value, baseline, first_id, missed_updates: 0 })
     }
 }
 
@@ -120,6 +123,7 @@ impl Table {
             published: Arc::new(ValueStore::new(origin == Origin::Scraped)),
             series: ByKey::default(),
             interrupted: ByKey::default(),
+            resumes_omitted: origin == Origin::Scraped,
             absent_limit: MIN_ABSENT_LIMIT,
             has_logged_absent_limit: false,
             split_histograms: HashMap::new(),
@@ -158,11 +162,8 @@ impl Table {
     }
 
     /// Forgets the interrupted series that can no longer resume after a successful update.
-    ///
-    /// A series of this process that is omitted has ended. Another process may omit a series that
-    /// it is still counting, for example because one of its collectors has failed.
     fn forget_absent_series(&mut self) {
-        if self.origin != Origin::Scraped {
+        if !self.resumes_omitted {
             self.interrupted = ByKey::default();
             return;
         }
@@ -178,7 +179,7 @@ impl Table {
             self.interrupted.extend(absent.into_iter().take(limit));
             if !std::mem::replace(&mut self.has_logged_absent_limit, true) {
                 let message = format!(
-                    "more than {limit} series have disappeared from the recent polls of a source, \
+                    "more than {limit} series have disappeared from a source or collector recently, \
                      so the oldest are forgotten, and are counted again if they return; remove \
                      the labels whose values keep changing"
                 );
@@ -192,12 +193,6 @@ impl Table {
     /// read. The next update resumes the counters and histograms, so that their earlier values are
     /// not counted again.
     pub fn interrupt(&mut self, fill: impl Fn(&mut Update<'_>)) {
-        let values = self.published.values();
-        for (key, entry) in &self.series {
-            if let Some(last) = entry.to_interrupted(&values) {
-                self.interrupted.insert(key.clone(), last);
-            }
-        }
         self.run_update(&fill);
     }
 
@@ -242,7 +237,7 @@ impl Table {
     pub(crate) fn end(&mut self) {
         let handles: Vec<_> = self.series.drain().filter_map(|(_, entry)| entry.handle).collect();
         if let Some(registry) = self.registry.upgrade() {
-            registry.end_external(&handles);
+            registry.end_external(&Vec::from_iter(&handles));
         }
     }
 
@@ -256,7 +251,7 @@ impl Table {
         if !handles.is_empty()
             && let Some(registry) = self.registry.upgrade()
         {
-            registry.replace_external(handles, Vec::new(), || ());
+            registry.replace_external(&Vec::from_iter(&handles), Vec::new(), || ());
         }
     }
 

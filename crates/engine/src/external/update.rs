@@ -100,13 +100,13 @@ impl ExternalValue<'_> {
 
     /// Whether this value can continue the interrupted series `last` without a reset.
     fn resumes(self, kind: Kind, last: &InterruptedSeries) -> bool {
-        match (self, &last.baseline) {
+        match (self, &last.value, &last.baseline) {
             _ if kind != last.kind => false,
-            (ExternalValue::Histogram(current), Baseline::Histogram(previous)) => {
+            (ExternalValue::Histogram(current), Baseline::Histogram(previous), _) => {
                 has_grown(current, previous)
             }
-            (_, Baseline::Float(previous)) => {
-                previous.is_finite() && continues(self.total(kind), last.total)
+            (_, _, Baseline::Float(baseline)) => {
+                baseline.is_finite() && continues(self.total(kind), last.total)
             }
             _ => false,
         }
@@ -295,12 +295,9 @@ impl<'a> Update<'a> {
             }
             was_reset = entry.kind == kind
                 && entry.handle.as_ref().is_some_and(|handle| !handle.is_evicted());
-            // The registry evicts a series when the application registers the same name. If a
-            // snapshot has already read the evicted series, its replacement resumes it, so that the
-            // earlier value is not counted again.
-            let is_evicted_after_read =
-                |handle: &ExternalHandle| handle.is_evicted() && handle.value().was_read();
-            if entry.handle.as_ref().is_some_and(is_evicted_after_read) {
+            // The registry evicts a series when the application registers the same name. Its
+            // replacement resumes it, so that the earlier value is not counted again.
+            if entry.handle.as_ref().is_some_and(ExternalHandle::is_evicted) {
                 let last = entry.to_interrupted(&self.values);
                 interrupted.extend(last.map(|last| (self.key[..].into(), last)));
             }
@@ -371,12 +368,9 @@ impl<'a> Update<'a> {
         let Update { table, values, added, mut removed, mut refusals, .. } = self;
         let update_number = table.update_number;
         let unset = table.series.extract_if(|_, entry| entry.update_number != update_number);
-        for (key, entry) in unset {
-            if table.origin == Origin::Scraped {
-                table.interrupted.extend(entry.to_interrupted(&values).map(|last| (key, last)));
-            }
-            removed.push(entry);
-        }
+        let (unset_keys, unset): (Vec<_>, Vec<_>) = unset.unzip();
+        // The unset entries come first, in the order of their keys.
+        removed.splice(..0, unset);
         let has_changed = !(removed.is_empty() && added.is_empty());
         let registry = if has_changed { table.registry.upgrade() } else { None };
         let Some(registry) = registry else {
@@ -390,19 +384,24 @@ impl<'a> Update<'a> {
 
         // If no snapshot has read the last value of a collected series, freeze that value and keep
         // the series for one more snapshot. Any other removed series is discarded at once.
-        let needs_final_snapshot = |handle: &ExternalHandle| {
+        let needs_final_snapshot = |handle: &&ExternalHandle| {
             table.origin == Origin::Collected
                 && !handle.is_evicted()
                 && handle.value().freeze_if_unread()
         };
-        let removed_handles = removed.iter_mut().filter_map(|entry| entry.handle.take());
+        let removed_handles = removed.iter().filter_map(|entry| entry.handle.as_ref());
         let (ended, discarded): (Vec<_>, Vec<_>) = removed_handles.partition(needs_final_snapshot);
         if !ended.is_empty() {
             registry.end_external(&ended);
         }
 
         let (pending, added): (Vec<_>, Vec<_>) = added.into_iter().unzip();
-        let results = registry.replace_external(discarded, added, || table.published.set(values));
+        let results = registry.replace_external(&discarded, added, || table.published.set(values));
+        // Only now is it certain which values of the unset series have been in a snapshot.
+        let values = table.published.values();
+        for (key, entry) in unset_keys.into_iter().zip(&removed) {
+            table.interrupted.extend(entry.to_interrupted(&values).map(|last| (key, last)));
+        }
         for (series, result) in pending.into_iter().zip(results) {
             match result {
                 Ok(handle) => {
@@ -439,6 +438,7 @@ impl Table {
                 let interrupted = InterruptedSeries {
                     kind: target.kind,
                     total: None,
+                    value: baseline.clone(),
                     baseline,
                     first_id: resumed_id,
                     missed_updates: 0,

@@ -97,7 +97,7 @@ impl Registry {
     /// result for each series in `added`.
     pub(crate) fn replace_external(
         &self,
-        removed: Vec<ExternalHandle>,
+        removed: &[&ExternalHandle],
         added: Vec<NewSeries>,
         set_values: impl FnOnce(),
     ) -> Vec<Result<ExternalHandle, Refusal>> {
@@ -116,7 +116,7 @@ impl Registry {
         let _cutter = locks::cutter();
         set_values();
         for handle in removed {
-            self.inner.lock().remove_external(&handle);
+            self.inner.lock().remove_external(handle);
         }
         let insert_external = |(definition, labels, external)| {
             self.inner.lock().insert_external(definition, labels, external)
@@ -150,7 +150,7 @@ impl Registry {
 
     /// [Ends](super::unregister) the given series. Their table must hold their final values, and
     /// must not be updated again.
-    pub(crate) fn end_external(&self, handles: &[ExternalHandle]) {
+    pub(crate) fn end_external(&self, handles: &[&ExternalHandle]) {
         self.inner.unregister_with(|tables, _| {
             for handle in handles {
                 tables.push_ended(&handle.registration);

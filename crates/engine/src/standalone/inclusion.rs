@@ -72,7 +72,7 @@ impl Inclusion {
             refused: Arc::default(),
         });
 
-        let publisher = Publisher::new(registry);
+        let publisher = Publisher::without_gaps(registry);
         let collector_state = state.clone();
         let refused_series_collector =
             add_named_collector(registry, &state.definition.name, move || {

@@ -434,3 +434,23 @@ fn a_delta_across_interruptions_has_the_whole_increase() {
     let [_, _, at_9] = [publish(2), interrupt(), publish(9)];
     assert_eq!([&at_7, &at_20].map(|then| increase(&at_9, then)), [9, 9]);
 }
+
+#[test]
+fn a_series_resumes_from_its_last_value_in_a_snapshot_if_that_is_a_number() {
+    for (shown, unseen, baseline) in [(5.0, f64::NAN, Some(5.0)), (f64::NAN, 7.0, None)] {
+        let (registry, engine) = registry_and_engine();
+        let mut table = Table::new(&registry, Origin::Scraped);
+        let poll = |table: &mut Table, value| {
+            set(table, &[("jobs_total", Kind::FloatCounter, "a", value)]);
+        };
+        poll(&mut table, 1.0);
+        poll(&mut table, shown);
+        engine.refresh();
+        poll(&mut table, unseen);
+        table.interrupt(|_| ());
+        poll(&mut table, 9.0);
+        let now = engine.refresh();
+        let (definition, series) = now.columns().layout.series().next().unwrap();
+        assert_eq!(series.baseline_count(definition).map(f64::from_bits), baseline);
+    }
+}

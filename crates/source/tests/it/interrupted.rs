@@ -152,6 +152,23 @@ fn deltas_sum_to_the_source_total() {
 }
 
 #[test]
+fn deltas_include_the_polls_that_no_snapshot_had_before_a_failure() {
+    let fixture = Fixture::new();
+    let (next, source) = settable_source("a");
+    fixture.sources.add(source, PollSettings::new().interval(Duration::from_secs(1))).unwrap();
+    let snapshot_after = |counts: &[Option<u64>]| {
+        for count in counts {
+            *next.lock().unwrap() = count.map(samples);
+            fixture.advance(10);
+        }
+        fixture.engine.refresh()
+    };
+    let all = [&[Some(90), None][..], &[Some(100)], &[Some(110), None], &[Some(115)]];
+    let sent = pushed_snapshots(&all.map(snapshot_after), 1);
+    assert_eq!((statsd_totals(&sent), otlp_totals(&sent)), ([115.0; 2], [115.0; 2]));
+}
+
+#[test]
 fn a_cumulative_target_gets_the_value_of_the_source() {
     let all = polled_snapshots(&[Some(100), None, Some(110), None, Some(120)], PollSettings::new());
     let last = pushed_snapshots(&all, all.len()).remove(0);

@@ -2,8 +2,9 @@
 
 use crate::Fixture;
 use crate::set::settable_source;
-use std::sync::Arc;
-use tachometer::source::{PageFormat, Samples};
+use std::fmt::Write as _;
+use std::sync::{Arc, Mutex};
+use tachometer::source::{self, PageFormat, Samples};
 use tachometer::{Encoder, OtlpEncoder, Snapshot, StatsdEncoder, Temporality};
 use tachometer_engine::columns::{Filter, LabelSums, SumOver};
 use tachometer_engine::runtime::EngineExt as _;
@@ -26,16 +27,19 @@ fn page(members: &[(&str, u32, u32)]) -> String {
 
 const TOTALS: [&str; 5] = ["n_total", "h_count", "h_sum", "s_count", "s_sum"];
 
+fn sums_without_p(fixture: &Fixture, metrics: &str) -> LabelSums {
+    let mut filter = Filter::new();
+    filter.drop_label("p", [metrics], None).unwrap();
+    LabelSums::with_filter(&fixture.engine.handle(), &SumOver::new(), filter).unwrap()
+}
+
 /// Returns a function that polls a page, and returns the snapshot without and with `p` dropped from
 /// `metrics`. `None` makes the poll fail.
 fn poller(metrics: &str) -> impl FnMut(Option<String>) -> [Arc<Snapshot>; 2] + use<> {
     let fixture = Fixture::new();
     let (next, source) = settable_source("a");
     fixture.add(source);
-    let mut filter = Filter::new();
-    filter.drop_label("p", [metrics], None).unwrap();
-    let sums = LabelSums::with_filter(&fixture.engine.handle(), &SumOver::new(), filter);
-    let mut sums = sums.unwrap();
+    let mut sums = sums_without_p(&fixture, metrics);
     move |page| {
         *next.lock().unwrap() =
             page.map(|page| Samples::parse(PageFormat::Text, page.as_bytes()).unwrap());
@@ -80,6 +84,72 @@ fn totals_count_each_increase_once() {
             *received += send(encoder, snapshot, "n_total");
             assert_eq!(*received, total, "{members:?}");
         }
+    }
+}
+
+#[test]
+fn an_increase_that_no_snapshot_had_before_a_gap_is_counted_after_it() {
+    // Each step polls pages on which `a` has these values, and then takes one snapshot. `None` is a
+    // gap. `b` has ended with 1,000 before the first step.
+    let steps: [(&[Option<u32>], f64); 5] = [
+        (&[Some(100)], 1_100.0),
+        (&[Some(110), None], 1_100.0),
+        (&[Some(115)], 1_115.0),
+        (&[Some(120), None, Some(125), None, Some(130)], 1_130.0),
+        // The reset is visible only in comparison with the value that no snapshot had.
+        (&[Some(200), None, Some(140)], 1_270.0),
+    ];
+    for gap in [None, Some(page(&[]))] {
+        let fixture = Fixture::new();
+        let (next, source) = settable_source("a");
+        fixture.add(source);
+        let mut sums = sums_without_p(&fixture, "*");
+        let poll = |page: Option<String>| {
+            *next.lock().unwrap() =
+                page.map(|page| Samples::parse(PageFormat::Text, page.as_bytes()).unwrap());
+            fixture.advance(3_600);
+        };
+        let (mut statsd, mut received) = (StatsdEncoder::new(), 0.0);
+        poll(Some(page(&[("b", 1, 1_000)])));
+        received += send(&mut statsd, &fixture.engine.refresh(), "n_total");
+        for (values, total) in steps {
+            for value in values {
+                poll(value.map(|value| page(&[("a", 1, value)])).or(gap.clone()));
+            }
+            let snapshot = fixture.engine.refresh();
+            let summed = sums.combine(&snapshot);
+            assert_eq!(TOTALS.map(|name| value(&summed, name)), [total; 5], "{values:?}");
+            received += send(&mut statsd, &snapshot, "n_total");
+            assert_eq!(received, total, "{values:?}");
+        }
+    }
+}
+
+#[test]
+fn an_included_series_that_is_omitted_and_returns_is_counted_once() {
+    let fixture = Fixture::new();
+    let next = Arc::new(Mutex::new(String::new()));
+    let current = next.clone();
+    source::include(&fixture.registry, move |text| text.write_str(&current.lock().unwrap()));
+    let mut sums = sums_without_p(&fixture, "*");
+    let (mut statsd, mut received) = (StatsdEncoder::new(), 0.0);
+    for (members, total) in [
+        (&[("a", 1, 10), ("b", 1, 1_000)][..], 1_010),
+        (&[("a", 1, 10)], 1_010),
+        (&[("a", 1, 11)], 1_011),
+        (&[("a", 1, 11), ("b", 1, 1_002)], 1_013),
+        (&[("a", 1, 11)], 1_013),
+        // A lower value is that of a new series.
+        (&[("a", 1, 11), ("b", 1, 5)], 1_018),
+    ] {
+        *next.lock().unwrap() = page(members);
+        let snapshot = fixture.engine.refresh();
+        let summed = sums.combine(&snapshot);
+        let scalars = ["n_total", "s_count", "s_sum"].map(|name| value(&summed, name));
+        assert_eq!(scalars, [total as f64; 3], "{members:?}");
+        assert_eq!(summed.histogram("h").unwrap().count(), total, "{members:?}");
+        received += send(&mut statsd, &snapshot, "n_total");
+        assert_eq!(received, total as f64, "{members:?}");
     }
 }
 
@@ -156,6 +226,11 @@ fn negative_values_lower_the_sum_of_a_histogram_without_buckets() {
         let json = String::from_utf8(otlp.to_vec(&snapshot)).unwrap();
         let sent = json.split_once("\"asDouble\":").unwrap().1.split([',', '}']).next();
         assert_eq!(sent.unwrap().parse(), Ok(number), "{json}");
+        assert!(!json.contains("isMonotonic"), "{json}");
         otlp.commit();
+        let mut protobuf = OtlpEncoder::protobuf();
+        let body = protobuf.to_vec(&snapshot);
+        let request = test_support::otlp::oracle::decode(protobuf.content_type(), &body);
+        assert!(format!("{request:?}").contains("is_monotonic: false"), "{request:?}");
     }
 }
