@@ -117,3 +117,29 @@ fn a_total_does_not_fall_when_blocked_threads_resume_in_any_order() {
         }
     });
 }
+
+#[test]
+fn the_exemplars_of_a_blocked_thread_appear_when_it_resumes() {
+    run_isolated(|| {
+        for snapshots_while_blocked in 1..=3 {
+            let registry = Registry::new();
+            let engine = start(&registry);
+            let float = registry.metric("float", "Floats.").float_histogram(&[1.0]).unwrap();
+            let integer = registry.histogram("integer", "Integers.").unwrap();
+            engine.refresh();
+            let blocked = Blocked::after(move || {
+                float.record_with_exemplar(0.5, [1; 16], [2; 8]);
+                integer.record_with_exemplar(5, [1; 16], [2; 8]);
+            });
+            for _ in 0..snapshots_while_blocked {
+                assert!(!engine.refresh().is_complete());
+            }
+            blocked.resume();
+            let now = engine.refresh();
+            for name in ["float", "integer"] {
+                let series = now.select(name, &[]).next().unwrap();
+                assert_eq!(series.exemplars().len(), 1, "{name}, {snapshots_while_blocked}");
+            }
+        }
+    });
+}
