@@ -102,23 +102,20 @@ pub fn limit_file_size(bytes: libc::rlim_t) {
     assert_eq!(unsafe { libc::setrlimit(libc::RLIMIT_FSIZE, &limit) }, 0);
 }
 
-/// Returns the resident memory of this process, in bytes.
+/// Returns the resident memory of this process, in bytes. `/proc/self/statm` is not used, because
+/// it can lag by hundreds of pages.
 #[cfg(target_os = "linux")]
 pub fn resident_bytes() -> u64 {
-    statm_bytes(1)
+    let smaps = std::fs::read_to_string("/proc/self/smaps_rollup").expect("/proc is mounted");
+    let line = smaps.lines().find_map(|line| line.strip_prefix("Rss:")).expect("a line `Rss:`");
+    1_024 * line.trim().trim_end_matches(" kB").parse::<u64>().expect("a number")
 }
 
 /// Returns the virtual memory of this process, in bytes.
 #[cfg(target_os = "linux")]
 pub fn virtual_bytes() -> u64 {
-    statm_bytes(0)
-}
-
-/// Returns the field at `index` in `/proc/self/statm`, converted to bytes.
-#[cfg(target_os = "linux")]
-fn statm_bytes(index: usize) -> u64 {
     let statm = std::fs::read_to_string("/proc/self/statm").expect("/proc is mounted");
-    let pages: u64 = statm.split(' ').nth(index).and_then(|s| s.parse().ok()).expect("a number");
+    let pages: u64 = statm.split(' ').next().and_then(|s| s.parse().ok()).expect("a number");
     // SAFETY: `sysconf` takes no pointers.
     pages * unsafe { libc::sysconf(libc::_SC_PAGESIZE) as u64 }
 }

@@ -7,17 +7,10 @@ use std::sync::Barrier;
 use tachometer::{Counter, Registry};
 use tachometer_engine::resources::ShardUse;
 use test_support::loopback::wait_until;
-use test_support::process::{run_isolated, virtual_bytes};
+use test_support::process::{resident_bytes, run_isolated, virtual_bytes};
 
 const KIB: u64 = 1 << 10;
 const GIB: u64 = 1 << 30;
-
-/// Returns the exact resident size in bytes. `/proc/self/statm` can lag by hundreds of pages.
-fn resident_bytes() -> u64 {
-    let smaps = std::fs::read_to_string("/proc/self/smaps_rollup").unwrap();
-    let line = smaps.lines().find_map(|line| line.strip_prefix("Rss:")).unwrap();
-    KIB * line.trim().trim_end_matches(" kB").parse::<u64>().unwrap()
-}
 
 /// Returns the size of the private writable mappings, which is what `mlockall` and strict
 /// overcommit count.
