@@ -1,7 +1,8 @@
 //! Reads what the visible replicas and processes say about themselves and about each other.
 
-use super::topology::{Topology, is_node_label};
+use super::topology::{Topology, is_node_label, values};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
 use tachometer_query::{Labels, QueryError};
 use tachometer_support::labels::CLUSTER_LABELS;
 
@@ -76,12 +77,9 @@ pub(super) struct Evidence {
     pub groups: Vec<Vec<usize>>,
     /// The processes by their `instance` label, which is empty for the local process.
     pub processes: BTreeMap<String, Process>,
-    /// The processes that have several replicas of one group.
-    pub shared_processes: HashSet<String>,
-    /// The names of the labels that all series of a replica share.
-    replica_labels: BTreeSet<String>,
-    /// The index of each replica, by the values of `replica_labels`. The first replica of a group
-    /// also stands for labels that name the group but no replica.
+    pub topology: Arc<Topology>,
+    /// The index of each replica, by the values of [`Topology::replica_labels`]. The first replica of
+    /// a group also stands for labels that name the group but no replica.
     by_labels: HashMap<Vec<String>, usize>,
 }
 
@@ -89,10 +87,6 @@ pub(super) type Samples = Vec<(Labels, f64)>;
 
 fn label(labels: &Labels, name: &str) -> String {
     labels.get(name).unwrap_or_default().to_owned()
-}
-
-fn values(labels: &Labels, names: impl IntoIterator<Item = impl AsRef<str>>) -> Vec<String> {
-    names.into_iter().map(|name| label(labels, name.as_ref())).collect()
 }
 
 /// Joins the expressions for each of [`WINDOWS`].
@@ -118,27 +112,47 @@ fn slow_operations(
     histogram: &str,
     seconds: f64,
 ) -> Result<Samples, QueryError> {
-    let slow = format!("{} > {seconds}", quantile(0.99, histogram));
+    let mut slow = query(&format!("{} > {seconds}", quantile(0.99, histogram)))?;
     // The sums and counts are slower to read, and are seldom needed.
-    if query(&slow)?.is_empty() {
-        return Ok(Vec::new());
+    if slow.is_empty() {
+        return Ok(slow);
     }
     let [sum, count] = ["sum", "count"].map(|part| {
         recent(|window| {
             format!("histogram_{part}(rate({histogram}[{window}])) or rate({histogram}_{part}[{window}])")
         })
     });
-    query(&format!("{slow} and ({sum} > 0.1 or {sum} / {count} > {seconds})"))
+    let frequent = query(&format!("{sum} > 0.1 or {sum} / {count} > {seconds}"))?;
+    let frequent: HashSet<_> = frequent.into_iter().map(|(labels, _)| labels).collect();
+    slow.retain(|(labels, _)| frequent.contains(labels));
+    Ok(slow)
 }
 
 impl Evidence {
+    pub fn new(topology: Arc<Topology>) -> Evidence {
+        Evidence { topology, ..Evidence::default() }
+    }
+
+    fn index_of(&self, labels: &Labels) -> Option<usize> {
+        self.by_labels.get(&values::<String>(labels, &self.topology.replica_labels)).copied()
+    }
+
     /// Returns the replica that a series or an alert comes from.
     pub fn replica_of(&self, labels: &Labels) -> Option<&Replica> {
-        Some(&self.replicas[*self.by_labels.get(&values(labels, &self.replica_labels))?])
+        self.index_of(labels).map(|index| &self.replicas[index])
     }
 
     fn replica_mut(&mut self, labels: &Labels) -> Option<&mut Replica> {
-        Some(&mut self.replicas[*self.by_labels.get(&values(labels, &self.replica_labels))?])
+        self.index_of(labels).map(|index| &mut self.replicas[index])
+    }
+
+    /// Calls `set` with each sample and the replica that it comes from.
+    fn assign(&mut self, samples: Samples, set: impl Fn(&mut Replica, &Labels, f64)) {
+        for (labels, value) in samples {
+            if let Some(replica) = self.replica_mut(&labels) {
+                set(replica, &labels, value);
+            }
+        }
     }
 
     /// Returns the age of a replica's series in seconds.
@@ -147,11 +161,11 @@ impl Evidence {
     }
 
     /// Adds a replica for each sample of `raft_node_info`.
-    pub fn add_replicas(&mut self, topology: &Topology, identities: &Samples) {
-        let Topology { replica_labels: names, group_labels, shared_processes, .. } = topology;
+    pub fn add_replicas(&mut self, identities: &Samples) {
+        let Topology { replica_labels: names, group_labels, .. } = &*self.topology;
         let mut groups = HashMap::new();
         for (labels, _) in identities {
-            let group = *groups.entry(values(labels, group_labels)).or_insert_with(|| {
+            let group = *groups.entry(values::<&str>(labels, group_labels)).or_insert_with(|| {
                 self.groups.push(Vec::new());
                 self.groups.len() - 1
             });
@@ -165,8 +179,6 @@ impl Evidence {
             let (id, cluster) = (label(labels, "node"), values(labels, CLUSTER_LABELS));
             self.replicas.push(Replica { id, instance, cluster, group, ..Replica::default() });
         }
-        self.replica_labels = names.clone();
-        self.shared_processes = shared_processes.clone();
     }
 
     pub fn read_processes(
@@ -196,12 +208,7 @@ impl Evidence {
         mut query: impl FnMut(&str) -> Result<Samples, QueryError>,
     ) -> Result<(), QueryError> {
         let mut read = |text: &str, set: fn(&mut Replica, &Labels, f64)| {
-            for (labels, value) in query(text)? {
-                if let Some(replica) = self.replica_mut(&labels) {
-                    set(replica, &labels, value);
-                }
-            }
-            Ok(())
+            query(text).map(|samples| self.assign(samples, set))
         };
         read("raft_running == 0", |replica, _, _| replica.is_stopped = true)?;
         read("raft_failure_cause > 0", |replica, _, value| replica.failure = value as u8)?;
@@ -234,18 +241,11 @@ impl Evidence {
             replica.slow_stages.insert(label(labels, "stage"), value);
         })?;
 
-        let mut read_slow = |histogram: &str, seconds: f64, set: fn(&mut Replica, f64)| {
-            for (labels, value) in slow_operations(&mut query, histogram, seconds)? {
-                if let Some(replica) = self.replica_mut(&labels) {
-                    set(replica, value);
-                }
-            }
-            Ok(())
-        };
-        read_slow("raft_log_append_duration_seconds", 0.1, |replica, value| {
-            replica.slow_append = value
-        })?;
-        read_slow("raft_apply_duration_seconds", 0.25, |replica, value| replica.slow_apply = value)
+        let appends = slow_operations(&mut query, "raft_log_append_duration_seconds", 0.1)?;
+        self.assign(appends, |replica, _, value| replica.slow_append = value);
+        let applies = slow_operations(&mut query, "raft_apply_duration_seconds", 0.25)?;
+        self.assign(applies, |replica, _, value| replica.slow_apply = value);
+        Ok(())
     }
 
     pub fn read_followers(
@@ -253,12 +253,11 @@ impl Evidence {
         mut query: impl FnMut(&str) -> Result<Samples, QueryError>,
     ) -> Result<(), QueryError> {
         let heartbeat = "raft_follower_last_heartbeat_timestamp_seconds";
-        for (labels, silence) in query(&format!("timestamp({heartbeat}) - ({heartbeat} > 0)"))? {
-            if let Some(leader) = self.replica_mut(&labels) {
-                let follower = Follower { silence, ..Follower::default() };
-                leader.followers.insert(label(&labels, "follower"), follower);
-            }
-        }
+        let silences = query(&format!("timestamp({heartbeat}) - ({heartbeat} > 0)"))?;
+        self.assign(silences, |leader, labels, silence| {
+            let follower = Follower { silence, ..Follower::default() };
+            leader.followers.insert(label(labels, "follower"), follower);
+        });
         let mut read = |text: &str, set: fn(&mut Follower, f64)| {
             for (labels, value) in query(text)? {
                 let id = labels.get("follower").or(labels.get("peer")).unwrap_or_default();

@@ -63,7 +63,7 @@ pub(super) struct Finding {
 impl Node {
     pub fn of(evidence: &Evidence, replica: &Replica) -> Node {
         let (id, instance) = (replica.id.clone(), replica.instance.clone());
-        if instance.is_empty() || evidence.shared_processes.contains(&instance) {
+        if instance.is_empty() || evidence.topology.shared_processes.contains(&instance) {
             return Node::in_cluster(&replica.cluster, id, instance);
         }
         Node { id, key: vec![instance.clone()], instance }

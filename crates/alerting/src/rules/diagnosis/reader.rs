@@ -34,7 +34,7 @@ pub(crate) struct Reading<'a> {
 #[derive(Debug, Default)]
 pub(crate) struct Reader {
     last_read_ms: i64,
-    topology: Topology,
+    topology: Arc<Topology>,
     /// The values of the [dividing label](Topology::dividing_label) in recent alerts, and when each
     /// was last seen.
     alerting: BTreeMap<String, i64>,
@@ -54,7 +54,7 @@ impl Reader {
         let now_ms = reading.now_ms;
         self.last_read_ms = now_ms;
         self.topology.update(self.of_all.run(reading, IDENTITIES)?);
-        let mut evidence = Evidence::default();
+        let mut evidence = Evidence::new(self.topology.clone());
         evidence.read_processes(|text| self.of_all.run(reading, text))?;
 
         let mut selected = None;
@@ -73,7 +73,7 @@ impl Reader {
         }
         self.of_alerting.restrict(selected);
 
-        evidence.add_replicas(&self.topology, &self.of_alerting.run(reading, IDENTITIES)?);
+        evidence.add_replicas(&self.of_alerting.run(reading, IDENTITIES)?);
         if !evidence.replicas.is_empty() {
             evidence.read_replicas(|text| self.of_alerting.run(reading, text))?;
             evidence.read_followers(|text| self.of_alerting.run(reading, text))?;

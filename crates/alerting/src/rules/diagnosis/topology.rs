@@ -3,6 +3,7 @@
 
 use crate::rules::cause::GROUP_LABELS;
 use std::collections::{BTreeSet, HashSet};
+use std::sync::Arc;
 use tachometer_query::{Labels, METRIC_NAME};
 use tachometer_support::labels::{CLUSTER_LABELS, PROCESS_LABELS, REPLICA_LABELS};
 
@@ -26,15 +27,19 @@ pub(super) fn is_node_label(name: &str) -> bool {
     REPLICA_LABELS.contains(&name) || PROCESS_LABELS.contains(&name)
 }
 
-fn values<'a>(labels: &'a Labels, names: &[&str]) -> Vec<Option<&'a str>> {
-    names.iter().map(|name| labels.get(name)).collect()
+/// Returns the values of the labels `names`. A missing label has the empty value.
+pub(super) fn values<'a, T: From<&'a str>>(
+    labels: &'a Labels,
+    names: impl IntoIterator<Item = impl AsRef<str>>,
+) -> Vec<T> {
+    names.into_iter().map(|name| labels.get(name.as_ref()).unwrap_or_default().into()).collect()
 }
 
 impl Topology {
     /// Brings the topology up to date with the samples of `raft_node_info`.
-    pub fn update(&mut self, samples: Vec<(Labels, f64)>) {
+    pub fn update(self: &mut Arc<Self>, samples: Vec<(Labels, f64)>) {
         if !samples.iter().map(|(labels, _)| labels).eq(&self.identities) {
-            *self = Topology::of(samples.into_iter().map(|(labels, _)| labels).collect());
+            *self = Arc::new(Topology::of(samples.into_iter().map(|(labels, _)| labels).collect()));
         }
     }
 
@@ -50,14 +55,16 @@ impl Topology {
         let own = local.iter().copied().filter(|name| !PROCESS_LABELS.contains(name)).collect();
         let has_unique_ids = |names: &Vec<&str>| {
             let mut seen = HashSet::new();
-            identities.iter().all(|labels| seen.insert((values(labels, names), labels.get("node"))))
+            identities
+                .iter()
+                .all(|labels| seen.insert((values::<&str>(labels, names), labels.get("node"))))
         };
         let group_labels = [usual, own].into_iter().find(has_unique_ids).unwrap_or(local);
 
         let (mut seen, mut shared_processes) = (HashSet::new(), HashSet::new());
         for labels in &identities {
             let instance = labels.get("instance").unwrap_or_default();
-            if !seen.insert((values(labels, &group_labels), instance)) {
+            if !seen.insert((values::<&str>(labels, &group_labels), instance)) {
                 shared_processes.insert(instance.to_owned());
             }
         }
