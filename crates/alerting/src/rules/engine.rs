@@ -168,9 +168,11 @@ pub struct RuleState {
     pub(crate) omitted_alerts: usize,
     /// Whether the last evaluation of an alerting rule found none of the series that it selects.
     pub has_no_data: bool,
-    /// The time at which the rule's input began anew: its alerts were restored from an earlier
-    /// process, or a recording rule that it reads was added.
+    /// The start of the rule's grace period, after its alerts were restored from an earlier process
+    /// or a recording rule that it reads has [changed](super::changed).
     pub(crate) restored_ms: Option<i64>,
+    /// Whether this is a recording rule that a reload has added or edited, and that has not run yet.
+    pub(crate) is_changed: bool,
     pub(crate) tenure: Tenure,
     /// The series that the last evaluation recorded. A series is marked stale if the next
     /// evaluation does not record it again.
@@ -332,6 +334,7 @@ impl Rules {
         let failing = self.iter().filter(|(_, _, state)| state.status.last_error.is_some());
         let mut failing_outputs: HashSet<Labels> =
             failing.map(|(_, rule, _)| rule.common_labels()).collect();
+        failing_outputs.extend(self.await_changed(now_ms, call_interval));
 
         let Rules {
             groups, silences, recorded, settings, orphans, binding_budget, diagnosis, ..

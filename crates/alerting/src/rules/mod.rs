@@ -6,6 +6,7 @@
 mod alert;
 mod binding;
 mod cause;
+mod changed;
 mod confirmation;
 mod diagnosis;
 mod engine;

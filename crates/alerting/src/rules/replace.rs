@@ -9,7 +9,6 @@ use super::evaluate::duration_to_ms;
 use super::file::{Rule, RuleFile};
 use super::handover::Tenure;
 use super::orphans::{Origin, Orphan, Position};
-use super::resolution::reads_any;
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::mem;
 use tachometer_query::Labels;
@@ -75,7 +74,9 @@ impl EndingSeries {
 }
 
 /// Returns each rule of `groups` with its position.
-fn rules_of(groups: &[GroupState]) -> impl Iterator<Item = (Position, &GroupState, &Rule)> {
+pub(super) fn rules_of(
+    groups: &[GroupState],
+) -> impl Iterator<Item = (Position, &GroupState, &Rule)> {
     groups.iter().enumerate().flat_map(|(group_index, group)| {
         let rules = group.group.rules.iter().enumerate();
         rules.map(move |(index, rule)| ((group_index, index), group, rule))
@@ -112,21 +113,18 @@ fn successors(old: &[GroupState], new: &[GroupState]) -> HashMap<Position, Posit
     successors
 }
 
-/// Returns the alerting rules in `new` that read, directly or through other recording rules, a
-/// series that no rule in `old` records.
-fn readers_of_new_series(old: &[GroupState], new: &[GroupState]) -> Vec<Position> {
-    let recording = |groups| rules_of(groups).map(|(.., rule)| rule).filter(|rule| !rule.is_alert);
-    let known: HashSet<_> = recording(old).map(Rule::common_labels).collect();
-    let (mut added, mut others): (Vec<_>, Vec<_>) =
-        recording(new).partition(|rule| !known.contains(&rule.common_labels()));
-    let mut outputs = HashSet::new();
-    while !added.is_empty() {
-        outputs.extend(added.into_iter().map(Rule::common_labels));
-        added = others.extract_if(.., |rule| reads_any(&rule.query, &outputs)).collect();
+/// Marks the recording rules in `new` that are not `known`, and makes their groups due.
+fn mark_changed(new: &mut [GroupState], known: &HashSet<(Labels, String)>) {
+    for GroupState { group, rules, interval_number, .. } in new {
+        for (rule, state) in group.rules.iter().zip(rules) {
+            state.is_changed = !rule.is_alert && !known.contains(&recording_key(rule));
+            interval_number.take_if(|_| state.is_changed);
+        }
     }
-    let readers =
-        rules_of(new).filter(|(.., rule)| rule.is_alert && reads_any(&rule.query, &outputs));
-    readers.map(|(position, ..)| position).collect()
+}
+
+fn recording_key(rule: &Rule) -> (Labels, String) {
+    (rule.common_labels(), rule.query.text().to_owned())
 }
 
 impl Rules {
@@ -154,12 +152,11 @@ impl Rules {
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     pub fn replace(&mut self, files: impl IntoIterator<Item = RuleFile>) {
+        let unchanged = self.iter().filter(|(_, rule, state)| !rule.is_alert && !state.is_changed);
+        let known = unchanged.map(|(_, rule, _)| recording_key(rule)).collect();
         let new_groups = GroupState::from_files(files, &self.settings);
         let old_groups = mem::replace(&mut self.groups, new_groups);
         let successors = successors(&old_groups, &self.groups);
-        let readers = readers_of_new_series(&old_groups, &self.groups);
-        let evaluated = old_groups.iter().filter_map(|group| group.last_evaluation);
-        let last_time_ms = evaluated.map(|(time_ms, _)| time_ms).max().max(self.last_time_ms);
         for (group_index, mut old) in old_groups.into_iter().enumerate() {
             let mut kept = Vec::new();
             for (index, mut state) in mem::take(&mut old.rules).into_iter().enumerate() {
@@ -199,11 +196,7 @@ impl Rules {
                 new.interval_number = old.interval_number.filter(|_| kept.len() == new.rules.len());
             }
         }
-        // As after a restart, these rules return nothing until their input has samples.
-        for (group, index) in readers {
-            let state = &mut self.groups[group].rules[index];
-            state.restored_ms = state.restored_ms.max(last_time_ms);
-        }
+        mark_changed(&mut self.groups, &known);
         self.orphans.place(&mut self.groups);
         // A rule that has received alerts continues their series at once.
         for group in &mut self.groups {

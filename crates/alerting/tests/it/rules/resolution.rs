@@ -176,6 +176,49 @@ fn after_a_restart_alerts_keep_firing_until_there_is_enough_data() {
     assert_eq!(after_removal, ends(300 + 120 + 300, 300 + 300));
 }
 
+/// Evaluates the rules `before` for ten seconds, and then the rules `after`. Returns the seconds at
+/// which alerts resolve. `level` has the series `a` and `b`, which are 9 until the second `end`.
+fn resolutions_after_reload(before: &str, after: &str, end: i64) -> Vec<i64> {
+    let file = |rules| format!("groups: [{{name: g, interval: 2s, rules: [{rules}]}}]");
+    let points = Vec::from_iter((0..400).map(|s| (s * 1_000, if s < end { 9.0 } else { 0.0 })));
+    let source = ["a", "b"].into_iter().fold(MemorySource::default(), |memory, i| {
+        memory.with(&[("__name__", "level"), ("i", i)], &points)
+    });
+    let (mut rules, mut seconds) = (rules(&file(before)), Vec::new());
+    for second in 0..400 {
+        if second == 11 {
+            assert!(rules.count(Firing) > 0);
+            rules.replace([RuleFile::parse("rules.yml", &file(after)).unwrap()]);
+        }
+        let [.., resolved] = transition_counts(&rules.evaluate(second * 1_000, &source));
+        seconds.extend(vec![second; resolved]);
+    }
+    seconds
+}
+
+#[test]
+fn a_reload_that_widens_a_recording_rule_resolves_no_alert() {
+    let (narrow, wide) = ("{record: r, expr: 'level{i=\"a\"}'}", "{record: r, expr: level}");
+    for (before, after) in [
+        ("level > 5", "r > 5"),
+        ("level > 5", "idelta(r[20s]) == 0"),
+        ("sum(level) > 10", "sum(r) > 10"),
+        ("level > 5", "twice > 5"),
+    ] {
+        let text = |expr, recording| {
+            format!("{{alert: A, expr: '{expr}'}}, {{record: twice, expr: 2 * r}}, {recording}")
+        };
+        let seconds = resolutions_after_reload(&text(before, narrow), &text(after, wide), 400);
+        assert_eq!(seconds, [0; 0], "{after}");
+    }
+}
+
+#[test]
+fn a_new_recording_rule_delays_no_resolution() {
+    let after = "{record: high, expr: level > 5}, {alert: A, expr: high}";
+    assert_eq!(resolutions_after_reload("{alert: A, expr: level > 5}", after, 14), [14, 14]);
+}
+
 #[derive(Default)]
 struct TransitionLog(Mutex<Vec<(String, AlertState)>>);
 
