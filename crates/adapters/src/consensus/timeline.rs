@@ -219,8 +219,11 @@ impl Timeline {
 
     /// Called when the log begins to write an append in the background.
     #[inline]
-    pub fn on_flush_started(&self, number: AppendNumber) {
-        self.on_durable(number, Stamp::from_bits(NONE));
+    pub fn on_flush_started(&self, AppendNumber(number): AppendNumber) {
+        // With this time, no reader uses the other words.
+        if let Some([at, ..]) = self.marks().and_then(|marks| marks.durable(number)) {
+            at.store(NONE, Relaxed);
+        }
     }
 
     /// Called when an append is durable. Any thread may call this, also before `on_appended`.

@@ -74,8 +74,8 @@ where
         let Some(connection) = recording else {
             return self.link.append_entries(request, option).await;
         };
-        let contents = &connection.state.contents;
-        let bytes = request.entries.iter().map(|entry| contents.bytes(entry)).sum();
+        let entries = request.entries.iter();
+        let bytes = connection.state.size(|contents| entries.map(|e| contents.bytes(e)).sum());
         connection.count_append_sent(bytes);
         let call = connection.start_call(Rpc::AppendEntries, option.hard_ttl());
         let last_index = request.entries.last().map(|entry| entry.get_log_id().index);

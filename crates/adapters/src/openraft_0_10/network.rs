@@ -117,8 +117,8 @@ where
         let (mut requests, mut tracker) = tracked::open(connection.clone(), option.hard_ttl());
         let input = input.map(move |request| {
             if !requests.connection().state.is_paused() {
-                let contents = &requests.connection().state.contents;
-                let bytes = request.entries.iter().map(|entry| contents.bytes(entry)).sum();
+                let (state, entries) = (&requests.connection().state, request.entries.iter());
+                let bytes = state.size(|contents| entries.map(|e| contents.bytes(e)).sum());
                 let last_index = request.entries.last().map(|entry| entry.index());
                 // A request without entries ends at the preceding entry.
                 requests.on_sent(last_index.or(index_of::<C>(&request.prev_log_id)), bytes);

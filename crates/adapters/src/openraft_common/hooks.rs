@@ -177,7 +177,7 @@ impl<Id: NodeId, K> Append<'_, Id, K> {
     pub fn add_entry(&mut self, index: u64, bytes: impl FnOnce(&K) -> u64) {
         self.first_index.get_or_insert(index);
         self.entry_count += 1;
-        self.bytes += bytes(&self.call.0.contents);
+        self.bytes += self.call.0.size(bytes);
     }
 
     #[inline]

@@ -141,6 +141,12 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         self.condition.unregister();
     }
 
+    /// Returns the size that `bytes` computes, or 0 without calling it if sizes are unknown.
+    #[inline]
+    pub fn size(&self, bytes: impl FnOnce(&K) -> u64) -> u64 {
+        if self.has_sizes { bytes(&self.contents) } else { 0 }
+    }
+
     #[inline]
     pub fn is_paused(&self) -> bool {
         // Relaxed: the flag only decides what is recorded, and synchronizes no other data.

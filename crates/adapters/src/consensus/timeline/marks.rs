@@ -46,14 +46,14 @@ impl Batch {
     }
 
     #[inline]
-    pub fn to_commit(&self, Moment { at, log, machine, inline_apply }: Moment) -> [u64; 12] {
-        let [a, b, c, d, e, f, g, h] = self.to_words();
-        [a, b, c, d, e, f, g, h, at, log, machine, inline_apply]
+    pub fn to_commit(&self, committed: Moment) -> [u64; 12] {
+        let ([a, b, c, d, e, f, g, h], [i, j, k, l]) = (self.to_words(), committed.to_words());
+        [a, b, c, d, e, f, g, h, i, j, k, l]
     }
 
     #[inline]
-    pub fn from_commit([batch @ .., at, log, machine, inline_apply]: [u64; 12]) -> (Batch, Moment) {
-        (Batch::from_words(batch), Moment { at, log, machine, inline_apply })
+    pub fn from_commit([batch @ .., i, j, k, l]: [u64; 12]) -> (Batch, Moment) {
+        (Batch::from_words(batch), Moment::from_words([i, j, k, l]))
     }
 }
 
