@@ -88,6 +88,8 @@ struct State {
     quorum_lost: Option<(Stamp, Duration)>,
     /// On a leader with uncommitted entries, the index that its quorum has, and since when.
     commit_wait: Option<(u64, Stamp)>,
+    /// The last tick of a node that the application drives.
+    ticked_at: Option<Stamp>,
     /// When the series were last set.
     published_at: Option<Stamp>,
 }
@@ -121,6 +123,11 @@ impl Condition {
         });
     }
 
+    /// Called at each tick of a node that the application drives, and that stands still otherwise.
+    pub fn on_tick(&self, now: Stamp) {
+        self.state.lock().ticked_at = Some(now);
+    }
+
     pub fn set_failure(&self, failure: Option<Failure>) {
         self.metrics.failure_cause.set(failure.map_or(0, |failure| failure as u8).into());
     }
@@ -143,7 +150,10 @@ impl Condition {
         let commit_wait = state.commit_wait.map(|(_, since)| elapsed(since)).unwrap_or_default();
         let is_stalled = commit_wait.max(longest_operation) > STALL_LIMIT;
         let (is_serving, now) = (state.leads_quorum && !is_stalled, Stamp::now());
-        self.metrics.serving.set(is_serving.into());
+        // A leader that does not tick may be idle, or its loop may have stopped. It must neither
+        // fire an alert nor suppress those of its followers.
+        let is_unknown = is_serving && state.ticked_at.is_some_and(|at| elapsed(at) > STALL_LIMIT);
+        self.metrics.serving.set(if is_unknown { f64::NAN } else { is_serving.into() });
         if let Some(previous) = state.published_at.replace(now).filter(|_| is_serving) {
             self.metrics.serving_time.add(now.ns_since(previous));
         }

@@ -63,7 +63,9 @@
 //! a stalled `ready` operation.
 //!
 //! A group may stop ticking while it is idle. Time without ticks does not count as waiting for a
-//! follower's response, so an idle group fires no alert.
+//! follower's response, so an idle group fires no alert. A leader whose loop has stopped makes the
+//! same calls as an idle one, namely none. After 3 s without a tick, `raft_serving` is therefore
+//! NaN, and the leader no longer suppresses the alerts of followers that have lost their quorum.
 //!
 //! # Cost
 //!

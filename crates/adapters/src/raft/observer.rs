@@ -202,6 +202,7 @@ impl Observer {
         }
         self.applied_index = raft.raft_log.applied;
         self.work.end_bypassed(raft.raft_log.persisted, self.purged_index, self.applied_index, now);
+        self.probe.shared.condition.on_tick(now);
         self.publish(raft);
     }
 
@@ -276,7 +277,11 @@ impl Observer {
         let last_index = raft.raft_log.last_index();
         if last_index > previous_last_index {
             self.proposals.add(previous_last_index + 1..last_index + 1, raft.term, self.tick);
-            self.proposed.get_or_insert_with(|| self.timeline.moment(now));
+            if self.proposed.is_none() {
+                self.proposed = Some(self.timeline.moment(now));
+                // If the loop has stopped, no `Ready` will show that a write is waiting.
+                self.probe.metrics.last_log_index.set(last_index as f64);
+            }
         }
     }
 

@@ -15,6 +15,7 @@ mod paused_time;
 mod process;
 mod raft;
 mod raft_hooks;
+mod raft_interrupted;
 mod raft_stages;
 mod ready_loop;
 mod repeated;

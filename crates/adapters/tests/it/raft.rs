@@ -19,8 +19,8 @@ type Labels<'a> = &'a [(&'a str, &'a str)];
 
 /// A Raft group of three nodes, and the engine that collects their metrics. The methods that read a
 /// metric take the node's ID, and the metric's name without `raft_` (or a counter's `_total`).
-struct Group {
-    cluster: Cluster,
+pub struct Group {
+    pub cluster: Cluster,
     engine: Engine,
     clock: ManualClock,
 }
@@ -28,7 +28,7 @@ struct Group {
 impl Group {
     /// Starts a group that node 1 leads. It has committed 11 entries: the empty entry that every
     /// new leader appends, and ten proposals.
-    fn new() -> Group {
+    pub fn new() -> Group {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1 << 30)));
         let cluster = Cluster::of_three(&registry).unwrap();
         let engine = manual_engine_with_clock(&registry, &clock);
@@ -39,11 +39,11 @@ impl Group {
         group
     }
 
-    fn run(&mut self, ticks: usize) {
+    pub fn run(&mut self, ticks: usize) {
         self.cluster.run(ticks).unwrap();
     }
 
-    fn node(
+    pub fn node(
         &mut self,
         id: u64,
     ) -> &mut tachometer::facade::raft::ProbedNode<raft::storage::MemStorage> {
@@ -51,23 +51,23 @@ impl Group {
     }
 
     /// Makes node `id` propose `entries` entries with 88 bytes of data each.
-    fn propose(&mut self, id: u64, entries: usize) {
+    pub fn propose(&mut self, id: u64, entries: usize) {
         for _ in 0..entries {
             self.node(id).propose(Vec::new(), vec![0; 88]).unwrap();
         }
     }
 
-    fn gauge(&self, id: &str, name: &str, labels: Labels<'_>) -> f64 {
+    pub fn gauge(&self, id: &str, name: &str, labels: Labels<'_>) -> f64 {
         let labels = [labels, &[("replica", id)]].concat();
         self.engine.refresh().gauge_with(&format!("raft_{name}"), &labels).unwrap()
     }
 
-    fn counter(&self, id: &str, name: &str, labels: Labels<'_>) -> u64 {
+    pub fn counter(&self, id: &str, name: &str, labels: Labels<'_>) -> u64 {
         let labels = [labels, &[("replica", id)]].concat();
         self.engine.refresh().counter_with(&format!("raft_{name}_total"), &labels).unwrap()
     }
 
-    fn histogram_count(&self, id: &str, name: &str) -> u64 {
+    pub fn histogram_count(&self, id: &str, name: &str) -> u64 {
         let now = self.engine.refresh();
         now.histogram_with(&format!("raft_{name}"), &[("replica", id)]).unwrap().count()
     }

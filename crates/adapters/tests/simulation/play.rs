@@ -183,9 +183,11 @@ impl<C: Cluster> Run<C> {
                 self.cluster.start(follower);
             }
             UnlabeledGroup => {
-                let (probe, _node) = start_sole_voter(&self.registry);
+                let (probe, node) = start_sole_voter(&self.registry);
+                self.other_group = Some(node);
                 self.await_alerts(None, vec![expect_anywhere("RaftGroupsMixed", 16)]);
                 probe.unregister();
+                self.other_group = None;
             }
             EngineStops => {
                 self.is_engine_running = false;

@@ -7,8 +7,10 @@ use crate::episode::Episode;
 use crate::monitor::{Monitor, bundles};
 use crate::tally::{Exported, series_of};
 use crate::truth::{Check, Findings};
+use raft::storage::MemStorage;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
+use tachometer::facade::raft::ProbedNode;
 use tachometer::rules::AlertState::{Firing, Pending};
 use tachometer::{Clock as _, ManualClock, Registry};
 
@@ -30,6 +32,7 @@ pub fn simulate<C: Cluster>(setup: Setup, episodes: &[Episode], alerts: &[&str])
             clock: clock.clone(),
             episode: Episode::Steady,
             registry: registry.clone(),
+            other_group: None,
             is_faulty: false,
             culprit: None,
             is_engine_running: true,
@@ -66,6 +69,8 @@ pub fn simulate<C: Cluster>(setup: Setup, episodes: &[Episode], alerts: &[&str])
 pub struct Run<C> {
     pub cluster: C,
     pub registry: Registry,
+    /// The only voter of another group, which ticks once per second.
+    pub other_group: Option<ProbedNode<MemStorage>>,
     monitor: Monitor,
     clock: ManualClock,
     pub episode: Episode,
@@ -147,6 +152,7 @@ impl<C: Cluster> Run<C> {
     pub fn run_seconds(&mut self, seconds: u64) {
         for _ in 0..seconds {
             self.cluster.run_second();
+            self.other_group.as_mut().map(ProbedNode::tick);
             let now = self.clock.elapsed();
             if self.is_engine_running {
                 self.check_series(now);

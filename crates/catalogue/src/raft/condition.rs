@@ -98,7 +98,8 @@ bundle! {
                                  node leads its group.")
                    .action("Check this node's network connection."));
         /// Whether the node is a leader that can commit: 1 if it has a quorum, and no commit, log
-        /// write or apply has been outstanding for 3 s; otherwise 0.
+        /// write or apply has been outstanding for 3 s; otherwise 0. NaN if a leader of `raft` has not
+        /// ticked for 3 s.
         pub serving: Gauge = "serving"
             => asks("Which node accepts writes?"), titled("Serving"), combined(Min), states(YES_NO),
                // Only errors on a leader count, because followers refuse writes in order to redirect

@@ -25,7 +25,7 @@ const ELECTION_TICKS: u64 = 10;
 const SNAPSHOT_TRANSFER: Duration = ms(3_000);
 
 /// Starts the only voter of another group, whose series differ only in their `instance` label. It
-/// serves for as long as it exists.
+/// serves for as long as it ticks.
 pub fn start_sole_voter(registry: &Registry) -> (Probe, ProbedNode<MemStorage>) {
     let probe = Probe::register(&registry.scope([("instance", "other")]).unwrap()).unwrap();
     let logger = slog::Logger::root(slog::Discard, slog::o!());
