@@ -35,8 +35,8 @@ const MAX_IDLE_BYTES: usize = 32 << 20;
 /// A live thread keeps this many bytes at the start of its journal. Releasing so little would not
 /// pay off.
 const KEPT_JOURNAL_BYTES: usize = 16 << 10;
-/// The most bytes of a journal or a pool that are made resident ahead of a thread. Polls aim to
-/// read half as much at a time.
+/// The most bytes of a journal that are made resident ahead of a thread. Polls aim to read half as
+/// much at a time.
 const MAX_AHEAD_BYTES: usize = JOURNAL_BYTES / 2;
 /// A thread's other buffer is made resident once the thread has written this much of a journal. A
 /// few of those pages stay until the thread exits, which is little in comparison.
@@ -74,8 +74,12 @@ struct BufferUsage {
     last_read: Duration,
     /// The number of the last cut that read either buffer of the thread.
     thread_last_cut: u64,
-    /// What the thread has written since the buffer was last idle and trimmed.
+    /// What the thread has written in this period of [`RETENTION`] and the one before, unless the
+    /// buffer has since been idle and trimmed.
     written: Extent,
+    /// The part of `written` that is from this period, and the start of the period.
+    written_recently: Extent,
+    period_start: Duration,
     /// `written`, and any further pages that are resident.
     resident: Extent,
     /// When `resident` last came to have pages beyond `written`.
@@ -166,6 +170,8 @@ impl Residency {
             last_read: now,
             thread_last_cut: cut,
             written: Extent::default(),
+            written_recently: Extent::default(),
+            period_start: now,
             resident: Extent::default(),
             spare_since: now,
             has_scalars: false,
@@ -185,7 +191,15 @@ impl Residency {
         let journal = journal::written_bytes(buffer.ptr(), bytes);
         let usage = self.usage(buffer, cut, now);
         (usage.last_cut, usage.thread_last_cut, usage.last_read) = (cut, cut, now);
-        usage.written = usage.written.max(Extent { journal, pool: buffer.pool().used_bytes() });
+        // A thread that goes on with only a counter is never idle, but must not keep the memory of
+        // an old burst.
+        if now.saturating_sub(usage.period_start) >= RETENTION {
+            usage.written = std::mem::take(&mut usage.written_recently);
+            usage.period_start = now;
+        }
+        let used = Extent { journal, pool: buffer.pool().used_bytes() };
+        usage.written_recently = usage.written_recently.max(used);
+        usage.written = usage.written.max(used);
         usage.resident = usage.resident.max(usage.written);
         usage.backlog = usage.backlog.max(bytes);
         if let Some(other) = self.buffers.get_mut(&buffer.other().key()) {
@@ -202,6 +216,7 @@ impl Residency {
     pub(super) fn shrink_pool(&mut self, buffer: StampedBuffer, now: Duration) {
         if let Some(usage) = self.buffers.get_mut(&buffer.key()) {
             (usage.written.pool, usage.spare_since) = (buffer.pool().used_bytes(), now);
+            usage.written_recently.pool = usage.written.pool;
         }
     }
 
@@ -222,7 +237,7 @@ impl Residency {
             let pool = shard.bucket_allowance().min(shard.arena.committed_pool_bytes());
             let wanted = |start: usize| Extent {
                 journal: (start + ahead).next_multiple_of(STEP_BYTES).min(JOURNAL_BYTES),
-                pool: pool.min(MAX_AHEAD_BYTES),
+                pool,
             };
             wishes.push((buffer, wanted(written)));
             // A cut can switch the thread to its other buffer at any moment.
@@ -277,7 +292,7 @@ impl Residency {
 
             if is_idle {
                 journal::reset(usage.buffer.pool(), JOURNAL_BYTES);
-                usage.written = Extent::default();
+                (usage.written, usage.written_recently) = Default::default();
             }
             if is_thread_idle {
                 shard.set_bucket_allowance(0);

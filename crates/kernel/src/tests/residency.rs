@@ -121,6 +121,48 @@ fn polls_keep_pages_resident_ahead_of_a_thread_in_both_buffers() {
 }
 
 #[test]
+fn all_the_buckets_that_a_thread_may_allocate_are_made_resident_in_both_buffers() {
+    in_new_process(|| {
+        let first = allocate(Class::Histogram(2), 300);
+        Worker::new().run(move || {
+            // At a million values per second, these histograms get about 500 KiB of buckets.
+            for _ in 0..2 {
+                (0..20_000).for_each(|index| observe(first + index % 300, 1_000));
+                poll_after(Duration::from_millis(20));
+            }
+            let (buffer, shard) = (local_buffer(), local_shard());
+            let bytes = shard.bucket_allowance().min(shard.arena.committed_pool_bytes());
+            assert!(bytes > 400 << 10, "{bytes}");
+            let last = shard.arena.plan.pool_start() + bytes - 8;
+            let is_ready = |buffer: &_| is_resident(*buffer, last);
+            assert!(!buffer.populate(0..8) || shard.arena.buffers.iter().all(is_ready));
+        });
+    });
+}
+
+#[test]
+fn a_thread_that_goes_on_with_a_counter_returns_the_memory_of_its_burst() {
+    in_new_process(|| {
+        let (counter, slot) = (allocate(Class::Scalar, 1 << 17), new_histogram());
+        let Some(before) = journal_kib() else { return };
+        let worker = Worker::new();
+        worker.run(move || {
+            (0..21_800).for_each(|_| _ = update(Update::Record { slot, value: 1, n: 2 }))
+        });
+        let resident_after = |seconds| {
+            for _ in 0..seconds {
+                worker.run(move || add(counter, 1));
+                cut_after(SECOND);
+            }
+            journal_kib().unwrap() - before
+        };
+        assert!(resident_after(90) >= 500);
+        assert!(resident_after(92) <= 20);
+        assert_eq!((total(counter), count_and_sum(slot)), (182, (43_600, 43_600)));
+    });
+}
+
+#[test]
 fn spare_memory_is_limited_and_expires() {
     in_new_process(|| {
         allocate(Class::Scalar, 1 << 17);
