@@ -324,9 +324,11 @@ impl HistogramHandle {
 #[inline]
 fn is_sampled() -> bool {
     thread_local!(static STATE: Cell<u32> = const { Cell::new(0) });
-    // A linear congruential generator with the constants from Numerical Recipes. The comparison
-    // below depends on its high bits, which are the most random.
-    let state = STATE.get().wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
+    // A linear congruential generator with the multiplier from Numerical Recipes. The comparison
+    // below depends on its high bits, which are the most random. Each thread has its own increment,
+    // or threads that update series in the same order would all sample the same ones.
+    let increment = STATE.with(|state| std::ptr::from_ref(state).addr() as u32 | 1);
+    let state = STATE.get().wrapping_mul(1_664_525).wrapping_add(increment);
     STATE.set(state);
     state <= u32::MAX / SAMPLE_EVERY
 }

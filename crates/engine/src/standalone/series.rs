@@ -38,6 +38,9 @@ use tachometer_model::layout::ValueSource;
 /// A series whose slot is below this number uses shards from the start. These slots take at most
 /// 256 KiB per thread.
 const INITIALLY_SHARDED_SLOTS: usize = 1 << 14;
+/// A series whose slot is below this number needs few updates to move to the shards, as long as
+/// there are few threads. These slots take at most 1 MiB per thread, however many threads follow.
+const READILY_SHARDED_SLOTS: u32 = 1 << 16;
 /// The flag in [`Series::route`] for a series that uses the shared storage. It makes the route
 /// exceed every valid slot, so the bounds check of each fast path rejects the series.
 pub(super) const UNSHARDED: u32 = 2 * MAX_SCALARS as u32;
@@ -242,7 +245,7 @@ impl Series {
         let updates =
             if recent_updates >> 16 == epoch { u32::from(recent_updates as u16) + n } else { n };
         self.recent_updates.store(epoch << 16 | updates, Ordering::Relaxed);
-        if updates >= hot_updates() {
+        if updates >= hot_updates(self.slot) {
             self.move_to_shards();
         }
     }
@@ -390,10 +393,10 @@ impl Drop for Series {
     }
 }
 
-/// An unsharded series moves to the shards permanently after this many updates between two cuts.
-/// It may then take memory in every thread, so the number grows with the number of threads.
-fn hot_updates() -> u32 {
-    (8 * shard_count()).clamp(32, 512) as u32
+/// Returns the number of updates between two cuts after which the unsharded series in `slot` moves
+/// to the shards. The move is permanent, and the series may then take memory in every thread.
+fn hot_updates(slot: u32) -> u32 {
+    if slot < READILY_SHARDED_SLOTS { (8 * shard_count()).clamp(32, 512) as u32 } else { 512 }
 }
 
 #[cold]

@@ -8,6 +8,8 @@ use tachometer_engine::standalone::{
     Description, Handle, HistogramHandle, Inclusion, Metric, Totals, Type,
 };
 use tachometer_engine::{Engine, ManualClock, Registry};
+#[cfg(target_os = "linux")]
+use test_support::process::resident_bytes;
 use test_support::run_isolated;
 
 const NO_LABELS: &[&str] = &[];
@@ -37,6 +39,36 @@ fn handles_count_every_update_while_a_sparse_series_becomes_dense() {
         early.add(7);
         assert_eq!(series.bits(), 15_007);
         assert_eq!(Totals::of_all().number(series), 15_007.0);
+    });
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn rarely_updated_series_take_little_memory_in_threads() {
+    run_isolated(|| {
+        let counter = |_| Handle::from(Metric::new_series(Type::Counter, (), NO_LABELS));
+        let counters = Vec::from_iter((0..200_000).map(counter));
+        let update_all = || counters.iter().for_each(|counter| counter.add(1));
+        // Neither a first thread that is busy for a moment nor many threads that update the series
+        // in the same order make them all dense.
+        (0..48).for_each(|_| update_all());
+        drop(Totals::of_all());
+        let (before, barrier) = (resident_bytes(), std::sync::Barrier::new(49));
+        std::thread::scope(|scope| {
+            for _ in 0..48 {
+                scope.spawn(|| {
+                    update_all();
+                    barrier.wait();
+                    barrier.wait();
+                });
+            }
+            barrier.wait();
+            let per_thread = (resident_bytes() - before) / 48;
+            barrier.wait();
+            // All series would take 1.6 MB, and the first 65,536 take 0.5 MB.
+            assert!(per_thread < 800_000, "{per_thread} bytes");
+        });
+        assert_eq!(counters[199_999].bits(), 96);
     });
 }
 
