@@ -3,9 +3,10 @@
 use crate::conditions::Conditions;
 use crate::log::{Directory, LogSettings, LogThread, Queue, load_read_only};
 use crate::metrics::SelfMetrics;
-use crate::owner::{Backlog, StartState, StoreOwner};
+use crate::owner::{Backlog, StoreOwner};
+use crate::store::Store;
+use crate::store::feed::{StartState, StartTime};
 use crate::store::timeline::millis;
-use crate::store::{StartTime, Store};
 use crate::{History, SharedStore, panic_hook};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
@@ -147,7 +148,7 @@ impl HistoryBuilder {
             let now = handle.now();
             let start = StartState { now, latest, is_first_engine, start_time, is_same_registry };
             let mut store = shared.owner.lock();
-            store.attach_to_engine(&start);
+            store.store_mut().attach_to_engine(&start);
             let engine = handle.clone();
             // The directory is loaded into a separate store. The backlog keeps the snapshots that
             // arrive in the meantime, so that they can be added to that store too.

@@ -85,18 +85,18 @@ pub(crate) struct Status {
 
 impl Status {
     pub(crate) fn of(store: &Store) -> Status {
-        let coarsest = &store.tiers[store.tiers.len() - 1];
+        let coarsest = &store.tiers()[store.tiers().len() - 1];
         let two_blocks_ms = coarsest.step_ms.saturating_mul(2 * HISTORY_BLOCK_ROWS as i64);
-        let tiers = store.tiers.iter().map(|tier| (tier.step_ms, tier.span_ms));
+        let tiers = store.tiers().iter().map(|tier| (tier.step_ms, tier.span_ms));
         let default_tiers = DEFAULT_HISTORY_TIERS.map(|(step, span)| (millis(step), millis(span)));
         Status {
             has_default_tiers: tiers.eq(default_tiers),
             retention_ms: store.retained_times().map_or(0, |(oldest, newest)| newest - oldest),
             refused: store.refused_count(),
-            refuses_rule_inputs: store.admission.refuses_rule_inputs,
-            truncations: store.stats.truncations,
-            max_bytes: store.max_bytes,
-            now_ms: store.timeline.last().unwrap_or_default(),
+            refuses_rule_inputs: store.refuses_rule_inputs(),
+            truncations: store.stats().truncations,
+            max_bytes: store.max_bytes(),
+            now_ms: store.timeline().last().unwrap_or_default(),
             report_period_ms: two_blocks_ms.min(coarsest.span_ms),
         }
     }
@@ -204,6 +204,7 @@ fn set_condition(condition: &Condition, is_active: bool, describe: impl FnOnce()
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::store::loading::Loader;
     use std::time::Duration;
     use tachometer_engine::runtime::EngineExt as _;
     use tachometer_engine::{Engine, ManualClock, Registry};
@@ -222,10 +223,10 @@ mod tests {
             let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
             let conditions = Conditions::new(&engine.handle(), DEFAULT_HISTORY_DISK_BYTES);
             let mut store = Store::new(tiers, max_bytes);
-            store.tiers[0].push(0);
-            store.tiers[0].push(retention_ms);
-            store.stats.truncations = 1;
-            conditions.report(Status::of(&store), None);
+            for time in [0, retention_ms] {
+                Loader::new(&mut store).begin_row(0, time, None);
+            }
+            conditions.report(Status { truncations: 1, ..Status::of(&store) }, None);
             assert_eq!(engine.handle().degradations().is_empty(), is_healthy);
             assert_eq!(conditions.last_report.lock().has_logged_limit, is_healthy);
         }

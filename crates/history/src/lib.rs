@@ -24,7 +24,7 @@
 //!               │   head    the growing column of one series in the open block
 //!               │     ▼
 //!               │   chunk   the immutable, compressed column of a closed block
-//!               └─▶ log     writes the row to disk
+//!               └─▶ sink    passes the row to the log, which writes it to disk
 //! ```
 //!
 //! A series that has not changed has neither a head nor chunks. It stores only its value and the
@@ -66,7 +66,8 @@ pub use window::{Window, WindowSeries};
 use conditions::{Conditions, Status};
 use log::LogThread;
 use metrics::SelfMetrics;
-use owner::StoreOwner;
+use owner::{OwnedStore, StoreOwner};
+use reading::{Rows, SeriesData};
 use std::sync::{Arc, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 use store::Store;
@@ -113,8 +114,8 @@ impl Subscriber for SharedStore {
         // unchanged. Only that snapshot's slowest operations are kept, for the next row.
         if !self.throttle.time_until_next_run().is_zero() {
             let mut store = self.owner.lock();
-            if store.layout.id == snapshot.columns().layout.id {
-                return store.add_slowest(snapshot.slowest());
+            if store.layout_id() == snapshot.columns().layout.id {
+                return store.store_mut().add_slowest(snapshot.slowest());
             }
         }
 
@@ -126,14 +127,14 @@ impl Subscriber for SharedStore {
         let start = Instant::now();
         let _cpu_guard = self.throttle.begin();
         let (mut store, dropped_snapshots) = self.owner.lock_for_append();
-        store.max_bytes = self.claim.limit();
-        let stats_before = store.stats;
+        store.store_mut().set_max_bytes(self.claim.limit());
+        let stats_before = store.stats();
         store.append(snapshot);
 
         let log_stats = self.log.get().map(|log| {
             // The row reaches the disk either through the open log or, during loading, through the
             // backlog. If the store has neither, count the row as dropped.
-            let is_unwritten = store.log.is_none() && store.backlog.is_none();
+            let is_unwritten = !store.has_sink() && store.backlog.is_none();
             log.queue.count_dropped(dropped_snapshots, is_unwritten.into());
             log.queue.stats()
         });
@@ -203,7 +204,7 @@ impl History {
         labels: &[(&str, &str)],
         span: Duration,
     ) -> Result<Window, Error> {
-        let now = self.shared.owner.lock().timeline.now().unwrap_or_default();
+        let now = self.shared.owner.lock().timeline().now().unwrap_or_default();
         self.read(name, labels, now.saturating_sub(millis(span)), now)
     }
 
@@ -234,7 +235,7 @@ impl History {
 
     /// Locks the store, after waiting for the persisted history to load. A query that is set to
     /// skip waiting gets the store at once, with only the snapshots taken since startup.
-    fn store(&self) -> MutexGuard<'_, Store> {
+    fn store(&self) -> MutexGuard<'_, OwnedStore> {
         #[cfg(feature = "promql")]
         if self.loaded(Duration::ZERO).is_err() && tachometer_query::current::skips_waiting() {
             return self.shared.owner.lock();
@@ -264,10 +265,10 @@ impl History {
         to: i64,
     ) -> Result<Window, Error> {
         let store = self.store();
-        let rows = store.rows(after, to);
-        let same_name = || store.series_named(|other| other == name);
+        let rows = Rows::of_all_tiers(&store, after, to);
+        let same_name = || store.series().named(|other| other == name);
         let has_wanted_labels = |series: &&Series| has_labels(&series.key.labels, labels);
-        let read = |series| Some((series, store.read(series, &rows)?));
+        let read = |series| Some((series, SeriesData::read(&store, series, &rows)?));
         let found: Vec<_> = same_name().filter(has_wanted_labels).filter_map(read).collect();
 
         // An upgrade may have changed the metric's definition. Use the most recent one.
@@ -298,11 +299,11 @@ impl History {
     /// the Unix epoch. Returns `None` before the first snapshot.
     pub fn kept(&self) -> Option<(Duration, Duration)> {
         let store = self.store();
-        let engine_time = |time| duration_from_millis(store.timeline.to_engine_time(time));
+        let engine_time = |time| duration_from_millis(store.timeline().to_engine_time(time));
         let (from, to) = store.retained_times()?;
         // If some series have lost their oldest rows, report only the time range in which no series
         // has lost any.
-        Some((engine_time(from.max(store.trimmed_before_ms.unwrap_or(from))), engine_time(to)))
+        Some((engine_time(from.max(store.trimmed_before_ms().unwrap_or(from))), engine_time(to)))
     }
 
     /// Waits until all snapshots taken so far are written and synced to disk, so that they survive
@@ -379,6 +380,6 @@ impl History {
 
     /// Returns the number of series, including those that have ended but are still retained.
     pub fn series(&self) -> usize {
-        self.store().by_key.len()
+        self.store().series().len()
     }
 }

@@ -97,11 +97,11 @@ impl SelfMetrics {
     pub(super) fn record_append(&self, store: &Store, before: StoreStats, elapsed: Duration) {
         let Some(metrics) = &self.in_memory else { return };
         metrics.bytes.set(store.bytes() as f64);
-        metrics.series.set(store.by_key.len() as f64);
+        metrics.series.set(store.series().len() as f64);
         metrics.chunks.set(store.chunks() as f64);
-        metrics.clock_steps.add(store.stats.clock_steps - before.clock_steps);
+        metrics.clock_steps.add(store.stats().clock_steps - before.clock_steps);
         metrics.append.record_duration(elapsed);
-        self.record_stats(store.stats, before);
+        self.record_stats(store.stats(), before);
     }
 
     /// Adds the increase of the store's counts to the counters.

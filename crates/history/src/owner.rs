@@ -4,14 +4,17 @@
 //! and also kept in a backlog. When loading finishes, the backlog is appended to the loaded store,
 //! which then replaces the temporary one. Readers wait for this replacement.
 
-use crate::column::Origin;
-use crate::log::{LoadReport, Log};
-use crate::store::{StartTime, Store};
+use crate::log::LoadReport;
+#[cfg(feature = "promql")]
+use crate::promql::recorded::{Record, Recorder};
+use crate::store::Store;
+use crate::store::feed::StartState;
+use std::ops::Deref;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use tachometer_engine::Snapshot;
 use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_engine::{Moment, Snapshot};
 use tachometer_support::limits::{HISTORY_PATIENCE, MAX_HISTORY_QUEUE_ROWS, MAX_HISTORY_TIERS};
 use tachometer_support::sync::{Condvar, Mutex, MutexGuard};
 
@@ -28,7 +31,7 @@ const MAX_MANUAL_BACKLOG: usize = MAX_HISTORY_QUEUE_ROWS / (4 * MAX_HISTORY_TIER
 
 #[derive(Debug, Default)]
 pub(crate) struct StoreOwner {
-    store: Mutex<Store>,
+    store: Mutex<OwnedStore>,
     /// Lock order: `store` first, then `series_cache`.
     #[cfg(feature = "promql")]
     series_cache: Mutex<crate::promql::series_cache::SeriesCache>,
@@ -37,20 +40,49 @@ pub(crate) struct StoreOwner {
     pub(crate) load_report: OnceLock<LoadReport>,
 }
 
-/// The state of the engine at the time the history attaches to it.
-#[derive(Clone, Debug)]
-pub(crate) struct StartState {
-    pub(crate) now: Moment,
-    /// The latest snapshot, which becomes the first row.
-    pub(crate) latest: Option<Arc<Snapshot>>,
-    /// Whether this is the first engine to take snapshots of the registry. Meaningful only if
-    /// `latest` is `None`.
-    pub(crate) is_first_engine: bool,
-    /// The time at which the series started from zero, if `is_first_engine` is set.
-    pub(crate) start_time: StartTime,
-    /// Whether the last rows on disk were written for this engine's registry, and therefore by this
-    /// process.
-    pub(crate) is_same_registry: bool,
+/// A store, with the state of its writers.
+#[derive(Debug, Default)]
+pub(crate) struct OwnedStore {
+    store: Store,
+    /// The snapshots and rule results that arrive while the history is loading from disk.
+    pub(crate) backlog: Option<Backlog>,
+    #[cfg(feature = "promql")]
+    recorder: Recorder,
+}
+
+impl Deref for OwnedStore {
+    type Target = Store;
+
+    fn deref(&self) -> &Store {
+        &self.store
+    }
+}
+
+impl OwnedStore {
+    fn new(store: Store) -> OwnedStore {
+        OwnedStore { store, ..OwnedStore::default() }
+    }
+
+    /// Returns the store for changes other than snapshots and the output of rules.
+    pub(crate) fn store_mut(&mut self) -> &mut Store {
+        &mut self.store
+    }
+
+    pub(crate) fn append(&mut self, snapshot: &Snapshot) {
+        #[cfg(feature = "promql")]
+        self.recorder.end_stale(&mut self.store, snapshot.moment());
+        self.store.append(snapshot);
+    }
+
+    /// Stores the output of recording rules. While the history is loading from disk, also keeps it
+    /// for the loaded store.
+    #[cfg(feature = "promql")]
+    pub(crate) fn record(&mut self, samples: &[Record]) {
+        self.recorder.record_all(&mut self.store, samples);
+        if let Some(backlog) = &mut self.backlog {
+            backlog.items.push(BacklogItem::Recorded(samples.to_vec()));
+        }
+    }
 }
 
 /// The backlog that accumulates while the persisted history loads.
@@ -67,7 +99,7 @@ pub(crate) enum BacklogItem {
     Snapshot(Arc<Snapshot>),
     /// The output of recording rules for the preceding snapshot.
     #[cfg(feature = "promql")]
-    Recorded(Vec<crate::promql::recorded::Record>),
+    Recorded(Vec<Record>),
 }
 
 impl Backlog {
@@ -78,11 +110,11 @@ impl Backlog {
 
 impl StoreOwner {
     pub(crate) fn new(store: Store) -> StoreOwner {
-        StoreOwner { store: Mutex::new(store), ..StoreOwner::default() }
+        StoreOwner { store: Mutex::new(OwnedStore::new(store)), ..StoreOwner::default() }
     }
 
     /// Locks the store without waiting for loading to finish.
-    pub(crate) fn lock(&self) -> MutexGuard<'_, Store> {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, OwnedStore> {
         self.store.lock()
     }
 
@@ -92,16 +124,16 @@ impl StoreOwner {
     }
 
     /// Locks the store once loading has finished, or after `timeout` if that is sooner.
-    pub(crate) fn lock_loaded(&self, timeout: Duration) -> MutexGuard<'_, Store> {
-        let is_loading = |store: &mut Store| store.backlog.is_some();
+    pub(crate) fn lock_loaded(&self, timeout: Duration) -> MutexGuard<'_, OwnedStore> {
+        let is_loading = |store: &mut OwnedStore| store.backlog.is_some();
         self.loading_done.wait_timeout_while(self.lock(), timeout, is_loading)
     }
 
     /// Locks the store to append a newly published snapshot, and adds that snapshot to the backlog
     /// if loading is in progress. Also returns the number of snapshots dropped from a full backlog.
-    pub(crate) fn lock_for_append(&self) -> (MutexGuard<'_, Store>, u64) {
+    pub(crate) fn lock_for_append(&self) -> (MutexGuard<'_, OwnedStore>, u64) {
         let mut store = self.lock();
-        let capacity_bytes = store.max_bytes / BACKLOG_DIVISOR;
+        let capacity_bytes = store.max_bytes() / BACKLOG_DIVISOR;
         let is_full = |backlog: &Backlog| {
             let latest = backlog.engine.latest();
             // An estimate: a word for each scalar, and 1 KiB for each histogram.
@@ -145,13 +177,13 @@ impl StoreOwner {
         let _ = self.load_report.set(load_report);
         let start = self.lock().backlog.as_ref().map(|backlog| backlog.start.clone());
         let Some(start) = start else {
-            self.lock().log = loaded.log.take().map(Log::for_another_store);
+            self.lock().store.take_sink_from(&mut loaded);
             return;
         };
-        #[cfg(feature = "promql")]
-        (loaded.admission.rule_inputs = self.lock().admission.rule_inputs.for_another_store());
+        loaded.priorities_mut().copy_from(self.lock().priorities());
         loaded.attach_to_engine(&start);
         loaded.enforce_memory_limit();
+        let mut loaded = OwnedStore::new(loaded);
 
         loop {
             let mut store = self.lock();
@@ -165,7 +197,7 @@ impl StoreOwner {
                 match item {
                     BacklogItem::Snapshot(snapshot) => loaded.append(&snapshot),
                     #[cfg(feature = "promql")]
-                    BacklogItem::Recorded(samples) => loaded.record_all(&samples),
+                    BacklogItem::Recorded(samples) => loaded.record(&samples),
                 }
             }
 
@@ -173,8 +205,8 @@ impl StoreOwner {
             #[cfg(feature = "promql")]
             {
                 *self.series_cache() = Default::default();
-                loaded.admission.rule_inputs = store.admission.rule_inputs.for_another_store();
             }
+            loaded.store.priorities_mut().copy_from(store.priorities());
             let temporary_store = std::mem::replace(&mut *store, loaded);
             drop(store);
             self.loading_done.notify_all();
@@ -188,43 +220,5 @@ impl StoreOwner {
         let is_empty =
             |backlog: &Backlog| backlog.items.is_empty() && backlog.start.latest.is_none();
         self.lock().backlog.as_ref().is_none_or(is_empty)
-    }
-}
-
-impl Store {
-    /// Attaches the store to an engine, whose snapshots are appended next.
-    pub(crate) fn attach_to_engine(&mut self, start: &StartState) {
-        let StartState { now, latest, is_first_engine, start_time, is_same_registry } = start;
-        if let Some(last) = self.last_replayed_ms {
-            self.timeline.resume(*now, last);
-            for pair in self.tiers.windows(2) {
-                // A coarser tier (`pair[1]`) has no row for its last step yet. Each tier was loaded
-                // on its own, so a gap between that tier's newest row and the next row of the finer
-                // tier is not recorded yet.
-                if let Some(from) = pair[1].newest_time()
-                    && let Some(to) = pair[0].first_time_from(from + 1)
-                {
-                    self.timeline.record_gap(from, to);
-                }
-            }
-        }
-
-        let follows_other_process = self.last_replayed_ms.is_some() && !is_same_registry;
-        // If another process wrote the loaded rows, its series have ended, so a loaded series that
-        // reappears starts from zero.
-        self.resumed_origin = if *is_same_registry { Origin::Unknown } else { Origin::New };
-
-        // The first snapshot that is appended includes updates made at unknown times, unless it is
-        // the registry's very first snapshot. Such updates count as an increase from zero only if
-        // they are known to be later than all loaded rows, because another process wrote the rows.
-        let is_first_snapshot = *is_first_engine && latest.is_none();
-        self.new_series_origin =
-            if is_first_snapshot || follows_other_process { Origin::New } else { Origin::Unknown };
-        if is_first_snapshot && self.last_replayed_ms.is_none() {
-            self.start_time = Some(*start_time);
-        }
-        if let Some(latest) = latest {
-            self.append(latest);
-        }
     }
 }

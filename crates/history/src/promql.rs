@@ -17,7 +17,7 @@ mod narrow;
 mod query_series;
 pub(crate) mod recorded;
 pub(crate) mod rule_inputs;
-pub(crate) mod scrapes;
+mod scrapes;
 mod selection;
 pub(crate) mod series_cache;
 mod sliding;
@@ -26,6 +26,8 @@ mod window_reader;
 mod zeros;
 
 use crate::History;
+use crate::owner::OwnedStore;
+use crate::reading::{Rows, SeriesData};
 use crate::store::Store;
 use crate::store::series::Series as StoredSeries;
 use crate::store::timeline::duration_from_millis;
@@ -33,6 +35,7 @@ use classic::ClassicSelector;
 use entries::SelectedEntry;
 use merged::MergedSeries;
 use query_series::QuerySeries;
+use scrapes::may_be_scraped;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, MutexGuard};
 use tachometer_engine::{Kind, SlowOperation};
@@ -41,6 +44,7 @@ use tachometer_query::current::charge;
 use tachometer_query::{
     Ends, InstantSample, Labels, Matcher, Metadata, QueryError, Sample, Series, Source, VisitBatch,
 };
+use window_reader::{current_time, for_each_ends, for_each_latest};
 
 impl Source for History {
     fn select(
@@ -83,7 +87,7 @@ impl Source for History {
         let (entries, labels) = SelectedEntry::all(self.select_stored(&store, matchers)?);
         let mut found = Vec::with_capacity(entries.len());
         let push = |index: u32, ends: &Ends| found.push((labels[index as usize].clone(), *ends));
-        if store.for_each_ends(&entries, from_ms, to_ms, push).is_none() {
+        if for_each_ends(&store, &entries, from_ms, to_ms, push).is_none() {
             return Ok(None);
         }
         Ok(self.classic_selector(&store, matchers, found.is_empty())?.is_none().then_some(found))
@@ -119,11 +123,11 @@ impl Source for History {
             return Ok(values.into_iter().map(str::to_owned).collect());
         }
         let store = self.store();
-        let rows = store.single_tier_rows(from_ms, to_ms);
+        let rows = Rows::of_one_tier(&store, from_ms, to_ms);
         let mut names = BTreeSet::new();
         for series in store.iter() {
             let name = series.key.definition.name.as_str();
-            if !names.contains(name) && store.read(series, &rows).is_some() {
+            if !names.contains(name) && SeriesData::read(&store, series, &rows).is_some() {
                 names.insert(name);
             }
         }
@@ -198,7 +202,7 @@ fn latest_samples(
 ) -> Option<Vec<InstantSample>> {
     let (entries, labels) = SelectedEntry::all(stored);
     let mut samples = Vec::with_capacity(entries.len());
-    store.for_each_latest(&entries, from_ms, to_ms, |index, time_ms, value| {
+    for_each_latest(store, &entries, from_ms, to_ms, |index, time_ms, value| {
         let labels = labels[index as usize].clone();
         samples.push(InstantSample { labels, time_ms, value: Sample::Float(value) });
     })?;
@@ -215,11 +219,11 @@ impl History {
         to_ms: i64,
         mut each: impl FnMut(&StoredSeries, QuerySeries) -> Result<(), QueryError>,
     ) -> Result<(), QueryError> {
-        let rows = store.single_tier_rows(from_ms, to_ms);
+        let rows = Rows::of_one_tier(store, from_ms, to_ms);
         let windows = self.shared.owner.series_cache().windows(store);
         let mut scrape_reader: Option<scrapes::Reader<'_>> = None;
         for (series, labels) in stored {
-            if store.may_be_scraped(series) {
+            if may_be_scraped(store, series) {
                 let reader = match &mut scrape_reader {
                     Some(reader) => reader,
                     None => {
@@ -236,7 +240,7 @@ impl History {
                     continue;
                 }
             }
-            if let Some(data) = store.read(series, &rows) {
+            if let Some(data) = SeriesData::read(store, series, &rows) {
                 charge(data.heap_bytes())?;
                 each(series, QuerySeries::new(series, labels, data, None, &windows))?;
             }
@@ -278,9 +282,9 @@ impl History {
     /// Locks the store to read the last values in `from_ms..=to_ms`. If that range contains the
     /// latest snapshot, no older rows are needed, so this does not wait for the history to load
     /// from disk.
-    fn store_for_latest(&self, from_ms: i64, to_ms: i64) -> MutexGuard<'_, Store> {
+    fn store_for_latest(&self, from_ms: i64, to_ms: i64) -> MutexGuard<'_, OwnedStore> {
         let store = self.shared.owner.lock();
-        if store.current_time(from_ms, to_ms).is_some() {
+        if current_time(&store, from_ms, to_ms).is_some() {
             return store;
         }
         drop(store);

@@ -46,31 +46,31 @@ pub(crate) struct SeriesData {
     has_resumed: bool,
 }
 
-impl Store {
+impl Rows {
     /// Returns the rows later than `after`, up to and including `to`. Both are engine times in
     /// milliseconds, which can differ from the stored times; see
     /// [`timeline`](crate::store::timeline).
-    pub(crate) fn rows(&self, after: i64, to: i64) -> Rows {
+    pub(crate) fn of_all_tiers(store: &Store, after: i64, to: i64) -> Rows {
         // Some series have lost their rows before `trimmed_before_ms`, so start no earlier.
-        let after = self.trimmed_before_ms.map_or(after, |trimmed_before_ms| {
-            after.max(self.timeline.to_engine_time(trimmed_before_ms))
+        let after = store.trimmed_before_ms().map_or(after, |trimmed_before_ms| {
+            after.max(store.timeline().to_engine_time(trimmed_before_ms))
         });
-        let slices =
-            self.slices(self.timeline.to_stored_time(after), self.timeline.to_stored_time(to));
-        self.rows_in_engine_time(slices, after)
+        let slices = store
+            .slices(store.timeline().to_stored_time(after), store.timeline().to_stored_time(to));
+        Rows::in_engine_time(store, slices, after)
     }
 
     /// Builds [`Rows`] from `slices`, converting stored times to the times that readers see.
-    fn rows_in_engine_time(&self, mut slices: Vec<BlockSlice>, after: i64) -> Rows {
-        if self.timeline.ahead_ms > 0 {
+    fn in_engine_time(store: &Store, mut slices: Vec<BlockSlice>, after: i64) -> Rows {
+        if store.timeline().ahead_ms > 0 {
             for slice in &mut slices {
                 slice.times =
-                    slice.times.iter().map(|&time| self.timeline.to_engine_time(time)).collect();
+                    slice.times.iter().map(|&time| store.timeline().to_engine_time(time)).collect();
             }
         }
         let first_block = slices.first().filter(|slice| slice.block == 0);
-        let zero_time = first_block.and_then(|slice| self.tiers[slice.tier].zero_time);
-        let start = zero_time.map(|time| self.timeline.to_engine_time(time));
+        let zero_time = first_block.and_then(|slice| store.tiers()[slice.tier].zero_time);
+        let start = zero_time.map(|time| store.timeline().to_engine_time(time));
         Rows { slices: slices.into(), after, start }
     }
 
@@ -78,30 +78,32 @@ impl Store {
     /// the start of the query. PromQL's extrapolation needs evenly spaced rows, so tiers must not
     /// be mixed.
     #[cfg(feature = "promql")]
-    pub(crate) fn single_tier_rows(&self, from_ms: i64, to_ms: i64) -> Rows {
+    pub(crate) fn of_one_tier(store: &Store, from_ms: i64, to_ms: i64) -> Rows {
         let engine_after = from_ms.saturating_sub(1);
-        let after = self.timeline.to_stored_time(engine_after);
-        let to = self.timeline.to_stored_time(to_ms);
+        let after = store.timeline().to_stored_time(engine_after);
+        let to = store.timeline().to_stored_time(to_ms);
 
-        let oldest = |tier: &usize| self.tiers[*tier].oldest_time();
-        let tiers = || 0..self.tiers.len();
+        let oldest = |tier: &usize| store.tiers()[*tier].oldest_time();
+        let tiers = || 0..store.tiers().len();
         // If only some of the query's steps are evaluated, choose the tier for the whole query.
-        let start = self.timeline.to_stored_time(engine_after.saturating_sub(skipped_ms()));
+        let start = store.timeline().to_stored_time(engine_after.saturating_sub(skipped_ms()));
         let covering_tier = tiers().find(|tier| oldest(tier).is_some_and(|oldest| oldest <= start));
         let oldest_tier = || tiers().min_by_key(|tier| oldest(tier).unwrap_or(i64::MAX));
         let mut slices = Vec::new();
         if let Some(tier) = covering_tier.or_else(oldest_tier) {
             // `true` includes the row before the window, as a baseline.
-            self.tiers[tier].slices(tier, after, to, true, &mut slices);
+            store.tiers()[tier].slices(tier, after, to, true, &mut slices);
         }
         slices.reverse();
-        self.rows_in_engine_time(slices, engine_after)
+        Rows::in_engine_time(store, slices, engine_after)
     }
+}
 
+impl SeriesData {
     /// Returns the columns of `series`, or `None` if it has no data in `rows`.
-    pub(crate) fn read(&self, series: &Series, rows: &Rows) -> Option<SeriesData> {
+    pub(crate) fn read(store: &Store, series: &Series, rows: &Rows) -> Option<SeriesData> {
         let column = |slice: &BlockSlice| {
-            self.tiers[slice.tier].column(series.id, series.value_type, slice.block)
+            store.tiers()[slice.tier].column(series.id, series.value_type, slice.block)
         };
         let columns: Box<[_]> = rows.slices.iter().map(column).collect();
         columns.iter().any(Option::is_some).then(|| SeriesData {
@@ -109,22 +111,20 @@ impl Store {
             serial: series.serial,
             rows: rows.clone(),
             columns,
-            latest: self.latest(series, rows),
+            latest: SeriesData::latest_of(store, series, rows),
             has_resumed: series.has_resumed,
         })
     }
 
     /// Returns a histogram's cumulative value in the last of `rows`, if that is the newest row of
     /// its tier.
-    fn latest(&self, series: &Series, rows: &Rows) -> Option<Arc<HistogramSnapshot>> {
+    fn latest_of(store: &Store, series: &Series, rows: &Rows) -> Option<Arc<HistogramSnapshot>> {
         let slice = rows.slices.last().filter(|slice| slice.end == slice.times.len())?;
-        let tier = &self.tiers[slice.tier];
-        let newest = tier.newest_time().map(|time| self.timeline.to_engine_time(time));
+        let tier = &store.tiers()[slice.tier];
+        let newest = tier.newest_time().map(|time| store.timeline().to_engine_time(time));
         if newest == slice.times.last().copied() { series.latest(tier) } else { None }
     }
-}
 
-impl SeriesData {
     /// Returns the memory use in bytes, counting shared data in full.
     pub(crate) fn heap_bytes(&self) -> usize {
         let columns: usize = self.columns.iter().flatten().map(Chunk::heap_bytes).sum();

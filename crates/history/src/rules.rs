@@ -1,10 +1,10 @@
 //! The interface that a rule manager uses, apart from queries.
 
 pub use crate::promql::recorded::Record;
-pub use crate::promql::rule_inputs::{PriorityGuard, RuleSelectors};
+pub use crate::promql::rule_inputs::RuleSelectors;
+pub use crate::store::priority::PriorityGuard;
 
 use crate::History;
-use crate::owner::BacklogItem;
 use std::sync::Arc;
 use tachometer_engine::Engine;
 use tachometer_engine::runtime::EngineExt as _;
@@ -19,19 +19,19 @@ pub fn stores_snapshots_of(history: &History, engine: &Engine) -> bool {
 ///
 /// Unlike [`History::kept`], it does not wait for the history to load.
 pub fn latest_snapshot_ms(history: &History) -> Option<i64> {
-    history.shared.owner.lock().timeline.now()
+    history.shared.owner.lock().timeline().now()
 }
 
 /// Returns how far back the history reaches once it is full, in milliseconds. This is the retention
 /// of its coarsest tier.
 pub fn retention_ms(history: &History) -> i64 {
-    history.shared.owner.lock().tiers.last().map_or(0, |tier| tier.span_ms)
+    history.shared.owner.lock().tiers().last().map_or(0, |tier| tier.span_ms)
 }
 
 /// Gives priority to the series that `selectors` match: if memory is short, the history admits them
 /// first and retains them longest. This applies from the next snapshot until the guard is dropped.
 pub fn prioritize(history: &History, selectors: RuleSelectors) -> PriorityGuard {
-    history.shared.owner.lock().admission.rule_inputs.add(selectors)
+    history.shared.owner.lock().store_mut().priorities_mut().add(selectors)
 }
 
 /// Stores the output of the recording rules that were evaluated for the latest snapshot.
@@ -42,11 +42,7 @@ pub fn record(history: &History, samples: &[Record]) {
         return;
     }
     let mut store = history.shared.owner.lock();
-    let stats_before = store.stats;
-    store.record_all(samples);
-    history.shared.metrics.record_stats(store.stats, stats_before);
-    // While the history is loading from disk, also keep the samples for the loaded store.
-    if let Some(backlog) = &mut store.backlog {
-        backlog.items.push(BacklogItem::Recorded(samples.to_vec()));
-    }
+    let stats_before = store.stats();
+    store.record(samples);
+    history.shared.metrics.record_stats(store.stats(), stats_before);
 }

@@ -1,47 +1,47 @@
 //! The in-memory store of all series. See the [data model](crate#data-model).
 //!
-//! Each snapshot is a row of the finest tier. A coarser tier stores the last snapshot of each step,
-//! once the first snapshot of the next step arrives. If a series is reset within a step (it expired
-//! and reappeared, or a counter decreased), the step gets an extra row before the reset, so that
-//! every tier has the series' final value.
+//! Values arrive in three ways: as the snapshots of an engine ([`feed`]), as single values between
+//! snapshots ([`recordings`]), and as earlier rows ([`loading`]).
+//!
+//! The store does not know who reads it, or where else its rows are written. Readers get shared
+//! references to its series and tiers. They can give series [`priority`], and follow the list of
+//! [`changes`]. Each new row is also passed to a [`sink`], if there is one.
 
-pub(crate) mod admission;
+mod admission;
+pub(crate) mod changes;
 pub(crate) mod columns;
 pub(crate) mod compaction;
 mod constant;
+pub(crate) mod feed;
 mod index;
 mod labels;
 mod layouts;
+pub(crate) mod loading;
 mod memory;
+pub(crate) mod priority;
+pub(crate) mod recordings;
 mod rows;
 pub(crate) mod series;
+pub(crate) mod sink;
 pub(crate) mod slowest;
 pub(crate) mod staged;
 pub(crate) mod storage;
+pub(crate) mod table;
 pub(crate) mod tier;
 pub(crate) mod timeline;
 pub(crate) mod view;
 
-use crate::column::Origin;
-use crate::limits::{MAX_DEFERRAL_SNAPSHOTS, MIN_DEFERRAL_SNAPSHOTS};
-use crate::log::Log;
-use crate::owner::Backlog;
-#[cfg(feature = "promql")]
-use crate::promql::recorded::RecordedSeries;
-use crate::store::admission::Admission;
-use crate::store::index::Index;
-use crate::store::labels::OwnedLabels;
-use crate::store::layouts::LayoutIds;
-use crate::store::memory::CompressionJob;
-use crate::store::series::Series;
-use crate::store::storage::ValueType;
-use crate::store::tier::{BlockSlice, Tier};
-use crate::store::timeline::{Timeline, millis};
-use std::collections::VecDeque;
-use std::sync::Arc;
-use std::time::Duration;
-use tachometer_engine::columns::{BucketDelta, BucketDeltas, Layout, SnapshotExt as _, prefetch};
-use tachometer_engine::{HistogramSnapshot, Snapshot};
+use admission::Admission;
+use feed::Feed;
+use memory::Memory;
+use priority::Priorities;
+use recordings::Recordings;
+use series::Series;
+use sink::RowSink;
+use table::SeriesTable;
+use tachometer_engine::columns::BucketDelta;
+use tier::{BlockSlice, Tier};
+use timeline::Timeline;
 
 /// The number of series whose memory is loaded together, so that their cache misses overlap.
 pub(crate) const PREFETCH_BATCH: usize = 16;
@@ -75,77 +75,22 @@ pub(crate) struct StoreStats {
     pub(crate) clock_steps: u64,
 }
 
-/// The time at which the series of the first snapshot were zero.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum StartTime {
-    /// At the engine's start, whose time is taken from the first snapshot.
-    EngineStart,
-    /// At this time, in milliseconds.
-    At(i64),
-}
-
 #[derive(Debug, Default)]
 pub(crate) struct Store {
-    pub(crate) tiers: Vec<Tier>,
-    /// The series, by ID.
-    pub(crate) series: Vec<Option<Series>>,
-    /// The IDs that can be reused.
-    pub(crate) free_ids: Vec<u32>,
-    pub(crate) by_key: Index,
-    /// The layout of the last snapshot: the engine's list of series. Its ID is 0 before the first
-    /// snapshot.
-    pub(crate) layout: Arc<Layout>,
-    /// The store's ID for each series of `layout`.
-    ids: LayoutIds,
-    /// The time of the last snapshot, since the Unix epoch.
-    last_unix: Duration,
-    pub(crate) admission: Admission,
-    /// The time at which the series of the first snapshot were zero, if it is known. Appending that
-    /// snapshot moves the time to [`Tier::zero_time`].
-    pub(crate) start_time: Option<StartTime>,
-    /// Set if the memory limit made some series lose their older rows in the finest tier. From this
-    /// time on, that tier is complete for every series.
-    pub(crate) trimmed_before_ms: Option<i64>,
-    /// The current value of each series, by ID. For a histogram, it is the address of
-    /// [`Series::histogram`].
-    pub(crate) values: Vec<u64>,
-    /// The [`Series::value_type`] of each series, by ID.
-    pub(crate) value_types: Vec<ValueType>,
-    /// Series that are absent from the last snapshot, and whose final value some tier has yet to
-    /// store.
-    pub(crate) ending: Vec<u32>,
-    /// Series that rules record. They are not part of any layout.
-    #[cfg(feature = "promql")]
-    pub(crate) recorded: RecordedSeries,
-    /// Whether the store has ever had a [`SCRAPE_TIME`](tachometer_engine::external::SCRAPE_TIME)
-    /// series, which holds a source's timestamps.
-    pub(crate) has_scrapes: bool,
-    pub(crate) timeline: Timeline,
-    /// Whether series that first appear in the next snapshot started from zero (`Origin::New`) or
-    /// have unknown earlier values. It is `Origin::New` for all snapshots but the first.
-    pub(crate) new_series_origin: Origin,
-    /// The origin of loaded series that reappear in the next snapshot: new if another process wrote
-    /// the log, and unknown otherwise.
-    pub(crate) resumed_origin: Origin,
-    /// Whether the last snapshot includes updates from before the history started. Every tier needs
-    /// that snapshot as a baseline.
-    is_baseline: bool,
-    /// The time of the last row loaded from a log.
-    pub(crate) last_replayed_ms: Option<i64>,
-    /// The snapshots and rule results that arrive while the history is loading from disk.
-    pub(crate) backlog: Option<Backlog>,
-    /// The on-disk log to which rows are also written.
-    pub(crate) log: Option<Log>,
-    pub(crate) max_bytes: usize,
-    /// The labels of the series that are not in the engine's layout.
-    owned_labels: OwnedLabels,
-    /// The size in bytes of the definitions of series that are not in the engine's layout.
-    pub(crate) definition_bytes: usize,
-    /// Closed blocks whose columns are not all compressed yet.
-    pub(crate) compression_jobs: VecDeque<CompressionJob>,
-    pub(crate) stats: StoreStats,
+    /// The series and their current values.
+    series: SeriesTable,
+    /// Their rows, finest tier first.
+    tiers: Vec<Tier>,
+    timeline: Timeline,
+    feed: Feed,
+    recordings: Recordings,
+    priorities: Priorities,
+    admission: Admission,
+    memory: Memory,
+    sink: Option<Box<dyn RowSink>>,
+    stats: StoreStats,
     /// A scratch buffer, kept to reuse its allocation.
-    pub(crate) delta: BucketDelta,
+    delta: BucketDelta,
 }
 
 impl Store {
@@ -157,188 +102,54 @@ impl Store {
         let new_tier = |(index, &(step, span))| Tier::new(step, span, index > 0, is_dense(index));
         let timeline = Timeline::new(tiers.last().map_or(0, |tier| tier.0));
         let tiers = tiers.iter().enumerate().map(new_tier).collect();
-        Store { tiers, timeline, max_bytes, ..Store::default() }
+        Store { tiers, timeline, memory: Memory::new(max_bytes), ..Store::default() }
     }
 
-    pub(crate) fn append(&mut self, snapshot: &Snapshot) {
-        let columns = snapshot.columns();
-        let previous_ms = self.timeline.last();
-        let was_ahead = self.timeline.ahead_ms > 0;
-        let time = self.timeline.assign(snapshot.moment());
-        self.stats.clock_steps += u64::from(!was_ahead && self.timeline.ahead_ms > 0);
-        #[cfg(feature = "promql")]
-        self.end_stale_recorded(previous_ms, time);
-        if let Some(start_time) = self.start_time.take() {
-            let zero_time = match start_time {
-                StartTime::EngineStart => {
-                    columns.layout.series().next().map(|(_, series)| millis(series.created()))
-                }
-                StartTime::At(time) => Some(time),
-            };
-            for tier in &mut self.tiers {
-                tier.zero_time = zero_time;
-            }
-        }
-
-        let should_readmit = self.should_readmit();
-        let needs_diff = should_readmit || columns.layout.id != self.layout.id;
-        let diff = needs_diff.then(|| self.diff_layout(&columns.layout, should_readmit));
-        let ids = diff.as_ref().map_or(&self.ids, |diff| &diff.ids);
-        let mut changed = self.changed_scalars(ids, snapshot);
-        let is_reset = |&index: &u32| {
-            self.is_reset(ids.scalars[index as usize], columns.scalars[index as usize])
-        };
-        let has_restart = diff.as_ref().is_some_and(|diff| self.has_restart(diff));
-        let has_reset = has_restart || changed.iter().any(is_reset);
-
-        let origin = std::mem::replace(&mut self.new_series_origin, Origin::New);
-        let is_baseline = std::mem::replace(&mut self.is_baseline, origin == Origin::Unknown);
-        let mut skips_compression = false;
-        // The current values are still those of the previous snapshot. Add them to each coarser
-        // tier that needs them as a row, before they are replaced.
-        for tier in 1..self.tiers.len() {
-            let Some(previous_ms) = previous_ms else { break };
-            let step_ended =
-                self.tiers[tier].step_of(previous_ms) != self.tiers[tier].step_of(time);
-            if self.tiers[tier].last_snapshot < self.stats.snapshots
-                && (step_ended || has_reset || is_baseline)
-            {
-                self.stats.early_rows += u64::from(!step_ended && has_reset);
-                let has_deferred = self.push_row(tier, previous_ms, &BucketDeltas::default());
-                skips_compression |= !has_deferred && self.tiers[tier].should_defer_histograms();
-            }
-        }
-
-        self.stats.snapshots += 1;
-        if let Some(diff) = diff {
-            // Adopting the layout can assign an ID to an added series, or reset its value.
-            changed.extend(diff.added_scalars());
-            self.adopt_layout(&columns.layout, diff, origin);
-        }
-        self.resumed_origin = Origin::New;
-        self.last_unix = snapshot.unix_time();
-
-        self.set_current_values(snapshot, &changed);
-        self.add_slowest(snapshot.slowest());
-        self.push_row(0, time, &columns.bucket_deltas);
-        self.release_ended();
-
-        // A coarser tier defers writing the histograms of its last row to their columns. That work
-        // is spread over several snapshots, so do this snapshot's share.
-        for tier in 1..self.tiers.len() {
-            let spread_over = self.tiers[tier].snapshots_per_row.saturating_sub(1) as usize;
-            let spread_over = spread_over.clamp(MIN_DEFERRAL_SNAPSHOTS, MAX_DEFERRAL_SNAPSHOTS);
-            self.flush_deferred(tier, self.ids.histograms.len().div_ceil(spread_over));
-        }
-
-        // If a coarser tier could not defer its histograms, this snapshot has already done a lot of
-        // work. Skip compression to compensate.
-        if !skips_compression {
-            self.compress();
-        }
-        self.evict_excess_ended();
-        self.expire(time);
-        self.enforce_memory_limit();
-        self.compact_if_sparse();
-        self.timeline.forget_gaps_before(self.retained_times().map_or(time, |(oldest, _)| oldest));
+    pub(crate) fn series(&self) -> &SeriesTable {
+        &self.series
     }
 
-    /// Returns the indices in `snapshot` of the scalars that differ from their current values in
-    /// the store. Refused series are left out.
-    fn changed_scalars(&self, ids: &LayoutIds, snapshot: &Snapshot) -> Vec<u32> {
-        let mut changed = Vec::new();
-        for (index, (&id, now)) in (0..).zip(ids.scalars.iter().zip(&snapshot.columns().scalars)) {
-            if self.values.get(id as usize).is_some_and(|last| last != now) {
-                changed.push(index);
-            }
-        }
-        changed
+    /// The tiers, finest first.
+    pub(crate) fn tiers(&self) -> &[Tier] {
+        &self.tiers
     }
 
-    /// Whether the series is a counter and `value` is below its current value.
-    fn is_reset(&self, id: u32, value: u64) -> bool {
-        let last = self.values[id as usize];
-        match self.value_types[id as usize] {
-            ValueType::Counter => value < last,
-            // `last` is zero if the series has no value yet.
-            ValueType::FloatCounter => last != 0 && f64::from_bits(value) < f64::from_bits(last),
-            _ => false,
-        }
+    pub(crate) fn timeline(&self) -> &Timeline {
+        &self.timeline
     }
 
-    /// Makes the values of a snapshot the current ones. `changed` must include the index of every
-    /// scalar that changed.
-    fn set_current_values(&mut self, snapshot: &Snapshot, changed: &[u32]) {
-        let columns = snapshot.columns();
-        for &index in changed {
-            let id = self.ids.scalars[index as usize];
-            let value = columns.scalars[index as usize];
-            if id == REFUSED {
-                continue;
-            }
-            if self.is_reset(id, value) {
-                self.restart(id, Origin::New);
-            }
-            self.set_value(id, value);
-        }
-        self.set_current_histograms(&columns.histograms);
+    pub(crate) fn priorities(&self) -> &Priorities {
+        &self.priorities
     }
 
-    /// Makes the histograms of a snapshot the current ones.
-    fn set_current_histograms(&mut self, histograms: &[Arc<HistogramSnapshot>]) {
-        // A histogram that has not changed is the same allocation, so compare addresses.
-        let address = |index: usize| Arc::as_ptr(&histograms[index]).addr() as u64;
-        let differs = |&(index, id): &(usize, u32)| {
-            self.values.get(id as usize).is_some_and(|last| *last != address(index))
-        };
-        let all = self.ids.histograms.iter().copied().take(histograms.len()).enumerate();
+    pub(crate) fn priorities_mut(&mut self) -> &mut Priorities {
+        &mut self.priorities
+    }
 
-        // A cache miss stalls the update of a reference count, so prefetch the counts in batches.
-        for batch in Vec::from_iter(all.filter(differs)).chunks(PREFETCH_BATCH) {
-            for &(index, id) in batch {
-                prefetch::reference_counts(&histograms[index]);
-                prefetch::value(&self.series[id as usize]);
-            }
-            for last in batch.iter().filter_map(|&(_, id)| self.get(id)?.histogram.as_ref()) {
-                prefetch::reference_counts(last);
-            }
-            for &(index, id) in batch {
-                if let Some(series) = &mut self.series[id as usize] {
-                    series.histogram = Some(histograms[index].clone());
-                    series.snapshot_index = index as u32;
-                    self.set_value(id, address(index));
-                }
-            }
+    pub(crate) fn stats(&self) -> StoreStats {
+        self.stats
+    }
+
+    pub(crate) fn has_sink(&self) -> bool {
+        self.sink.is_some()
+    }
+
+    /// Passes all rows from now on to `sink`.
+    pub(crate) fn set_sink(&mut self, sink: Box<dyn RowSink>) {
+        self.sink = Some(sink);
+    }
+
+    /// Takes over the sink of `other`, whose series have different IDs and values.
+    pub(crate) fn take_sink_from(&mut self, other: &mut Store) {
+        self.sink = other.sink.take();
+        if let Some(sink) = &mut self.sink {
+            sink.forget_all();
         }
     }
 
     /// The sequence number of the last snapshot that all tiers have stored.
-    pub(crate) fn last_common_snapshot(&self) -> u64 {
+    fn last_common_snapshot(&self) -> u64 {
         self.tiers.iter().map(|tier| tier.last_snapshot).min().unwrap_or_default()
-    }
-
-    /// Ends the series whose final value all tiers have stored.
-    pub(crate) fn release_ended(&mut self) {
-        let last_snapshot = self.last_common_snapshot();
-        let mut ending = std::mem::take(&mut self.ending);
-        ending.retain(|&id| {
-            let Some(series) = self.get(id).filter(|series| !series.is_live) else { return false };
-            if series.last_seen > last_snapshot {
-                return true;
-            }
-            if series.value_type == ValueType::Histogram {
-                self.values[id as usize] = 0;
-            }
-            for tier in 0..self.tiers.len() {
-                self.end_in_tier(tier, id);
-                self.tiers[tier].edit_columns(id, |columns, _| columns.last_histogram = None);
-            }
-            if let Some(series) = &mut self.series[id as usize] {
-                series.histogram = None;
-            }
-            false
-        });
-        self.ending = ending;
     }
 
     /// Returns the rows from `after` (exclusive) to `to` (inclusive) and the preceding row, in time
@@ -377,16 +188,13 @@ impl Store {
         Some((oldest, newest))
     }
 
+    #[inline]
     pub(crate) fn get(&self, id: u32) -> Option<&Series> {
-        self.series.get(id as usize)?.as_ref()
-    }
-
-    pub(crate) fn get_mut(&mut self, id: u32) -> Option<&mut Series> {
-        self.series.get_mut(id as usize)?.as_mut()
+        self.series.get(id)
     }
 
     /// Iterates over all series, including those that have ended.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Series> {
-        self.series.iter().flatten()
+        self.series.iter()
     }
 }

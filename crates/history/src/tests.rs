@@ -5,9 +5,8 @@
 use crate::History;
 use crate::log::{Directory, LogSettings, LogThread, Queue};
 use crate::owner::StoreOwner;
-use crate::reading::Rows;
+use crate::reading::{Rows, SeriesData};
 use crate::store::Store;
-use crate::store::admission::Eviction;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::{
@@ -77,30 +76,30 @@ fn fill_store(max_bytes: usize, snapshot_count: u64, gauge_count: usize) -> Stor
         previous_chunks = store.chunks();
     }
     // If chunks disappeared, the store must have counted the cause: their age or the memory limit.
-    assert!(chunk_drops == 0 || store.stats.expired_chunks + store.stats.truncations > 0);
+    assert!(chunk_drops == 0 || store.stats().expired_chunks + store.stats().truncations > 0);
     store
 }
 
 #[test]
 fn byte_accounting_matches_a_recount() {
     let aging = fill_store(64 << 20, 6_700, 0);
-    assert!(aging.stats.expired_chunks > 0);
-    assert_eq!((aging.stats.truncations, aging.stats.refused), (0, 0));
-    assert_eq!(aging.compression_jobs.len(), 0, "all columns are compressed");
+    assert!(aging.stats().expired_chunks > 0);
+    assert_eq!((aging.stats().truncations, aging.stats().refused), (0, 0));
+    assert_eq!(aging.compression_states().len(), 0, "all columns are compressed");
     let full = fill_store(40 << 10, 3_000, 0);
-    assert!(full.stats.truncations > 0);
-    assert_eq!(full.stats.refused, 0);
+    assert!(full.stats().truncations > 0);
+    assert_eq!(full.stats().refused, 0);
 }
 
 #[test]
 fn byte_accounting_matches_a_recount_while_rows_are_staged() {
     // At 88 KiB, the store is full before a block closes, so it has to drop open blocks. At
     // 104 KiB, it may have closed blocks to drop.
-    let truncations = [88, 104].map(|kib| fill_store(kib << 10, 1_500, 40).stats.truncations);
+    let truncations = [88, 104].map(|kib| fill_store(kib << 10, 1_500, 40).stats().truncations);
     assert!(truncations[0] > 0);
     let store = fill_store(64 << 20, 1_500, 40);
-    assert!(store.tiers.iter().any(|tier| tier.staged.slot_count() > 0), "some rows are staged");
-    assert!(store.stats.expired_chunks > 0);
+    assert!(store.tiers().iter().any(|tier| tier.staged.slot_count() > 0), "some rows are staged");
+    assert!(store.stats().expired_chunks > 0);
 }
 
 #[test]
@@ -117,9 +116,8 @@ fn evicting_an_ended_series_counts_each_of_its_chunks_as_dropped() {
     for _ in 0..3 {
         fixture.append(&mut store);
     }
-    // A target of 0 bytes evicts every series that has ended.
-    store.evict(0, Eviction::Ended);
-    assert_eq!((store.stats.evicted_chunks, store.stats.truncations), (4, 0));
+    store.evict_all_ended();
+    assert_eq!((store.stats().evicted_chunks, store.stats().truncations), (4, 0));
 }
 
 #[test]
@@ -149,14 +147,14 @@ fn staged_scalars_are_read_like_flushed_ones() {
             late.at(["a"]).inc();
         }
         fixture.append(&mut store);
-        snapshots.push((store.timeline.last().unwrap(), numbers));
-        let tier = &store.tiers[0];
+        snapshots.push((store.timeline().last().unwrap(), numbers));
+        let tier = &store.tiers()[0];
         let all_columns = || store.iter().filter_map(|series| tier.storage.columns(series.id));
         let is_behind = store.iter().any(|series| {
             tier.storage.columns(series.id).is_some() && tier.storage.end(series.id) < tier.rows
         });
-        staged_snapshots += u64::from(is_behind && store.tiers[0].staged.slot_count() > 0);
-        let open = store.tiers[0].open_block();
+        staged_snapshots += u64::from(is_behind && store.tiers()[0].staged.slot_count() > 0);
+        let open = store.tiers()[0].open_block();
         let mut heads = all_columns().map(|columns| &columns.head);
         unclosed_snapshots += u64::from(heads.any(|head| !head.is_empty() && head.block < open));
         // Reading is slow, so check only every 23rd step, and the steps around the end of each
@@ -166,12 +164,12 @@ fn staged_scalars_are_read_like_flushed_ones() {
         }
         // The finest tier retains at least 300 rows.
         let recent = &snapshots[snapshots.len().saturating_sub(300)..];
-        let rows = store.rows(recent[0].0 - 1, i64::MAX);
+        let rows = Rows::of_all_tiers(&store, recent[0].0 - 1, i64::MAX);
         for series in store.iter() {
             let Some(index) = series.key.label("at") else { continue };
             let index: usize = index.parse().unwrap();
             let mut found = Vec::new();
-            store.read(series, &rows).expect("the series is stored").for_each_scalar(
+            SeriesData::read(&store, series, &rows).expect("the series is stored").for_each_scalar(
                 |time, value| {
                     found.push((time, series.key.number(value.expect("in each row"))));
                 },
@@ -210,24 +208,26 @@ fn deferred_histograms_are_read_like_flushed_ones() {
         let snapshot = fixture.append(&mut store);
         let histogram_at =
             |index: usize| snapshot.histogram_with("size", &[("at", &index.to_string())]).ok();
-        snapshots
-            .push((store.timeline.last().unwrap(), (0..10).map(histogram_at).collect::<Vec<_>>()));
-        let has_deferred_histograms = store.tiers[1].staged.deferred_ids().next().is_some();
+        snapshots.push((
+            store.timeline().last().unwrap(),
+            (0..10).map(histogram_at).collect::<Vec<_>>(),
+        ));
+        let has_deferred_histograms = store.tiers()[1].staged.deferred_ids().next().is_some();
         staged_snapshots += u64::from(has_deferred_histograms);
         if !has_deferred_histograms && step % 29 != 0 {
             continue;
         }
         // Read all rows of the coarse tier, which is the only tier that defers histograms.
         let mut slices = Vec::new();
-        store.tiers[1].slices(1, 0, i64::MAX, true, &mut slices);
+        store.tiers()[1].slices(1, 0, i64::MAX, true, &mut slices);
         slices.reverse();
         let rows = Rows { slices: slices.into(), after: 0, start: None };
-        let Some(newest) = store.tiers[1].newest_time() else { continue };
+        let Some(newest) = store.tiers()[1].newest_time() else { continue };
         let (_, published) =
             snapshots.iter().find(|(time, _)| *time == newest).expect("the row matches a snapshot");
         for series in store.iter().filter(|series| series.key.is_histogram()) {
             let index: usize = series.key.label("at").unwrap().parse().unwrap();
-            let data = store.read(series, &rows).expect("the series is stored");
+            let data = SeriesData::read(&store, series, &rows).expect("the series is stored");
             let read = data.histogram_increase(0, i64::MAX).histogram(&series.key.definition);
             let published = published[index].as_ref().expect("the snapshot has the histogram");
             assert!(read.buckets().eq(published.buckets()), "series {index} in step {step}");
@@ -251,12 +251,13 @@ fn a_partly_compressed_column_is_readable_and_accounted_for() {
             }
         }
         fixture.append(&mut store);
-        let is_partial = store.compression_jobs.iter().any(|job| job.dense.is_some());
+        let is_partial = store.compression_states().contains(&true);
         partial_snapshots += u64::from(is_partial);
         if is_partial && partial_snapshots % 5 == 0 || step == 699 {
-            let rows = store.rows(0, i64::MAX);
+            let rows = Rows::of_all_tiers(&store, 0, i64::MAX);
             for series in store.iter().filter(|series| series.key.is_histogram()) {
-                let reading = store.read(series, &rows).expect("the series is stored");
+                let reading =
+                    SeriesData::read(&store, series, &rows).expect("the series is stored");
                 let all = reading.histogram_increase(0, i64::MAX);
                 // The history has all of the histogram's rows, and each row adds 60 values.
                 assert_eq!(all.histogram(&series.key.definition).count(), 60 * (step + 1));
@@ -264,7 +265,7 @@ fn a_partly_compressed_column_is_readable_and_accounted_for() {
         }
     }
     assert!(partial_snapshots > 8, "{partial_snapshots} snapshots left a partly compressed column");
-    assert_eq!(store.compression_jobs.len(), 0, "all columns are compressed");
+    assert_eq!(store.compression_states().len(), 0, "all columns are compressed");
 }
 
 #[test]
@@ -276,7 +277,7 @@ fn appending_a_row_writes_only_to_the_series_that_changed() {
     let mut store = Store::new(&[(1_000, 300_000), (15_000, 3_600_000)], 64 << 20);
     // Returns the `at` label of each series that has been written to after the store's first row.
     let visited = |store: &Store| {
-        let all = store.iter().filter(|series| store.tiers[0].storage.end(series.id) != 1);
+        let all = store.iter().filter(|series| store.tiers()[0].storage.end(series.id) != 1);
         let all = all.filter(|series| !series.key.definition.name.starts_with("tachometer_"));
         all.map(|series| series.key.label("at").unwrap().to_owned()).collect::<Vec<_>>()
     };
@@ -305,17 +306,19 @@ fn scalars_are_correct_after_the_block_of_their_staged_rows_is_dropped() {
         fixture.append(&mut store);
     }
     // Lower the limit right after the block has closed.
-    store.max_bytes = store.bytes() - 1;
+    store.set_max_bytes(store.bytes() - 1);
     store.enforce_memory_limit();
     assert_eq!(store.retained_times(), None);
-    store.max_bytes = 64 << 20;
+    store.set_max_bytes(64 << 20);
     for _ in 0..70 {
         fixture.append(&mut store);
     }
-    let rows = store.rows(0, i64::MAX);
+    let rows = Rows::of_all_tiers(&store, 0, i64::MAX);
     for series in store.iter().filter(|series| series.key.definition.name == "level") {
         let mut found = Vec::new();
-        store.read(series, &rows).unwrap().for_each_scalar(|_, value| found.push(value));
+        SeriesData::read(&store, series, &rows)
+            .unwrap()
+            .for_each_scalar(|_, value| found.push(value));
         // The gauges keep their last value in all 70 new rows.
         assert_eq!(found, [Some(239f64.to_bits()); 70]);
     }
@@ -333,7 +336,7 @@ fn a_directory_that_is_opened_late_does_not_continue_the_previous_process() {
         let owner = Arc::new(StoreOwner::new(Store::new(&[(1_000, 300_000)], 64 << 20)));
         let step = || {
             work.add(increment);
-            fixture.append(&mut owner.lock());
+            fixture.append(owner.lock().store_mut());
         };
         step();
         let directory = Directory::open(&path).unwrap();
@@ -341,7 +344,7 @@ fn a_directory_that_is_opened_late_does_not_continue_the_previous_process() {
         let settings =
             LogSettings { path: path.clone(), disk_bytes: 64 << 20, registry_id: start, queue };
         let _log = LogThread::start(owner.clone(), settings, directory).unwrap();
-        wait_until("the store has a log", || owner.lock().log.is_some());
+        wait_until("the store has a log", || owner.lock().has_sink());
         for _ in 0..3 {
             step();
         }
@@ -367,8 +370,8 @@ fn a_series_has_columns_only_while_a_tier_retains_a_change() {
             fixture.append(&mut store);
         }
         ["level", "size"].map(|name| {
-            let id = store.series_named(|other| other == name).next().unwrap().id;
-            store.tiers.iter().filter_map(|tier| tier.storage.columns(id)).count()
+            let id = store.series().named(|other| other == name).next().unwrap().id;
+            store.tiers().iter().filter_map(|tier| tier.storage.columns(id)).count()
         })
     };
     assert_eq!(run(1_200), [0, 0]);
@@ -408,7 +411,8 @@ fn loading_closes_a_block_filled_by_the_final_pending_changes() {
     drop(history);
     let opened = builder.max_bytes(8 << 20).open().unwrap();
     std::fs::remove_dir_all(&path).unwrap();
-    let coarse = &opened.store().tiers[1];
+    let store = opened.store();
+    let coarse = &store.tiers()[1];
     assert!(coarse.rows >= 60);
     assert_eq!(coarse.oldest_block_end(), coarse.newest_time());
 }

@@ -157,10 +157,10 @@ impl Directory {
         let replay = replay(store, &mut segments, &mut |_| !is_cancelled())?;
         report.rows = replay.rows;
         replay.resume(&mut log.encoders);
-        store.log = Some(log);
+        store.set_sink(Box::new(log));
 
         let mut tiers: Vec<_> =
-            store.tiers.iter().map(|tier| TierFiles::new(tier.step_ms, tier.span_ms)).collect();
+            store.tiers().iter().map(|tier| TierFiles::new(tier.step_ms, tier.span_ms)).collect();
         // Collects the segments that match no tier of `store`. Its own step and span are unused.
         let mut unmatched = TierFiles::new(0, 0);
         for segment in segments {
@@ -176,7 +176,7 @@ impl Directory {
             }
             let files = segment.tier(store).map_or(&mut unmatched, |tier| &mut tiers[tier]);
             // A segment without a readable row has no known age, so it never expires.
-            let last_time = store.timeline.without_gaps(segment.last_time.unwrap_or(i64::MAX));
+            let last_time = store.timeline().without_gaps(segment.last_time.unwrap_or(i64::MAX));
             let (path, span_ms) = (segment.path, segment.header.span_ms);
             files.segments.push_back(Segment::new(path, bytes, last_time, span_ms));
         }

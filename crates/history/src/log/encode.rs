@@ -29,10 +29,10 @@ use crate::column::Origin;
 use crate::float_histogram;
 use crate::store::compaction::Renumbering;
 use crate::store::series::Key;
+use crate::store::sink::Value;
 use std::collections::HashMap;
 use std::sync::Arc;
-use tachometer_engine::columns::BucketDelta;
-use tachometer_engine::{Definition, HistogramSnapshot, Kind, SlowOperation, Unit};
+use tachometer_engine::{Definition, Kind, SlowOperation, Unit};
 
 /// The flags of an added series.
 pub(super) mod flags {
@@ -68,17 +68,6 @@ pub(super) const UNITS: [Unit; 6] =
 /// The code of `value` in the file, which is its index in `all`.
 fn code<T: PartialEq>(all: &[T], value: &T) -> u8 {
     all.iter().position(|other| other == value).unwrap_or(all.len()) as u8
-}
-
-/// The value of a series in a row.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Value<'a> {
-    Scalar {
-        bits: u64,
-        is_float: bool,
-    },
-    /// A histogram, and its increase since the previous row.
-    Histogram(&'a HistogramSnapshot, &'a BucketDelta),
 }
 
 /// The state of a series in a tier's log.
@@ -137,7 +126,7 @@ impl SeriesList {
 
 /// Encodes the log of one tier.
 #[derive(Debug, Default)]
-pub(crate) struct Encoder {
+pub(super) struct Encoder {
     /// Indexed by the store's series ID.
     series: Vec<SeriesInLog>,
     /// The definitions written to this segment, each with its number, keyed by address. Holding the
@@ -200,13 +189,13 @@ impl Encoder {
     }
 
     /// Whether the series is present in the current segment.
-    pub(crate) fn has(&self, id: u32) -> bool {
+    pub(super) fn has(&self, id: u32) -> bool {
         let state = self.series.get(id as usize);
         state.is_some_and(|state| state.is_present && state.segment == self.segment)
     }
 
     /// Removes a series from the next row onward.
-    pub(crate) fn remove(&mut self, id: u32) {
+    pub(super) fn remove(&mut self, id: u32) {
         if self.has(id) {
             self.series[id as usize].is_present = false;
             self.removed.push(self.series[id as usize].number);
@@ -221,7 +210,7 @@ impl Encoder {
     /// only its change is written. Otherwise its full value is written.
     ///
     /// `key` is called only if the segment has no number for the series yet.
-    pub(crate) fn add_series<'k>(
+    pub(super) fn add_series<'k>(
         &mut self,
         id: u32,
         key: impl FnOnce() -> Option<&'k Key>,

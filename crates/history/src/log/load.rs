@@ -103,7 +103,7 @@ impl<R: Read> SegmentReader<R> {
         if self.header.is_finest {
             return Some(0);
         }
-        (1..store.tiers.len()).find(|&tier| store.tiers[tier].step_ms == self.header.step_ms)
+        (1..store.tiers().len()).find(|&tier| store.tiers()[tier].step_ms == self.header.step_ms)
     }
 }
 
@@ -124,7 +124,7 @@ pub(super) fn replay<'a>(
     let mut replay = Replay::new(store);
     let mut bytes_read = 0;
     for segment in segments {
-        let tier = segment.tier(replay.store);
+        let tier = segment.tier(&replay.store);
         let bytes_after_segment = bytes_read + segment.length;
         let mut decoder = Decoder::default();
         let mut row = Row::default();

@@ -36,16 +36,18 @@ mod writer;
 pub use status::{Damage, Persistence};
 
 pub(super) use directory::Directory;
-pub(super) use encode::Value;
 pub(super) use format::Header;
 pub(super) use load::{LoadReport, SegmentReader};
 pub(super) use queue::{LogStats, Queue};
 pub(super) use read_only::{load_read_only, load_segments};
 pub(super) use thread::{LogSettings, LogThread};
 
+use crate::column::Origin;
 use crate::limits::{MAX_SEGMENT_BYTES, MIN_SEGMENT_BYTES, SEGMENTS_PER_LOG};
 use crate::store::Store;
 use crate::store::compaction::Renumbering;
+use crate::store::sink::{RowSink, Value};
+use crate::store::table::SeriesTable;
 use encode::Encoder;
 use queue::QueuedRow;
 use std::sync::Arc;
@@ -55,9 +57,9 @@ use tachometer_support::limits::{HISTORY_SPAN_SEGMENTS, MAX_HISTORY_RECORD_BYTES
 
 /// The aggregator's side of a log that is open for writing.
 #[derive(Debug)]
-pub(super) struct Log {
+struct Log {
     /// One per tier.
-    pub(super) encoders: Vec<Encoder>,
+    encoders: Vec<Encoder>,
     /// The maximum duration of a segment in each tier, in milliseconds.
     max_durations: Vec<i64>,
     /// The size at which a segment is full.
@@ -69,21 +71,19 @@ impl Log {
     fn new(store: &Store, settings: &LogSettings) -> Log {
         let segment_bytes = (settings.disk_bytes / SEGMENTS_PER_LOG) as usize;
         let durations =
-            store.tiers.iter().map(|tier| (tier.span_ms / HISTORY_SPAN_SEGMENTS).max(1));
+            store.tiers().iter().map(|tier| (tier.span_ms / HISTORY_SPAN_SEGMENTS).max(1));
         Log {
-            encoders: store.tiers.iter().map(|_| Encoder::default()).collect(),
+            encoders: store.tiers().iter().map(|_| Encoder::default()).collect(),
             max_durations: durations.collect(),
             segment_bytes: segment_bytes.clamp(MIN_SEGMENT_BYTES, MAX_SEGMENT_BYTES),
             queue: settings.queue.clone(),
         }
     }
+}
 
-    /// Starts a row of `tier`. Returns `true` if the row is the first of a segment. The caller must
-    /// then add all series to the row, including the unchanged ones.
-    ///
-    /// `zero_time` is the time at which the row's new series had the value zero. It is `None`
-    /// except in a tier's very first row.
-    pub(super) fn begin(&mut self, tier: usize, time: i64, zero_time: Option<i64>) -> bool {
+impl RowSink for Log {
+    /// The first row of a segment lists all series.
+    fn begin_row(&mut self, tier: usize, time: i64, zero_time: Option<i64>) -> bool {
         let encoder = &mut self.encoders[tier];
         let Some(starts_segment) = self.queue.admit_row(tier) else {
             encoder.skip_row(time);
@@ -95,9 +95,27 @@ impl Log {
         starts_segment
     }
 
-    /// Finishes the row and queues it for writing. `time`, in milliseconds, determines when the
-    /// row's segment expires.
-    pub(super) fn end(&mut self, tier: usize, time: i64, slowest: &[SlowOperation]) {
+    fn add_series(
+        &mut self,
+        tier: usize,
+        table: &SeriesTable,
+        id: u32,
+        value: Value<'_>,
+        origin: Option<Origin>,
+    ) {
+        self.encoders[tier].add_series(id, || Some(&table.get(id)?.key), value, origin);
+    }
+
+    fn has_series(&self, tier: usize, id: u32) -> bool {
+        self.encoders[tier].has(id)
+    }
+
+    fn end_series(&mut self, tier: usize, id: u32) {
+        self.encoders[tier].remove(id);
+    }
+
+    /// Queues the row for writing. `time` determines when the row's segment expires.
+    fn end_row(&mut self, tier: usize, time: i64, slowest: &[SlowOperation]) {
         let encoder = &mut self.encoders[tier];
         if !encoder.is_recording {
             return;
@@ -118,36 +136,31 @@ impl Log {
         self.queue.push(QueuedRow { tier, time, starts_segment, record });
     }
 
-    /// Forgets a series that the store has removed, so that its ID can be reused.
-    pub(super) fn forget(&mut self, id: u32) {
+    fn forget(&mut self, id: u32) {
         for encoder in &mut self.encoders {
             encoder.forget(id);
         }
     }
 
-    /// Follows a change of the store's IDs. The numbers of the series in the files stay the same.
-    pub(super) fn renumber(&mut self, renumbering: &Renumbering) {
+    /// The numbers of the series in the files stay the same.
+    fn renumber(&mut self, renumbering: &Renumbering) {
         for encoder in &mut self.encoders {
             encoder.renumber(renumbering);
         }
     }
 
-    /// Forgets the series that were loaded, so that the log can be used by another store, whose
-    /// series have different IDs and values.
-    pub(super) fn for_another_store(mut self) -> Log {
+    fn forget_all(&mut self) {
         self.encoders.fill_with(Encoder::default);
-        self
     }
 
-    /// Frees the buffers that are kept between rows.
-    pub(super) fn release_buffers(&mut self) {
+    fn release_buffers(&mut self) {
         for encoder in &mut self.encoders {
             encoder.release_buffers();
         }
     }
 
-    /// The memory used in bytes, excluding queued rows.
-    pub(super) fn heap_bytes(&self) -> usize {
+    /// Excludes the queued rows.
+    fn heap_bytes(&self) -> usize {
         self.encoders.iter().map(Encoder::heap_bytes).sum()
     }
 }

@@ -8,13 +8,14 @@ use super::directory::invalid_directory;
 use super::format::{self, HeaderError};
 use super::load::{LoadReport, SegmentReader, replay};
 use crate::store::Store;
-use crate::store::timeline::{duration_from_millis, millis};
+use crate::store::loading::Loader;
+use crate::store::timeline::millis;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
 use std::path::Path;
-use std::time::{Duration, Instant};
-use tachometer_engine::{Error, Moment};
+use std::time::Instant;
+use tachometer_engine::Error;
 use tachometer_records::StopReason;
 use tachometer_support::limits::{DEFAULT_HISTORY_TIERS, MAX_HISTORY_TIERS};
 
@@ -74,11 +75,7 @@ pub(crate) fn load_read_only(
         }
     }
 
-    if let Some(last) = store.last_replayed_ms {
-        // No snapshots will follow, so make the time of the last row the store's current time.
-        let now = Moment { unix: duration_from_millis(last), elapsed: Duration::ZERO };
-        store.timeline.resume(now, last);
-    }
+    Loader::new(&mut store).stop_clock();
     report.time = start.elapsed();
     Ok((store, report))
 }

@@ -23,7 +23,8 @@ use super::pending::PendingChanges;
 use super::resolve::Resolver;
 use crate::column::{Base, Origin};
 use crate::store::Store;
-use crate::store::staged::State;
+use crate::store::loading::Loader;
+use crate::store::series::Series;
 use crate::store::storage::ValueType;
 use crate::store::tier::RowPosition;
 use crate::total::HistogramTotal;
@@ -55,7 +56,7 @@ struct SeriesState {
 /// The state of loading a log into a store.
 #[derive(Debug)]
 pub(super) struct Replay<'a> {
-    pub(super) store: &'a mut Store,
+    pub(super) store: Loader<'a>,
     pub(super) resolver: Resolver,
     /// The pending changes of the tier that is being read.
     pending: PendingChanges,
@@ -81,9 +82,9 @@ pub(super) struct Replay<'a> {
 
 impl<'a> Replay<'a> {
     pub(super) fn new(store: &'a mut Store) -> Self {
-        let tiers = store.tiers.len();
+        let tiers = store.tiers().len();
         Replay {
-            store,
+            store: Loader::new(store),
             resolver: Resolver::default(),
             pending: PendingChanges::default(),
             transcoder: Transcoder::default(),
@@ -117,20 +118,16 @@ impl<'a> Replay<'a> {
         }
 
         let begins_segment = ids.is_empty();
-        self.store.reserve_index(row.named.len());
+        self.store.reserve(row.named.len());
         self.resolve_named(ids, payload, row)?;
         self.segment += u32::from(begins_segment);
-        self.states[tier].resize_with(self.store.series.len(), SeriesState::default);
-        self.pending.grow(self.store.series.len());
+        self.states[tier].resize_with(self.store.series().id_count(), SeriesState::default);
+        self.pending.grow(self.store.series().id_count());
 
         for &number in &row.removed {
             self.end_series(ids[number]);
         }
-        self.store.begin_row(tier, row.time);
-        let position = self.store.tiers[tier].last_row();
-        if position.number == 0 {
-            self.store.tiers[tier].zero_time = row.zero_time;
-        }
+        let position = self.store.begin_row(tier, row.time, row.zero_time);
         for added in &row.added {
             self.add_series(position, ids[added.number], added, payload);
         }
@@ -153,8 +150,8 @@ impl<'a> Replay<'a> {
             self.begin_block(position);
         }
 
-        self.store.end_row(tier);
-        self.store.store_slowest(tier, row.time, std::mem::take(&mut row.slowest));
+        let previous_time = self.last_times[tier].replace(row.time);
+        self.store.end_row(tier, previous_time, row.time, std::mem::take(&mut row.slowest));
         self.finish_row(row.time, ids);
         Ok(())
     }
@@ -163,10 +160,10 @@ impl<'a> Replay<'a> {
     fn end_series(&mut self, id: u32) {
         let Some(state) = self.states[self.tier].get_mut(id as usize) else { return };
         if std::mem::take(&mut state.is_present) {
-            state.end_row = self.store.tiers[self.tier].staged.end;
+            state.end_row = self.store.tiers()[self.tier].staged.end;
             self.mark_seen(id, self.last_times[self.tier].unwrap_or(i64::MIN));
             self.flush(id);
-            self.store.deactivate(self.tier, id);
+            self.store.end_series(self.tier, id);
         }
     }
 
@@ -189,16 +186,15 @@ impl<'a> Replay<'a> {
         state.segment = self.segment;
 
         // A series that started after the last row of a coarser tier must restart in that tier too.
-        for coarser in tier + 1..self.store.tiers.len() {
+        for coarser in tier + 1..self.store.tiers().len() {
             if self.last_times[coarser].is_none_or(|last| added.start_time > last) {
-                self.store.tiers[coarser].storage.restart(id, start_origin);
+                self.store.restart(coarser, id, start_origin);
             }
         }
-        let is_active = self.store.tiers[tier].staged.state(id) != State::Inactive;
-        let continues = is_active && origin == Origin::Continues;
+        let continues = self.store.is_active(tier, id) && origin == Origin::Continues;
 
         let bytes = match &added.value {
-            FullValue::Scalar(value) if continues && *value == self.store.values[id as usize] => {
+            FullValue::Scalar(value) if continues && *value == self.store.series().value(id) => {
                 return;
             }
             FullValue::Scalar(value) => return self.set_scalar(row, id, origin, *value),
@@ -223,10 +219,10 @@ impl<'a> Replay<'a> {
     /// Sets the value of a scalar from `row` on.
     #[inline(always)]
     fn set_scalar(&mut self, row: RowPosition, id: u32, origin: Origin, value: u64) {
-        let Some(current) = self.store.values.get_mut(id as usize) else { return };
-        *current = value;
-        let is_active = self.store.tiers[self.tier].staged.state(id) != State::Inactive;
-        if origin != Origin::Continues || !is_active {
+        if !self.store.set_value(id, value) {
+            return;
+        }
+        if origin != Origin::Continues || !self.store.is_active(self.tier, id) {
             self.flush(id);
             self.push_to_column(row, id, origin, Base::None);
         } else if self.pending.push_scalar(id, row.index, value) {
@@ -261,22 +257,15 @@ impl<'a> Replay<'a> {
         }
         let Replay { store, pending, transcoder, states, tier, .. } = self;
         pending.drain(id, |id, changes, deltas| {
-            let value_type = store.value_types[id as usize];
-            if value_type == ValueType::Histogram {
-                store.tiers[*tier].create_columns(id, value_type);
-                store.flush_staged(*tier, id);
+            if store.series().value_type(id) == ValueType::Histogram {
                 let counts = &mut states[*tier][id as usize].counts;
-                store.tiers[*tier].append(id, value_type, |columns, _| {
-                    transcoder.append(changes, deltas, &mut columns.head, counts);
+                store.push_deltas(*tier, id, |head| {
+                    transcoder.append(changes, deltas, head, counts)
                 });
             } else {
                 let changes = changes.iter().map(|change| (change.row, change.value()));
-                store.tiers[*tier].append(id, value_type, |columns, tier| {
-                    columns.push_changes(tier, value_type, changes);
-                });
+                store.push_changes(*tier, id, changes);
             }
-            // The series has just changed. This call resets the count of its unchanged rows.
-            store.tiers[*tier].staged.set_active(id, true);
         });
     }
 
@@ -289,11 +278,11 @@ impl<'a> Replay<'a> {
     fn begin_block(&mut self, row: RowPosition) {
         self.delta.clear();
         for id in 0..self.states[self.tier].len() as u32 {
-            let tier = &self.store.tiers[self.tier];
-            let needs_base = self.store.value_types[id as usize] == ValueType::Histogram
+            let tier = &self.store.tiers()[self.tier];
+            let needs_base = self.store.series().value_type(id) == ValueType::Histogram
                 && tier.storage.columns(id).is_some();
             if self.states[self.tier][id as usize].is_present
-                && (needs_base || tier.staged.state(id) == State::Inactive)
+                && (needs_base || !self.store.is_active(self.tier, id))
             {
                 let previous_counts = self.states[self.tier][id as usize].counts.clone();
                 self.push_to_column(row, id, Origin::Continues, previous_counts);
@@ -304,50 +293,18 @@ impl<'a> Replay<'a> {
     /// Adds a row directly to the column of a series, with its current scalar value or with
     /// [`Replay::delta`]. `previous_counts` is a histogram's cumulative value in the previous row.
     fn push_to_column(&mut self, row: RowPosition, id: u32, origin: Origin, previous_counts: Base) {
-        let Replay { store, delta, .. } = self;
-        store.deactivate(self.tier, id);
-        let tier = &mut store.tiers[self.tier];
-        let value_type = store.value_types[id as usize];
         let state = &mut self.states[self.tier][id as usize];
         state.is_present = true;
         state.updated_until = row.number + 1;
-        tier.staged.set_active(id, true);
-        if tier.storage.end(id) > row.number {
-            // The series already has this row.
-            return;
-        }
-
-        let origin = tier.storage.take_logged_origin(id, origin);
-        if value_type != ValueType::Histogram {
-            return tier.push_scalar(id, value_type, origin, store.values[id as usize]);
-        }
-
-        let mut base = previous_counts;
-        if origin == Origin::Unknown {
-            delta.clear();
-            base = state.counts.clone();
-        }
-        // A histogram that has always been empty is stored as a constant, without a column.
-        let is_empty = tier.storage.columns(id).is_none() && delta.is_empty() && base.is_empty();
-        if !(is_empty && tier.push_constant(id, origin, 0)) {
-            tier.append(id, value_type, |columns, tier| {
-                columns.begin_row(tier, row);
-                columns.head.push_histogram(row, id, delta, origin, || base);
-            });
-        }
+        self.store.push(self.tier, id, origin, &mut self.delta, previous_counts, &state.counts);
     }
 
-    /// Records the time of a completed row. If a block is full or memory is short, flushes all
-    /// pending changes and enforces the memory limit. `ids` holds the IDs of the series in the
-    /// row's segment.
+    /// Counts a completed row. If a block is full or memory is short, flushes all pending changes
+    /// and enforces the memory limit. `ids` holds the IDs of the series in the row's segment.
     fn finish_row(&mut self, time: i64, ids: &mut [u32]) {
-        let store = &mut *self.store;
+        let store = &self.store;
         let tier = self.tier;
         self.rows += 1;
-        if let Some(last) = self.last_times[tier].replace(time) {
-            store.timeline.record_gap(last, time);
-        }
-        store.last_replayed_ms = store.last_replayed_ms.max(Some(time));
         if tier == 0 {
             let tiers = self.last_snapshot.iter_mut().zip(&self.last_times);
             for (last_snapshot, last) in tiers {
@@ -356,15 +313,13 @@ impl<'a> Replay<'a> {
         }
 
         let pending_bytes = self.pending.bytes;
-        let max_bytes = store.max_bytes;
-        if store.tiers[tier].is_full(max_bytes)
+        let max_bytes = store.max_bytes();
+        if store.tiers()[tier].is_full(max_bytes)
             || pending_bytes > max_bytes / PENDING_DIVISOR
             || store.bytes() + pending_bytes > max_bytes
         {
             self.flush_all();
-            if self.store.tiers[tier].is_full(max_bytes) {
-                self.store.close_block(tier);
-            }
+            self.store.close_block_if_full(tier);
             self.enforce_limit(time, ids);
         }
     }
@@ -383,9 +338,7 @@ impl<'a> Replay<'a> {
         self.pending = PendingChanges::default();
         if let Some(time) = self.last_times[self.tier] {
             // Close a full block first, because only closed blocks can be dropped one at a time.
-            if self.store.tiers[self.tier].is_full(self.store.max_bytes) {
-                self.store.close_block(self.tier);
-            }
+            self.store.close_block_if_full(self.tier);
             self.enforce_limit(time, &mut []);
         }
     }
@@ -393,18 +346,8 @@ impl<'a> Replay<'a> {
     /// Finishes loading and ends all series. This is the last step for a read-only store.
     pub(super) fn finish(&mut self) {
         self.finish_tier();
-        let store = &mut *self.store;
-        store.stats.snapshots = store.tiers[0].rows;
-        for (tier, last_snapshot) in store.tiers.iter_mut().zip(&self.last_snapshot) {
-            tier.last_snapshot = *last_snapshot;
-            tier.changed.drain().for_each(drop);
-        }
-        for series in store.series.iter_mut().flatten() {
-            let state = self.states[0].get(series.id as usize);
-            series.is_live = false;
-            series.last_seen = state.map_or(0, |state| state.end_row);
-        }
-        store.remove_expired_series();
+        let last_seen = |id: u32| self.states[0].get(id as usize).map_or(0, |state| state.end_row);
+        self.store.finish(&self.last_snapshot, last_seen);
     }
 
     /// Restores the store to its state after the last snapshot, so that new snapshots can be
@@ -412,46 +355,18 @@ impl<'a> Replay<'a> {
     pub(super) fn resume(mut self, encoders: &mut [Encoder]) {
         self.finish();
         let Replay { store, states, .. } = self;
-        // A coarser tier has no rows if the log ends within its first step.
-        let zero_time = store.tiers[0].zero_time;
-        for tier in store.tiers.iter_mut().filter(|tier| tier.rows == 0) {
-            tier.zero_time = zero_time;
-        }
-
-        let stored_by_all_tiers = store.last_common_snapshot();
-        for series in store.series.iter_mut().flatten() {
-            let id = series.id;
-            let definition = &series.key.definition;
-            let is_histogram = series.value_type == ValueType::Histogram;
-            let histogram = |state: &SeriesState| {
-                let mut total = HistogramTotal::default();
-                total.add(&state.counts.delta().unwrap_or_default());
-                Arc::new(total.histogram(definition))
-            };
-
-            for (tier, states) in states.iter().enumerate() {
-                let Some(state) = states.get(id as usize).filter(|state| state.end_row > 0) else {
-                    continue;
-                };
-                encoders[tier].restore_start_time(id, state.start_time, state.is_start_unknown);
-                if tier > 0 && is_histogram && state.end_row == store.tiers[tier].rows {
-                    store.tiers[tier].edit_columns(id, |columns, _| {
-                        columns.last_histogram = Some(histogram(state));
-                    });
-                }
-            }
-
-            if series.last_seen > stored_by_all_tiers {
-                // A coarser tier has yet to store the series' last value, so keep that value and
-                // mark the series as changed.
-                series.histogram = is_histogram.then(|| histogram(&states[0][id as usize]));
-                for tier in &mut store.tiers {
-                    tier.changed.insert(id);
-                }
-                store.ending.push(id);
-            } else {
-                store.values[id as usize] = 0;
+        let end_row =
+            |tier: usize, id: u32| states[tier].get(id as usize).map_or(0, |state| state.end_row);
+        for (tier, encoder) in encoders.iter_mut().enumerate() {
+            for id in store.iter().map(|series| series.id).filter(|id| end_row(tier, *id) > 0) {
+                let state = &states[tier][id as usize];
+                encoder.restore_start_time(id, state.start_time, state.is_start_unknown);
             }
         }
+        store.resume(end_row, |tier, series: &Series| {
+            let mut total = HistogramTotal::default();
+            total.add(&states[tier][series.id as usize].counts.delta().unwrap_or_default());
+            Arc::new(total.histogram(&series.key.definition))
+        });
     }
 }

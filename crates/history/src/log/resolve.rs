@@ -6,8 +6,8 @@
 //! match, the name does not need to be decoded or hashed.
 
 use super::decode::{NameInterner, NamedSeries};
-use crate::column::Origin;
-use crate::store::Store;
+use crate::store::REFUSED;
+use crate::store::loading::Loader;
 use crate::store::series::Key;
 use std::collections::HashSet;
 use std::rc::Rc;
@@ -30,17 +30,16 @@ pub(super) struct Resolver {
     encoded: Vec<Option<EncodedName>>,
     /// The ID of the stored series that was resolved most recently.
     previous: u32,
-    /// The definitions whose size is already counted in `Store::definition_bytes`.
+    /// The definitions whose size the store has already counted.
     definitions: HashSet<*const Definition, foldhash::fast::RandomState>,
 }
 
 impl Resolver {
-    /// Returns the ID of the series `named`, or [`REFUSED`](crate::store::REFUSED) if the store has
-    /// no space for it. `payload` is the encoded row that names the series. Fails if the series'
-    /// labels are invalid.
+    /// Returns the ID of the series `named`, or [`REFUSED`] if the store has no space for it.
+    /// `payload` is the encoded row that names the series. Fails if the series' labels are invalid.
     pub(super) fn resolve(
         &mut self,
-        store: &mut Store,
+        store: &mut Loader<'_>,
         named: &NamedSeries,
         definition: &Arc<Definition>,
         payload: &[u8],
@@ -58,12 +57,14 @@ impl Resolver {
             Some(id) => id,
             None => self.find_or_admit(store, definition, labels)?,
         };
-        let Some(series) = store.get_mut(id) else { return Ok(id) };
+        if id == REFUSED {
+            return Ok(id);
+        }
 
         // Never clear `is_summary_sum`, because segments of format version 1 omit the flag even for
         // the sum of a summary.
         if named.is_summary_sum {
-            series.key.is_summary_sum = true;
+            store.mark_summary_sum(id);
         }
         if let Some(Some(previous)) = self.encoded.get_mut(self.previous as usize) {
             previous.next = id;
@@ -83,24 +84,20 @@ impl Resolver {
     /// encoded name for later predictions.
     fn find_or_admit(
         &mut self,
-        store: &mut Store,
+        store: &mut Loader<'_>,
         definition: &Arc<Definition>,
         labels: &[u8],
     ) -> Result<u32, &'static str> {
         let (bytes, labels) = self.names.shared_labels(labels)?;
         let key = Key { definition: definition.clone(), labels, is_summary_sum: false };
-        let existing_id = store.find(&key);
-        let id = existing_id.unwrap_or_else(|| store.admit(key, Origin::Unknown));
-        if existing_id.is_none()
-            && let Some(series) = store.get_mut(id)
-        {
-            // Marking the series as live keeps it in the store until all rows are read.
-            series.is_live = true;
-            if self.definitions.insert(Arc::as_ptr(definition)) {
-                store.definition_bytes += series.key.definition_bytes();
+        let id = store.series().find(&key).unwrap_or_else(|| {
+            let id = store.admit(key);
+            if id != REFUSED && self.definitions.insert(Arc::as_ptr(definition)) {
+                store.count_definition(id);
             }
-        }
-        self.encoded.resize_with(store.series.len(), || None);
+            id
+        });
+        self.encoded.resize_with(store.series().id_count(), || None);
         if let Some(name) = self.encoded.get_mut(id as usize) {
             let next = name.as_ref().map_or(0, |name| name.next);
             *name = Some(EncodedName { definition: definition.clone(), labels: bytes, next });

@@ -80,8 +80,8 @@ fn load_and_write(
 
     let mut loaded = {
         let store = owner.lock();
-        let tiers: Vec<_> = store.tiers.iter().map(|tier| (tier.step_ms, tier.span_ms)).collect();
-        Store::new(&tiers, store.max_bytes)
+        let tiers: Vec<_> = store.tiers().iter().map(|tier| (tier.step_ms, tier.span_ms)).collect();
+        Store::new(&tiers, store.max_bytes())
     };
     // If the history stops during loading, give up, unless snapshots are waiting to be written.
     let is_cancelled = || queue.lock().should_stop && owner.is_backlog_empty();

@@ -48,7 +48,7 @@ fn keys_if_large(
     let store = history.shared.owner.lock();
     let name = matchers.iter().find_map(Matcher::metric);
     let cached_len = name.and_then(|name| history.shared.owner.series_cache().len_of(name));
-    if cached_len.unwrap_or(store.by_key.len()) * HISTOGRAM_WEIGHT <= max_series {
+    if cached_len.unwrap_or(store.series().len()) * HISTOGRAM_WEIGHT <= max_series {
         return Ok(None);
     }
     drop(store);
@@ -78,7 +78,7 @@ struct Batch<'a> {
 impl Batch<'_> {
     /// Returns the series that `store` still has, sorted by labels.
     fn stored<'a>(&self, store: &'a Store) -> Result<Vec<(&'a StoredSeries, Labels)>, QueryError> {
-        with_new_labels(self.keys.iter().filter_map(|key| store.get(store.find(key)?)))
+        with_new_labels(self.keys.iter().filter_map(|key| store.get(store.series().find(key)?)))
     }
 }
 

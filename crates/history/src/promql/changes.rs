@@ -2,14 +2,15 @@
 //! so that cached selections can be updated instead of rebuilt.
 
 use crate::store::Store;
+use crate::store::changes::Position;
 use crate::store::series::Series;
-use tachometer_query::bound::{IndexSet, LogPosition};
+use crate::store::staged::IdSet;
 
 /// Identifies a store, and the state of its series at one time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Version {
-    /// The end of the store's log of changed IDs at that time.
-    position: LogPosition,
+    /// The end of the store's list of changed IDs at that time.
+    position: Position,
     /// The highest [`Series::serial`] at that time.
     serial: u64,
 }
@@ -18,26 +19,26 @@ pub(super) struct Version {
 /// so it may now belong to a different series.
 pub(super) struct Changes<'a> {
     store: &'a Store,
-    ids: IndexSet,
+    ids: IdSet,
     /// The highest [`Series::serial`] at the earlier version. A series with a higher serial number
     /// was added since then.
     serial: u64,
 }
 
-impl Store {
-    pub(super) fn version(&self) -> Version {
-        Version { position: self.admission.changes.end(), serial: self.admission.inserted }
-    }
-
-    /// Returns the changes since `version`, or `None` if `version` is too old or belongs to another
-    /// store.
-    pub(super) fn changes_since(&self, version: Version) -> Option<Changes<'_>> {
-        let ids = self.admission.changes.since(version.position)?;
-        Some(Changes { store: self, ids, serial: version.serial })
+impl Version {
+    pub(super) fn of(store: &Store) -> Version {
+        Version { position: store.series().changes().end(), serial: store.series().last_serial() }
     }
 }
 
 impl<'a> Changes<'a> {
+    /// Returns the changes since `version`, or `None` if `version` is too old or belongs to another
+    /// store.
+    pub(super) fn since(store: &'a Store, version: Version) -> Option<Changes<'a>> {
+        let ids = store.series().changes().since(version.position)?;
+        Some(Changes { store, ids, serial: version.serial })
+    }
+
     /// Returns `true` if the series that had this ID has changed.
     #[inline]
     pub(super) fn contains(&self, id: u32) -> bool {

@@ -1,9 +1,9 @@
 //! The series that a query selects, in a form that is cheap to scan.
 //!
 //! Most of the time for reading thousands of series is spent on cache misses. A [`SelectedEntry`]
-//! holds enough information to read the current value of a series from [`Store::values`], without
+//! holds enough information to read the current value of a series from the store without
 //! loading the [`Series`]. If earlier values must be read from the series' columns,
-//! [`Store::prefetch_columns`] overlaps the cache misses of many series.
+//! [`prefetch_columns`] overlaps the cache misses of many series.
 
 use crate::store::Store;
 use crate::store::series::{Series, exported};
@@ -61,43 +61,41 @@ impl SelectedEntry {
     }
 }
 
-impl Store {
-    /// Prefetches the memory for reading a window of the finest tier that starts in `first_block`.
-    /// Each item of `series` is an ID and two byte offsets: where reading starts in the series'
-    /// column of the window's first block, and in its column of the last block.
-    ///
-    /// The data is several pointers away from the store. Each pass over `series` follows one more
-    /// pointer, so that the cache misses of all series overlap.
-    pub(super) fn prefetch_columns(
-        &self,
-        first_block: u32,
-        series: impl Iterator<Item = (u32, [usize; 2])> + Clone,
-    ) {
-        let storage = &self.tiers[0].storage;
-        for (id, _) in series.clone() {
-            prefetch::value(&self.series[id as usize]);
-            storage.prefetch(id);
+/// Prefetches the memory for reading a window of the finest tier that starts in `first_block`.
+/// Each item of `series` is an ID and two byte offsets: where reading starts in the series'
+/// column of the window's first block, and in its column of the last block.
+///
+/// The data is several pointers away from the store. Each pass over `series` follows one more
+/// pointer, so that the cache misses of all series overlap.
+pub(super) fn prefetch_columns(
+    store: &Store,
+    first_block: u32,
+    series: impl Iterator<Item = (u32, [usize; 2])> + Clone,
+) {
+    let storage = &store.tiers()[0].storage;
+    for (id, _) in series.clone() {
+        store.series().prefetch(id);
+        storage.prefetch(id);
+    }
+    let all_columns = series.filter_map(|(id, offsets)| Some((storage.columns(id)?, offsets)));
+    for (columns, _) in all_columns.clone() {
+        prefetch::value(columns);
+    }
+    // `head` is the column that is still growing. If the window starts in an earlier block, the
+    // start is assumed to be in the newest of the closed columns (`chunks`).
+    for (columns, [first, last]) in all_columns.clone() {
+        prefetch_at(columns.head.encoded(), last);
+        if columns.head.block <= first_block {
+            prefetch_at(columns.head.encoded(), first);
+        } else if let Some(chunk) = columns.chunks.last() {
+            prefetch::value(chunk);
         }
-        let all_columns = series.filter_map(|(id, offsets)| Some((storage.columns(id)?, offsets)));
-        for (columns, _) in all_columns.clone() {
-            prefetch::value(columns);
-        }
-        // `head` is the column that is still growing. If the window starts in an earlier block, the
-        // start is assumed to be in the newest of the closed columns (`chunks`).
-        for (columns, [first, last]) in all_columns.clone() {
-            prefetch_at(columns.head.encoded(), last);
-            if columns.head.block <= first_block {
-                prefetch_at(columns.head.encoded(), first);
-            } else if let Some(chunk) = columns.chunks.last() {
-                prefetch::value(chunk);
-            }
-        }
-        for (columns, [first, _]) in all_columns {
-            if columns.head.block > first_block
-                && let Some(chunk) = columns.chunks.last()
-            {
-                prefetch_at(chunk.encoded(), first);
-            }
+    }
+    for (columns, [first, _]) in all_columns {
+        if columns.head.block > first_block
+            && let Some(chunk) = columns.chunks.last()
+        {
+            prefetch_at(chunk.encoded(), first);
         }
     }
 }

@@ -8,11 +8,9 @@
 use crate::History;
 use crate::reading::{Rows, SeriesData};
 use crate::store::Store;
-use crate::store::compaction::Renumbering;
-use crate::store::series::Series;
+use crate::store::series::{ClockId, Series};
 use std::collections::HashMap;
 use std::sync::Arc;
-use tachometer_engine::columns::Layout;
 use tachometer_engine::external::{SCRAPE_TIME, SCRAPE_TIME_SOURCE};
 use tachometer_query::current::charge;
 use tachometer_query::{METRIC_NAME, MatchOp, Matcher, QueryError};
@@ -24,68 +22,29 @@ const REPEAT_MS: i64 = 4 * 60_000;
 /// reads past its end by this delay plus one step of the coarsest tier.
 const MAX_DELAY_MS: i64 = 5 * 60_000;
 
-/// The ID of the series that holds the scrape times of a scraped series.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct ClockId(u32);
-
-impl ClockId {
-    /// The series is not scraped.
-    const NONE: ClockId = ClockId(u32::MAX);
-    /// The clock is unknown, because the series has not appeared in any snapshot of this process.
-    pub(crate) const UNKNOWN: ClockId = ClockId(u32::MAX - 1);
-
-    pub(crate) fn renumber(&mut self, renumbering: &Renumbering) {
-        renumbering.update(&mut self.0);
+/// Whether the samples of `series` may have timestamps that differ from those of their rows.
+pub(super) fn may_be_scraped(store: &Store, series: &Series) -> bool {
+    let name = &series.key.definition.name;
+    match series.clock {
+        _ if !store.series().has_scrapes() => false,
+        ClockId::NONE => false,
+        // A series that was loaded from disk may have been scraped. The output of rules carries
+        // the labels of scraped series and could be mistaken for them, so the names that rules
+        // use (those with a colon, and `ALERTS*`) are excluded.
+        ClockId::UNKNOWN => !series.is_live && !name.contains(':') && !name.starts_with("ALERTS"),
+        _ => true,
     }
 }
 
-impl Store {
-    /// Sets the clock of each series in `layout`, the engine's list of series. `ids` has the ID of
-    /// each of those series in the store.
-    pub(crate) fn link_scrapes(&mut self, layout: &Layout, ids: &[u32]) {
-        let all = || layout.series().map(|(_, entry)| entry).zip(ids);
-        let times = all().filter(|(entry, _)| entry.is_scrape_time());
-        // `scrape_target_id` identifies the source that a series was scraped from.
-        let clocks: HashMap<_, _> =
-            times.map(|(entry, id)| (entry.scrape_target_id(), *id)).collect();
-        for (entry, id) in all() {
-            if let Some(series) = self.get_mut(*id) {
-                let clock = entry.scrape_target_id().and_then(|source| clocks.get(&Some(source)));
-                // If the clock series did not fit in the store, its ID is `REFUSED`, which has the
-                // same value as `ClockId::NONE`.
-                series.clock = clock.map_or(ClockId::NONE, |id| ClockId(*id));
-            }
-        }
-    }
-
-    /// Whether the samples of `series` may have timestamps that differ from those of their rows.
-    pub(super) fn may_be_scraped(&self, series: &Series) -> bool {
-        let name = &series.key.definition.name;
-        match series.clock {
-            _ if !self.has_scrapes => false,
-            ClockId::NONE => false,
-            // A series that was loaded from disk may have been scraped. The output of rules carries
-            // the labels of scraped series and could be mistaken for them, so the names that rules
-            // use (those with a colon, and `ALERTS*`) are excluded.
-            ClockId::UNKNOWN => {
-                !series.is_live && !name.contains(':') && !name.starts_with("ALERTS")
-            }
-            _ => true,
-        }
-    }
-
-    fn clock_of(&self, series: &Series) -> Option<&Series> {
-        self.get(series.clock.0).filter(|clock| clock.key.definition.name == SCRAPE_TIME)
-    }
-
-    /// Returns the timestamp of a scraped series' latest sample. `row_ms` is the time of the last
-    /// row. Returns `None` if the timestamp cannot be determined without reading earlier rows.
-    pub(super) fn last_scrape(&self, series: &Series, row_ms: i64) -> Option<i64> {
-        let clock =
-            self.clock_of(series).filter(|clock| clock.is_live && !clock.key.is_histogram())?;
-        let time = scrape_ms(self.values[clock.id as usize]);
-        (0..REPEAT_MS).contains(&row_ms.saturating_sub(time)).then_some(time)
-    }
+/// Returns the timestamp of a scraped series' latest sample. `row_ms` is the time of the last
+/// row. Returns `None` if the timestamp cannot be determined without reading earlier rows.
+pub(super) fn last_scrape(store: &Store, series: &Series, row_ms: i64) -> Option<i64> {
+    let clock = store
+        .series()
+        .clock_of(series)
+        .filter(|clock| clock.is_live && !clock.key.is_histogram())?;
+    let time = scrape_ms(store.series().value(clock.id));
+    (0..REPEAT_MS).contains(&row_ms.saturating_sub(time)).then_some(time)
 }
 
 /// Converts the stored value of a clock, the bits of a float in seconds, to milliseconds.
@@ -204,8 +163,8 @@ impl<'a> Reader<'a> {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Reader<'a>, QueryError> {
-        let delay_ms = MAX_DELAY_MS + store.tiers.last().map_or(0, |tier| tier.step_ms);
-        let rows = store.single_tier_rows(from_ms, to_ms.saturating_add(delay_ms));
+        let delay_ms = MAX_DELAY_MS + store.tiers().last().map_or(0, |tier| tier.step_ms);
+        let rows = Rows::of_one_tier(store, from_ms, to_ms.saturating_add(delay_ms));
         let name = Vec::from_iter(Matcher::new(METRIC_NAME, MatchOp::Equal, SCRAPE_TIME).ok());
         let clocks =
             history.select_stored(store, &name)?.into_iter().map(|(clock, _)| clock).collect();
@@ -218,8 +177,8 @@ impl<'a> Reader<'a> {
         &mut self,
         series: &Series,
     ) -> Result<Option<(SeriesData, Scrapes)>, QueryError> {
-        let Some(data) = self.store.read(series, &self.rows) else { return Ok(None) };
-        let times = match self.store.clock_of(series) {
+        let Some(data) = SeriesData::read(self.store, series, &self.rows) else { return Ok(None) };
+        let times = match self.store.series().clock_of(series) {
             Some(clock) => self.times(clock),
             None => self.infer_times(series, &data),
         };
@@ -233,7 +192,7 @@ impl<'a> Reader<'a> {
     fn times(&mut self, clock: &Series) -> Option<Arc<[Option<i64>]>> {
         let read = || {
             let mut times = Vec::new();
-            let data = self.store.read(clock, &self.rows)?;
+            let data = SeriesData::read(self.store, clock, &self.rows)?;
             data.for_each_scalar(|_, bits| times.push(bits.map(scrape_ms)));
             Some(times.into())
         };

@@ -2,12 +2,15 @@
 //! current.
 
 use super::changes::{Changes, Version};
-use super::entries::SelectedEntry;
+use super::entries::{SelectedEntry, prefetch_columns};
 use super::query_series::QuerySeries;
 use super::rule_inputs::is_selected;
 use super::sliding::SlidingWindow;
-use super::window_reader::{self, WindowReader};
+use super::window_reader::{
+    self, WindowReader, for_each_ends, for_each_latest, is_float, scraped_series,
+};
 use crate::History;
+use crate::reading::{Rows, SeriesData};
 use crate::store::series::Series;
 use crate::store::{PREFETCH_BATCH, REFUSED, Store};
 use std::sync::Arc;
@@ -49,13 +52,13 @@ impl SelectedSeries {
     /// Updates the entries of the series that were added, removed, started or ended since the last
     /// call. Returns `None` if selecting the series fails.
     fn update(&mut self, history: &History, store: &Store) -> Option<()> {
-        if self.version == store.version() {
+        if self.version == Version::of(store) {
             return Some(());
         }
         let mut cache = history.shared.owner.series_cache();
         // Select all series again if the changes are no longer known, or if most indices of
         // `series_table` are unused.
-        let added = match store.changes_since(self.version) {
+        let added = match Changes::since(store, self.version) {
             Some(changes) if !self.series_table.is_sparse() => {
                 self.apply_changes(&changes);
                 let added = changes.added().filter(|series| {
@@ -70,7 +73,7 @@ impl SelectedSeries {
             }
         };
         self.insert(added);
-        self.version = store.version();
+        self.version = Version::of(store);
         Some(())
     }
 
@@ -137,7 +140,7 @@ impl SelectedSeries {
     ) -> Option<ReadResult> {
         let store = history.store();
         self.update(history, &store)?;
-        let rows = store.single_tier_rows(from_ms, to_ms);
+        let rows = Rows::of_one_tier(&store, from_ms, to_ms);
         let mut window = WindowReader::of(&store, &rows);
         // See `increases`.
         window.extent.as_ref()?;
@@ -148,17 +151,17 @@ impl SelectedSeries {
         for batch in self.entries.chunks(window_reader::PREFETCH_BATCH) {
             window.prefetch(batch);
             for entry in batch {
-                if !store.is_float(entry) || store.scraped_series(entry).is_some() {
+                if !is_float(&store, entry) || scraped_series(&store, entry).is_some() {
                     return None;
                 }
                 if window.is_unchanged(entry) {
                     has_data = true;
-                    let value = entry.exported(store.values[entry.id as usize]);
+                    let value = entry.exported(store.series().value(entry.id));
                     each(entry.index, FloatSamples::Unchanged(&times, value));
                 } else {
                     let series = store.get(entry.id)?;
                     has_data = has_data || window.find_ranges_to_end(series);
-                    let Some(data) = store.read(series, &rows) else { continue };
+                    let Some(data) = SeriesData::read(&store, series, &rows) else { continue };
                     let labels = self.series_table[entry.index].clone();
                     let queried = QuerySeries::new(series, labels, data, None, &cache);
                     each(entry.index, FloatSamples::Series(&queried));
@@ -183,7 +186,7 @@ impl SelectedSeries {
     ) -> Option<ReadResult> {
         let store = history.store();
         self.update(history, &store)?;
-        let rows = store.single_tier_rows(from_ms, to_ms);
+        let rows = Rows::of_one_tier(&store, from_ms, to_ms);
         let mut window = WindowReader::of(&store, &rows);
         // Only a window in the finest tier has an extent. For a coarser tier, fall back to the
         // general evaluator, which reads the rows without holding the store's lock.
@@ -199,7 +202,7 @@ impl SelectedSeries {
                 let batch = rest.take(PREFETCH_BATCH);
                 let series = batch
                     .filter_map(|(entry, sliding)| Some((entry.id, sliding.as_ref()?.offsets())));
-                store.prefetch_columns(extent.first_block, series);
+                prefetch_columns(&store, extent.first_block, series);
             }
             // Prefetch a batch ahead, and the counts two entries ahead, so that both are loaded by
             // the time they are read.
@@ -210,7 +213,7 @@ impl SelectedSeries {
                 upcoming.prefetch();
             }
 
-            if store.is_float(entry) || store.scraped_series(entry).is_some() {
+            if is_float(&store, entry) || scraped_series(&store, entry).is_some() {
                 return None;
             }
             if window.is_unchanged(entry) {
@@ -230,7 +233,7 @@ impl SelectedSeries {
                     });
                 } else {
                     sliding.clear();
-                    let Some(data) = store.read(series, &rows) else { continue };
+                    let Some(data) = SeriesData::read(&store, series, &rows) else { continue };
                     let labels = self.series_table[entry.index].clone();
                     let queried = QuerySeries::new(series, labels, data, None, &cache);
                     each(entry.index, HistogramIncrease::Series(&queried));
@@ -263,7 +266,7 @@ impl Selection for BoundSelection {
         let BoundSelection { history, series } = self;
         let store = history.store_for_latest(from_ms, to_ms);
         series.update(history, &store)?;
-        let has_data = store.for_each_latest(&series.entries, from_ms, to_ms, each)?;
+        let has_data = for_each_latest(&store, &series.entries, from_ms, to_ms, each)?;
         series.read_result(history, &store, has_data)
     }
 
@@ -276,7 +279,7 @@ impl Selection for BoundSelection {
         let BoundSelection { history, series } = self;
         let store = history.store();
         series.update(history, &store)?;
-        let has_data = store.for_each_ends(&series.entries, from_ms, to_ms, each)?;
+        let has_data = for_each_ends(&store, &series.entries, from_ms, to_ms, each)?;
         series.read_result(history, &store, has_data)
     }
 

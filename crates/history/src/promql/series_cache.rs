@@ -130,7 +130,7 @@ impl SeriesCache {
     /// Requests enough of the memory budget for the cache to grow by `extra_bytes`, and returns the
     /// resulting size limit of `section`, in bytes.
     fn limit(&mut self, store: &Store, extra_bytes: usize, section: Section) -> usize {
-        let has_rules = !store.admission.rule_inputs.is_empty();
+        let has_rules = !store.priorities().is_empty();
         let shares = if has_rules { SHARES_WITH_RULES } else { SHARES_WITHOUT_RULES };
         let (share, total_shares) = (shares[section as usize], shares.iter().sum::<usize>());
         let sizes =
@@ -141,7 +141,7 @@ impl SeriesCache {
         // released.
         let needed_bytes = used_bytes + extra_bytes + sizes[Section::Windows as usize];
         let allowed_bytes =
-            self.allowance.request(needed_bytes, store.max_bytes / 64 * total_shares);
+            self.allowance.request(needed_bytes, store.max_bytes() / 64 * total_shares);
         // Report the current size to the memory budget.
         self.allowance.set_used(used_bytes);
 
@@ -149,7 +149,9 @@ impl SeriesCache {
         // small. A section may therefore also use what the other sections leave unused, up to its
         // share of the history's memory limit.
         let left_by_others = allowed_bytes.saturating_sub(used_bytes - sizes[section as usize]);
-        (allowed_bytes / total_shares * share).max(left_by_others).min(store.max_bytes / 64 * share)
+        (allowed_bytes / total_shares * share)
+            .max(left_by_others)
+            .min(store.max_bytes() / 64 * share)
     }
 
     fn bytes(&self, section: Section) -> usize {
@@ -218,9 +220,9 @@ impl SeriesCache {
 
     /// Caches the series of the metric `name` if they fit.
     fn cache_metric(&mut self, store: &Store, name: &str) {
-        let is_read_by_rules = store.admission.rule_inputs.selects_name(name);
+        let is_read_by_rules = store.priorities().selects_name(name);
         let section = if is_read_by_rules { Section::Rules } else { Section::Others };
-        let all: Vec<&Series> = store.series_named(|other| other == name).collect();
+        let all: Vec<&Series> = store.series().named(|other| other == name).collect();
         let estimate = |series: &&Series| entry_bytes(series.key.labels.len() + 1);
         let bytes = OVERHEAD_BYTES + name.len() + all.iter().map(estimate).sum::<usize>();
         let max_bytes = self.limit(store, bytes, section);
@@ -250,11 +252,11 @@ impl SeriesCache {
 
     /// Applies the additions and removals of series since the last call.
     fn update(&mut self, store: &Store) {
-        let previous = std::mem::replace(&mut self.version, store.version());
+        let previous = std::mem::replace(&mut self.version, Version::of(store));
         if previous == self.version {
             return;
         }
-        match store.changes_since(previous) {
+        match Changes::since(store, previous) {
             Some(changes) => self.apply(&changes),
             None => self.metrics.clear(),
         }
@@ -303,7 +305,8 @@ pub(super) fn scan<'a>(store: &'a Store, matchers: &[Matcher]) -> impl Iterator<
     let (name_matchers, label_matchers): (Vec<_>, Vec<_>) =
         matchers.iter().partition(|matcher| matcher.name() == METRIC_NAME);
     let all = store
-        .series_named(move |name| name_matchers.iter().all(|matcher| matcher.matches_value(name)));
+        .series()
+        .named(move |name| name_matchers.iter().all(|matcher| matcher.matches_value(name)));
     all.filter(move |series| {
         is_selected(&series.key.definition, &series.key.labels, label_matchers.iter().copied())
     })
@@ -368,7 +371,7 @@ mod tests {
     #[test]
     fn the_cache_of_metrics_that_rules_select_may_fill_its_whole_share() {
         let mut store = Store::new(&[(1_000, 300_000)], 64 << 20);
-        let _priority = store.admission.rule_inputs.add(RuleSelectors::default());
+        let _priority = store.priorities_mut().add(RuleSelectors::default());
         // `Section::Rules` gets 20/64 of the store's 64 MiB.
         let mut cache = SeriesCache::default();
         let share = 20 << 20;

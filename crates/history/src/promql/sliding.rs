@@ -7,7 +7,7 @@ use super::distribution::exported_bounds;
 use super::window_reader::WindowReader;
 use crate::column::ALLOCATION_OVERHEAD;
 use crate::encoding::plain::{self, Cursor};
-use crate::reading::Rows;
+use crate::reading::{Rows, SeriesData};
 use crate::store::Store;
 use crate::store::series::Series;
 use crate::store::view::View;
@@ -125,7 +125,7 @@ impl SlidingWindow {
     /// Computes the counts from all rows of the window. Returns `None` if the series has no data,
     /// or if the counts exceed the capacity of [`Buckets`].
     fn fill(&mut self, store: &Store, series: &Series, rows: &Rows) -> Option<()> {
-        let data = store.read(series, rows)?;
+        let data = SeriesData::read(store, series, rows)?;
         let first_count = data.count_at(self.first_row_ms, u64::MAX);
         self.starts_at_zero = self.zero_ms.is_some() && first_count > 0;
         self.initial = if self.starts_at_zero { 0 } else { first_count };
@@ -194,7 +194,7 @@ fn for_each_row_delta(
     position: &mut ReadPosition,
     mut each: impl FnMut(&BucketDelta),
 ) -> Option<()> {
-    let tier = &store.tiers[0];
+    let tier = &store.tiers()[0];
     while !rows.is_empty() {
         let block_rows = tier.first_block_rows(rows.clone())?;
         if block_rows.rows.start != rows.start {

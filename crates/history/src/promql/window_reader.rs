@@ -4,7 +4,8 @@
 //! Stored values are read in place, under the store's lock. If a series has not changed during the
 //! window, only its current value is read.
 
-use super::entries::SelectedEntry;
+use super::entries::{SelectedEntry, prefetch_columns};
+use super::scrapes::{last_scrape, may_be_scraped};
 use crate::reading::{ContinuousRange, Rows, SampleRef, continuous_ranges};
 use crate::store::Store;
 use crate::store::series::Series;
@@ -17,85 +18,83 @@ use tachometer_query::current::counts_from_zero;
 /// The number of series whose columns are prefetched together. Unchanged series are skipped.
 pub(super) const PREFETCH_BATCH: usize = 64;
 
-impl Store {
-    /// Returns the time of the latest snapshot, if that time is in `from_ms..=to_ms` and
-    /// [`Store::values`] holds the snapshot's values.
-    pub(super) fn current_time(&self, from_ms: i64, to_ms: i64) -> Option<i64> {
-        // The layout's ID is 0 until a snapshot is appended. Until then, the store has only rows
-        // that were loaded from disk, and no current values.
-        self.timeline.now().filter(|time| self.layout.id > 0 && (from_ms..=to_ms).contains(time))
-    }
+/// Returns the time of the latest snapshot, if that time is in `from_ms..=to_ms` and
+/// the store holds the snapshot's values.
+pub(super) fn current_time(store: &Store, from_ms: i64, to_ms: i64) -> Option<i64> {
+    // The layout's ID is 0 until a snapshot is appended. Until then, the store has only rows
+    // that were loaded from disk, and no current values.
+    store.timeline().now().filter(|time| store.layout_id() > 0 && (from_ms..=to_ms).contains(time))
+}
 
-    /// Calls `each` with the [`SelectedEntry::index`], time and value of each series that is
-    /// present in the window's last row. Series that are absent from that row have ended, and are
-    /// skipped.
-    ///
-    /// Returns whether any series had a value, or `None` if the caller must fall back to
-    /// `Source::select`.
-    pub(super) fn for_each_latest(
-        &self,
-        entries: &[SelectedEntry],
-        from_ms: i64,
-        to_ms: i64,
-        mut each: impl FnMut(u32, i64, f64),
-    ) -> Option<bool> {
-        let Some(row_ms) = self.current_time(from_ms, to_ms) else {
-            // The current values do not apply, so read a window of just the last stored row.
-            let rows = self.single_tier_rows(from_ms, to_ms);
-            let slice = rows.slices.last().filter(|slice| slice.last_time() >= from_ms)?;
-            let window = WindowReader::new(self, vec![(slice, slice.end - 1..slice.end)], None);
-            return window.read_all(entries, |index, ends| each(index, ends.last.0, ends.last.1));
-        };
+/// Calls `each` with the [`SelectedEntry::index`], time and value of each series that is
+/// present in the window's last row. Series that are absent from that row have ended, and are
+/// skipped.
+///
+/// Returns whether any series had a value, or `None` if the caller must fall back to
+/// `Source::select`.
+pub(super) fn for_each_latest(
+    store: &Store,
+    entries: &[SelectedEntry],
+    from_ms: i64,
+    to_ms: i64,
+    mut each: impl FnMut(u32, i64, f64),
+) -> Option<bool> {
+    let Some(row_ms) = current_time(store, from_ms, to_ms) else {
+        // The current values do not apply, so read a window of just the last stored row.
+        let rows = Rows::of_one_tier(store, from_ms, to_ms);
+        let slice = rows.slices.last().filter(|slice| slice.last_time() >= from_ms)?;
+        let window = WindowReader::new(store, vec![(slice, slice.end - 1..slice.end)], None);
+        return window.read_all(entries, |index, ends| each(index, ends.last.0, ends.last.1));
+    };
 
-        let mut has_data = false;
-        for entry in entries {
-            if !self.is_float(entry) {
-                return None;
-            }
-            if !entry.is_live {
-                continue;
-            }
-            let time_ms = match self.scraped_series(entry) {
-                Some(series) => self.last_scrape(series, row_ms).filter(|time| *time >= from_ms)?,
-                None => row_ms,
-            };
-            each(entry.index, time_ms, entry.exported(self.values[entry.id as usize]));
-            has_data = true;
-        }
-        Some(has_data)
-    }
-
-    /// Like [`Store::for_each_latest`], but calls `each` with the first and last samples of each
-    /// series that has samples in the window.
-    pub(super) fn for_each_ends(
-        &self,
-        entries: &[SelectedEntry],
-        from_ms: i64,
-        to_ms: i64,
-        each: impl FnMut(u32, &Ends),
-    ) -> Option<bool> {
-        let rows = self.single_tier_rows(from_ms, to_ms);
-        WindowReader::of(self, &rows).read_all(entries, each)
-    }
-
-    #[inline]
-    pub(super) fn is_float(&self, entry: &SelectedEntry) -> bool {
-        debug_assert_eq!(
-            Some(*entry),
-            self.get(entry.id).map(|series| SelectedEntry::new(series, entry.index))
-        );
-        !is_histogram(entry.kind)
-    }
-
-    /// Returns the entry's series if it may have been scraped. The samples of a scraped series have
-    /// the times of their scrapes, not those of their rows.
-    #[inline]
-    pub(super) fn scraped_series(&self, entry: &SelectedEntry) -> Option<&Series> {
-        if !self.has_scrapes {
+    let mut has_data = false;
+    for entry in entries {
+        if !is_float(store, entry) {
             return None;
         }
-        self.get(entry.id).filter(|series| self.may_be_scraped(series))
+        if !entry.is_live {
+            continue;
+        }
+        let time_ms = match scraped_series(store, entry) {
+            Some(series) => last_scrape(store, series, row_ms).filter(|time| *time >= from_ms)?,
+            None => row_ms,
+        };
+        each(entry.index, time_ms, entry.exported(store.series().value(entry.id)));
+        has_data = true;
     }
+    Some(has_data)
+}
+
+/// Like [`for_each_latest`], but calls `each` with the first and last samples of each
+/// series that has samples in the window.
+pub(super) fn for_each_ends(
+    store: &Store,
+    entries: &[SelectedEntry],
+    from_ms: i64,
+    to_ms: i64,
+    each: impl FnMut(u32, &Ends),
+) -> Option<bool> {
+    let rows = Rows::of_one_tier(store, from_ms, to_ms);
+    WindowReader::of(store, &rows).read_all(entries, each)
+}
+
+#[inline]
+pub(super) fn is_float(store: &Store, entry: &SelectedEntry) -> bool {
+    debug_assert_eq!(
+        Some(*entry),
+        store.get(entry.id).map(|series| SelectedEntry::new(series, entry.index))
+    );
+    !is_histogram(entry.kind)
+}
+
+/// Returns the entry's series if it may have been scraped. The samples of a scraped series have
+/// the times of their scrapes, not those of their rows.
+#[inline]
+pub(super) fn scraped_series<'a>(store: &'a Store, entry: &SelectedEntry) -> Option<&'a Series> {
+    if !store.series().has_scrapes() {
+        return None;
+    }
+    store.get(entry.id).filter(|series| may_be_scraped(store, series))
 }
 
 /// The rows of a window, all from one tier.
@@ -133,7 +132,7 @@ impl Extent {
             slices.iter().find(has_rows).map(|(slice, rows)| (slice, rows.start))?;
         let (last, end) = slices.iter().rfind(has_rows).map(|(slice, rows)| (slice, rows.end))?;
         let first_row = |slice: &BlockSlice| {
-            Some(store.tiers[0].rows_in_block(slice.block, 0..u64::MAX)?.rows.start)
+            Some(store.tiers()[0].rows_in_block(slice.block, 0..u64::MAX)?.rows.start)
         };
         let rows = first_row(first)? + start as u64..first_row(last)? + end as u64;
         let (first_ms, last_ms) = (first.times[start], last.times[end - 1]);
@@ -167,8 +166,9 @@ impl<'a> WindowReader<'a> {
         let extent = Extent::of(store, &slices);
         // A store at its memory limit drops the older rows of some series. Only a window that
         // starts at or after `trimmed_before_ms` is known to have all rows of every series.
-        let trimmed_before_ms =
-            store.trimmed_before_ms.map_or(i64::MIN, |time| store.timeline.to_engine_time(time));
+        let trimmed_before_ms = store
+            .trimmed_before_ms()
+            .map_or(i64::MIN, |time| store.timeline().to_engine_time(time));
         let complete = extent.as_ref().filter(|extent| trimmed_before_ms <= extent.first_ms);
         let complete_from = complete.map(|extent| extent.rows.start);
         WindowReader { store, extent, slices, zeros, complete_from, ranges: Vec::new() }
@@ -179,7 +179,7 @@ impl<'a> WindowReader<'a> {
     /// `in_layout`) never qualify, because their current value is not in a row yet.
     #[inline]
     pub(super) fn is_unchanged(&self, entry: &SelectedEntry) -> bool {
-        let is_idle_before = |row| self.store.tiers[0].staged.is_idle_before(entry.id, row);
+        let is_idle_before = |row| self.store.tiers()[0].staged.is_idle_before(entry.id, row);
         entry.in_layout && self.complete_from.is_some_and(is_idle_before)
     }
 
@@ -199,7 +199,7 @@ impl<'a> WindowReader<'a> {
         }
         // The read positions are not known yet, so prefetch from offset 0.
         let series = changed[..len].iter().map(|&id| (id, [0; 2]));
-        self.store.prefetch_columns(extent.first_block, series);
+        prefetch_columns(self.store, extent.first_block, series);
     }
 
     /// Calls `each` with the index and the ends of each entry that has samples. Returns whether any
@@ -217,14 +217,14 @@ impl<'a> WindowReader<'a> {
             for entry in batch {
                 // Fall back for histograms, for scraped series, and for a series that has samples
                 // under both an old and a new definition (two entries with the same index).
-                if !store.is_float(entry)
-                    || store.scraped_series(entry).is_some()
+                if !is_float(store, entry)
+                    || scraped_series(store, entry).is_some()
                     || previous_index == Some(entry.index)
                 {
                     return None;
                 }
                 let ends = match extent.as_ref().filter(|_| self.is_unchanged(entry)) {
-                    Some(extent) => Some(extent.constant(entry, store.values[entry.id as usize])),
+                    Some(extent) => Some(extent.constant(entry, store.series().value(entry.id))),
                     None => self.read(store.get(entry.id)?),
                 };
                 if let Some(ends) = &ends {
@@ -238,7 +238,7 @@ impl<'a> WindowReader<'a> {
 
     /// Sets `self.ranges` to the ranges of rows in which `series` is present and is not reset.
     fn find_ranges(&mut self, series: &'a Series) {
-        let tiers = &self.store.tiers;
+        let tiers = &self.store.tiers();
         let slices = self.slices.iter().filter_map(|(slice, rows)| {
             Some((*slice, rows.clone(), series.view(slice.block, &tiers[slice.tier])?))
         });

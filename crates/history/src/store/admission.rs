@@ -5,21 +5,18 @@
 //! admitted later if there is capacity again. The series of alerts have an additional reserve.
 
 use crate::column::Origin;
-#[cfg(feature = "promql")]
-use crate::promql::rule_inputs::RuleInputs;
 use crate::store::columns::Columns;
 use crate::store::index::Index;
 use crate::store::labels::unshared_bytes;
+use crate::store::priority::is_alert;
 use crate::store::series::{Key, Series};
-use crate::store::storage::{SeriesStorage, ValueType};
+use crate::store::storage::SeriesStorage;
+use crate::store::table::{GROWTH_DIVISOR, SeriesTable};
 use crate::store::{REFUSED, Store};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
-use std::sync::Arc;
 use tachometer_engine::Definition;
 use tachometer_engine::columns::Identity;
-use tachometer_engine::external::SCRAPE_TIME;
-use tachometer_engine::naming::Labels;
 
 /// The number of snapshots between attempts to admit refused series.
 const RETRY_SNAPSHOTS: u64 = 60;
@@ -30,27 +27,14 @@ const MIN_ENDED_BYTES: usize = 1 << 20;
 /// Series may use two thirds of the limit, plus this reserve. That sum must stay below three
 /// quarters of the limit, because beyond that point series are evicted to leave space for rows.
 const ALERT_RESERVE_DIVISOR: usize = 16;
-/// The tables that are indexed by ID grow by their length divided by this number.
-const GROWTH_DIVISOR: usize = 32;
-
-fn is_alert(definition: &Definition) -> bool {
-    matches!(definition.name.as_str(), "ALERTS" | "ALERTS_FOR_STATE")
-}
 
 #[derive(Debug, Default)]
-pub(crate) struct Admission {
-    #[cfg(feature = "promql")]
-    pub(crate) rule_inputs: RuleInputs,
+pub(super) struct Admission {
     /// The number of series in the engine's layout (its list of series) that are not stored for
     /// lack of capacity.
-    pub(crate) refused: usize,
+    pub(super) refused: usize,
     /// Whether rules read any of the refused series.
-    pub(crate) refuses_rule_inputs: bool,
-    /// The number of series that were ever inserted.
-    pub(crate) inserted: u64,
-    /// The IDs of the series that were inserted or removed, or that started or ended.
-    #[cfg(feature = "promql")]
-    pub(crate) changes: tachometer_query::bound::ChangeLog,
+    pub(super) refuses_rule_inputs: bool,
     /// An upper bound on the memory of the series that have ended since
     /// [`Store::evict_excess_ended`] last counted them.
     newly_ended_bytes: usize,
@@ -63,7 +47,7 @@ pub(crate) struct Admission {
 
 /// Which series an eviction may remove. Each variant also includes the series of the earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Eviction {
+pub(super) enum Eviction {
     /// Series that ended so long ago that no rule reads them.
     Ended,
     /// Live series that no rule reads, and then ended series that rules still read.
@@ -73,59 +57,23 @@ pub(crate) enum Eviction {
 }
 
 impl Store {
-    /// The series whose metric name satisfies `accepts`.
-    pub(crate) fn series_named(
-        &self,
-        accepts: impl Fn(&str) -> bool,
-    ) -> impl Iterator<Item = &Series> {
-        // The series of one metric share its definition, and most of them are adjacent. `accepts`
-        // is therefore called only when the definition differs from that of the previous series.
-        let mut last = std::ptr::null();
-        let mut is_accepted = false;
-        self.iter().filter(move |series| {
-            let definition = &series.key.definition;
-            if last != Arc::as_ptr(definition) {
-                last = Arc::as_ptr(definition);
-                is_accepted = accepts(&definition.name);
-            }
-            is_accepted
-        })
-    }
-
-    /// Returns how far back rules read a series, in milliseconds, or 0 if it has no priority.
-    /// Self-monitoring metrics and alerts get at least 1, and thus priority, because they explain
-    /// missing data and incidents.
-    #[cfg_attr(not(feature = "promql"), allow(unused_variables, clippy::let_and_return))]
-    pub(crate) fn lookback_ms(&self, definition: &Definition, labels: &Labels) -> u32 {
-        let lookback_ms =
-            u32::from(definition.name.starts_with("tachometer_") || is_alert(definition));
-        #[cfg(feature = "promql")]
-        let lookback_ms =
-            lookback_ms.max(self.admission.rule_inputs.lookback_ms(definition, labels));
-        lookback_ms
-    }
-
     /// The longest range in milliseconds that rules read from the finest tier, or `None` if there
     /// are no rules.
-    pub(crate) fn longest_rule_lookback_ms(&self) -> Option<i64> {
-        #[cfg(feature = "promql")]
-        return self.admission.rule_inputs.longest_lookback_ms(self.tiers[0].span_ms);
-        #[cfg(not(feature = "promql"))]
-        None
+    pub(super) fn longest_rule_lookback_ms(&self) -> Option<i64> {
+        self.priorities.longest_lookback_ms(self.tiers[0].span_ms)
     }
 
     /// The memory of a series whose value has never changed, excluding its labels, in bytes.
-    pub(crate) fn constant_series_bytes(&self) -> usize {
+    pub(super) fn constant_series_bytes(&self) -> usize {
         // The `u32` is the series' state in the tier's `Staged`.
         let per_tier = size_of::<SeriesStorage>() + size_of::<u32>();
-        let value = size_of::<u64>() + size_of::<ValueType>();
-        let tables = size_of::<Option<Series>>() + value + self.tiers.len() * per_tier;
+        let tables = SeriesTable::ENTRY_BYTES + self.tiers.len() * per_tier;
         // The final `+ 1` covers the series' bit in each tier's set of changed series.
         tables + tables.div_ceil(GROWTH_DIVISOR) + Index::BYTES + 1
     }
 
     /// The most that a series with this key can add to [`Store::fixed_bytes`].
-    pub(crate) fn max_series_bytes(&self, key: &Key) -> usize {
+    pub(super) fn max_series_bytes(&self, key: &Key) -> usize {
         self.constant_series_bytes()
             + self.tiers.len() * Columns::BYTES
             + unshared_bytes(&key.labels)
@@ -134,9 +82,9 @@ impl Store {
     /// The memory of all series without their rows, in bytes.
     pub(crate) fn fixed_bytes(&self) -> usize {
         let columns: usize = self.tiers.iter().map(|tier| tier.storage.with_columns).sum();
-        self.by_key.len() * self.constant_series_bytes()
+        self.series.len() * self.constant_series_bytes()
             + columns * Columns::BYTES
-            + self.owned_labels.bytes()
+            + self.series.label_bytes()
     }
 
     /// The memory of the table entries of removed series, which are kept for new series until the
@@ -144,13 +92,14 @@ impl Store {
     ///
     /// If the memory limit was lowered after the tables grew, the result is capped at two thirds of
     /// the limit, so that the history can still store something.
-    pub(crate) fn vacant_bytes(&self) -> usize {
-        (self.free_ids.len() * self.constant_series_bytes()).min(self.max_bytes / 3 * 2)
+    pub(super) fn vacant_bytes(&self) -> usize {
+        (self.series.vacant_count() * self.constant_series_bytes())
+            .min(self.memory.max_bytes / 3 * 2)
     }
 
     /// The part of the memory limit that the current series and their rows can use.
     fn usable_bytes(&self) -> usize {
-        self.max_bytes - self.vacant_bytes()
+        self.memory.max_bytes - self.vacant_bytes()
     }
 
     /// If the series leave less than a quarter of the usable memory for rows, returns the
@@ -163,8 +112,8 @@ impl Store {
     }
 
     /// The limit of [`Store::fixed_bytes`] for admitting a series.
-    pub(crate) fn series_limit(&self, is_read_by_rules: bool) -> usize {
-        let limit = self.max_bytes / 3 * 2;
+    pub(super) fn series_limit(&self, is_read_by_rules: bool) -> usize {
+        let limit = self.memory.max_bytes / 3 * 2;
         match self.admission.reduced_series_limit {
             Some(reduced) if !is_read_by_rules => reduced.min(limit),
             _ => limit,
@@ -173,26 +122,31 @@ impl Store {
 
     /// Returns the extra bytes that are allowed when a series of this metric is admitted. Only
     /// alerts get any, so that a full history still records them.
-    pub(crate) fn alert_reserve_bytes(&self, definition: &Definition) -> usize {
-        if is_alert(definition) { self.max_bytes / ALERT_RESERVE_DIVISOR } else { 0 }
+    pub(super) fn alert_reserve_bytes(&self, definition: &Definition) -> usize {
+        if is_alert(definition) { self.memory.max_bytes / ALERT_RESERVE_DIVISOR } else { 0 }
     }
 
     /// The number of current series that are not stored.
     pub(crate) fn refused_count(&self) -> usize {
-        #[cfg(feature = "promql")]
-        return self.admission.refused + self.recorded.refused;
-        #[cfg(not(feature = "promql"))]
-        self.admission.refused
+        self.admission.refused + self.recordings.refused
+    }
+
+    /// Whether rules read any of the refused series.
+    pub(crate) fn refuses_rule_inputs(&self) -> bool {
+        self.admission.refuses_rule_inputs
     }
 
     /// Returns whether the refused series of the layout should be tried again, because rules have
     /// changed or there is capacity. Also applies the rule changes, schedules the next attempt, and
     /// marks the refused output of recording rules for a retry.
-    pub(crate) fn should_readmit(&mut self) -> bool {
-        #[cfg(feature = "promql")]
-        let rules_changed = self.apply_rule_changes();
-        #[cfg(not(feature = "promql"))]
-        let rules_changed = false;
+    pub(super) fn should_readmit(&mut self) -> bool {
+        let rules_changed = self.priorities.take_change();
+        if rules_changed {
+            for series in self.series.iter_mut() {
+                let Key { definition, labels, .. } = &series.key;
+                series.lookback_ms = self.priorities.lookback_ms(definition, labels);
+            }
+        }
         if self.refused_count() == 0 {
             self.admission.reduced_series_limit = None;
             return false;
@@ -204,132 +158,77 @@ impl Store {
             let (used, usable) = (self.bytes() - self.vacant_bytes(), self.usable_bytes());
             // If less than half of the memory is in use, allow series another eighth of the limit.
             if self.admission.reduced_series_limit.is_some() && used < usable / 2 {
-                self.admission.reduced_series_limit = Some(self.fixed_bytes() + self.max_bytes / 8);
+                self.admission.reduced_series_limit =
+                    Some(self.fixed_bytes() + self.memory.max_bytes / 8);
             }
         }
 
         // A retry is worthwhile only if more than 1/64 of the memory limit is free for series.
         let has_capacity =
-            is_due && self.fixed_bytes() + self.max_bytes / 64 < self.series_limit(false);
-        #[cfg(feature = "promql")]
-        if rules_changed || has_capacity {
-            self.recorded.should_retry_refused = true;
-        }
+            is_due && self.fixed_bytes() + self.memory.max_bytes / 64 < self.series_limit(false);
+        self.recordings.should_retry |= rules_changed || has_capacity;
         (rules_changed || has_capacity) && self.admission.refused > 0
     }
 
     /// Reserves capacity for `count` series in an empty store, because growing its index later
     /// would hash all labels again.
-    pub(crate) fn reserve_index(&mut self, count: usize) {
-        if self.by_key.len() == 0 {
+    pub(super) fn reserve_index(&mut self, count: usize) {
+        if self.series.len() == 0 {
             let max_count = self.series_limit(false) / self.constant_series_bytes();
-            self.by_key.reserve(count.min(max_count), &self.series);
+            self.series.reserve_index(count.min(max_count));
         }
     }
 
     /// Adds a series that is not in the engine's layout, such as the output of a recording rule.
     /// Returns its ID, or [`REFUSED`] if it does not fit.
-    pub(crate) fn admit(&mut self, key: Key, origin: Origin) -> u32 {
+    pub(super) fn admit(&mut self, key: Key, origin: Origin) -> u32 {
         let cost = self.max_series_bytes(&key);
         let limit = self.series_limit(is_alert(&key.definition))
             + self.alert_reserve_bytes(&key.definition);
-        if self.fixed_bytes() + self.definition_bytes + cost > limit {
+        if self.fixed_bytes() + self.series.definition_bytes + cost > limit {
             self.stats.refused += 1;
             return REFUSED;
         }
         let id = self.insert(key, Identity::NONE, origin);
-        self.set_owns_labels(id, true);
+        self.series.set_owns_labels(id, true);
         id
     }
 
     /// Adds a series and returns its ID.
-    pub(crate) fn insert(&mut self, key: Key, identity: Identity, origin: Origin) -> u32 {
-        let id = self.free_ids.pop().unwrap_or_else(|| {
-            if self.series.len() == self.series.capacity() {
-                self.series.reserve_exact(1 + self.series.len() / GROWTH_DIVISOR);
-                self.grow_tables(self.series.capacity());
-            }
-            self.series.push(None);
-            (self.series.len() - 1) as u32
-        });
-
-        self.has_scrapes |= key.definition.name == SCRAPE_TIME;
-        self.admission.inserted += 1;
-        let series = Series {
-            id,
-            serial: self.admission.inserted,
-            lookback_ms: self.lookback_ms(&key.definition, &key.labels),
-            value_type: ValueType::of(key.definition.kind),
-            key,
-            identity,
-            owns_labels: false,
-            starts_at_zero: true,
-            has_resumed: false,
-            #[cfg(feature = "promql")]
-            clock: crate::promql::scrapes::ClockId::UNKNOWN,
-            in_layout: false,
-            is_live: false,
-            last_seen: 0,
-            histogram: None,
-            snapshot_index: 0,
-        };
-
-        self.by_key.insert(&series, &self.series);
+    pub(super) fn insert(&mut self, key: Key, identity: Identity, origin: Origin) -> u32 {
+        let lookback_ms = self.priorities.lookback_ms(&key.definition, &key.labels);
+        let capacity = self.series.capacity();
+        let id = self.series.insert(key, identity, lookback_ms);
+        if self.series.capacity() > capacity {
+            self.grow_tiers();
+        }
         for tier in &mut self.tiers {
             tier.storage.restart(id, origin);
         }
-        self.values[id as usize] = 0;
-        self.value_types[id as usize] = series.value_type;
-        self.series[id as usize] = Some(series);
-        self.notify_queries(id);
         id
     }
 
-    /// Notifies queries that a series was inserted or removed, or that it started or ended.
-    pub(crate) fn notify_queries(&mut self, id: u32) {
-        #[cfg(feature = "promql")]
-        self.admission.changes.push(id, self.series.len());
-        #[cfg(not(feature = "promql"))]
-        let _ = id;
-    }
-
-    /// Grows the tables that are indexed by ID, apart from `self.series`, to `series` entries.
-    pub(super) fn grow_tables(&mut self, series: usize) {
-        self.values.reserve_exact(series - self.values.len());
-        self.values.resize(series, 0);
-        self.value_types.reserve_exact(series - self.value_types.len());
-        self.value_types.resize(series, ValueType::Integer);
+    /// Grows the tiers' tables that are indexed by ID to the capacity of the table of series.
+    pub(super) fn grow_tiers(&mut self) {
+        let capacity = self.series.capacity();
         for tier in &mut self.tiers {
-            tier.storage.grow(series);
-            tier.staged.grow(series);
-            tier.changed.grow(series);
-        }
-    }
-
-    /// Sets whether a series' labels count toward the history's memory. They do not count while the
-    /// series is in the engine's layout, because the engine keeps them allocated anyway.
-    pub(crate) fn set_owns_labels(&mut self, id: u32, owns_labels: bool) {
-        let series = self.series[id as usize].as_mut();
-        if let Some(series) = series.filter(|series| series.owns_labels != owns_labels) {
-            series.owns_labels = owns_labels;
-            if owns_labels {
-                self.owned_labels.add(&series.key.labels);
-            } else {
-                self.owned_labels.remove(&series.key.labels);
-            }
+            tier.storage.grow(capacity);
+            tier.staged.grow(capacity);
+            tier.changed.grow(capacity);
         }
     }
 
     /// Counts the memory of a series that is no longer live, for [`Store::evict_excess_ended`].
-    pub(crate) fn add_ended_bytes(&mut self, id: u32) {
+    pub(super) fn add_ended_bytes(&mut self, id: u32) {
         let bytes = self.get(id).map_or(0, |series| self.max_series_bytes(&series.key));
         self.admission.newly_ended_bytes = self.admission.newly_ended_bytes.saturating_add(bytes);
     }
 
     /// Removes a series with all of its rows, and returns the number of its chunks.
-    pub(crate) fn remove(&mut self, id: u32) -> u64 {
-        self.set_owns_labels(id, false);
-        let Some(series) = self.series[id as usize].take() else { return 0 };
+    pub(super) fn remove(&mut self, id: u32) -> u64 {
+        if !self.series.remove(id) {
+            return 0;
+        }
         let mut chunks = 0;
         for index in 0..self.tiers.len() {
             let tier = &mut self.tiers[index];
@@ -338,19 +237,22 @@ impl Store {
             chunks += tier.storage.remove(id);
             self.end_in_tier(index, id);
         }
-        self.by_key.remove(&series);
-        self.free_ids.push(id);
-        self.notify_queries(id);
-        if let Some(log) = &mut self.log {
-            log.forget(id);
+        if let Some(sink) = &mut self.sink {
+            sink.forget(id);
         }
         chunks
     }
 
     /// Removes series, as far as `max_eviction` allows, until [`Store::fixed_bytes`] is at most
     /// `target`. If live series were removed, [`Store::recount_refused`] must be called afterwards.
-    pub(crate) fn evict(&mut self, target: usize, max_eviction: Eviction) {
+    pub(super) fn evict(&mut self, target: usize, max_eviction: Eviction) {
         self.evict_if(target, max_eviction, |_, _| true);
+    }
+
+    /// Removes all series that have ended and that no rule reads.
+    #[cfg(test)]
+    pub(crate) fn evict_all_ended(&mut self) {
+        self.evict(0, Eviction::Ended);
     }
 
     /// Like [`Store::evict`], but considers only the series that satisfy `is_candidate`.
@@ -400,15 +302,14 @@ impl Store {
         }
         self.stats.refused += evicted_live;
 
-        let is_removed = |id: u32| self.series.get(id as usize).is_none_or(Option::is_none);
-        self.ending.retain(|&id| !is_removed(id));
+        self.series.prune_ending();
+        let is_removed = |id: u32| self.series.get(id).is_none();
         if evicted_live > 0 {
-            let ids = self.ids.scalars.iter_mut().chain(&mut self.ids.histograms);
+            let ids = self.feed.ids.scalars.iter_mut().chain(&mut self.feed.ids.histograms);
             for id in ids.filter(|id| is_removed(**id)) {
                 *id = REFUSED;
             }
-            #[cfg(feature = "promql")]
-            self.recorded.refuse(is_removed);
+            self.recordings.refuse(is_removed);
         }
     }
 
@@ -418,7 +319,7 @@ impl Store {
     /// If there are ended series that no rule reads, only those are evicted. Otherwise this evicts
     /// other series as far as `max_eviction` allows, recounts the refused series and delays their
     /// readmission.
-    pub(crate) fn evict_toward(&mut self, target: usize, max_eviction: Eviction) -> bool {
+    pub(super) fn evict_toward(&mut self, target: usize, max_eviction: Eviction) -> bool {
         let bytes_before = self.fixed_bytes();
         self.evict(target, Eviction::Ended);
 
@@ -451,8 +352,8 @@ impl Store {
 
     /// If ended series use too much memory, removes those that ended earliest, so that churn does
     /// not displace all rows.
-    pub(crate) fn evict_excess_ended(&mut self) {
-        let limit = (self.max_bytes / 4).max(MIN_ENDED_BYTES);
+    pub(super) fn evict_excess_ended(&mut self) {
+        let limit = (self.memory.max_bytes / 4).max(MIN_ENDED_BYTES);
         // Counting visits all series, so wait until enough of them have ended.
         if self.admission.newly_ended_bytes < limit / 16 || self.fixed_bytes() <= limit {
             return;

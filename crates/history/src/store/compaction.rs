@@ -19,6 +19,10 @@ pub(crate) struct Renumbering {
 }
 
 impl Renumbering {
+    pub(super) fn new(len: usize, moved: Vec<Option<u32>>) -> Renumbering {
+        Renumbering { len, moved }
+    }
+
     /// Returns the old and the new ID of each series that moves.
     pub(crate) fn moves(&self) -> impl Iterator<Item = (u32, u32)> {
         (self.len as u32..).zip(&self.moved).filter_map(|(old, new)| Some((old, (*new)?)))
@@ -45,47 +49,25 @@ impl Renumbering {
 impl Store {
     /// Shrinks the tables if many of their entries are unused. No row may be in progress.
     pub(super) fn compact_if_sparse(&mut self) {
-        if self.free_ids.len() <= MAX_VACANT.max(self.series.len() / 4) {
+        if self.series.vacant_count() <= MAX_VACANT.max(self.series.id_count() / 4) {
             return;
         }
         self.restart_sweeps();
 
-        let len = self.by_key.len();
-        let free_ids = std::mem::take(&mut self.free_ids);
-        let mut lower_ids = free_ids.into_iter().filter(|id| (*id as usize) < len);
-        let moved =
-            self.series[len..].iter().map(|series| series.as_ref().and_then(|_| lower_ids.next()));
-        let renumbering = Renumbering { len, moved: moved.collect() };
-
-        renumbering.apply(&mut self.series);
-        renumbering.apply(&mut self.values);
-        renumbering.apply(&mut self.value_types);
-        for series in self.series.iter_mut().flatten() {
-            renumbering.update(&mut series.id);
-            #[cfg(feature = "promql")]
-            series.clock.renumber(&renumbering);
-        }
-        self.by_key.renumber(&renumbering, &self.series);
-        for id in
-            self.ids.scalars.iter_mut().chain(&mut self.ids.histograms).chain(&mut self.ending)
-        {
+        let renumbering = self.series.compact();
+        for id in self.feed.ids.scalars.iter_mut().chain(&mut self.feed.ids.histograms) {
             renumbering.update(id);
         }
         for tier in &mut self.tiers {
             tier.storage.renumber(&renumbering);
             tier.staged.renumber(&renumbering);
             tier.changed.renumber(&renumbering);
-            tier.expiry.remaining = tier.expiry.remaining.min(len);
+            tier.expiry.remaining = tier.expiry.remaining.min(renumbering.len);
         }
-        self.grow_tables(self.series.capacity());
-        if let Some(log) = &mut self.log {
-            log.renumber(&renumbering);
-        }
-        #[cfg(feature = "promql")]
-        {
-            self.recorded.renumber(&renumbering);
-            // With a new log of changes, queries discard the IDs that they have cached.
-            self.admission.changes = Default::default();
+        self.grow_tiers();
+        self.recordings.renumber(&renumbering);
+        if let Some(sink) = &mut self.sink {
+            sink.renumber(&renumbering);
         }
     }
 }

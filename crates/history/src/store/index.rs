@@ -1,7 +1,6 @@
 //! Finds series by their keys. The index holds only IDs, and looks up each ID's key in the store's
 //! table of series.
 
-use crate::store::Store;
 use crate::store::compaction::Renumbering;
 use crate::store::series::{Key, Series};
 use foldhash::fast::RandomState;
@@ -9,7 +8,7 @@ use hashbrown::HashTable;
 use std::hash::BuildHasher;
 
 #[derive(Debug, Default)]
-pub(crate) struct Index {
+pub(super) struct Index {
     ids: HashTable<u32>,
     hasher: RandomState,
 }
@@ -23,8 +22,13 @@ impl Index {
     /// a table that has just grown is only 7/16 full: 5 × 16 / 7 rounds up to 12.
     pub(super) const BYTES: usize = 12;
 
-    pub(crate) fn len(&self) -> usize {
+    pub(super) fn len(&self) -> usize {
         self.ids.len()
+    }
+
+    pub(super) fn find(&self, key: &Key, all_series: &[Option<Series>]) -> Option<u32> {
+        let hash = self.hasher.hash_one(key);
+        self.ids.find(hash, |&id| key_of(all_series, id) == Some(key)).copied()
     }
 
     /// Makes space for `additional` series. Growing the table hashes all keys again.
@@ -51,13 +55,5 @@ impl Index {
         if let Ok(entry) = self.ids.find_entry(hash, |&id| id == series.id) {
             entry.remove();
         }
-    }
-}
-
-impl Store {
-    /// Returns the ID of the series with this key.
-    pub(crate) fn find(&self, key: &Key) -> Option<u32> {
-        let Index { ids, hasher } = &self.by_key;
-        ids.find(hasher.hash_one(key), |&id| key_of(&self.series, id) == Some(key)).copied()
     }
 }

@@ -89,7 +89,7 @@ impl Store {
         // any series is refused, all series are therefore looked up.
         let can_apply_changes = !should_readmit && self.admission.refused == 0;
         let mut diff = match &layout.changes {
-            Some(changes) if can_apply_changes && changes.since == self.layout.id => {
+            Some(changes) if can_apply_changes && changes.since == self.feed.layout.id => {
                 self.find_changed(layout, changes)
             }
             _ => self.find_all(layout),
@@ -103,23 +103,23 @@ impl Store {
 
     /// Looks up only the series that `changes` lists.
     fn find_changed<'a>(&self, layout: &'a Layout, changes: &Changes) -> LayoutDiff<'a> {
-        let mut ids = self.ids.clone();
+        let mut ids = self.feed.ids.clone();
         let mut removed = Vec::with_capacity(changes.removed.len());
         for position in changes.removed.iter() {
-            let entry = entry(&self.layout, position.family, position.series);
-            removed.push(self.ids.get(entry));
+            let entry = entry(&self.feed.layout, position.family, position.series);
+            removed.push(self.feed.ids.get(entry));
             ids.set(entry, REFUSED);
         }
         let added =
             changes.added.iter().map(|position| entry(layout, position.family, position.series));
-        let added = added.map(|entry| (entry, self.find(&key(entry)))).collect();
+        let added = added.map(|entry| (entry, self.series.find(&key(entry)))).collect();
         LayoutDiff { ids, added, removed }
     }
 
     /// Looks up every series of `layout`.
     fn find_all<'a>(&self, layout: &'a Layout) -> LayoutDiff<'a> {
         // Both layouts are sorted and mostly equal, so walking them together avoids most hashing.
-        let mut previous = entries(&self.layout).peekable();
+        let mut previous = entries(&self.feed.layout).peekable();
         let mut find = |(definition, series): LayoutEntry<'_>| {
             while let Some(&(old_definition, old)) = previous.peek() {
                 let is_shared = Arc::ptr_eq(old_definition, definition);
@@ -134,7 +134,7 @@ impl Store {
                 }
                 previous.next();
                 if order.is_eq() {
-                    let id = self.ids.get((old_definition, old));
+                    let id = self.feed.ids.get((old_definition, old));
                     // The name and labels are equal. To reuse `id`, a refused series must also have
                     // the same identity, and a stored series must have the same definition.
                     let is_same = match id {
@@ -147,10 +147,10 @@ impl Store {
                     break;
                 }
             }
-            self.find(&key((definition, series)))
+            self.series.find(&key((definition, series)))
         };
 
-        let removed = entries(&self.layout).map(|entry| self.ids.get(entry));
+        let removed = entries(&self.feed.layout).map(|entry| self.feed.ids.get(entry));
         LayoutDiff {
             ids: LayoutIds::default(),
             added: entries(layout).map(|entry| (entry, find(entry))).collect(),
@@ -184,14 +184,14 @@ impl Store {
     ) {
         let LayoutDiff { ids, added, mut removed } = diff;
         for &id in &removed {
-            if let Some(series) = &mut self.series[id as usize] {
+            if let Some(series) = self.series.get_mut(id) {
                 series.is_live = false;
                 series.in_layout = false;
                 series.last_seen = self.stats.snapshots - 1;
             }
         }
-        self.ids = ids;
-        self.layout = layout.clone();
+        self.feed.ids = ids;
+        self.feed.layout = layout.clone();
 
         let mut restarted = Vec::new();
         for &(entry, id) in &added {
@@ -217,18 +217,16 @@ impl Store {
 
         // `ending` lists the series whose final value some tier has yet to store. Drop the series
         // that are live again, because all tiers already have their earlier values.
-        let has_ended =
-            |id: &u32| self.series[*id as usize].as_ref().is_some_and(|series| !series.is_live);
-        self.ending.retain(has_ended);
-        removed.retain(has_ended);
+        self.series.retain_ended();
+        removed.retain(|&id| self.get(id).is_some_and(|series| !series.is_live));
         for &id in &removed {
-            self.set_owns_labels(id, true);
+            self.series.set_owns_labels(id, true);
             self.add_ended_bytes(id);
-            self.notify_queries(id);
+            self.series.note_change(id);
         }
-        self.ending.extend(removed);
+        self.series.ending.extend(removed);
 
-        let previous_time = self.last_unix;
+        let previous_time = self.feed.last_unix;
         let had_refused = self.admission.refused > 0;
         // The first value of an admitted series is not an increase from zero if the series had
         // values under another key, existed while it was refused, or does not start at zero.
@@ -245,15 +243,14 @@ impl Store {
 
         let refused_before = self.stats.refused;
         self.admit_all(&added, origin_of);
-        let refused = added.iter().filter(|(entry, _)| self.ids.get(*entry) == REFUSED);
+        let refused = added.iter().filter(|(entry, _)| self.feed.ids.get(*entry) == REFUSED);
         self.stats.refused += refused.filter(|(_, stored_id)| stored_id.is_none()).count() as u64;
         if had_refused || self.stats.refused > refused_before {
             self.recount_refused();
         }
-        #[cfg(feature = "promql")]
-        if self.has_scrapes {
-            let ids: Vec<u32> = entries(layout).map(|entry| self.ids.get(entry)).collect();
-            self.link_scrapes(layout, &ids);
+        if self.series.has_scrapes() {
+            let ids: Vec<u32> = entries(layout).map(|entry| self.feed.ids.get(entry)).collect();
+            self.series.link_clocks(layout, &ids);
         }
     }
 
@@ -269,13 +266,13 @@ impl Store {
     /// far were counted under another key.
     fn resume(&mut self, id: u32, (definition, layout_series): LayoutEntry<'_>, has_moved: bool) {
         let continues = self.continues(id, layout_series);
-        self.set_owns_labels(id, false);
-        let Some(series) = &mut self.series[id as usize] else { return };
+        self.series.set_owns_labels(id, false);
+        let Some(series) = self.series.get_mut(id) else { return };
         let restart = if series.identity == Identity::NONE {
             // The series did not come from this engine (it was loaded from disk, for example), so
             // the application's definition may be more recent.
             series.key.definition = definition.clone();
-            Some(self.resumed_origin)
+            Some(self.feed.resumed_origin)
         } else {
             (!continues).then_some(Origin::New)
         };
@@ -300,18 +297,18 @@ impl Store {
         if has_moved {
             // The stored value belongs to another series that had this key before. Clear the value,
             // so that a lower first value is not mistaken for a reset.
-            self.values[id as usize] = 0;
+            self.series.values[id as usize] = 0;
         }
 
         if !continues {
-            self.notify_queries(id);
+            self.series.note_change(id);
         }
         self.mark_in_layout(id, layout_series);
     }
 
     /// Marks a series as part of the current layout.
     fn mark_in_layout(&mut self, id: u32, layout_series: &SeriesLayout) {
-        if let Some(series) = &mut self.series[id as usize] {
+        if let Some(series) = self.series.get_mut(id) {
             series.is_live = true;
             series.in_layout = true;
             series.starts_at_zero = layout_series.starts_at_zero();
@@ -331,8 +328,8 @@ impl Store {
         for is_read_by_rules in [true, false] {
             let is_candidate =
                 |&&(entry @ (definition, layout_series), _): &&(LayoutEntry<'_>, _)| {
-                    self.ids.get(entry) == REFUSED
-                        && (self.lookback_ms(definition, &layout_series.labels) > 0)
+                    self.feed.ids.get(entry) == REFUSED
+                        && (self.priorities.lookback_ms(definition, &layout_series.labels) > 0)
                             == is_read_by_rules
                 };
             let limit = self.series_limit(is_read_by_rules);
@@ -344,20 +341,20 @@ impl Store {
             }
 
             let capacity = limit.saturating_sub(self.fixed_bytes()) / cost;
-            self.by_key.reserve(candidates.len().min(capacity), &self.series);
+            self.series.reserve_index(candidates.len().min(capacity));
             for &(entry @ (_, layout_series), stored_id) in candidates {
                 if self.fixed_bytes() + cost > limit {
                     break;
                 }
                 let key = key(entry);
-                let id = if let Some(id) = self.find(&key) {
+                let id = if let Some(id) = self.series.find(&key) {
                     // A rule has recorded a series with the same key.
-                    self.notify_queries(id);
+                    self.series.note_change(id);
                     id
                 } else {
                     self.insert(key, layout_series.identity(), origin_of(layout_series, stored_id))
                 };
-                self.ids.set(entry, id);
+                self.feed.ids.set(entry, id);
                 self.mark_in_layout(id, layout_series);
             }
         }
@@ -365,10 +362,11 @@ impl Store {
 
     /// Counts the series of the layout that are refused, and checks whether rules read one of them.
     pub(super) fn recount_refused(&mut self) {
-        let refused = || entries(&self.layout).filter(|entry| self.ids.get(*entry) == REFUSED);
+        let refused =
+            || entries(&self.feed.layout).filter(|entry| self.feed.ids.get(*entry) == REFUSED);
         let refuses_rule_inputs = self.longest_rule_lookback_ms().is_some()
             && refused().any(|(definition, layout_series)| {
-                self.lookback_ms(definition, &layout_series.labels) > 0
+                self.priorities.lookback_ms(definition, &layout_series.labels) > 0
             });
         self.admission.refused = refused().count();
         self.admission.refuses_rule_inputs = refuses_rule_inputs;
@@ -378,7 +376,7 @@ impl Store {
     fn had_values(&self, ids: &[u32]) -> HashMap<Identity, bool, foldhash::fast::RandomState> {
         let has_values = |series: &Series| match &series.histogram {
             Some(last) => !last.is_empty(),
-            None => self.values[series.id as usize] != 0,
+            None => self.series.values[series.id as usize] != 0,
         };
         let all = ids.iter().filter_map(|&id| self.get(id));
         all.map(|series| (series.identity, has_values(series))).collect()

@@ -16,27 +16,56 @@ use crate::column::chunk::{Chunk, DenseCompression};
 use crate::limits::{
     EXPIRY_SNAPSHOTS, MAX_COMPRESSION_SNAPSHOTS, MIN_COMPRESSION_SNAPSHOTS, MIN_COMPRESSION_WORK,
 };
-use crate::log::Log;
 use crate::store::admission::Eviction;
 use crate::store::series::Series;
 use crate::store::tier::Tier;
 use crate::store::{MIN_RETENTION_MS, Store};
-use std::collections::HashSet;
+use std::collections::VecDeque;
 use std::ops::Range;
-use std::sync::Arc;
 use tachometer_engine::columns::{BucketDelta, BucketDeltas};
 
+/// The memory limit, and the state of the work that keeps the store within it.
+#[derive(Debug, Default)]
+pub(super) struct Memory {
+    pub(super) max_bytes: usize,
+    /// Closed blocks whose columns are not all compressed yet.
+    pub(super) compression_jobs: VecDeque<CompressionJob>,
+    /// See [`Store::trimmed_before_ms`].
+    trimmed_before_ms: Option<i64>,
+}
+
+impl Memory {
+    pub(super) fn new(max_bytes: usize) -> Memory {
+        Memory { max_bytes, ..Memory::default() }
+    }
+}
+
 impl Store {
+    pub(crate) fn max_bytes(&self) -> usize {
+        self.memory.max_bytes
+    }
+
+    /// Sets the limit for the next [`Store::enforce_memory_limit`].
+    pub(crate) fn set_max_bytes(&mut self, max_bytes: usize) {
+        self.memory.max_bytes = max_bytes;
+    }
+
+    /// Set if the memory limit made some series lose their older rows in the finest tier. From this
+    /// stored time on, that tier is complete for every series.
+    pub(crate) fn trimmed_before_ms(&self) -> Option<i64> {
+        self.memory.trimmed_before_ms
+    }
+
     /// The memory that counts against the limit, in bytes.
     pub(crate) fn bytes(&self) -> usize {
         let tier_bytes: usize = self.tiers.iter().map(Tier::heap_bytes).sum();
-        let log = self.log.as_ref().map_or(0, Log::heap_bytes);
-        let job_bytes: usize = self.compression_jobs.iter().map(CompressionJob::heap_bytes).sum();
-        let other_bytes = self.delta.heap_bytes() + self.timeline.heap_bytes();
-        #[cfg(feature = "promql")]
-        let other_bytes = other_bytes + self.recorded.heap_bytes();
-        let series_bytes = self.fixed_bytes() + self.vacant_bytes() + self.definition_bytes;
-        series_bytes + tier_bytes + job_bytes + log + other_bytes
+        let sink_bytes = self.sink.as_ref().map_or(0, |sink| sink.heap_bytes());
+        let job_bytes: usize =
+            self.memory.compression_jobs.iter().map(CompressionJob::heap_bytes).sum();
+        let other_bytes =
+            self.delta.heap_bytes() + self.timeline.heap_bytes() + self.recordings.heap_bytes();
+        let series_bytes = self.fixed_bytes() + self.vacant_bytes() + self.series.definition_bytes;
+        series_bytes + tier_bytes + job_bytes + sink_bytes + other_bytes
     }
 
     /// The number of chunks in all tiers.
@@ -45,38 +74,38 @@ impl Store {
     }
 
     /// Drops the blocks that are too old at `now`.
-    pub(crate) fn expire(&mut self, now: i64) {
+    pub(super) fn expire(&mut self, now: i64) {
         for tier in 0..self.tiers.len() {
             let cutoff = self.timeline.without_gaps(now).saturating_sub(self.tiers[tier].span_ms);
             let is_expired = |last| self.timeline.without_gaps(last) < cutoff;
             while self.tiers[tier].oldest_block_end().is_some_and(is_expired) {
-                self.tiers[tier].drop_oldest(self.series.len());
+                self.tiers[tier].drop_oldest(self.series.id_count());
             }
-            let limit = self.series.len().div_ceil(EXPIRY_SNAPSHOTS);
+            let limit = self.series.id_count().div_ceil(EXPIRY_SNAPSHOTS);
             self.stats.expired_chunks += self.drop_expired_chunks(tier, limit);
         }
     }
 
     /// Does all expiry and compression that is due at `now`, instead of one snapshot's share. Used
     /// while the store is being loaded.
-    pub(crate) fn finish_expiry_and_compression(&mut self, now: i64) {
+    pub(super) fn finish_expiry_and_compression(&mut self, now: i64) {
         self.expire(now);
         for tier in 0..self.tiers.len() {
             self.stats.expired_chunks += self.drop_expired_chunks(tier, usize::MAX);
         }
-        for index in 0..self.compression_jobs.len() {
-            while self.compression_jobs[index].next_id < self.series.len() {
+        for index in 0..self.memory.compression_jobs.len() {
+            while self.memory.compression_jobs[index].next_id < self.series.id_count() {
                 self.compress_next(index, usize::MAX);
             }
         }
-        self.compression_jobs.clear();
+        self.memory.compression_jobs.clear();
     }
 
     /// Drops rows and series until the store is within its memory limit. Call it after anything
     /// that takes memory.
     pub(crate) fn enforce_memory_limit(&mut self) {
-        let now = self.timeline.last().max(self.last_replayed_ms).unwrap_or_default();
-        if !self.make_space(now) || self.bytes() <= self.max_bytes {
+        let now = self.timeline.last().max(self.timeline.last_loaded_ms).unwrap_or_default();
+        if !self.make_space(now) || self.bytes() <= self.memory.max_bytes {
             return;
         }
         self.timeline.forget_gaps_before(now);
@@ -84,12 +113,13 @@ impl Store {
 
         // Step 4 in the module documentation. Evicting series cannot help if the rest of the store
         // (`overhead`) alone exceeds the limit.
-        let overhead = |store: &Store| store.bytes() - store.fixed_bytes() - store.definition_bytes;
-        while self.bytes() > self.max_bytes
-            && overhead(self) < self.max_bytes
+        let overhead =
+            |store: &Store| store.bytes() - store.fixed_bytes() - store.series.definition_bytes;
+        while self.bytes() > self.memory.max_bytes
+            && overhead(self) < self.memory.max_bytes
             && self.evict_toward(self.next_eviction_target(), Eviction::All)
         {
-            self.recount_definition_bytes();
+            self.series.recount_definition_bytes();
         }
     }
 
@@ -97,7 +127,7 @@ impl Store {
     /// and then drops rows. Returns `false` if the store fits without losing any data.
     ///
     /// While a store is being loaded, this is used instead of [`Store::enforce_memory_limit`].
-    pub(crate) fn make_space(&mut self, now: i64) -> bool {
+    pub(super) fn make_space(&mut self, now: i64) -> bool {
         if self.try_fit_losslessly() {
             return false;
         }
@@ -113,19 +143,19 @@ impl Store {
     /// If the store exceeds its memory limit, frees the memory that can be freed without losing
     /// data. Returns `true` if the store is then within the limit.
     fn try_fit_losslessly(&mut self) -> bool {
-        if self.bytes() <= self.max_bytes {
+        if self.bytes() <= self.memory.max_bytes {
             return true;
         }
         for tier in 0..self.tiers.len() {
             self.stats.expired_chunks += self.drop_expired_chunks(tier, usize::MAX);
         }
-        for index in 0..self.compression_jobs.len() {
-            while self.compression_jobs[index].dense.is_some() {
+        for index in 0..self.memory.compression_jobs.len() {
+            while self.memory.compression_jobs[index].dense.is_some() {
                 self.compress_next(index, usize::MAX);
             }
         }
         self.release_buffers();
-        self.bytes() <= self.max_bytes
+        self.bytes() <= self.memory.max_bytes
     }
 
     /// The target for one step of eviction: an eighth less than the current [`Store::fixed_bytes`].
@@ -136,8 +166,8 @@ impl Store {
     /// Frees the buffers that are only kept for the next row.
     fn release_buffers(&mut self) {
         self.delta = BucketDelta::default();
-        if let Some(log) = &mut self.log {
-            log.release_buffers();
+        if let Some(sink) = &mut self.sink {
+            sink.release_buffers();
         }
     }
 
@@ -147,7 +177,7 @@ impl Store {
         let lookback_ms = self.longest_rule_lookback_ms();
         let read_from = lookback_ms.map(|lookback_ms| now - lookback_ms.max(MIN_RETENTION_MS));
         let has_rules = read_from.is_some();
-        while self.bytes() > self.max_bytes {
+        while self.bytes() > self.memory.max_bytes {
             let is_droppable = |&index: &usize| {
                 let last = self.tiers[index].oldest_block_end();
                 last.is_some_and(|last| index > 0 || read_from.is_none_or(|from| last < from))
@@ -160,7 +190,7 @@ impl Store {
             } else if has_rules && self.evict_some_ended(now) {
                 continue;
             } else if let Some(tier) = coarsest_with_rows {
-                self.log_unstored_values(tier..tier + 1, now);
+                self.pass_unstored_values(tier..tier + 1, now);
                 self.clear_tier(tier);
                 self.remove_expired_series();
             } else if has_rules
@@ -171,7 +201,7 @@ impl Store {
             } else if self.tiers[0].oldest_block_end().is_some() {
                 self.drop_block(0, now);
             } else {
-                self.log_unstored_values(1..self.tiers.len(), now);
+                self.pass_unstored_values(1..self.tiers.len(), now);
                 for tier in 0..self.tiers.len() {
                     self.clear_tier(tier);
                 }
@@ -185,7 +215,7 @@ impl Store {
 
     /// Evicts some of the ended series that no rule reads. Returns `true` if there were any.
     fn evict_some_ended(&mut self, now: i64) -> bool {
-        self.log_unstored_values(1..self.tiers.len(), now);
+        self.pass_unstored_values(1..self.tiers.len(), now);
         self.evict_toward(self.next_eviction_target(), Eviction::Ended)
     }
 
@@ -199,17 +229,17 @@ impl Store {
                 self.push_row(coarser, now, &BucketDeltas::default());
             }
         }
-        self.tiers[tier].drop_oldest(self.series.len());
+        self.tiers[tier].drop_oldest(self.series.id_count());
         self.stats.truncations += 1;
         self.stats.evicted_chunks += self.drop_expired_chunks(tier, usize::MAX);
     }
 
-    /// If there is a log, adds a row with the values that each of `tiers` has not stored yet.
-    /// Otherwise the final values of ended series would never be logged, because no later row
+    /// If there is a sink, adds a row with the values that each of `tiers` has not stored yet.
+    /// Otherwise the final values of ended series would never reach it, because no later row
     /// contains them.
-    fn log_unstored_values(&mut self, tiers: Range<usize>, now: i64) {
+    fn pass_unstored_values(&mut self, tiers: Range<usize>, now: i64) {
         for tier in tiers {
-            if self.log.is_some() && self.tiers[tier].last_snapshot < self.stats.snapshots {
+            if self.sink.is_some() && self.tiers[tier].last_snapshot < self.stats.snapshots {
                 self.push_row(tier, now, &BucketDeltas::default());
             }
         }
@@ -220,12 +250,12 @@ impl Store {
     fn drop_chunks_not_read_by_rules(&mut self, now: i64) -> bool {
         let tier = &mut self.tiers[0];
         let mut dropped = 0;
-        for series in self.series.iter().flatten() {
+        for series in self.series.iter() {
             let (block, _) = tier.block_from(now - MIN_RETENTION_MS.max(series.lookback_ms.into()));
             tier.edit_columns(series.id, |columns, _| dropped += columns.drop_before(block));
         }
         if dropped > 0 {
-            self.trimmed_before_ms = tier.block_from(now - MIN_RETENTION_MS).1.or(Some(now));
+            self.memory.trimmed_before_ms = tier.block_from(now - MIN_RETENTION_MS).1.or(Some(now));
             self.stats.truncations += 1;
             self.stats.evicted_chunks += dropped;
         }
@@ -239,7 +269,7 @@ impl Store {
         let mut dropped = 0;
         for _ in 0..max_series.min(remaining) {
             let sweep = &mut self.tiers[tier].expiry;
-            let id = (sweep.next_id % self.series.len()) as u32;
+            let id = (sweep.next_id % self.series.id_count()) as u32;
             sweep.next_id = id as usize + 1;
             sweep.remaining -= 1;
             if self.tiers[tier].storage.columns(id).is_none() {
@@ -258,7 +288,7 @@ impl Store {
                     });
                 }
             });
-            self.tiers[tier].drop_unneeded_columns(id, self.value_types[id as usize]);
+            self.tiers[tier].drop_unneeded_columns(id, self.series.value_types[id as usize]);
         }
 
         let has_finished_sweep = remaining > 0 && remaining <= max_series;
@@ -272,37 +302,39 @@ impl Store {
     /// to change.
     pub(super) fn restart_sweeps(&mut self) {
         for tier in self.tiers.iter_mut().filter(|tier| tier.expiry.remaining > 0) {
-            tier.expiry.remaining = self.series.len();
+            tier.expiry.remaining = self.series.id_count();
         }
-        for index in 0..self.compression_jobs.len() {
-            while self.compression_jobs[index].dense.is_some() {
+        for index in 0..self.memory.compression_jobs.len() {
+            while self.memory.compression_jobs[index].dense.is_some() {
                 self.compress_next(index, usize::MAX);
             }
-            self.compression_jobs[index].next_id = 0;
+            self.memory.compression_jobs[index].next_id = 0;
         }
     }
 
     /// Does one snapshot's share of the pending compression.
-    pub(crate) fn compress(&mut self) {
-        for index in 0..self.compression_jobs.len() {
-            let mut remaining = self.compression_jobs[index].quota;
-            while remaining > 0 && self.compression_jobs[index].next_id < self.series.len() {
+    pub(super) fn compress(&mut self) {
+        for index in 0..self.memory.compression_jobs.len() {
+            let mut remaining = self.memory.compression_jobs[index].quota;
+            while remaining > 0
+                && self.memory.compression_jobs[index].next_id < self.series.id_count()
+            {
                 remaining = remaining.saturating_sub(self.compress_next(index, remaining));
             }
         }
-        self.compression_jobs.retain(|job| job.next_id < self.series.len());
+        self.memory.compression_jobs.retain(|job| job.next_id < self.series.id_count());
     }
 
-    /// Does about `max_work` units of work on the next column of `self.compression_jobs[index]`.
+    /// Does about `max_work` units of work on the next column of the job at `index`.
     /// Returns the work done. See [`CompressionJob::quota`] for the unit.
     fn compress_next(&mut self, index: usize, max_work: usize) -> usize {
-        let CompressionJob { tier, block, next_id, .. } = self.compression_jobs[index];
+        let CompressionJob { tier, block, next_id, .. } = self.memory.compression_jobs[index];
         let id = next_id as u32;
-        let is_float = self.value_types[next_id].is_float();
+        let is_float = self.series.value_types[next_id].is_float();
         let mut work = None;
         if self.tiers[tier].storage.columns(id).is_some() {
             self.flush_staged(tier, id);
-            let progress = &mut self.compression_jobs[index].dense;
+            let progress = &mut self.memory.compression_jobs[index].dense;
             self.tiers[tier].edit_columns(id, |columns, tier| {
                 columns.close_before(block + 1, tier);
                 columns.head.compress_base();
@@ -311,7 +343,7 @@ impl Store {
                     return;
                 };
                 // A dense tier uses the smallest encoding. Passing a precision selects it.
-                let series = if tier.is_dense { self.series[next_id].as_ref() } else { None };
+                let series = if tier.is_dense { self.series.get(id) } else { None };
                 let dense = series.map(|series| series.key.definition.precision);
                 let compress =
                     |chunk: &mut Chunk| chunk.compress(is_float, dense, progress, max_work);
@@ -321,29 +353,29 @@ impl Store {
 
         // Move to the next series once this one has nothing left to compress.
         if work.is_none() {
-            self.compression_jobs[index].next_id += 1;
-            self.compression_jobs[index].dense = None;
+            self.memory.compression_jobs[index].next_id += 1;
+            self.memory.compression_jobs[index].dense = None;
         }
         CompressionJob::VISIT + work.unwrap_or(0)
     }
 
     /// Drops all rows of a tier.
     fn clear_tier(&mut self, tier: usize) {
-        for series in self.series.iter().flatten().filter(|series| series.is_live) {
+        for series in self.series.iter().filter(|series| series.is_live) {
             self.tiers[tier].changed.insert(series.id);
         }
-        self.stats.truncations += u64::from(self.by_key.len() > 0);
+        self.stats.truncations += u64::from(self.series.len() > 0);
         self.stats.evicted_chunks += self.tiers[tier].storage.clear();
         self.tiers[tier].clear();
         // The last snapshot was dropped too, so it must not become a row later.
         self.tiers[tier].last_snapshot = self.stats.snapshots;
-        self.compression_jobs.retain(|job| job.tier != tier);
+        self.memory.compression_jobs.retain(|job| job.tier != tier);
     }
 
     /// Removes series that have no rows and will get no more.
-    pub(crate) fn remove_expired_series(&mut self) {
+    pub(super) fn remove_expired_series(&mut self) {
         let last_snapshot = self.last_common_snapshot();
-        for id in 0..self.series.len() as u32 {
+        for id in 0..self.series.id_count() as u32 {
             let has_ended = |series: &Series| series.has_ended_by(last_snapshot);
             if self.get(id).is_some_and(has_ended)
                 && !self.tiers.iter().any(|tier| tier.contains(id))
@@ -351,31 +383,20 @@ impl Store {
                 self.remove(id);
             }
         }
-        self.ending.retain(|&id| self.series[id as usize].is_some());
-        self.recount_definition_bytes();
+        self.series.prune_ending();
+        self.series.recount_definition_bytes();
     }
 
-    /// Updates [`Store::definition_bytes`] after series have ended or were removed.
-    fn recount_definition_bytes(&mut self) {
-        let mut counted = HashSet::<_, foldhash::fast::RandomState>::default();
-        self.definition_bytes = 0;
-        for series in self.series.iter().flatten() {
-            if series.owns_labels && counted.insert(Arc::as_ptr(&series.key.definition)) {
-                self.definition_bytes += series.key.definition_bytes();
-            }
-        }
+    /// Returns, for each block that is being compressed, whether a column is partly compressed.
+    #[cfg(test)]
+    pub(crate) fn compression_states(&self) -> Vec<bool> {
+        self.memory.compression_jobs.iter().map(|job| job.dense.is_some()).collect()
     }
 
     /// Checks the running totals of labels, series, bytes and chunks against a recount.
     #[cfg(test)]
     pub(crate) fn check_counts(&self) {
-        let series = || self.series.iter().flatten();
-        let mut labels = super::labels::OwnedLabels::default();
-        for series in series().filter(|series| series.owns_labels) {
-            labels.add(&series.key.labels);
-        }
-        assert_eq!(labels.len(), self.owned_labels.len());
-        assert_eq!(series().count(), self.by_key.len());
+        self.series.check_counts();
         for tier in &self.tiers {
             tier.storage.check_counts();
         }
@@ -384,25 +405,25 @@ impl Store {
 
 /// The pending compression of a closed block.
 #[derive(Debug)]
-pub(crate) struct CompressionJob {
-    pub(crate) tier: usize,
+pub(super) struct CompressionJob {
+    pub(super) tier: usize,
     block: u32,
     /// The ID of the next series to compress. All series with lower IDs are done.
     next_id: usize,
     /// The partly compressed column of the next series.
-    pub(crate) dense: Option<DenseCompression>,
+    pub(super) dense: Option<DenseCompression>,
     /// The work per snapshot. One unit is about the time to compress one byte.
     quota: usize,
 }
 
 impl CompressionJob {
     /// The work of visiting a series that has nothing to compress.
-    pub(crate) const VISIT: usize = 64;
+    pub(super) const VISIT: usize = 64;
 
     /// Schedules `work` for a block. `snapshots` is the number of snapshots that it took to fill
     /// the block. The work is spread over about five sixths as many snapshots, so that it is done
     /// before the next block closes.
-    pub(crate) fn new(tier: usize, block: u32, work: usize, snapshots: u64) -> Self {
+    pub(super) fn new(tier: usize, block: u32, work: usize, snapshots: u64) -> Self {
         let spread_over =
             (snapshots * 5 / 6).clamp(MIN_COMPRESSION_SNAPSHOTS, MAX_COMPRESSION_SNAPSHOTS);
         let quota = (work / spread_over as usize).max(MIN_COMPRESSION_WORK);
@@ -416,7 +437,7 @@ impl CompressionJob {
 
     /// Raises the quota. Called if the next block closes before this job is done, which happens
     /// when snapshots become less frequent.
-    pub(crate) fn raise_quota(&mut self) {
+    pub(super) fn raise_quota(&mut self) {
         let factor = MAX_COMPRESSION_SNAPSHOTS.div_ceil(MIN_COMPRESSION_SNAPSHOTS);
         self.quota = self.quota.saturating_mul(factor as usize);
     }

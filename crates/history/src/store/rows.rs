@@ -8,10 +8,10 @@ use crate::column::Origin;
 use crate::column::chunk::scalars_work;
 use crate::float_histogram;
 use crate::limits::MAX_STAGED_ROWS;
-use crate::log::Value;
 use crate::store::columns::staged_end;
 use crate::store::memory::CompressionJob;
 use crate::store::series::Series;
+use crate::store::sink::Value;
 use crate::store::staged::State;
 use crate::store::storage::ValueType;
 use crate::store::tier::Tier;
@@ -27,10 +27,10 @@ impl Store {
     /// Adds a row with the current values of all live series, and of the ended series whose final
     /// value the tier has not stored yet. `precomputed` has the histogram deltas that the engine
     /// computed. Returns `true` if the histograms are deferred instead of written at once.
-    pub(crate) fn push_row(&mut self, tier: usize, time: i64, precomputed: &BucketDeltas) -> bool {
+    pub(super) fn push_row(&mut self, tier: usize, time: i64, precomputed: &BucketDeltas) -> bool {
         let last_snapshot = self.tiers[tier].last_snapshot;
-        for index in 0..self.ending.len() {
-            let id = self.ending[index];
+        for index in 0..self.series.ending.len() {
+            let id = self.series.ending[index];
             if self.get(id).is_some_and(|series| series.has_ended_by(last_snapshot)) {
                 self.end_in_tier(tier, id);
             }
@@ -39,25 +39,25 @@ impl Store {
         self.begin_row(tier, time);
         self.tiers[tier].snapshots_per_row =
             self.stats.snapshots.saturating_sub(last_snapshot).max(1);
-        // Logging a row and closing a block both need the row to be complete, so histograms cannot
-        // be deferred in those cases.
-        let closes_block = self.tiers[tier].is_full(self.max_bytes);
+        // The sink and closing a block both need the row to be complete, so histograms cannot be
+        // deferred in those cases.
+        let closes_block = self.tiers[tier].is_full(self.memory.max_bytes);
         let defers_histograms =
-            self.tiers[tier].should_defer_histograms() && self.log.is_none() && !closes_block;
+            self.tiers[tier].should_defer_histograms() && self.sink.is_none() && !closes_block;
         let zero_time = self.tiers[tier].zero_time.filter(|_| self.tiers[tier].rows == 1);
-        let begins_segment = self.log.as_mut().is_some_and(|log| log.begin(tier, time, zero_time));
+        let needs_all =
+            self.sink.as_mut().is_some_and(|sink| sink.begin_row(tier, time, zero_time));
 
         let mut changed = std::mem::take(&mut self.tiers[tier].changed);
         let mut unstaged_ids = Vec::new();
         for id in changed.drain() {
-            let value_type = self.value_types[id as usize];
-            let value = self.values[id as usize];
+            let value_type = self.series.value_types[id as usize];
+            let value = self.series.values[id as usize];
             if value_type == ValueType::Histogram || !self.stage(tier, id, value) {
                 unstaged_ids.push(id);
-            } else if let Some(log) = &mut self.log {
-                let key = || Some(&self.series[id as usize].as_ref()?.key);
+            } else if let Some(sink) = &mut self.sink {
                 let value = Value::Scalar { bits: value, is_float: value_type.is_float() };
-                log.encoders[tier].add_series(id, key, value, Some(Origin::Continues));
+                sink.add_series(tier, &self.series, id, value, Some(Origin::Continues));
             }
         }
         self.tiers[tier].changed = changed;
@@ -72,12 +72,12 @@ impl Store {
             }
         }
 
-        if begins_segment {
-            self.log_unchanged(tier);
+        if needs_all {
+            self.pass_unchanged(tier);
         }
         let slowest = std::mem::take(&mut self.tiers[tier].slowest.pending);
-        if let Some(log) = &mut self.log {
-            log.end(tier, self.timeline.without_gaps(time), &slowest);
+        if let Some(sink) = &mut self.sink {
+            sink.end_row(tier, self.timeline.without_gaps(time), &slowest);
         }
         self.store_slowest(tier, time, slowest);
 
@@ -90,7 +90,7 @@ impl Store {
     }
 
     /// Starts a row, which implicitly contains all [active](super::staged) series.
-    pub(crate) fn begin_row(&mut self, tier: usize, time: i64) {
+    pub(super) fn begin_row(&mut self, tier: usize, time: i64) {
         self.flush_deferred(tier, usize::MAX);
         self.tiers[tier].push(time);
     }
@@ -103,7 +103,7 @@ impl Store {
             State::Slot(slot) => slot,
             State::Inactive => return false,
             State::Idle => {
-                self.tiers[tier].create_columns(id, self.value_types[id as usize]);
+                self.tiers[tier].create_columns(id, self.series.value_types[id as usize]);
                 self.flush_staged(tier, id);
                 self.tiers[tier].staged.assign_slot(id)
             }
@@ -116,7 +116,7 @@ impl Store {
     /// active histogram with columns.
     fn defer(&mut self, tier: usize, id: u32) -> bool {
         let Tier { staged, storage, .. } = &mut self.tiers[tier];
-        let Some(Series { histogram: Some(now), .. }) = &self.series[id as usize] else {
+        let Some(Series { histogram: Some(now), .. }) = self.series.get(id) else {
             return false;
         };
         let can_defer = staged.state(id) == State::Idle && storage.columns(id).is_some();
@@ -126,12 +126,12 @@ impl Store {
         can_defer
     }
 
-    /// Adds the current value of a series directly to its column and to the log. The series is
+    /// Adds the current value of a series directly to its column and to the sink. The series is
     /// active from then on.
     fn push_series(&mut self, tier_index: usize, id: u32, precomputed: &BucketDeltas) {
         self.flush_staged(tier_index, id);
-        let Store { series, tiers, delta, log, .. } = self;
-        let Some(series) = &series[id as usize] else { return };
+        let Store { series: table, tiers, delta, sink, .. } = self;
+        let Some(series) = table.get(id) else { return };
         let tier = &mut tiers[tier_index];
         let value_type = series.value_type;
         let (mut origin, should_log_origin) = tier.storage.take_origin(id, tier.rows - 1);
@@ -149,41 +149,39 @@ impl Store {
             }
             Value::Histogram(now, delta)
         } else {
-            tier.push_scalar(id, value_type, origin, self.values[id as usize]);
-            Value::Scalar { bits: self.values[id as usize], is_float: value_type.is_float() }
+            tier.push_scalar(id, value_type, origin, table.value(id));
+            Value::Scalar { bits: table.value(id), is_float: value_type.is_float() }
         };
 
-        if let Some(log) = log {
-            let logged_origin = should_log_origin.then_some(origin);
-            log.encoders[tier_index].add_series(id, || Some(&series.key), value, logged_origin);
+        if let Some(sink) = sink {
+            sink.add_series(tier_index, table, id, value, should_log_origin.then_some(origin));
         }
         tier.staged.set_active(id, true);
     }
 
-    /// Logs the series that did not change. The first row of a log segment must list them too.
-    fn log_unchanged(&mut self, tier: usize) {
-        let Some(log) = &mut self.log else { return };
+    /// Passes the series that did not change to the sink.
+    fn pass_unchanged(&mut self, tier: usize) {
+        let Some(sink) = &mut self.sink else { return };
         self.delta.clear();
-        for series in self.series.iter().flatten() {
+        for series in self.series.iter() {
             let id = series.id;
-            let encoder = &mut log.encoders[tier];
-            if self.tiers[tier].staged.state(id) != State::Inactive && !encoder.has(id) {
+            if self.tiers[tier].staged.state(id) != State::Inactive && !sink.has_series(tier, id) {
                 let is_float = series.value_type.is_float();
                 let value = match &series.histogram {
                     Some(now) => Value::Histogram(now, &self.delta),
-                    None => Value::Scalar { bits: self.values[id as usize], is_float },
+                    None => Value::Scalar { bits: self.series.values[id as usize], is_float },
                 };
-                encoder.add_series(id, || Some(&series.key), value, Some(Origin::Continues));
+                sink.add_series(tier, &self.series, id, value, Some(Origin::Continues));
             }
         }
     }
 
     /// Completes the row that was started, and flushes the slots that are due.
-    pub(crate) fn end_row(&mut self, tier: usize) {
+    pub(super) fn end_row(&mut self, tier: usize) {
         let staged = &self.tiers[tier].staged;
         // The finest tier has the most rows, so it benefits the most from flushing rarely. It gets
         // three quarters of the budget, and the other tiers share the rest.
-        let budget = self.max_bytes / STAGED_DIVISOR;
+        let budget = self.memory.max_bytes / STAGED_DIVISOR;
         let budget = match (tier, self.tiers.len()) {
             (_, 1) => budget,
             (0, _) => budget / 4 * 3,
@@ -219,12 +217,12 @@ impl Store {
     fn prefetch(&self, tier: usize, ids: impl Iterator<Item = u32> + Clone, with_buckets: bool) {
         let Tier { staged, storage, .. } = &self.tiers[tier];
         let histogram_ids =
-            ids.clone().filter(|&id| self.value_types[id as usize] == ValueType::Histogram);
+            ids.clone().filter(|&id| self.series.value_types[id as usize] == ValueType::Histogram);
         for id in ids.clone() {
             storage.prefetch(id);
         }
         for id in histogram_ids.clone() {
-            prefetch::value(&self.series[id as usize]);
+            self.series.prefetch(id);
         }
 
         let all_columns = ids.filter_map(|id| storage.columns(id));
@@ -297,14 +295,14 @@ impl Store {
     /// Writes all of a series' completed staged rows to its columns. For a
     /// [constant](super::constant) series, only records that the rows contain the series.
     #[inline]
-    pub(crate) fn flush_staged(&mut self, tier_index: usize, id: u32) {
-        let Store { value_types, tiers, delta, .. } = self;
+    pub(super) fn flush_staged(&mut self, tier_index: usize, id: u32) {
+        let Store { series, tiers, delta, .. } = self;
         let tier = &mut tiers[tier_index];
         let Some(columns) = tier.storage.columns(id) else { return tier.flush_constant(id) };
         if columns.end >= tier.staged.end {
             return;
         }
-        let value_type = value_types[id as usize];
+        let value_type = series.value_type(id);
         let state = tier.staged.state(id);
         let deferred = tier.staged.take_deferred(id);
         tier.append(id, value_type, |columns, tier| {
@@ -317,7 +315,7 @@ impl Store {
     }
 
     /// Brings the columns of a series up to date, and leaves it out of the next rows.
-    pub(crate) fn deactivate(&mut self, tier: usize, id: u32) {
+    pub(super) fn deactivate(&mut self, tier: usize, id: u32) {
         if self.tiers[tier].staged.state(id) != State::Inactive {
             self.flush_staged(tier, id);
             self.tiers[tier].staged.release(id);
@@ -329,14 +327,14 @@ impl Store {
     pub(super) fn end_in_tier(&mut self, tier: usize, id: u32) {
         self.deactivate(tier, id);
         self.tiers[tier].changed.remove(id);
-        if let Some(log) = &mut self.log {
-            log.encoders[tier].remove(id);
+        if let Some(sink) = &mut self.sink {
+            sink.end_series(tier, id);
         }
     }
 
     /// Restarts a series in the next row of each tier. `origin` states whether the series starts
     /// from zero there.
-    pub(crate) fn restart(&mut self, id: u32, origin: Origin) {
+    pub(super) fn restart(&mut self, id: u32, origin: Origin) {
         for tier in 0..self.tiers.len() {
             self.deactivate(tier, id);
             self.tiers[tier].changed.insert(id);
@@ -353,8 +351,8 @@ impl Store {
 
     /// Sets the current value of a series.
     #[inline]
-    pub(crate) fn set_value(&mut self, id: u32, value: u64) {
-        if std::mem::replace(&mut self.values[id as usize], value) != value {
+    pub(super) fn set_value(&mut self, id: u32, value: u64) {
+        if std::mem::replace(&mut self.series.values[id as usize], value) != value {
             for tier in &mut self.tiers {
                 tier.changed.insert(id);
             }
@@ -363,14 +361,14 @@ impl Store {
 
     /// Closes the open block of a tier. Its columns are closed when they get their next row, or
     /// when they are compressed.
-    pub(crate) fn close_block(&mut self, tier_index: usize) {
+    pub(super) fn close_block(&mut self, tier_index: usize) {
         let tier = &mut self.tiers[tier_index];
         let block = tier.close();
         let scalar_work = scalars_work(tier.block_len(block), tier.is_dense);
 
         // Estimate the work of compressing the block, so that it can be spread evenly.
-        let mut work = CompressionJob::VISIT * self.series.len();
-        for (id, &value_type) in (0..).zip(&self.value_types) {
+        let mut work = CompressionJob::VISIT * self.series.id_count();
+        for (id, &value_type) in (0..).zip(&self.series.value_types) {
             work += match tier.storage.columns(id) {
                 Some(columns) if value_type == ValueType::Histogram => {
                     columns.head.histogram_work(tier.is_dense)
@@ -382,9 +380,11 @@ impl Store {
 
         let snapshots = self.stats.snapshots - tier.last_close_snapshot;
         tier.last_close_snapshot = self.stats.snapshots;
-        for job in self.compression_jobs.iter_mut().filter(|job| job.tier == tier_index) {
+        for job in self.memory.compression_jobs.iter_mut().filter(|job| job.tier == tier_index) {
             job.raise_quota();
         }
-        self.compression_jobs.push_back(CompressionJob::new(tier_index, block, work, snapshots));
+        self.memory
+            .compression_jobs
+            .push_back(CompressionJob::new(tier_index, block, work, snapshots));
     }
 }

@@ -81,6 +81,17 @@ pub(crate) fn exported(kind: Kind, unit: Unit, bits: u64) -> f64 {
     number(kind, bits) / unit.divisor() as f64
 }
 
+/// The ID of the series that holds the scrape times of a scraped series.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ClockId(pub(super) u32);
+
+impl ClockId {
+    /// The series is not scraped.
+    pub(crate) const NONE: ClockId = ClockId(u32::MAX);
+    /// The clock is unknown, because the series has not appeared in any snapshot of this process.
+    pub(crate) const UNKNOWN: ClockId = ClockId(u32::MAX - 1);
+}
+
 #[derive(Debug)]
 pub(crate) struct Series {
     pub(crate) key: Key,
@@ -88,8 +99,7 @@ pub(crate) struct Series {
     pub(crate) id: u32,
     /// The number of series that were inserted up to this one. Unlike `id`, it is never reused.
     pub(crate) serial: u64,
-    /// How far back rules read the series, in milliseconds. See
-    /// [`Store::lookback_ms`](super::Store::lookback_ms).
+    /// The series' [priority](super::priority): how far back rules read it, in milliseconds, or 0.
     pub(crate) lookback_ms: u32,
     /// Whether only the history keeps the labels allocated. This is the case if the engine does not
     /// have the series.
@@ -100,8 +110,7 @@ pub(crate) struct Series {
     /// increase during the gap is known.
     pub(crate) has_resumed: bool,
     /// The ID of the series that holds the times at which this series was scraped.
-    #[cfg(feature = "promql")]
-    pub(crate) clock: crate::promql::scrapes::ClockId,
+    pub(crate) clock: ClockId,
     /// Whether the series is in the engine's latest list of series (its layout). This is `false`
     /// for the output of a recording rule.
     pub(crate) in_layout: bool,

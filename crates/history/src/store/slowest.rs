@@ -87,8 +87,8 @@ impl Store {
     }
 
     /// Stores the operations of the row at `time`, and drops those that are too old or do not fit.
-    pub(crate) fn store_slowest(&mut self, tier: usize, time: i64, operations: Vec<SlowOperation>) {
-        let limit = self.max_bytes / SLOWEST_DIVISOR / self.tiers.len();
+    pub(super) fn store_slowest(&mut self, tier: usize, time: i64, operations: Vec<SlowOperation>) {
+        let limit = self.memory.max_bytes / SLOWEST_DIVISOR / self.tiers.len();
         let oldest = self.timeline.without_gaps(time).saturating_sub(self.tiers[tier].span_ms);
         let slowest = &mut self.tiers[tier].slowest;
         for operation in operations {

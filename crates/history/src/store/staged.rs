@@ -276,6 +276,11 @@ impl IdSet {
         self.0[id as usize / 64] |= 1 << (id % 64);
     }
 
+    #[inline]
+    pub(crate) fn contains(&self, id: u32) -> bool {
+        self.0.get(id as usize / 64).is_some_and(|word| word >> (id % 64) & 1 == 1)
+    }
+
     pub(crate) fn remove(&mut self, id: u32) {
         self.0[id as usize / 64] &= !(1 << (id % 64));
     }
@@ -293,13 +298,23 @@ impl IdSet {
 
     /// Removes all IDs, and returns them in ascending order.
     pub(crate) fn drain(&mut self) -> impl Iterator<Item = u32> {
-        self.0.iter_mut().zip((0..).step_by(64)).flat_map(|(word, first)| {
-            let mut bits = std::mem::take(word);
-            std::iter::from_fn(move || {
-                let bit = (bits != 0).then(|| bits.trailing_zeros())?;
-                bits &= bits - 1;
-                Some(first + bit)
-            })
-        })
+        ids_in(self.0.iter_mut().map(std::mem::take))
     }
+
+    /// Returns the IDs in ascending order.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = u32> {
+        ids_in(self.0.iter().copied())
+    }
+}
+
+/// Returns the positions of the bits that are set in `words`.
+#[inline]
+fn ids_in(words: impl Iterator<Item = u64>) -> impl Iterator<Item = u32> {
+    words.zip((0..).step_by(64)).flat_map(|(mut bits, first)| {
+        std::iter::from_fn(move || {
+            let bit = (bits != 0).then(|| bits.trailing_zeros())?;
+            bits &= bits - 1;
+            Some(first + bit)
+        })
+    })
 }

@@ -28,6 +28,8 @@ pub(crate) struct Timeline {
     /// How many milliseconds the last snapshot's stored time is ahead of the engine's time, or 0 if
     /// that is within [`TOLERANCE_MS`].
     pub(crate) ahead_ms: i64,
+    /// The time of the last row that was loaded instead of appended.
+    pub(super) last_loaded_ms: Option<i64>,
     /// Sorted by time.
     gaps: Vec<Gap>,
     /// The step of the coarsest tier, in milliseconds.
@@ -48,11 +50,11 @@ impl Timeline {
         Timeline { step_ms, ..Timeline::default() }
     }
 
-    /// Assigns a stored time to a snapshot taken at `moment`, in milliseconds since the Unix epoch.
-    /// Snapshots are at least a millisecond apart.
-    pub(crate) fn assign(&mut self, moment: Moment) -> i64 {
+    /// Returns the stored time for the next snapshot, taken at `moment`, in milliseconds since the
+    /// Unix epoch. Snapshots are at least a millisecond apart.
+    pub(super) fn next_time(&self, moment: Moment) -> i64 {
         let now = millis(moment.unix);
-        let time = match self.last {
+        match self.last {
             Some((last, time)) if now <= time => {
                 let elapsed_ms = millis(moment.elapsed.saturating_sub(last.elapsed));
                 // Keep `ahead_ms` exactly constant if that gives a plausible time. Otherwise the
@@ -62,25 +64,30 @@ impl Timeline {
                 if expected.contains(&next) { next } else { time + elapsed_ms.max(1) }
             }
             _ => now,
-        };
+        }
+    }
+
+    /// Assigns the [next time](Timeline::next_time) to a snapshot, and returns it.
+    pub(super) fn assign(&mut self, moment: Moment) -> i64 {
+        let time = self.next_time(moment);
         if let Some((_, last)) = self.last {
             self.record_gap(last, time);
         }
 
-        let ahead_ms = time - now;
+        let ahead_ms = time - millis(moment.unix);
         self.ahead_ms = if ahead_ms > TOLERANCE_MS { ahead_ms } else { 0 };
         self.last = Some((moment, time));
         time
     }
 
     /// Resumes the timeline at the moment `now`, after another process's last snapshot at `time`.
-    pub(crate) fn resume(&mut self, now: Moment, time: i64) {
+    pub(super) fn resume(&mut self, now: Moment, time: i64) {
         self.last = Some((now, time));
     }
 
     /// Records a gap if two consecutive rows of a tier are far apart. If the gap is already known,
     /// its bounds are narrowed. That happens when a finer tier is loaded after a coarser one.
-    pub(crate) fn record_gap(&mut self, from: i64, to: i64) {
+    pub(super) fn record_gap(&mut self, from: i64, to: i64) {
         // The rows of consecutive steps can be up to two steps apart, which is not a gap.
         if to.saturating_sub(from) <= millis(HISTORY_GAP).max(2 * self.step_ms) {
             return;
@@ -104,7 +111,7 @@ impl Timeline {
     }
 
     /// Forgets gaps before the oldest row that is kept.
-    pub(crate) fn forget_gaps_before(&mut self, oldest: i64) {
+    pub(super) fn forget_gaps_before(&mut self, oldest: i64) {
         // Keep the newest of those gaps, because its `excluded_ms` holds the total for all of them.
         let past = self.gaps.partition_point(|gap| gap.to <= oldest);
         self.gaps.drain(..past.saturating_sub(1));

@@ -17,12 +17,12 @@ impl Replay<'_> {
         let mut may_have_ended = true;
         for named in &row.named {
             let definition = &row.definitions[named.definition];
-            let mut id = self.resolver.resolve(self.store, named, definition, payload)?;
+            let mut id = self.resolver.resolve(&mut self.store, named, definition, payload)?;
             if id == REFUSED && may_have_ended {
                 may_have_ended = self.evict_ended(row.time, self.store.fixed_bytes() / 8 * 7, ids);
                 // The second attempt counts the series again if it still does not fit.
-                self.store.stats.refused -= 1;
-                id = self.resolver.resolve(self.store, named, definition, payload)?;
+                self.store.retract_refusal();
+                id = self.resolver.resolve(&mut self.store, named, definition, payload)?;
             }
             if id != REFUSED {
                 self.mark_seen(id, row.time);
@@ -34,7 +34,7 @@ impl Replay<'_> {
 
     /// Notes that the stored series `id` existed at `time`.
     pub(super) fn mark_seen(&mut self, id: u32, time: i64) {
-        self.last_seen_ms.resize(self.store.series.len(), i64::MIN);
+        self.last_seen_ms.resize(self.store.series().id_count(), i64::MIN);
         let last_seen = &mut self.last_seen_ms[id as usize];
         *last_seen = time.max(*last_seen);
     }
@@ -42,14 +42,13 @@ impl Replay<'_> {
     /// Enforces the memory limit. The entries of evicted series in `ids` become [`REFUSED`]. All
     /// pending changes must have been flushed.
     pub(super) fn enforce_limit(&mut self, time: i64, ids: &mut [u32]) {
-        self.store.finish_expiry_and_compression(time);
-        if self.store.bytes() > self.store.max_bytes
+        self.store.expire_and_compress(time);
+        if self.store.bytes() > self.store.max_bytes()
             && let Some(target) = self.store.eviction_target()
         {
             self.evict_ended(time, target, ids);
         }
-        let series_before = self.store.by_key.len();
-        if self.store.make_space(time) && self.store.by_key.len() < series_before {
+        if self.store.make_space(time) {
             self.forget_evicted(ids);
         }
     }
@@ -68,7 +67,7 @@ impl Replay<'_> {
         ended.sort_unstable();
         for (_, id) in ended {
             if self.store.fixed_bytes() > target {
-                self.store.stats.evicted_chunks += self.store.remove(id);
+                self.store.evict(id);
             }
         }
         self.forget_evicted(ids);
