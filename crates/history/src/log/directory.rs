@@ -175,7 +175,7 @@ impl Directory {
                 }
             }
             let files = segment.tier(store).map_or(&mut unmatched, |tier| &mut tiers[tier]);
-            // A segment without a readable row has no known age, so it never expires.
+            // A segment without a readable row has no known age.
             let last_time = store.timeline().without_gaps(segment.last_time.unwrap_or(i64::MAX));
             let (path, span_ms) = (segment.path, segment.header.span_ms);
             files.segments.push_back(Segment::new(path, bytes, last_time, span_ms));

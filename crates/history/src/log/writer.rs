@@ -9,7 +9,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Instant;
 use tachometer_records::{Checksum, LockedFile, LogFile, seal};
-use tachometer_support::limits::{HISTORY_LOG_SYNC, HISTORY_SPAN_SEGMENTS};
+use tachometer_support::limits::HISTORY_LOG_SYNC;
 
 /// The maximum number of buffers that are kept for reuse.
 const MAX_SPARE_BUFFERS: usize = 4;
@@ -21,8 +21,7 @@ const MAX_SPARE_BYTES: usize = 4 << 20;
 pub(super) struct Segment {
     pub(super) path: PathBuf,
     pub(super) bytes: u64,
-    /// The time of the last row in milliseconds, which determines when the segment expires. If the
-    /// time is unknown, this lies far in the future.
+    /// The time of the last row in milliseconds. If it is unknown, this lies far in the future.
     pub(super) last_time: i64,
     /// The retention of the segment's tier, in milliseconds.
     pub(super) span_ms: i64,
@@ -241,14 +240,18 @@ impl Writer {
         result
     }
 
-    /// Deletes expired segments. Rows are kept for one segment's duration beyond their tier's span,
-    /// because a query over the whole span also needs the row that precedes the span.
+    /// Deletes expired segments. A window over a tier's whole span also needs the last row before
+    /// the span, so a segment stays until a later one ends before the span.
     fn delete_expired(&mut self, now: i64) {
         for tier in 0..self.tiers.len() {
-            let deleted = self.delete_while(tier, |_, segment| {
-                let retention =
-                    segment.span_ms.saturating_add(segment.span_ms / HISTORY_SPAN_SEGMENTS);
-                segment.last_time < now.saturating_sub(retention)
+            let deleted = self.delete_while(tier, |writer, index| {
+                let segments = &writer.tiers[tier].segments;
+                // Nothing reads or follows the segments that match no tier.
+                let is_unmatched = tier == writer.tiers.len() - 1;
+                let mut later = segments.range(index + 1..).filter(|later| later.last_time <= now);
+                let deciding = if is_unmatched { segments.get(index) } else { later.next() };
+                let cutoff = now.saturating_sub(segments[index].span_ms);
+                deciding.is_some_and(|segment| segment.last_time <= cutoff)
             });
             if deleted > 0 {
                 self.settings.queue.lock().stats.expired_segments += deleted;
@@ -277,18 +280,12 @@ impl Writer {
         Err(format!("a row of {bytes} bytes does not fit within disk_bytes ({limit}); {advice}"))
     }
 
-    /// Deletes the oldest closed segments of a tier for as long as `should_delete` returns `true`,
-    /// and returns their number. A segment that cannot be deleted is skipped. It still counts
-    /// towards the disk limit, and is tried again by the next call.
-    fn delete_while(
-        &mut self,
-        tier: usize,
-        should_delete: impl Fn(&Writer, &Segment) -> bool,
-    ) -> u64 {
+    /// Deletes the oldest closed segments of a tier for as long as `should_delete` returns `true`
+    /// for their index, and returns their number. A segment that cannot be deleted is skipped. It
+    /// still counts towards the disk limit, and is tried again by the next call.
+    fn delete_while(&mut self, tier: usize, should_delete: impl Fn(&Writer, usize) -> bool) -> u64 {
         let (mut index, mut deleted) = (0, 0);
-        while index < self.tiers[tier].closed_count()
-            && should_delete(self, &self.tiers[tier].segments[index])
-        {
+        while index < self.tiers[tier].closed_count() && should_delete(self, index) {
             let segment = &mut self.tiers[tier].segments[index];
             match std::fs::remove_file(&segment.path) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {

@@ -73,12 +73,13 @@ impl Store {
         self.tiers.iter().map(|tier| tier.storage.chunks).sum()
     }
 
-    /// Drops the blocks that are too old at `now`.
+    /// Drops the blocks that are too old at `now`. A window over a tier's whole span also needs the
+    /// last row before the span, so a block stays until a later block has such a row.
     pub(super) fn expire(&mut self, now: i64) {
         for tier in 0..self.tiers.len() {
             let cutoff = self.timeline.without_gaps(now).saturating_sub(self.tiers[tier].span_ms);
-            let is_expired = |last| self.timeline.without_gaps(last) < cutoff;
-            while self.tiers[tier].oldest_block_end().is_some_and(is_expired) {
+            let is_expired = |next| self.timeline.without_gaps(next) <= cutoff;
+            while self.tiers[tier].second_block_start().is_some_and(is_expired) {
                 self.tiers[tier].drop_oldest(self.series.id_count());
             }
             let limit = self.series.id_count().div_ceil(EXPIRY_SNAPSHOTS);

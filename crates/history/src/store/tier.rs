@@ -267,6 +267,11 @@ impl Tier {
         self.blocks.front().map(|closed| closed.last_ms)
     }
 
+    /// The time of the first row after the oldest closed block.
+    pub(super) fn second_block_start(&self) -> Option<i64> {
+        self.blocks.front().and_then(|_| self.block_start_time(1))
+    }
+
     /// Drops the oldest closed block, and schedules a sweep over all `id_count` series IDs to drop
     /// the block's columns.
     pub(crate) fn drop_oldest(&mut self, id_count: usize) {

@@ -66,6 +66,27 @@ fn the_size_limit_holds_and_the_coarsest_tier_is_deleted_first() {
 }
 
 #[test]
+fn a_segment_without_a_readable_row_expires_with_the_segments_after_it() {
+    let dir = TempDir::new();
+    let run_for = |start: u64, steps: u64| {
+        let mut run = Run::begin(start);
+        let builder = History::builder().directory(dir.log()).tier(seconds(1), seconds(120));
+        let history = builder.start(&run.engine).unwrap();
+        run.steps(steps);
+        flush(&history);
+    };
+    run_for(0, 1);
+    // The process was killed while it wrote its first row.
+    let (torn, bytes) = segments(&dir.log()).remove(0);
+    std::fs::write(&torn, &bytes[..bytes.len() - 1]).unwrap();
+
+    run_for(10, 600);
+    assert!(!torn.exists());
+    // Eight segments cover the span, and one more at each end reaches beyond it.
+    assert!(segments(&dir.log()).len() <= 10);
+}
+
+#[test]
 fn a_row_larger_than_the_size_limit_is_reported() {
     let dir = TempDir::new();
     let registry = Registry::new();
@@ -137,10 +158,11 @@ fn the_history_survives_write_errors() {
             history.damage()
         );
         let retained_points = points(&history, "work_total");
-        assert!(
-            retained_points.len() < before_restart.len()
-                && retained_points.iter().all(|point| before_restart.contains(point))
-        );
+        assert!(retained_points.len() < before_restart.len());
+        // The rows before the failure may have a finer resolution on disk than they had in memory.
+        for &(second, value) in &retained_points {
+            assert_eq!(value, (second * (second + 1) / 2) as f64, "at second {second}");
+        }
         assert_eq!(retained_points.last(), before_restart.last());
         let window = history.window("work_total", &[], seconds(3600)).unwrap();
         assert_eq!(

@@ -331,12 +331,7 @@ impl Fixture {
             let points = window.series().next().unwrap().points();
             prop_assert!(points.is_sorted_by_key(|point| point.0));
             prop_assert!(points.iter().all(|(time, value)| *value == level(*time)), "{points:?}");
-            // Expect a point for every snapshot only if the finest tier has the row before the
-            // window. After a long gap, that row may have expired on disk. The window then uses
-            // coarser rows, up to the first row that both tiers have.
-            let last = self.snapshots.last().map_or(0, |row| row.time);
-            let starts_in_finest_tier = row_bounds.0.is_some_and(|low| last - low <= 120_000);
-            if exact && starts_in_finest_tier {
+            if exact {
                 prop_assert_eq!(points.len(), self.between(from, to).count());
             }
         }

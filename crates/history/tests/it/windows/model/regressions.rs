@@ -19,6 +19,37 @@ fn a_window_as_long_as_the_finest_tier_is_exact_after_a_restart() {
     result.unwrap();
 }
 
+/// The row before a window is the last of its block. It is 121 seconds old, and the next row 114.
+#[test]
+fn the_row_before_the_span_of_the_finest_tier_stays_in_memory() {
+    let phases = vec![
+        Phase { snapshots: 155, interval_ms: 0, max_updates: 0, event: Event::None },
+        Phase { snapshots: 42, interval_ms: 2544, max_updates: 3, event: Event::Gap(73_894) },
+        Phase { snapshots: 55, interval_ms: 7000, max_updates: 1, event: Event::None },
+        Phase { snapshots: 37, interval_ms: 1000, max_updates: 0, event: Event::None },
+    ];
+    // The run takes 603 seconds, so these windows start 108 to 120 seconds before its end.
+    let ranges: Vec<_> = (0..20).map(|i| (0.18 + f64::from(i) / 1_000.0, 0.5)).collect();
+    run(settings(256 << 20), phases, 15_762_273_849_687_750_482, 256 << 20, &ranges).unwrap();
+}
+
+/// The row before a window is the last of its file, and a pause makes it 160 seconds old.
+#[test]
+fn the_row_before_the_span_of_the_finest_tier_stays_on_disk() {
+    let phases = vec![
+        Phase { snapshots: 100, interval_ms: 1000, max_updates: 3, event: Event::None },
+        Phase { snapshots: 100, interval_ms: 1000, max_updates: 3, event: Event::Gap(60_000) },
+        Phase { snapshots: 1, interval_ms: 1000, max_updates: 0, event: Event::Restart },
+    ];
+    let path = format!("tachometer-history-pause-{}", std::process::id());
+    let path = std::env::temp_dir().join(path);
+    // The run takes 260 seconds, so these windows start 104 to 117 seconds before its end.
+    let ranges: Vec<_> = (40..46).map(|i| (f64::from(i) / 100.0, 0.5)).collect();
+    let result = run(settings(256 << 20).directory(&path), phases, 1, 256 << 20, &ranges);
+    let _ = std::fs::remove_dir_all(&path);
+    result.unwrap();
+}
+
 /// A series is reset, and the memory limit drops the snapshots around the reset before a coarser
 /// tier has stored one of them. The numbers are a fixed input in the form that
 /// `windows_match_the_model` generates.
