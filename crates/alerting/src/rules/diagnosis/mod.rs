@@ -52,6 +52,11 @@ impl<'a> Diagnosis<'a> {
     }
 }
 
+/// Whether an active alert with this name starts a diagnosis.
+pub(super) fn is_diagnosed(alert_name: &str) -> bool {
+    alert_name.starts_with("Raft") || alert_name.starts_with("FleetTarget")
+}
+
 /// Annotates the active alerts of `groups`, and their copies in `transitions`.
 pub(super) fn annotate(
     groups: &mut [GroupState],
@@ -61,10 +66,8 @@ pub(super) fn annotate(
 ) {
     let states = groups.iter().flat_map(|group| &group.rules);
     let active = states.flat_map(|state| state.alerts.values()).filter(|alert| alert.is_active());
-    let is_about_cluster = |alert: &Alert| {
-        let name = alert.labels.get("alertname").unwrap_or_default();
-        name.starts_with("Raft") || name.starts_with("FleetTarget")
-    };
+    let is_about_cluster =
+        |alert: &Alert| is_diagnosed(alert.labels.get("alertname").unwrap_or_default());
     if !active.clone().any(is_about_cluster) {
         return reader.release_if_unused(reading.now_ms);
     }

@@ -20,6 +20,21 @@ const LINGER_MS: u64 = 300_000;
 
 const IDENTITIES: &str = "raft_node_info == 1";
 
+/// Returns every query that a diagnosis can run.
+pub(crate) fn all_queries() -> Result<Vec<Query>, QueryError> {
+    let mut queries = vec![Query::parse(IDENTITIES)?];
+    // Some queries run only if an earlier one has a result, so each gets one.
+    let mut collect = |text: &str| {
+        queries.push(Query::parse(text)?);
+        Ok(vec![(Labels::default(), 0.0)])
+    };
+    let mut evidence = Evidence::default();
+    evidence.read_processes(&mut collect)?;
+    evidence.read_replicas(&mut collect)?;
+    evidence.read_followers(&mut collect)?;
+    Ok(queries)
+}
+
 /// The inputs of one diagnosis.
 pub(crate) struct Reading<'a> {
     pub source: &'a dyn Source,

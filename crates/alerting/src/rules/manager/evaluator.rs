@@ -5,6 +5,8 @@ use super::conditions::Conditions;
 use super::mailbox::{Mailbox, Message};
 use super::metrics::Manager as ManagerMetrics;
 use super::state_file::{LoadResult, StateFile};
+use crate::rules::diagnosis::is_diagnosed;
+use crate::rules::diagnosis::reader::all_queries;
 use crate::rules::engine::GroupState;
 use crate::rules::evaluate::duration_to_ms;
 use crate::rules::max_age::beyond_retention;
@@ -192,8 +194,9 @@ impl Evaluator {
     }
 
     /// Passes the selectors of `rules` to the history and to the table of recorded series. The
-    /// history prioritizes the selected series, and the table may drop samples that no rule reads.
-    /// Also reports the rules that read further back than the history's retention.
+    /// history prioritizes the selected series and those that the diagnosis of the alerts reads, and
+    /// the table may drop samples that no rule reads. Also reports the rules that read further back
+    /// than the history's retention.
     pub(super) fn configure_history(&self, rules: &mut Rules) {
         let Some(history) = &self.history else { return };
         let retention = Duration::from_millis(retention_ms(history).unsigned_abs());
@@ -211,6 +214,13 @@ impl Evaluator {
                 let max_age_ms = max_age_ms.saturating_add(duration_to_ms(group.query_offset()));
                 rule_selectors.add(matchers, max_age_ms);
                 selectors.push((matchers, max_age_ms));
+            }
+        }
+        if rules.iter().any(|(_, rule, _)| rule.is_alert && is_diagnosed(&rule.name)) {
+            for query in all_queries().unwrap_or_default() {
+                for (matchers, max_age_ms) in query.selectors() {
+                    rule_selectors.add(matchers, max_age_ms);
+                }
             }
         }
         let priority = prioritize(history, rule_selectors);

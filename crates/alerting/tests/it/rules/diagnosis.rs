@@ -8,8 +8,10 @@ use tachometer::catalogue::raft::{
     PeerMetrics, RaftConditionMetrics, RaftMetrics, RaftOperationMetrics, WriteStage,
 };
 use tachometer::health::Health;
+use tachometer::history::HistoryBuilder;
 use tachometer::rules::{AlertState, RuleFile, RuleManager};
 use tachometer::{Clock as _, Engine, Gauge, History, ManualClock, Registry, catalogue};
+use tachometer_engine::runtime::EngineExt as _;
 use test_support::manual_engine_with_clock;
 
 const MS: u64 = 1_000_000;
@@ -35,9 +37,17 @@ struct Fleet {
 
 impl Fleet {
     fn new(visible_nodes: usize) -> Fleet {
+        Fleet::with_history(visible_nodes, History::builder(), 0)
+    }
+
+    /// The registry also has `unread_series` series that nothing reads.
+    fn with_history(visible_nodes: usize, history: HistoryBuilder, unread_series: usize) -> Fleet {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1 << 30)));
         let engine = manual_engine_with_clock(&registry, &clock);
-        let history = History::builder().start(&engine).unwrap();
+        let history = history.start(&engine).unwrap();
+        for at in 0..unread_series {
+            registry.metric("a_filler", "Unread.").label("at", at.to_string()).gauge().unwrap();
+        }
         let mut bundles = catalogue::declarations();
         bundles.retain(|bundle| ["raft_", "fleet_"].contains(&bundle.prefix()));
         let health = Health::builder().start(&engine).unwrap();
@@ -189,6 +199,19 @@ fn slow_writes_are_explained_by_the_stage_of_the_slowest_ones() {
         assert_eq!(fleet.diagnoses(), [expected], "{stage:?}");
         assert!(!fleet.health.report().ok, "slow writes are critical");
     }
+}
+
+#[test]
+fn a_full_history_keeps_the_evidence_that_no_rule_reads() {
+    let fleet = Fleet::with_history(3, History::builder().max_bytes(1 << 20), 6_000);
+    fleet.run(30, [true; 2], |nodes| {
+        nodes[0].operations.write_duration.record(400 * MS);
+        nodes[0].condition.slowest_write_stages.at(WriteStage::Apply).add(400 * MS);
+    });
+    let problems = fleet.engine.handle().degradations();
+    assert!(problems.iter().any(|problem| problem.what.contains("cannot fit")), "{problems:?}");
+    assert!(fleet.rules.read(|rules| rules.count(AlertState::Firing)) > 0);
+    assert_eq!(fleet.diagnoses(), ["1 n1 state_machine"]);
 }
 
 #[test]
