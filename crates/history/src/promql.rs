@@ -11,6 +11,7 @@ mod batches;
 mod changes;
 mod classic;
 mod distribution;
+mod edges;
 mod entries;
 mod merged;
 mod narrow;

@@ -1,16 +1,15 @@
 //! The increase of an HDR histogram in a window that moves forward.
 //!
-//! The bucket counts are kept between evaluations, so only the deltas of the rows that enter and
-//! leave the window are read.
+//! A bound selection keeps the bucket counts between evaluations, as an array that the query reads
+//! in place. The rows at the window's [edges](super::edges) are read in place too.
 
 use super::distribution::exported_bounds;
+use super::edges::{Edge, Edges};
 use super::window_reader::WindowReader;
 use crate::column::ALLOCATION_OVERHEAD;
-use crate::encoding::plain::{self, Cursor};
 use crate::reading::{Rows, SeriesData};
 use crate::store::Store;
 use crate::store::series::Series;
-use crate::store::view::View;
 use std::ops::Range;
 use tachometer_engine::Kind;
 use tachometer_engine::columns::{BucketDelta, prefetch};
@@ -40,18 +39,10 @@ pub(super) struct SlidingWindow {
     initial: u64,
     /// The increase from the first sample to the last.
     buckets: Buckets,
-    /// The next row to leave the window, and the next row to enter it.
-    leaving: ReadPosition,
-    entering: ReadPosition,
+    edges: Edges,
     /// The value of `rows.end` when the counts last exceeded the capacity of [`Buckets`]. The
     /// counts are not computed again until the window starts at or after that row.
     overflow_end: u64,
-}
-
-#[derive(Clone, Debug, Default)]
-struct ReadPosition {
-    block: u32,
-    cursor: Cursor,
 }
 
 impl SlidingWindow {
@@ -96,7 +87,7 @@ impl SlidingWindow {
     ) -> Option<()> {
         // The series has no gap or reset in the old window, nor in the new one. If the two windows
         // share a row, there is none between them either.
-        let overlaps = self.rows.contains(&rows.start) && self.rows.end <= rows.end;
+        let overlaps = self.rows.contains(&rows.start);
         // A new window that contains the zero sample must have the same start as the old window.
         if !overlaps
             || zero_ms.is_some() && (zero_ms, rows.start) != (self.zero_ms, self.rows.start)
@@ -109,15 +100,25 @@ impl SlidingWindow {
         self.starts_at_zero &= zero_ms.is_some();
         let start = rows.start + u64::from(!self.starts_at_zero);
 
-        let SlidingWindow { buckets, leaving, entering, initial, .. } = self;
+        let SlidingWindow { buckets, edges, initial, .. } = self;
+        let tier = &store.tiers()[0];
+        let column = |rows| {
+            let block_rows = tier.first_block_rows(rows)?;
+            let view = series.view(block_rows.block, tier)?;
+            Some((block_rows, view))
+        };
         let mut is_valid = true;
-        let add = |delta: &BucketDelta| is_valid &= buckets.add(delta).is_some();
-        for_each_row_delta(store, series, self.rows.end..rows.end, entering, add)?;
-        let total_before = buckets.total;
-        let subtract = |delta: &BucketDelta| is_valid &= buckets.subtract(delta).is_some();
-        for_each_row_delta(store, series, old_start..start, leaving, subtract)?;
-        // The observations that left the window now belong to the count at the first sample.
-        *initial = initial.wrapping_add(u64::from(total_before - buckets.total));
+        let apply = |edge: Edge, delta: &BucketDelta| match edge {
+            Edge::Entering => is_valid &= buckets.add(delta).is_some(),
+            Edge::Leaving => {
+                let total_before = buckets.total;
+                is_valid &= buckets.subtract(delta).is_some();
+                // These observations now belong to the count at the first sample.
+                *initial = initial.wrapping_add(u64::from(total_before - buckets.total));
+            }
+        };
+        let precision = series.key.definition.precision;
+        edges.slide(old_start..self.rows.end, start..rows.end, precision, column, apply)?;
         buckets.shrink();
         is_valid.then_some(())
     }
@@ -129,7 +130,7 @@ impl SlidingWindow {
         let first_count = data.count_at(self.first_row_ms, u64::MAX);
         self.starts_at_zero = self.zero_ms.is_some() && first_count > 0;
         self.initial = if self.starts_at_zero { 0 } else { first_count };
-        (self.buckets, self.leaving, self.entering) = Default::default();
+        (self.buckets, self.edges) = Default::default();
         let increase = data.histogram_increase(self.first_ms(), self.last_row_ms);
         let added = self.buckets.add(&increase.to_delta());
         if added.is_none() {
@@ -165,7 +166,7 @@ impl SlidingWindow {
 
     /// Returns the byte offsets of the next rows to leave and to enter the window.
     pub(super) fn offsets(&self) -> [usize; 2] {
-        [self.leaving.cursor.offset, self.entering.cursor.offset]
+        self.edges.offsets()
     }
 
     /// Prefetches the counts.
@@ -183,44 +184,6 @@ impl SlidingWindow {
             + self.buckets.counts.capacity() * size_of::<u32>()
             + ALLOCATION_OVERHEAD
     }
-}
-
-/// Calls `each` with the histogram's increase in each of `rows` in the finest tier. Returns `None`
-/// if a row has been dropped.
-fn for_each_row_delta(
-    store: &Store,
-    series: &Series,
-    mut rows: Range<u64>,
-    position: &mut ReadPosition,
-    mut each: impl FnMut(&BucketDelta),
-) -> Option<()> {
-    let tier = &store.tiers()[0];
-    while !rows.is_empty() {
-        let block_rows = tier.first_block_rows(rows.clone())?;
-        if block_rows.rows.start != rows.start {
-            return None;
-        }
-        if position.block != block_rows.block {
-            *position = ReadPosition { block: block_rows.block, cursor: Cursor::default() };
-        }
-
-        let cursor = &mut position.cursor;
-        let (start, end) = (block_rows.index, block_rows.index + block_rows.len());
-        let each = |_: u32, delta: &BucketDelta| each(delta);
-        match series.view(block_rows.block, tier)? {
-            View::Closed(chunk) => {
-                let precision = series.key.definition.precision;
-                let rows = start.into()..end.into();
-                chunk.for_each_delta_from(cursor, precision, rows, each);
-            }
-            View::Open(Some(head), _) => {
-                plain::rows_from(head.encoded(), cursor, start.into()..end.into(), each);
-            }
-            View::Open(None, _) | View::Constant { .. } => {}
-        }
-        rows.start = block_rows.rows.end;
-    }
-    Some(())
 }
 
 /// The counts of a range of adjacent buckets.

@@ -2,15 +2,17 @@
 //!
 //! A rule queries a window of the same length repeatedly, each time a second later, and a graph
 //! queries many overlapping windows. Nearly all rows of such a window were already summed for the
-//! previous window. The total is therefore cached, and only the rows that left or entered the
-//! window are read.
+//! previous window. The total is therefore cached, and only the rows at the window's
+//! [edges](super::edges) are read. Unlike a [`SlidingWindow`](super::sliding::SlidingWindow), this
+//! works for any histogram and tier, keeps the sum, and needs no lock on the store.
 
 use super::distribution::distribution;
+use super::edges::{Edge, Edges};
 use crate::column::ALLOCATION_OVERHEAD;
-use crate::encoding::plain::Cursor;
 use crate::float_histogram;
 use crate::reading::SeriesData;
-use crate::store::tier::BlockSlice;
+use crate::store::tier::{BlockRows, BlockSlice};
+use crate::store::view::View;
 use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;
@@ -39,23 +41,16 @@ struct Cache {
 }
 
 /// The rows of a window, and their total delta.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct CachedWindow {
-    rows: Vec<RowRange>,
+    tier: usize,
+    /// The numbers of the rows in that tier.
+    rows: Range<u64>,
+    edges: Edges,
     /// The total delta. Unlike other deltas, it may contain empty buckets.
     increase: BucketDelta,
     /// The end time, in milliseconds.
     to: i64,
-}
-
-/// A range of rows in one block.
-#[derive(Debug)]
-struct RowRange {
-    tier: usize,
-    block: u32,
-    rows: Range<usize>,
-    /// The read positions for advancing the window's start and its end.
-    cursors: [Cursor; 2],
 }
 
 /// A window that ends more than this many milliseconds before the current one is *idle*.
@@ -74,16 +69,17 @@ impl WindowCache {
     ) -> Distribution {
         let key = (data.serial, span_ms);
         let cached = self.cache.lock().remove(key);
-        let mut rows = data.counted_rows(after, to);
-        let increase = match cached.and_then(|cached| data.advance(cached, &mut rows)) {
+        let (tier, rows) = data.counted_rows(after, to).unwrap_or_default();
+        let cached = cached.filter(|cached| cached.tier == tier);
+        let (increase, edges) = match cached.and_then(|cached| cached.slide(data, rows.clone())) {
             // A float histogram's sum cannot be updated row by row, because each row stores only
             // the change in the sum's bits.
-            Some(increase) if data.key.definition.kind == Kind::FloatHistogram => BucketDelta {
-                sum: float_histogram::encode_sum(data.float_sum(after, to)),
-                ..increase
-            },
-            Some(increase) => increase,
-            None => data.histogram_increase(after, to).to_delta(),
+            Some((increase, edges)) if data.key.definition.kind == Kind::FloatHistogram => {
+                let sum = float_histogram::encode_sum(data.float_sum(after, to));
+                (BucketDelta { sum, ..increase }, edges)
+            }
+            Some(slid) => slid,
+            None => (data.histogram_increase(after, to).to_delta(), Edges::default()),
         };
 
         // Filter out the empty buckets. The loop avoids an `if`, which would often be mispredicted.
@@ -94,7 +90,11 @@ impl WindowCache {
         }
         let buckets = populated[..len].iter().copied();
         let distribution = distribution(buckets, increase.sum, &data.key.definition);
-        self.cache.lock().insert(key, CachedWindow { rows, increase, to }, self.max_bytes);
+        self.cache.lock().insert(
+            key,
+            CachedWindow { tier, rows, edges, increase, to },
+            self.max_bytes,
+        );
         distribution
     }
 
@@ -136,82 +136,38 @@ impl Cache {
 
 impl CachedWindow {
     fn bytes(&self) -> usize {
-        let rows = self.rows.capacity() * size_of::<RowRange>();
         let increase = self.increase.buckets.capacity() * size_of::<(u32, u64)>();
-        size_of::<CachedWindow>() + rows + increase + 3 * ALLOCATION_OVERHEAD
-    }
-}
-
-impl SeriesData {
-    /// The rows that [`SeriesData::histogram_increase`] sums for this time range.
-    fn counted_rows(&self, after: i64, to: i64) -> Vec<RowRange> {
-        let mut ranges = Vec::new();
-        for (index, (slice, chunk)) in self.slices().enumerate() {
-            let rows = self.first_counted_row(index, after)..slice.end_at(to);
-            if chunk.is_some() && !rows.is_empty() {
-                let BlockSlice { tier, block, .. } = *slice;
-                ranges.push(RowRange { tier, block, rows, cursors: Default::default() });
-            }
-        }
-        ranges
+        size_of::<CachedWindow>() + increase + 2 * ALLOCATION_OVERHEAD
     }
 
-    /// Computes the delta of the `current` rows from the cached window `previous`, reading only the
-    /// rows in which they differ. Returns `None` if `current` lacks a block of `previous`, or if
-    /// the window moved backwards. Also returns `None` if updating would save little, because the
-    /// number of rows to read is more than half the number of rows in `current`.
-    fn advance(&self, previous: CachedWindow, current: &mut [RowRange]) -> Option<BucketDelta> {
-        let is_same = |a: &RowRange, b: &RowRange| (a.tier, a.block) == (b.tier, b.block);
-        let mut shared_rows = 0;
-        for old in &previous.rows {
-            let new = &current.iter().find(|new| is_same(new, old))?.rows;
-            if new.start < old.rows.start || new.end < old.rows.end {
-                return None;
-            }
-            shared_rows += (new.start..old.rows.end).len();
-        }
-        let old_rows: usize = previous.rows.iter().map(|range| range.rows.len()).sum();
-        let new_rows: usize = current.iter().map(|range| range.rows.len()).sum();
-        if 2 * (old_rows + new_rows - 2 * shared_rows) > new_rows {
+    /// Returns the delta and the edges of the window over `rows`. Returns `None` if the window cannot
+    /// slide there, or if that would read more than half as many rows as the new window has.
+    fn slide(self, data: &SeriesData, rows: Range<u64>) -> Option<(BucketDelta, Edges)> {
+        let CachedWindow { rows: old, mut edges, mut increase, .. } = self;
+        if 2 * (rows.start.abs_diff(old.start) + rows.end.abs_diff(old.end)) > rows.end - rows.start
+        {
             return None;
         }
 
-        let mut increase = previous.increase;
         let mut new_buckets = Vec::new();
-        let precision = self.key.definition.precision;
-        for new in current {
-            let has_block = |slice: &BlockSlice| (slice.tier, slice.block) == (new.tier, new.block);
-            let (_, chunk) = self.slices().find(|(slice, _)| has_block(slice))?;
-            let (mut removed, mut added) = (0..0, new.rows.clone());
-            if let Some(old) = previous.rows.iter().find(|old| is_same(new, old)) {
-                removed = old.rows.start..new.rows.start.min(old.rows.end);
-                added.start = added.start.max(old.rows.end);
-                new.cursors = old.cursors;
-            }
-
-            let [start_cursor, end_cursor] = &mut new.cursors;
-            let edges = [(removed, start_cursor, false), (added, end_cursor, true)];
-            for (rows, cursor, is_added) in edges {
-                if rows.is_empty() {
-                    continue;
+        let apply = |edge: Edge, delta: &BucketDelta| {
+            let is_added = edge == Edge::Entering;
+            // A linear search is faster than a binary one here, because the list is not in the
+            // CPU's cache.
+            let mut buckets = increase.buckets.iter_mut().peekable();
+            for &(bucket_index, count) in &delta.buckets {
+                let count = if is_added { count } else { count.wrapping_neg() };
+                while buckets.next_if(|bucket| bucket.0 < bucket_index).is_some() {}
+                match buckets.next_if(|bucket| bucket.0 == bucket_index) {
+                    Some(bucket) => bucket.1 = bucket.1.wrapping_add(count),
+                    None => new_buckets.push((bucket_index, count)),
                 }
-                chunk?.for_each_delta_from(cursor, precision, rows, |_, delta| {
-                    // A linear search is faster than a binary one here, because the list is not in
-                    // the CPU's cache.
-                    let mut buckets = increase.buckets.iter_mut().peekable();
-                    for &(bucket_index, count) in &delta.buckets {
-                        let count = if is_added { count } else { count.wrapping_neg() };
-                        while buckets.next_if(|bucket| bucket.0 < bucket_index).is_some() {}
-                        match buckets.next_if(|bucket| bucket.0 == bucket_index) {
-                            Some(bucket) => bucket.1 = bucket.1.wrapping_add(count),
-                            None => new_buckets.push((bucket_index, count)),
-                        }
-                    }
-                    let sum = if is_added { delta.sum } else { delta.sum.wrapping_neg() };
-                    increase.sum = increase.sum.wrapping_add(sum);
-                });
             }
-        }
+            let sum = if is_added { delta.sum } else { delta.sum.wrapping_neg() };
+            increase.sum = increase.sum.wrapping_add(sum);
+        };
+        let column = |rows| data.first_block_rows(rows);
+        edges.slide(old, rows, data.key.definition.precision, column, apply)?;
 
         // Merge in the new buckets. Empty buckets are removed only once they exceed a quarter of
         // the list, because most are soon filled again.
@@ -231,7 +187,33 @@ impl SeriesData {
                 increase.buckets.retain(|bucket| bucket.1 > 0);
             }
         }
-        Some(increase)
+        Some((increase, edges))
+    }
+}
+
+/// The rows of a query are all in one tier.
+impl SeriesData {
+    /// The tier and the numbers of the rows that [`SeriesData::histogram_increase`] sums for this
+    /// time range, if there are any.
+    fn counted_rows(&self, after: i64, to: i64) -> Option<(usize, Range<u64>)> {
+        let mut counted: Option<(usize, Range<u64>)> = None;
+        for (index, (slice, chunk)) in self.slices().enumerate() {
+            let [start, end] = [self.first_counted_row(index, after), slice.end_at(to)]
+                .map(|row| slice.first_row + row as u64);
+            if chunk.is_some() && start < end {
+                counted.get_or_insert((slice.tier, start..end)).1.end = end;
+            }
+        }
+        counted
+    }
+
+    /// Returns the part of `rows` that is in the block of its first row, and the column of that block.
+    fn first_block_rows(&self, rows: Range<u64>) -> Option<(BlockRows, View<'_>)> {
+        let end = |slice: &BlockSlice| slice.first_row + slice.times.len() as u64;
+        let (slice, chunk) = self.slices().find(|(slice, _)| rows.start < end(slice))?;
+        let index = rows.start.checked_sub(slice.first_row)? as u16;
+        let rows = rows.start..rows.end.min(end(slice));
+        Some((BlockRows { block: slice.block, index, rows }, View::Closed(chunk?)))
     }
 }
 
@@ -245,11 +227,7 @@ mod tests {
         // In each second, one series is read for the last time.
         let recent = MAX_IDLE_MS as usize / 1_000 + 1;
         for serial in 0..10_000 {
-            let window = CachedWindow {
-                rows: Vec::new(),
-                increase: BucketDelta::default(),
-                to: 1_000 * serial,
-            };
+            let window = CachedWindow { to: 1_000 * serial, ..CachedWindow::default() };
             cache.insert((serial as u64, 60_000), window, usize::MAX);
             assert!(cache.windows.len() <= 2 * recent, "{} windows", cache.windows.len());
         }

@@ -125,16 +125,13 @@ pub(super) struct Extent {
 }
 
 impl Extent {
-    fn of(store: &Store, slices: &[(&BlockSlice, Range<usize>)]) -> Option<Extent> {
+    fn of(slices: &[(&BlockSlice, Range<usize>)]) -> Option<Extent> {
         let has_rows =
             |(slice, rows): &&(&BlockSlice, Range<usize>)| slice.tier == 0 && !rows.is_empty();
         let (first, start) =
             slices.iter().find(has_rows).map(|(slice, rows)| (slice, rows.start))?;
         let (last, end) = slices.iter().rfind(has_rows).map(|(slice, rows)| (slice, rows.end))?;
-        let first_row = |slice: &BlockSlice| {
-            Some(store.tiers()[0].rows_in_block(slice.block, 0..u64::MAX)?.rows.start)
-        };
-        let rows = first_row(first)? + start as u64..first_row(last)? + end as u64;
+        let rows = first.first_row + start as u64..last.first_row + end as u64;
         let (first_ms, last_ms) = (first.times[start], last.times[end - 1]);
         Some(Extent { rows, first_block: first.block, first_ms, last_ms })
     }
@@ -163,7 +160,7 @@ impl<'a> WindowReader<'a> {
         slices: Vec<(&'a BlockSlice, Range<usize>)>,
         zeros: Option<&'a Rows>,
     ) -> WindowReader<'a> {
-        let extent = Extent::of(store, &slices);
+        let extent = Extent::of(&slices);
         // A store at its memory limit drops the older rows of some series. Only a window that
         // starts at or after `trimmed_before_ms` is known to have all rows of every series.
         let trimmed_before_ms = store

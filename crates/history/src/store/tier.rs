@@ -128,6 +128,8 @@ pub(crate) struct BlockSlice {
     /// The index of the tier in the store.
     pub(crate) tier: usize,
     pub(crate) block: u32,
+    /// The number in the tier of the block's first row.
+    pub(crate) first_row: u64,
     /// Times of all rows of the block.
     pub(crate) times: Arc<[i64]>,
     /// The selected rows are `start..end`.
@@ -367,6 +369,7 @@ impl Tier {
                 slices.push(BlockSlice {
                     tier,
                     block: self.first_block + index as u32,
+                    first_row: block.map_or(self.open_rows().start, |closed| closed.rows.start),
                     times,
                     start,
                     end,
