@@ -18,6 +18,7 @@ mod labels;
 mod layouts;
 pub(crate) mod loading;
 mod memory;
+pub(crate) mod policy;
 pub(crate) mod priority;
 pub(crate) mod recordings;
 mod rows;

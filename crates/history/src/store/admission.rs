@@ -1,13 +1,13 @@
 //! Decides which series to store when they do not all fit.
 //!
-//! Series, excluding their rows, may use two thirds of the memory limit. Ended series are evicted
-//! first, followed by live series that no rule reads. A series that does not fit is refused, and is
-//! admitted later if there is capacity again. The series of alerts have an additional reserve.
+//! A series that does not fit is refused, and is admitted later if there is capacity again. The
+//! [`policy`] has the thresholds, and the order in which series are evicted.
 
 use crate::column::Origin;
 use crate::store::columns::Columns;
 use crate::store::index::Index;
 use crate::store::labels::unshared_bytes;
+use crate::store::policy::{self, Eviction, Rank};
 use crate::store::priority::is_alert;
 use crate::store::series::{Key, Series};
 use crate::store::storage::SeriesStorage;
@@ -20,13 +20,9 @@ use tachometer_engine::columns::Identity;
 
 /// The number of snapshots between attempts to admit refused series.
 const RETRY_SNAPSHOTS: u64 = 60;
-/// Ended series may take a quarter of the memory limit, or this many bytes if that is more.
-const MIN_ENDED_BYTES: usize = 1 << 20;
-/// The reserve for alerts is the memory limit divided by this number.
-///
-/// Series may use two thirds of the limit, plus this reserve. That sum must stay below three
-/// quarters of the limit, because beyond that point series are evicted to leave space for rows.
-const ALERT_RESERVE_DIVISOR: usize = 16;
+/// The same after series were evicted. It is much longer, so that series are not evicted and
+/// readmitted in turn.
+const RETRY_SNAPSHOTS_AFTER_EVICTION: u64 = 600;
 
 #[derive(Debug, Default)]
 pub(super) struct Admission {
@@ -43,17 +39,6 @@ pub(super) struct Admission {
     reduced_series_limit: Option<usize>,
     /// The earliest snapshot at which refused series are tried again.
     retry_snapshot: u64,
-}
-
-/// Which series an eviction may remove. Each variant also includes the series of the earlier ones.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Eviction {
-    /// Series that ended so long ago that no rule reads them.
-    Ended,
-    /// Live series that no rule reads, and then ended series that rules still read.
-    NotReadByRules,
-    /// Any series.
-    All,
 }
 
 impl Store {
@@ -94,7 +79,7 @@ impl Store {
     /// the limit, so that the history can still store something.
     pub(super) fn vacant_bytes(&self) -> usize {
         (self.series.vacant_count() * self.constant_series_bytes())
-            .min(self.memory.max_bytes / 3 * 2)
+            .min(policy::SERIES.of(self.memory.max_bytes))
     }
 
     /// The part of the memory limit that the current series and their rows can use.
@@ -108,12 +93,12 @@ impl Store {
     /// with the process's memory budget.
     pub(crate) fn eviction_target(&self) -> Option<usize> {
         let usable = self.usable_bytes();
-        (self.fixed_bytes() > usable / 4 * 3).then_some(usable / 3 * 2)
+        (self.fixed_bytes() > policy::GROWN_SERIES.of(usable)).then_some(policy::SERIES.of(usable))
     }
 
     /// The limit of [`Store::fixed_bytes`] for admitting a series.
     pub(super) fn series_limit(&self, is_read_by_rules: bool) -> usize {
-        let limit = self.memory.max_bytes / 3 * 2;
+        let limit = policy::SERIES.of(self.memory.max_bytes);
         match self.admission.reduced_series_limit {
             Some(reduced) if !is_read_by_rules => reduced.min(limit),
             _ => limit,
@@ -123,7 +108,7 @@ impl Store {
     /// Returns the extra bytes that are allowed when a series of this metric is admitted. Only
     /// alerts get any, so that a full history still records them.
     pub(super) fn alert_reserve_bytes(&self, definition: &Definition) -> usize {
-        if is_alert(definition) { self.memory.max_bytes / ALERT_RESERVE_DIVISOR } else { 0 }
+        if is_alert(definition) { policy::ALERT_RESERVE.of(self.memory.max_bytes) } else { 0 }
     }
 
     /// The number of current series that are not stored.
@@ -156,16 +141,16 @@ impl Store {
         if is_due {
             self.admission.retry_snapshot = self.stats.snapshots + RETRY_SNAPSHOTS;
             let (used, usable) = (self.bytes() - self.vacant_bytes(), self.usable_bytes());
-            // If less than half of the memory is in use, allow series another eighth of the limit.
-            if self.admission.reduced_series_limit.is_some() && used < usable / 2 {
+            if self.admission.reduced_series_limit.is_some()
+                && used < policy::RELAXING_USE.of(usable)
+            {
                 self.admission.reduced_series_limit =
-                    Some(self.fixed_bytes() + self.memory.max_bytes / 8);
+                    Some(self.fixed_bytes() + policy::RELAXING_STEP.of(self.memory.max_bytes));
             }
         }
 
-        // A retry is worthwhile only if more than 1/64 of the memory limit is free for series.
-        let has_capacity =
-            is_due && self.fixed_bytes() + self.memory.max_bytes / 64 < self.series_limit(false);
+        let needed = policy::WORTH_A_RETRY.of(self.memory.max_bytes);
+        let has_capacity = is_due && self.fixed_bytes() + needed < self.series_limit(false);
         self.recordings.should_retry |= rules_changed || has_capacity;
         (rules_changed || has_capacity) && self.admission.refused > 0
     }
@@ -268,35 +253,20 @@ impl Store {
         let now = self.stats.snapshots;
         let step_ms = self.tiers[0].step_ms as u64;
 
-        // Series with lower ranks are evicted first. A rank is the `Eviction` that covers the
-        // series, then 0 or 1 to put live series before ended ones, and then a tiebreaker.
-        let rank = |series: &Series| {
-            let is_still_read =
-                now.saturating_sub(series.last_seen) * step_ms < u64::from(series.lookback_ms);
-            // Among live series, histograms go first, because they have the largest rows. Then the
-            // newest series go first, which keeps older metrics complete.
-            let live_order = (!series.key.is_histogram(), u64::MAX - series.serial);
-            match (series.is_live, series.lookback_ms) {
-                (false, _) if !is_still_read => (Eviction::Ended, 0, (false, series.last_seen)),
-                (true, 0) => (Eviction::NotReadByRules, 0, live_order),
-                (false, _) => (Eviction::NotReadByRules, 1, (false, series.last_seen)),
-                (true, _) => (Eviction::All, 0, live_order),
-            }
-        };
         let candidates = self.iter().filter(|series| is_candidate(self, series));
-        let ranked = candidates.map(|series| (rank(series), series.id));
+        let ranked = candidates.map(|series| (Rank::of(series, now, step_ms), series.id));
         // Usually only a few series are evicted, so a heap is faster than sorting all of them.
         let mut victims: BinaryHeap<_> =
-            ranked.filter(|(rank, _)| rank.0 <= max_eviction).map(Reverse).collect();
+            ranked.filter(|(rank, _)| rank.eviction() <= max_eviction).map(Reverse).collect();
 
         let mut evicted_live = 0;
         while self.fixed_bytes() > target
-            && let Some(Reverse(((eviction, ..), id))) = victims.pop()
+            && let Some(Reverse((rank, id))) = victims.pop()
         {
-            if self.get(id).is_some_and(|series| series.is_live) {
-                evicted_live += 1;
-            } else if eviction != Eviction::Ended {
-                self.stats.truncations += 1;
+            match rank {
+                Rank::LiveUnread(_) | Rank::LiveRead(_) => evicted_live += 1,
+                Rank::EndedRead { .. } => self.stats.truncations += 1,
+                Rank::EndedUnread { .. } => {}
             }
             self.stats.evicted_chunks += self.remove(id);
         }
@@ -344,8 +314,7 @@ impl Store {
             self.evict_if(target, max_eviction, is_candidate);
             self.recount_refused();
             self.admission.reduced_series_limit = Some(self.fixed_bytes());
-            // Wait much longer than usual, so that series are not evicted and readmitted in turn.
-            self.admission.retry_snapshot = self.stats.snapshots + 10 * RETRY_SNAPSHOTS;
+            self.admission.retry_snapshot = self.stats.snapshots + RETRY_SNAPSHOTS_AFTER_EVICTION;
         }
         self.fixed_bytes() < bytes_before
     }
@@ -353,9 +322,10 @@ impl Store {
     /// If ended series use too much memory, removes those that ended earliest, so that churn does
     /// not displace all rows.
     pub(super) fn evict_excess_ended(&mut self) {
-        let limit = (self.memory.max_bytes / 4).max(MIN_ENDED_BYTES);
+        let limit = policy::ENDED.of(self.memory.max_bytes).max(policy::MIN_ENDED_BYTES);
+        let slack = policy::ENDED_SLACK.of(limit);
         // Counting visits all series, so wait until enough of them have ended.
-        if self.admission.newly_ended_bytes < limit / 16 || self.fixed_bytes() <= limit {
+        if self.admission.newly_ended_bytes < slack || self.fixed_bytes() <= limit {
             return;
         }
         self.admission.newly_ended_bytes = 0;
@@ -370,10 +340,10 @@ impl Store {
         let live = self.iter().filter(|series| series.is_live);
         let live_bytes: usize = live.map(live_series_bytes).sum();
 
-        // Ended series can grow by `limit / 16` bytes before the next count, so start evicting at
-        // 15/16 of the limit. Evicting down to 7/8 leaves some slack.
-        if self.fixed_bytes() > live_bytes + limit / 16 * 15 {
-            self.evict(live_bytes + limit / 8 * 7, Eviction::Ended);
+        // Ended series can grow by `slack` before the next count, so start that far below the limit,
+        // and make space for as much again.
+        if self.fixed_bytes() > live_bytes + limit - slack {
+            self.evict(live_bytes + limit - 2 * slack, Eviction::Ended);
         }
     }
 }

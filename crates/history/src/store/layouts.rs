@@ -2,7 +2,7 @@
 //! admitted to the store, and those that ended or restarted are marked.
 
 use crate::column::Origin;
-use crate::store::admission::Eviction;
+use crate::store::policy::Eviction;
 use crate::store::series::{Key, Series};
 use crate::store::{REFUSED, Store};
 use std::cmp::Ordering;

@@ -16,7 +16,7 @@ use crate::column::chunk::{Chunk, DenseCompression};
 use crate::limits::{
     EXPIRY_SNAPSHOTS, MAX_COMPRESSION_SNAPSHOTS, MIN_COMPRESSION_SNAPSHOTS, MIN_COMPRESSION_WORK,
 };
-use crate::store::admission::Eviction;
+use crate::store::policy::{AFTER_EVICTION_STEP, Eviction};
 use crate::store::series::Series;
 use crate::store::tier::Tier;
 use crate::store::{MIN_RETENTION_MS, Store};
@@ -159,9 +159,9 @@ impl Store {
         self.bytes() <= self.memory.max_bytes
     }
 
-    /// The target for one step of eviction: an eighth less than the current [`Store::fixed_bytes`].
+    /// The target for one step of eviction.
     fn next_eviction_target(&self) -> usize {
-        self.fixed_bytes() / 8 * 7
+        AFTER_EVICTION_STEP.of(self.fixed_bytes())
     }
 
     /// Frees the buffers that are only kept for the next row.

@@ -7,6 +7,7 @@
 
 use crate::column::Origin;
 use crate::store::compaction::Renumbering;
+use crate::store::policy::RECORDED;
 use crate::store::series::Key;
 use crate::store::timeline::millis;
 use crate::store::{REFUSED, Store};
@@ -103,10 +104,7 @@ impl Store {
         if let Some(id) = self.series.find(&key) {
             return Some(id);
         }
-        // Recorded series may use only a quarter of the memory limit, so that rules with unbounded
-        // labels cannot displace the application's series. Series of alerts may use an extra
-        // reserve.
-        let limit = self.memory.max_bytes / 4 + self.alert_reserve_bytes(&key.definition);
+        let limit = RECORDED.of(self.memory.max_bytes) + self.alert_reserve_bytes(&key.definition);
         if self.recordings.bytes > limit {
             self.stats.refused += 1;
             return None;

@@ -5,6 +5,7 @@
 
 use super::{Replay, Row, SeriesState};
 use crate::store::REFUSED;
+use crate::store::policy::AFTER_EVICTION_STEP;
 
 impl Replay<'_> {
     /// Appends the IDs of the series that `row` names to `ids`.
@@ -19,7 +20,8 @@ impl Replay<'_> {
             let definition = &row.definitions[named.definition];
             let mut id = self.resolver.resolve(&mut self.store, named, definition, payload)?;
             if id == REFUSED && may_have_ended {
-                may_have_ended = self.evict_ended(row.time, self.store.fixed_bytes() / 8 * 7, ids);
+                let target = AFTER_EVICTION_STEP.of(self.store.fixed_bytes());
+                may_have_ended = self.evict_ended(row.time, target, ids);
                 // The second attempt counts the series again if it still does not fit.
                 self.store.retract_refusal();
                 id = self.resolver.resolve(&mut self.store, named, definition, payload)?;

@@ -1,0 +1,99 @@
+//! How the memory limit is divided among series, and the order in which series are evicted.
+//!
+//! The memory of a series here excludes its rows.
+
+use crate::store::series::Series;
+use std::cmp::Reverse;
+
+/// A fraction of an amount of memory: a numerator and a denominator.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Share(usize, usize);
+
+impl Share {
+    pub(crate) const fn of(self, bytes: usize) -> usize {
+        bytes / self.1 * self.0
+    }
+}
+
+/// Series are admitted up to this share of the limit.
+pub(super) const SERIES: Share = Share(2, 3);
+/// The series of alerts may exceed [`SERIES`] and [`RECORDED`] by this share of the limit.
+pub(super) const ALERT_RESERVE: Share = Share(1, 16);
+/// Series that have grown beyond this share are evicted down to [`SERIES`], to leave space for rows.
+pub(super) const GROWN_SERIES: Share = Share(3, 4);
+const _: () = assert!(
+    SERIES.of(1 << 20) + ALERT_RESERVE.of(1 << 20) < GROWN_SERIES.of(1 << 20),
+    "admitting a series must not cause an eviction"
+);
+
+/// Recorded series may use this share of the limit, so that rules with unbounded labels cannot
+/// displace the application's series.
+pub(super) const RECORDED: Share = Share(1, 4);
+
+/// Ended series may use this share of the limit, or [`MIN_ENDED_BYTES`] if that is more.
+pub(super) const ENDED: Share = Share(1, 4);
+pub(super) const MIN_ENDED_BYTES: usize = 1 << 20;
+/// Ended series are counted each time that they have grown by this share of what they may use.
+pub(super) const ENDED_SLACK: Share = Share(1, 16);
+
+/// The share of the series' memory that remains after one step of eviction.
+pub(crate) const AFTER_EVICTION_STEP: Share = Share(7, 8);
+
+/// Refused series are tried again only if this share of the limit is free for them.
+pub(super) const WORTH_A_RETRY: Share = Share(1, 64);
+/// An eviction lowers the limit for series that no rule reads. While less than [`RELAXING_USE`] of the
+/// memory is in use, each retry raises that limit by [`RELAXING_STEP`] of the memory limit.
+pub(super) const RELAXING_USE: Share = Share(1, 2);
+pub(super) const RELAXING_STEP: Share = Share(1, 8);
+
+/// Which series an eviction may remove. Each variant also includes the series of the earlier ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Eviction {
+    /// Series that ended so long ago that no rule reads them.
+    Ended,
+    /// Live series that no rule reads, and then ended series that rules still read.
+    NotReadByRules,
+    /// Any series.
+    All,
+}
+
+/// A series' place in the order of eviction. Lower ranks are evicted first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Rank {
+    EndedUnread { last_seen: u64 },
+    LiveUnread(LiveRank),
+    EndedRead { last_seen: u64 },
+    LiveRead(LiveRank),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct LiveRank {
+    /// Histograms go first, because they have the largest rows.
+    is_scalar: bool,
+    /// The newest series go first, which keeps older metrics complete.
+    serial: Reverse<u64>,
+}
+
+impl Rank {
+    /// Returns the rank of a series at the snapshot number `now`. Snapshots are `step_ms` apart.
+    pub(super) fn of(series: &Series, now: u64, step_ms: u64) -> Rank {
+        let Series { last_seen, lookback_ms, serial, .. } = *series;
+        if series.is_live {
+            let rank = LiveRank { is_scalar: !series.key.is_histogram(), serial: Reverse(serial) };
+            if lookback_ms > 0 { Rank::LiveRead(rank) } else { Rank::LiveUnread(rank) }
+        } else if now.saturating_sub(last_seen) * step_ms < u64::from(lookback_ms) {
+            Rank::EndedRead { last_seen }
+        } else {
+            Rank::EndedUnread { last_seen }
+        }
+    }
+
+    /// The mildest eviction that may remove the series.
+    pub(super) fn eviction(self) -> Eviction {
+        match self {
+            Rank::EndedUnread { .. } => Eviction::Ended,
+            Rank::LiveUnread(_) | Rank::EndedRead { .. } => Eviction::NotReadByRules,
+            Rank::LiveRead(_) => Eviction::All,
+        }
+    }
+}
