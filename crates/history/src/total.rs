@@ -8,9 +8,48 @@ use std::ops::Range;
 use tachometer_engine::columns::{
     BucketDelta, Parts, Sums, bucket_count_of, bucket_range, recorded_bounds,
 };
-use tachometer_engine::{Definition, HistogramSnapshot, Precision};
+use tachometer_engine::{Definition, HistogramSnapshot, Kind, Precision, Unit};
 
-/// The sum of several increases of a histogram.
+/// The sum of a histogram's observations.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Sum {
+    /// The sum of an HDR histogram, in its recorded unit.
+    Integer(u128),
+    /// The sum of a float histogram, in the exported unit.
+    Float(f64),
+}
+
+impl Sum {
+    /// Decodes the total of the `sum` fields of all deltas since a histogram was empty.
+    pub(crate) fn decode(encoded: u128, definition: &Definition) -> Sum {
+        match definition.kind {
+            Kind::FloatHistogram => Sum::Float(float_histogram::decode_sum(encoded)),
+            _ => Sum::Integer(encoded),
+        }
+    }
+
+    /// Returns the sum of a histogram with this `unit`, in the exported unit.
+    pub(crate) fn exported(self, unit: Unit) -> f64 {
+        match self {
+            Sum::Integer(sum) => sum as f64 / unit.divisor() as f64,
+            Sum::Float(sum) => sum,
+        }
+    }
+
+    /// Returns the sum of a histogram with the unit `from`, as an integer of the unit `to`.
+    fn recorded(self, from: Unit, to: Unit) -> u128 {
+        let [from, to] = [from, to].map(|unit| u128::from(unit.divisor()));
+        match self {
+            // The quotient and the remainder are scaled separately to avoid needless overflow.
+            Sum::Integer(sum) => {
+                (sum / from).saturating_mul(to).saturating_add(sum % from * to / from)
+            }
+            Sum::Float(sum) => (sum * to as f64) as u128,
+        }
+    }
+}
+
+/// The total of several deltas of a histogram.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct HistogramTotal {
     /// The count of each bucket, by index. Arithmetic wraps, because a subtraction may precede the
@@ -18,19 +57,28 @@ pub(crate) struct HistogramTotal {
     counts: Vec<u64>,
     /// All buckets outside this range are empty.
     used: Range<usize>,
-    /// The sum of the observations. For a float histogram, this holds the bits of an `f64`.
-    pub(crate) sum: u128,
+    /// The total of the deltas' `sum` fields. It becomes a [`Sum`] only by decoding.
+    encoded_sum: u128,
 }
 
 impl HistogramTotal {
+    /// The sum of a cumulative value, which is the total of all deltas since the histogram was empty.
+    pub(crate) fn cumulative_sum(&self, definition: &Definition) -> Sum {
+        Sum::decode(self.encoded_sum, definition)
+    }
+
+    pub(crate) fn encoded_sum(&self) -> u128 {
+        self.encoded_sum
+    }
+
     pub(crate) fn add(&mut self, delta: &BucketDelta) {
         self.combine(delta, u64::wrapping_add);
-        self.sum = self.sum.wrapping_add(delta.sum);
+        self.encoded_sum = self.encoded_sum.wrapping_add(delta.sum);
     }
 
     pub(crate) fn sub(&mut self, delta: &BucketDelta) {
         self.combine(delta, u64::wrapping_sub);
-        self.sum = self.sum.wrapping_sub(delta.sum);
+        self.encoded_sum = self.encoded_sum.wrapping_sub(delta.sum);
     }
 
     /// Like [`HistogramTotal::add`], for a delta that is still encoded.
@@ -47,7 +95,7 @@ impl HistogramTotal {
             counts[bucket_index] = counts[bucket_index].wrapping_add(count.into());
         }
         self.mark_used(first..bucket_index + 1);
-        self.sum = self.sum.wrapping_add(delta.sum.into());
+        self.encoded_sum = self.encoded_sum.wrapping_add(delta.sum.into());
     }
 
     /// Grows `counts` to hold the bucket indices below `end`, but not beyond the largest bucket
@@ -95,7 +143,7 @@ impl HistogramTotal {
         // `collect` would advance the nested iterators one item at a time, which is several times
         // slower.
         self.populated().for_each(|(index, count)| buckets.push((index as u32, count)));
-        BucketDelta { buckets, sum: self.sum }
+        BucketDelta { buckets, sum: self.encoded_sum }
     }
 
     /// Moves the populated buckets and the sum to `delta`, and leaves the total empty.
@@ -107,23 +155,22 @@ impl HistogramTotal {
                 delta.buckets.push((bucket_index as u32, std::mem::take(count)));
             }
         }
-        delta.sum = std::mem::take(&mut self.sum);
+        delta.sum = std::mem::take(&mut self.encoded_sum);
     }
 
-    /// Converts the total, which has the definition `from`, to a histogram with the definition
-    /// `to`. Each converted value is accurate to the coarser of the two precisions.
+    /// Converts the total, which has the definition `from` and this `sum`, to a histogram with the
+    /// definition `to`. Each converted value is accurate to the coarser of the two precisions.
     ///
     /// If `from` is a float histogram, `to` must be one too, and its bounds must be a subset of
     /// those of `from`.
-    pub(crate) fn converted(&self, from: &Definition, to: &Definition) -> HistogramSnapshot {
-        let [from_divisor, to_divisor] = [from, to].map(|definition| definition.unit.divisor());
+    pub(crate) fn converted(
+        &self,
+        sum: Sum,
+        from: &Definition,
+        to: &Definition,
+    ) -> HistogramSnapshot {
         let Some(explicit_len) = float_histogram::explicit_bucket_count(to) else {
-            // `to` is an integer histogram. Scale the sum by `to_divisor / from_divisor`. The
-            // quotient and the remainder are scaled separately to avoid needless overflow.
-            let whole = self.sum / u128::from(from_divisor);
-            let rest = self.sum % u128::from(from_divisor);
-            let rest = rest * u128::from(to_divisor) / u128::from(from_divisor);
-            let sums = Sums::Total(whole.saturating_mul(to_divisor.into()).saturating_add(rest));
+            let sums = Sums::Total(sum.recorded(from.unit, to.unit));
             let buckets = &convert_buckets(self.populated().collect(), from, to);
             let (precision, unit) = (to.precision, to.unit);
             return Parts { precision, unit, buckets, sums, extremes: None }.assemble();
@@ -133,7 +180,7 @@ impl HistogramTotal {
         let mut counts = vec![0_u64; explicit_len];
         let mut add =
             |index: usize, count: u64| counts[index] = counts[index].saturating_add(count);
-        let (hdr_buckets, sum) = match float_histogram::explicit_bucket_count(from) {
+        let hdr_buckets = match float_histogram::explicit_bucket_count(from) {
             Some(from_explicit_len) => {
                 let [from_bounds, bounds] =
                     [from, to].map(|definition| definition.buckets.bounds(definition.unit));
@@ -141,7 +188,7 @@ impl HistogramTotal {
                 for (upper, count) in from_bounds.iter().chain([&f64::INFINITY]).zip(split.counts) {
                     add(bounds.partition_point(|bound| bound < upper), count);
                 }
-                (split.hdr_buckets, float_histogram::decode_sum(self.sum))
+                split.hdr_buckets
             }
             None => {
                 // `from` is an integer histogram, so derive the explicit counts from its HDR
@@ -156,22 +203,25 @@ impl HistogramTotal {
                     let (low, _) = bucket_range(from.precision, bucket_index);
                     add(bounds.partition_point(|bound| *bound < low).max(negative_bounds), count);
                 }
-                (self.populated().collect(), self.sum as f64 / from_divisor as f64)
+                self.populated().collect()
             }
         };
 
+        let sum = sum.exported(from.unit);
         // A time range without values has a sum of 0, even if the cumulative sum has become NaN.
         let sum = if counts.iter().all(|count| *count == 0) && sum.is_nan() { 0.0 } else { sum };
         SplitBuckets { counts, hdr_buckets: convert_buckets(hdr_buckets, from, to) }
             .histogram(to, sum)
     }
 
-    /// Converts the total to a histogram, whose minimum and maximum are derived from its buckets.
+    /// Converts a cumulative value to a histogram, whose minimum and maximum are derived from its
+    /// buckets.
     pub(crate) fn histogram(&self, definition: &Definition) -> HistogramSnapshot {
+        let sum = self.cumulative_sum(definition);
         match float_histogram::explicit_bucket_count(definition) {
             Some(explicit_len) => SplitBuckets::new(self.populated(), explicit_len)
-                .histogram(definition, float_histogram::decode_sum(self.sum)),
-            None => self.converted(definition, definition),
+                .histogram(definition, sum.exported(definition.unit)),
+            None => self.converted(sum, definition, definition),
         }
     }
 }

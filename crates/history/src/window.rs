@@ -349,7 +349,8 @@ impl<'a> WindowSeries<'a> {
     fn histogram_of(&self, definition: &Definition) -> Result<HistogramSnapshot, Error> {
         self.check_kind("histogram", is_histogram)?;
         let increase = self.0.histogram_increase(self.0.rows.after, i64::MAX);
-        let mut histogram = increase.converted(self.definition(), definition);
+        let sum = self.0.sum_increase(increase.encoded_sum(), self.0.rows.after, i64::MAX);
+        let mut histogram = increase.converted(sum, self.definition(), definition);
         for increase in self.0.increases_in_interruptions(self.0.rows.after, definition) {
             histogram.merge(&increase)?;
         }

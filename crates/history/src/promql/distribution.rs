@@ -1,19 +1,19 @@
 //! Converts the buckets of a histogram to the form that queries see.
 
 use crate::float_histogram::{self, SplitBuckets};
+use crate::total::Sum;
 use tachometer_engine::Definition;
 use tachometer_engine::columns::bucket_range;
 use tachometer_query::{Bucket, Distribution, explicit_distribution};
 
 /// Converts stored bucket counts and their `sum` to a distribution in the exported unit.
-/// `populated` yields the index and the count of each non-empty bucket. For a float histogram,
-/// `sum` holds the bits of an `f64`.
+/// `populated` yields the index and the count of each non-empty bucket.
 pub(super) fn distribution(
     populated: impl Iterator<Item = (usize, u64)>,
-    sum: u128,
+    sum: Sum,
     definition: &Definition,
 ) -> Distribution {
-    let divisor = definition.unit.divisor() as f64;
+    let sum = sum.exported(definition.unit);
     let mut count = 0_u64;
     let to_bucket = |(bucket_index, bucket_count): (usize, u64)| {
         count = count.wrapping_add(bucket_count);
@@ -25,10 +25,10 @@ pub(super) fn distribution(
         let SplitBuckets { counts, hdr_buckets } = SplitBuckets::new(populated, explicit_len);
         let bounds = definition.buckets.bounds(definition.unit);
         let buckets = hdr_buckets.into_iter().map(to_bucket).collect();
-        return explicit_distribution(bounds, &counts, float_histogram::decode_sum(sum), buckets);
+        return explicit_distribution(bounds, &counts, sum, buckets);
     }
     let buckets: Vec<Bucket> = populated.map(to_bucket).collect();
-    let sum = if count == 0 { 0.0 } else { sum as f64 / divisor };
+    let sum = if count == 0 { 0.0 } else { sum };
     Distribution::new(count as f64, sum, buckets)
 }
 

@@ -168,8 +168,9 @@ impl Series for QuerySeries {
         let mut bytes = 0;
         let mut first_dropped_ms = None;
         let definition = &self.data.key.definition;
-        let convert =
-            |total: &HistogramTotal| distribution(total.populated(), total.sum, definition);
+        let convert = |total: &HistogramTotal| {
+            distribution(total.populated(), total.cumulative_sum(definition), definition)
+        };
         self.for_each_cumulative(from_ms, to_ms, HistogramTotal::add, |time, total| {
             if is_within_limit {
                 let histogram = convert(total);

@@ -9,14 +9,12 @@
 use super::distribution::distribution;
 use super::edges::{Edge, Edges};
 use crate::column::ALLOCATION_OVERHEAD;
-use crate::float_histogram;
 use crate::reading::SeriesData;
 use crate::store::tier::{BlockRows, BlockSlice};
 use crate::store::view::View;
 use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;
-use tachometer_engine::Kind;
 use tachometer_engine::columns::BucketDelta;
 use tachometer_query::Distribution;
 use tachometer_support::sync::Mutex;
@@ -71,16 +69,9 @@ impl WindowCache {
         let cached = self.cache.lock().remove(key);
         let (tier, rows) = data.counted_rows(after, to).unwrap_or_default();
         let cached = cached.filter(|cached| cached.tier == tier);
-        let (increase, edges) = match cached.and_then(|cached| cached.slide(data, rows.clone())) {
-            // A float histogram's sum cannot be updated row by row, because each row stores only
-            // the change in the sum's bits.
-            Some((increase, edges)) if data.key.definition.kind == Kind::FloatHistogram => {
-                let sum = float_histogram::encode_sum(data.float_sum(after, to));
-                (BucketDelta { sum, ..increase }, edges)
-            }
-            Some(slid) => slid,
-            None => (data.histogram_increase(after, to).to_delta(), Edges::default()),
-        };
+        let read_all = || (data.histogram_increase(after, to).to_delta(), Edges::default());
+        let (increase, edges) =
+            cached.and_then(|cached| cached.slide(data, rows.clone())).unwrap_or_else(read_all);
 
         // Filter out the empty buckets. The loop avoids an `if`, which would often be mispredicted.
         let (mut populated, mut len) = (vec![(0, 0); increase.buckets.len()], 0);
@@ -89,7 +80,8 @@ impl WindowCache {
             len += usize::from(count > 0);
         }
         let buckets = populated[..len].iter().copied();
-        let distribution = distribution(buckets, increase.sum, &data.key.definition);
+        let sum = data.sum_increase(increase.sum, after, to);
+        let distribution = distribution(buckets, sum, &data.key.definition);
         self.cache.lock().insert(
             key,
             CachedWindow { tier, rows, edges, increase, to },

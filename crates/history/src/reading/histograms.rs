@@ -8,7 +8,7 @@ use super::{SampleRef, SeriesData};
 use crate::column::chunk::Chunk;
 use crate::column::{Origin, Run};
 use crate::float_histogram;
-use crate::total::HistogramTotal;
+use crate::total::{HistogramTotal, Sum};
 use tachometer_engine::columns::BucketDelta;
 use tachometer_engine::{Definition, HistogramSnapshot, Kind};
 
@@ -29,7 +29,7 @@ impl SeriesData {
             total.add(&chunk.base_at(start, run.origin, definition.precision).unwrap_or_default());
             let add = |_, delta: &BucketDelta| total.add(delta);
             chunk.for_each_delta(definition.precision, start..row + 1, add);
-            Some(total.converted(definition, target))
+            Some(total.converted(total.cumulative_sum(definition), definition, target))
         };
 
         let mut increases = Vec::new();
@@ -44,6 +44,16 @@ impl SeriesData {
             }
         }
         increases
+    }
+
+    /// Returns the increase of a histogram's sum over the rows later than `after`, up to and including
+    /// `to`. `encoded` is the total of the `sum` fields of those rows. It is of no use for a float
+    /// histogram, whose rows hold the changes in the bits of its sum.
+    pub(crate) fn sum_increase(&self, encoded: u128, after: i64, to: i64) -> Sum {
+        match self.key.definition.kind {
+            Kind::FloatHistogram => Sum::Float(self.float_sum(after, to)),
+            _ => Sum::Integer(encoded),
+        }
     }
 
     /// The increase of a float histogram's sum over the rows later than `after`, up to and
@@ -109,7 +119,8 @@ impl SeriesData {
         counts
     }
 
-    /// Returns a histogram's increase over the rows later than `after`, up to and including `to`.
+    /// Returns the total of a histogram's deltas in the rows later than `after`, up to and including
+    /// `to`. [`SeriesData::sum_increase`] decodes its sum.
     pub(crate) fn histogram_increase(&self, after: i64, to: i64) -> HistogramTotal {
         let precision = self.key.definition.precision;
         let mut total = HistogramTotal::default();
@@ -153,10 +164,6 @@ impl SeriesData {
                     chunk.for_each_delta(precision, start..end, |_, delta| total.add(delta));
                 }
             }
-        }
-
-        if self.key.definition.kind == Kind::FloatHistogram {
-            total.sum = float_histogram::encode_sum(self.float_sum(after, to));
         }
         total
     }
