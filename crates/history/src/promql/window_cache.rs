@@ -82,11 +82,8 @@ impl WindowCache {
         let buckets = populated[..len].iter().copied();
         let sum = data.sum_increase(increase.sum, after, to);
         let distribution = distribution(buckets, sum, &data.key.definition);
-        self.cache.lock().insert(
-            key,
-            CachedWindow { tier, rows, edges, increase, to },
-            self.max_bytes,
-        );
+        let window = CachedWindow { tier, rows, edges, increase, to };
+        self.cache.lock().insert(key, window, self.max_bytes);
         distribution
     }
 
@@ -132,8 +129,8 @@ impl CachedWindow {
         size_of::<CachedWindow>() + increase + 2 * ALLOCATION_OVERHEAD
     }
 
-    /// Returns the delta and the edges of the window over `rows`. Returns `None` if the window cannot
-    /// slide there, or if that would read more than half as many rows as the new window has.
+    /// Returns the delta and the edges of the window over `rows`. Returns `None` if the window
+    /// cannot slide there, or if that would read more than half as many rows as the new window has.
     fn slide(self, data: &SeriesData, rows: Range<u64>) -> Option<(BucketDelta, Edges)> {
         let CachedWindow { rows: old, mut edges, mut increase, .. } = self;
         if 2 * (rows.start.abs_diff(old.start) + rows.end.abs_diff(old.end)) > rows.end - rows.start
@@ -199,7 +196,7 @@ impl SeriesData {
         counted
     }
 
-    /// Returns the part of `rows` that is in the block of its first row, and the column of that block.
+    /// Returns the part of `rows` that is in the block of its first row, and that block's column.
     fn first_block_rows(&self, rows: Range<u64>) -> Option<(BlockRows, View<'_>)> {
         let end = |slice: &BlockSlice| slice.first_row + slice.times.len() as u64;
         let (slice, chunk) = self.slices().find(|(slice, _)| rows.start < end(slice))?;

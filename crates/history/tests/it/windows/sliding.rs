@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 use tachometer::query::{Context, Query, Settings};
-use tachometer::{History, ManualClock, Registry};
+use tachometer::{Histogram, History, ManualClock, Registry};
 use test_support::manual_engine_with_clock;
 
 #[test]
@@ -29,6 +29,35 @@ fn a_sliding_window_equals_one_that_is_read_in_full() {
         // `fresh` is queried only every 21 seconds, so its windows do not overlap and nothing is
         // reused.
         if second % 21 == 0 {
+            assert_eq!(incremental, evaluate(&fresh).unwrap(), "at second {second}");
+        }
+    }
+}
+
+#[test]
+fn a_window_slides_across_tiers_and_restarts() {
+    let seconds = Duration::from_secs;
+    let (registry, start) = (Registry::new(), 1_700_000_000);
+    let clock = ManualClock::at(seconds(start));
+    let engine = manual_engine_with_clock(&registry, &clock);
+    let sizes = registry.metric("sizes", "Sizes.").expire_after(seconds(5));
+    let sizes = sizes.family::<Histogram, 1>(["key"]).unwrap();
+    let builder = History::builder().tier(seconds(1), seconds(60)).tier(seconds(2), seconds(3_600));
+    let [sliding, fresh] = [(); 2].map(|()| builder.clone().start(&engine).unwrap());
+    // The finest tier has this range only while it still retains a closed block.
+    let query = Query::parse("increase(sizes[100s])").unwrap();
+    for second in 1..=1_800 {
+        // The series expires for a short time, and later for more than a block of either tier.
+        if second % 130 < 110 && !(700..1_500).contains(&second) {
+            sizes.at(["a"]).record(second * 37 % 90 + second / 100 * 50);
+        }
+        clock.advance(seconds(1));
+        engine.refresh();
+        let now_ms = (start + second) as i64 * 1_000;
+        let evaluate = |history: &History| query.instant(history, now_ms, &Settings::default());
+        let incremental = evaluate(&sliding).unwrap();
+        // A window that has moved by more than a quarter of its length is read in full.
+        if second % 29 == 0 {
             assert_eq!(incremental, evaluate(&fresh).unwrap(), "at second {second}");
         }
     }
