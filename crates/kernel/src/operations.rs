@@ -25,9 +25,21 @@
 //! - An operation that begins or ends during a reading may or may not be counted. Each start time
 //!   that is read belongs to an operation that was open at some moment of the reading.
 //!
-//! A slot publishes nothing but its own value, so every access is relaxed. `begin` makes a bounded
-//! number of attempts on each slot, so it is wait-free. The loom models are in
+//! A slot publishes nothing but its own value, so these claims need only relaxed accesses. `begin`
+//! makes a bounded number of attempts on each slot, so it is wait-free. The loom models are in
 //! `loom-tests/tests/models/operations.rs`.
+//!
+//! # Idle tables
+//!
+//! A reading skips the slots if the table's *state* is zero. After its claim, `begin` sets the bit
+//! `USED` unless it is set. A reader that has found no operation replaces exactly `USED` by
+//! `CHECKING`, reads the slots again, and restores `USED` if it finds one. Only then does it clear
+//! `CHECKING`. So there is one such check at a time, and other readers read the slots meanwhile.
+//!
+//! **The state is not zero from the return of `begin` until the operation ends.** `begin` has seen
+//! or set `USED`, and only a later check clears that bit. The claim, the accesses of `begin` to the
+//! state, the start of the check and the fence after it are sequentially consistent, and occur in
+//! that order. So the check sees the claim and restores `USED`, unless the operation has ended.
 //!
 //! # Full tables
 //!
@@ -39,7 +51,7 @@
 
 use crate::sync::forking::{ResetInChild, forks};
 use crate::sync::weaken::{Site, is_weakened};
-use crate::sync::{AtomicU64, AtomicUsize, Ordering};
+use crate::sync::{AtomicU64, AtomicUsize, Ordering, fence};
 
 /// The number of slots that an operation tries before it consults the hint.
 const SHORT_SEARCH: usize = if cfg!(tachometer_loom) { 0 } else { 16 };
@@ -47,6 +59,10 @@ const SHORT_SEARCH: usize = if cfg!(tachometer_loom) { 0 } else { 16 };
 const FULL: usize = usize::MAX;
 /// The value of a free slot. A start time of zero is therefore stored as one.
 const FREE: u64 = 0;
+/// A bit of the state: a slot may be in use.
+const USED: usize = 1;
+/// A bit of the state: a reader is checking whether all slots are free.
+const CHECKING: usize = 2;
 
 /// The operations of one kind that are in progress.
 #[derive(Debug)]
@@ -56,6 +72,8 @@ pub struct Table {
     untimed: AtomicUsize,
     /// [`FULL`], or a slot that was free when few others were.
     hint: AtomicUsize,
+    /// [`USED`] and [`CHECKING`].
+    state: AtomicUsize,
 }
 
 /// The token that ends one operation. It holds the operation's slot, or an out-of-range index if no
@@ -82,7 +100,8 @@ impl Table {
     /// Creates a table with at least `capacity` slots.
     pub fn new(capacity: usize) -> Table {
         let slots = (0..capacity.next_power_of_two()).map(|_| AtomicU64::new(FREE)).collect();
-        Table { slots, untimed: AtomicUsize::new(0), hint: AtomicUsize::new(0) }
+        let [untimed, hint, state] = [0; 3].map(AtomicUsize::new);
+        Table { slots, untimed, hint, state }
     }
 
     /// Returns the number of slots.
@@ -97,6 +116,14 @@ impl Table {
         let start = start.max(FREE + 1);
         let slot = preferred & (self.slots.len() - 1);
         let slot = if self.claim(slot, start) { slot } else { self.claim_any(start) };
+        // Loom orders only fences in a sequentially consistent way, and not other accesses.
+        if cfg!(tachometer_loom) {
+            fence(Ordering::SeqCst);
+        }
+        // SeqCst, like the claim: pairs with the start of a check in `check_if_idle`.
+        if self.state.load(Ordering::SeqCst) & USED == 0 {
+            self.state.fetch_or(USED, Ordering::SeqCst);
+        }
         Ticket { slot, forks: forks() }
     }
 
@@ -133,8 +160,8 @@ impl Table {
     #[inline]
     fn claim(&self, slot: usize, start: u64) -> bool {
         let slot = &self.slots[slot];
-        // All accesses are relaxed; see the module's documentation. Loading first keeps a search
-        // from taking exclusive ownership of other operations' cache lines.
+        // Relaxed: this load only keeps a search from taking exclusive ownership of other
+        // operations' cache lines.
         if slot.load(Ordering::Relaxed) != FREE {
             return false;
         }
@@ -142,7 +169,8 @@ impl Table {
             slot.store(start, Ordering::Relaxed);
             return true;
         }
-        slot.compare_exchange(FREE, start, Ordering::Relaxed, Ordering::Relaxed).is_ok()
+        // SeqCst: pairs with the fence in `check_if_idle`.
+        slot.compare_exchange(FREE, start, Ordering::SeqCst, Ordering::Relaxed).is_ok()
     }
 
     /// Ends the operation for which this table returned `ticket`.
@@ -163,17 +191,57 @@ impl Table {
         }
     }
 
+    /// Returns `true` if a reading would find no start time. `false` means that it may find one.
+    #[inline]
+    pub fn is_idle(&self) -> bool {
+        // Relaxed: a load that follows the return of `begin` cannot see an earlier state.
+        self.state.load(Ordering::Relaxed) == 0
+    }
+
     /// Counts the open operations and finds the oldest.
+    #[inline]
     pub fn read(&self) -> Reading {
-        // All accesses are relaxed; see the module's documentation.
+        // Relaxed: the count publishes nothing.
         let untimed = self.untimed.load(Ordering::Relaxed);
-        let starts = self.slots.iter().map(|slot| slot.load(Ordering::Relaxed));
         let mut reading = Reading { untimed, ..Reading::default() };
-        for start in starts.filter(|start| *start != FREE) {
+        if !self.is_idle() {
+            self.read_slots(&mut reading);
+        }
+        reading
+    }
+
+    fn read_slots(&self, reading: &mut Reading) {
+        for start in self.starts() {
             reading.timed += 1;
             reading.oldest = Some(reading.oldest.map_or(start, |oldest| oldest.min(start)));
         }
-        reading
+        if reading.timed == 0 {
+            self.check_if_idle();
+        }
+    }
+
+    /// Returns the start times in the slots.
+    fn starts(&self) -> impl Iterator<Item = u64> {
+        // Relaxed; see the module's documentation.
+        self.slots.iter().map(|slot| slot.load(Ordering::Relaxed)).filter(|start| *start != FREE)
+    }
+
+    /// Makes the state zero if all slots are free, unless another reader is checking that.
+    fn check_if_idle(&self) {
+        let checking = if is_weakened(Site::OperationChecking) { 0 } else { CHECKING };
+        // SeqCst, here and in the fence: pairs with the claim and the load of the state in `begin`.
+        if self.state.compare_exchange(USED, checking, Ordering::SeqCst, Ordering::Relaxed).is_err()
+        {
+            return;
+        }
+        if !is_weakened(Site::OperationFence) {
+            fence(Ordering::SeqCst);
+        }
+        // Relaxed: the argument needs only the order of the changes to this word.
+        if self.starts().next().is_some() {
+            self.state.fetch_or(USED, Ordering::Relaxed);
+        }
+        self.state.fetch_and(!CHECKING, Ordering::Relaxed);
     }
 }
 
@@ -183,12 +251,27 @@ impl ResetInChild for Table {
         self.slots.iter().for_each(|slot| slot.store(FREE, Ordering::Relaxed));
         self.untimed.store(0, Ordering::Relaxed);
         self.hint.store(0, Ordering::Relaxed);
+        self.state.store(0, Ordering::Relaxed);
     }
 }
 
 #[cfg(all(test, not(tachometer_loom)))]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_slots_of_an_idle_table_are_not_read() {
+        let table = Table::new(4);
+        for start in 1..4 {
+            let ticket = table.begin(start, 0);
+            assert_eq!([table.read().oldest, table.read().oldest], [Some(start); 2]);
+            table.end(ticket);
+            assert_eq!(table.read(), Reading::default());
+        }
+        // Fill a slot without telling the table.
+        table.slots[1].store(7, Ordering::Relaxed);
+        assert_eq!(table.read(), Reading::default());
+    }
 
     #[test]
     fn a_full_table_is_searched_again_only_after_an_operation_has_ended() {

@@ -51,15 +51,40 @@ fn stalled() {
     assert_eq!(table.read(), Reading { timed: 2, untimed: 0, oldest: Some(40) });
 }
 
+/// An operation begins in a table that was in use, while `readers` threads find the table empty.
+fn waking(readers: usize) {
+    let table = Arc::new(Table::new(1));
+    table.end(table.begin(10, 0));
+    let spawn = |_| {
+        let table = table.clone();
+        thread::spawn(move || table.read())
+    };
+    let threads: Vec<_> = (0..readers).map(spawn).collect();
+    assert_reachable("the table becomes idle first", table.is_idle());
+    let ticket = table.begin(20, 0);
+    assert_eq!(table.read().oldest, Some(20), "an open operation is missing");
+    for thread in threads {
+        thread.join().unwrap();
+    }
+    assert_eq!(table.read().oldest, Some(20), "an open operation is missing");
+    table.end(ticket);
+    assert_eq!(table.read(), Reading::default());
+    assert!(table.is_idle());
+}
+
 // Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
     competing_operations_get_different_slots: 3, competing(2);
     a_full_table_still_counts_every_operation: 3, competing(1);
     a_stalled_operation_stays_the_oldest: 3, stalled();
+    an_operation_that_begins_during_a_check_is_counted: 4, waking(1);
+    two_checks_do_not_hide_an_operation: 3, waking(2);
 }
 
 // Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
 // part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     fails_if_claiming_a_slot_is_not_atomic: OperationClaim, "is missing", 3, competing(2);
+    fails_without_the_fence_of_a_check: OperationFence, "is missing", 4, waking(1);
+    fails_if_a_table_looks_idle_during_a_check: OperationChecking, "is missing", 4, waking(1);
 }

@@ -36,7 +36,8 @@ use tachometer_kernel::sync::reentrancy::Busy;
 /// ```
 ///
 /// Starting an operation reads the clock and makes one compare-and-swap, and ending it is one
-/// store. Neither locks or allocates. Clones track the same operations.
+/// store. Neither locks or allocates. Reading an idle tracker takes constant time. Clones track the
+/// same operations.
 ///
 /// # Capacity
 ///
@@ -129,13 +130,18 @@ impl Operations {
     }
 
     /// Returns the number of operations in progress.
+    #[inline]
     pub fn count(&self) -> usize {
         let reading = self.0.read();
         reading.timed + reading.untimed
     }
 
     /// Returns the age of the oldest operation in progress, or zero if there is none.
+    #[inline]
     pub fn oldest_age(&self) -> Duration {
+        if self.0.is_idle() {
+            return Duration::ZERO;
+        }
         // Read the clock before the table. Otherwise an operation could end between the two reads,
         // and its reported age would exceed its real duration.
         let now = clock::ticks();

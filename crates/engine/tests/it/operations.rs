@@ -124,6 +124,32 @@ fn a_hung_operation_is_in_every_reading_under_contention() {
     assert_eq!((writes.count(), writes.oldest_age()), (0, Duration::ZERO));
 }
 
+/// Two threads keep finding the tracker empty, after which readings skip its table.
+#[test]
+fn an_operation_that_wakes_an_idle_tracker_is_in_the_next_reading() {
+    let (writes, is_done, begin) =
+        (Operations::with_capacity(1), AtomicBool::new(false), Barrier::new(3));
+    let missed = thread::scope(|scope| {
+        for _ in 0..2 {
+            scope.spawn(|| {
+                begin.wait();
+                while !is_done.load(Ordering::Relaxed) {
+                    writes.count();
+                }
+            });
+        }
+        begin.wait();
+        let is_missed = |_: &u32| {
+            let _write = writes.start();
+            (0..3).any(|_| writes.count() != 1)
+        };
+        let missed = (0..300_000).filter(is_missed).count();
+        is_done.store(true, Ordering::Relaxed);
+        missed
+    });
+    assert_eq!((missed, writes.count()), (0, 0));
+}
+
 #[test]
 fn a_manual_clock_drives_only_its_thread_within_the_call() {
     run_isolated(|| {

@@ -93,6 +93,10 @@ pub enum Site {
     RingReuse,
     /// The compare-and-swap by which an operation claims its slot.
     OperationClaim,
+    /// The fence before a reader checks that a table of operations is idle.
+    OperationFence,
+    /// The bit that makes other readers read the slots during that check.
+    OperationChecking,
     /// The swap that publishes the record of a slow operation.
     SlowestPublish,
     /// Advancing the interval number in the table of slowest operations, which keeps one interval's
