@@ -8,11 +8,12 @@ use super::latest::move_line;
 use crate::buffer::{ReadMode, scalars};
 use crate::domain::domain;
 use crate::floats;
+use crate::prefetch;
 use crate::shared::Shared;
 use crate::slot_set::INHERITED_GAUGES;
 use crate::slots::SINK;
 use crate::storage::ArenaPtr;
-use crate::storage::layout::SLOTS_PER_LINE;
+use crate::storage::layout::{SLOTS_PER_LINE, cell_offset};
 use crate::sync::Ordering;
 use crate::sync::weaken::{Site, is_weakened};
 use std::ops::Range;
@@ -112,7 +113,13 @@ impl Scalars {
         mut on_marked: impl FnMut(usize),
     ) {
         let Some(shared) = domain().shared() else { return };
-        scalars::for_each_marked(buffer, committed_slots, read_mode, |first| {
+        let mut lines = Vec::new();
+        scalars::for_each_marked(buffer, committed_slots, read_mode, |first| lines.push(first));
+        for (index, &first) in lines.iter().enumerate() {
+            if let Some(&upcoming) = lines.get(index + prefetch::BATCH) {
+                prefetch::value(buffer.word(cell_offset(upcoming)));
+                prefetch::slice(self.values(upcoming..upcoming + SLOTS_PER_LINE));
+            }
             self.grow_to_line(first);
             if !self.is_marked[first / SLOTS_PER_LINE] {
                 self.is_marked[first / SLOTS_PER_LINE] = true;
@@ -123,7 +130,7 @@ impl Scalars {
                 ReadMode::Drain => self.drain_line(shared, buffer, first),
                 ReadMode::Peek => self.peek_line(buffer, first),
             }
-        });
+        }
     }
 
     /// Moves the deltas of the line that begins at the slot `first` from `buffer` to the totals.
@@ -158,7 +165,13 @@ impl Scalars {
     /// Reads the gauges of the lines that were marked: their values at the end of `epoch`, or their
     /// latest values if `epoch` is `None`.
     pub(super) fn read_gauges(&mut self, shared: &Shared, epoch: Option<u64>) {
-        for first in self.marked.drain(..).map(|first| first as usize) {
+        for index in 0..self.marked.len() {
+            if let Some(upcoming) = self.marked.get(index + prefetch::BATCH) {
+                let upcoming = *upcoming as usize;
+                prefetch::value(shared.gauges.word(8 * upcoming));
+                prefetch::slice(self.values(upcoming..upcoming + SLOTS_PER_LINE));
+            }
+            let first = self.marked[index] as usize;
             self.is_marked[first / SLOTS_PER_LINE] = false;
             // Skip the sink, which is the slot of all metrics whose registration was refused.
             for slot in (first..first + SLOTS_PER_LINE).filter(|slot| *slot != SINK) {
@@ -177,6 +190,7 @@ impl Scalars {
                 }
             }
         }
+        self.marked.clear();
     }
 
     #[inline]
