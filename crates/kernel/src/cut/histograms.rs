@@ -23,14 +23,15 @@ struct Histogram {
     counts: Option<SharedCounts>,
     /// The extremes since the histogram's engine last took them.
     recent_extremes: Extremes,
-    /// The value of [`Histograms::version`] at the last change.
-    version: u64,
     exemplars: Option<Box<Exemplars>>,
 }
 
 #[derive(Debug)]
 pub(super) struct Histograms {
     by_slot: Vec<Histogram>,
+    /// By slot: the value of [`Histograms::version`] at the last change. Each snapshot reads all of
+    /// these, so they are stored apart from the histograms.
+    versions: Vec<u64>,
     /// Each element of a bin is a value times [`HISTOGRAMS_PER_BIN`], plus the position of its
     /// histogram in the bin.
     bins: Vec<Vec<u64>>,
@@ -47,6 +48,7 @@ impl Histograms {
     pub(super) const fn new(version: u64) -> Self {
         Histograms {
             by_slot: Vec::new(),
+            versions: Vec::new(),
             bins: Vec::new(),
             scratch: Vec::new(),
             provisional: Vec::new(),
@@ -57,6 +59,7 @@ impl Histograms {
     fn get_or_insert(&mut self, slot: usize) -> &mut Histogram {
         if slot >= self.by_slot.len() {
             self.by_slot.resize_with(slot + 1, Histogram::default);
+            self.versions.resize(slot + 1, 0);
         }
         &mut self.by_slot[slot]
     }
@@ -66,7 +69,7 @@ impl Histograms {
     fn counts_mut(&mut self, slot: usize, extremes: Extremes, len: usize) -> &mut SharedCounts {
         self.get_or_insert(slot).recent_extremes.widen(extremes);
         let histogram = &mut self.by_slot[slot];
-        histogram.version = self.version;
+        self.versions[slot] = self.version;
         let empty = || SharedCounts::for_batches_of(domain().shape(slot), len);
         histogram.counts.get_or_insert_with(empty)
     }
@@ -84,7 +87,7 @@ impl Histograms {
     pub(super) fn roll_back(&mut self) {
         while let Some((slot, counts)) = self.provisional.pop() {
             self.by_slot[slot].counts = counts;
-            self.by_slot[slot].version = self.version;
+            self.versions[slot] = self.version;
         }
     }
 
@@ -208,7 +211,8 @@ impl Histograms {
     /// Clears a histogram whose slot is about to be reused.
     pub(super) fn reset(&mut self, slot: usize) {
         if let Some(histogram) = self.by_slot.get_mut(slot) {
-            *histogram = Histogram { version: self.version, ..Histogram::default() };
+            *histogram = Histogram::default();
+            self.versions[slot] = self.version;
         }
     }
 
@@ -218,7 +222,7 @@ impl Histograms {
 
     #[inline]
     pub(super) fn version_of(&self, slot: usize) -> u64 {
-        self.by_slot.get(slot).map_or(0, |histogram| histogram.version)
+        self.versions.get(slot).copied().unwrap_or(0)
     }
 
     pub(super) fn take_recent_extremes(&mut self, slot: usize) -> Extremes {
