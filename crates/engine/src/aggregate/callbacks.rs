@@ -9,19 +9,18 @@
 use super::heartbeat::Heartbeat;
 use super::losses::format_names;
 use super::periodic::{IS_PERIODIC, is_periodic_snapshot};
-use crate::Definition;
 use crate::budget::cpu::{CpuGuard, Work};
 use crate::degraded::{Condition, Conditions, Part};
 use crate::limits::{CALLBACK_TIMEOUT, MAX_BLOCKED_CALLBACKS};
 use crate::logging::Level;
-use crate::registry::CollectorCall;
+use crate::registry::{Callback, SharedHooks};
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
+use tachometer_kernel::prefetch;
 use tachometer_kernel::time::Instant;
-use tachometer_model::layout::GaugeCallback;
 use tachometer_support::worker::{Mailbox, Worker};
 
 /// [`CALLBACK_TIMEOUT`] is split into this many short waits. If the whole process is suspended,
@@ -48,16 +47,33 @@ pub(super) fn is_helper_of(heartbeat: &Arc<Heartbeat>) -> bool {
     ENGINE_ADDRESS.get() == Arc::as_ptr(heartbeat).addr()
 }
 
-/// A callback of the application.
-#[derive(Clone)]
-pub(super) enum Callback {
-    /// Returns the value of one series of the gauge with this definition.
-    Gauge(Arc<Definition>, Arc<GaugeCallback>),
-    /// Updates metrics before a snapshot. The optional name identifies it in logs if it blocks.
-    Collector(Option<Arc<str>>, Arc<dyn Fn() + Send + Sync>),
+/// The number of callbacks by which prefetching runs ahead of the calls.
+const PREFETCH_DISTANCE: usize = 4;
+
+/// The callbacks of one step of a snapshot.
+#[derive(Debug)]
+enum CallbackList {
+    Collectors(SharedHooks),
+    Gauges(Vec<Callback>),
 }
 
-crate::debug! { Callback {} }
+impl CallbackList {
+    fn get(&self, index: usize) -> Option<&Callback> {
+        match self {
+            CallbackList::Collectors(hooks) => Some(&hooks.get(index)?.callback),
+            CallbackList::Gauges(callbacks) => callbacks.get(index),
+        }
+    }
+
+    /// Prefetches a closure that is called soon after the one at `index`.
+    fn prefetch_after(&self, index: usize) {
+        match self.get(index + PREFETCH_DISTANCE) {
+            Some(Callback::Gauge(_, read)) => prefetch::shared(read),
+            Some(Callback::Collector(_, collect)) => prefetch::shared(collect),
+            None => {}
+        }
+    }
+}
 
 impl Callback {
     /// Returns the callback's value, or `None` if it panics. A collector has no value, and returns
@@ -137,7 +153,7 @@ impl Callbacks {
     }
 
     /// Calls the collectors at the start of a snapshot, and returns how many panicked.
-    pub(super) fn run_collectors(&mut self, collectors: Vec<CollectorCall>) -> u64 {
+    pub(super) fn run_collectors(&mut self, collectors: SharedHooks) -> u64 {
         self.late_results.clear();
         // Move the blocked calls that have returned to `late_results`.
         self.blocked.retain(|(callback, helper)| {
@@ -145,14 +161,13 @@ impl Callbacks {
             self.late_results.extend(value.map(|value| (callback.clone(), value)));
             value.is_none()
         });
-        let callbacks = collectors.into_iter().map(|(name, call)| Callback::Collector(name, call));
-        self.run(callbacks.collect()).panics
+        self.run(CallbackList::Collectors(collectors)).panics
     }
 
     /// Calls the gauge callbacks at the end of a snapshot, and reports any callbacks that are
     /// blocked.
     pub(super) fn read_gauges(&mut self, gauges: Vec<Callback>) -> Results {
-        let results = self.run(gauges);
+        let results = self.run(CallbackList::Gauges(gauges));
         self.late_results.clear();
         self.report_blocked();
         results
@@ -167,8 +182,8 @@ impl Callbacks {
     }
 
     /// Calls `callbacks` in order, and returns one value for each.
-    fn run(&mut self, callbacks: Vec<Callback>) -> Results {
-        let callbacks = Arc::<[Callback]>::from(callbacks);
+    fn run(&mut self, callbacks: CallbackList) -> Results {
+        let callbacks = Arc::new(callbacks);
         let mut results = Results::default();
         let mut max_waits = WAITS_PER_TIMEOUT;
         let blocked_before = self.blocked.len();
@@ -181,13 +196,15 @@ impl Callbacks {
             let (Some(helper), Some(heartbeat)) = (helper, &self.heartbeat) else {
                 // There is no helper, so call the callback directly. Skip it if other callbacks are
                 // blocked, because it could block too and stall the snapshot.
+                callbacks.prefetch_after(results.values.len());
                 results.push(if self.blocked.is_empty() { next.call() } else { Some(f64::NAN) });
                 continue;
             };
 
             // Give the helper all callbacks up to the next one that must be skipped.
             let start = results.values.len();
-            let len = callbacks[start..].iter().take_while(|next| !self.should_skip(next)).count();
+            let rest = (start..).map_while(|index| callbacks.get(index));
+            let len = rest.take_while(|next| !self.should_skip(next)).count();
             let is_periodic = is_periodic_snapshot();
             let batch = Batch { callbacks: callbacks.clone(), start, len, is_periodic };
             let batch_results = helper.run(batch, max_waits, heartbeat);
@@ -200,7 +217,7 @@ impl Callbacks {
 
             // A call timed out. Use the late result of the callback's previous call, if any, so
             // that a callback that is always slow still has a value.
-            let timed_out = &callbacks[results.values.len()];
+            let timed_out = callbacks.get(results.values.len()).expect("it is in the batch");
             let late_result = self
                 .late_results
                 .iter()
@@ -264,7 +281,7 @@ struct Calls {
 /// `len` consecutive callbacks, from the index `start`.
 #[derive(Debug)]
 struct Batch {
-    callbacks: Arc<[Callback]>,
+    callbacks: Arc<CallbackList>,
     start: usize,
     len: usize,
     /// Whether the calls are for a periodic snapshot, as opposed to a requested one.
@@ -336,7 +353,9 @@ fn helper_loop(mailbox: &Mailbox<Calls>) {
             state = mailbox.wait(state, None);
             continue;
         };
-        let callback = batch.callbacks[batch.start + finished].clone();
+        let index = batch.start + finished;
+        batch.callbacks.prefetch_after(index);
+        let callback = batch.callbacks.get(index).expect("it is in the batch").clone();
         IS_PERIODIC.set(batch.is_periodic);
         state.is_calling = true;
         drop(state);

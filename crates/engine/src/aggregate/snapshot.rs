@@ -9,7 +9,7 @@
 //!
 //! A snapshot is incomplete if its cut timed out while a thread was inside an update or a group.
 
-use super::callbacks::{Callback, Callbacks};
+use super::callbacks::Callbacks;
 use super::histograms;
 use super::periodic::is_periodic_snapshot;
 use super::sources::{Source, Sources};
@@ -17,7 +17,7 @@ use crate::logging::{Level, log_message};
 use crate::peaks::HistogramPeaks;
 use crate::registry::layout::current_layout;
 use crate::registry::slowest::DrainedOperations;
-use crate::registry::{Registry, Rejected, idle};
+use crate::registry::{Callback, Registry, Rejected, idle};
 use crate::time::engine_clock::{Clock, Moment};
 use crate::{Definition, Error, Kind, Snapshot};
 use std::cell::RefCell;

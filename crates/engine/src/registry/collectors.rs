@@ -1,6 +1,6 @@
 //! Collectors: functions of the application that are called before each snapshot.
 
-use super::hook::{CollectorCall, CollectorHook, StartCallback};
+use super::hook::{Callback, CollectorHook, SharedHooks, StartCallback};
 use super::{Registry, RegistryInner};
 use std::any::Any;
 use std::sync::atomic::Ordering;
@@ -76,8 +76,8 @@ impl Registry {
     ) -> Collector {
         let _setup = locks::setup();
         let mut tables = self.inner.lock();
-        let id =
-            tables.collectors.push(CollectorHook { call, name, owner, scope: self.scope.clone() });
+        let (callback, scope) = (Callback::Collector(name, call), self.scope.clone());
+        let id = tables.collectors.push(|id| CollectorHook { id, callback, owner, scope });
         self.contents(&mut tables.scopes).collectors.push(id);
         self.inner.had_collectors.store(true, Ordering::Relaxed);
         Collector { registry: Arc::downgrade(&self.inner), id }
@@ -145,26 +145,19 @@ impl RegistryInner {
 
     /// Returns the collectors to call before a snapshot, and removes those whose owner has been
     /// dropped.
-    pub(crate) fn collectors(&self) -> Vec<CollectorCall> {
+    pub(crate) fn collectors(&self) -> SharedHooks {
         if !self.had_collectors.load(Ordering::Relaxed) {
-            return Vec::new();
+            return SharedHooks::default();
         }
-        let (mut live_hooks, mut orphaned_ids) = (Vec::new(), Vec::new());
-        self.visit_in_chunks(
-            |tables| &mut tables.collectors,
-            |id, hook| {
-                let is_live = hook.owner.as_ref().is_none_or(|owner| owner.strong_count() > 0);
-                Some(is_live.then(|| (hook.name.clone(), hook.call.clone())).ok_or(id))
-            },
-            |call| match call {
-                Ok(call) => live_hooks.push(call),
-                Err(id) => orphaned_ids.push(id),
-            },
-        );
-        for id in orphaned_ids {
-            self.remove_collector(id);
+        let hooks = self.lock().collectors.share();
+        let is_orphan = |hook: &&CollectorHook| {
+            hook.owner.as_ref().is_some_and(|owner| owner.strong_count() == 0)
+        };
+        // Calling an orphan one last time does nothing.
+        for hook in hooks.iter().filter(is_orphan) {
+            self.remove_collector(hook.id);
         }
-        live_hooks
+        hooks
     }
 
     fn remove_collector(&self, id: u64) {
@@ -199,9 +192,9 @@ mod tests {
         registry.before_snapshots(|| ());
         // Each snapshot calls the collector once.
         assert_eq!([1.0, 2.0], [(); 2].map(|()| engine.refresh().gauge("calls").unwrap()));
-        assert_eq!(registry.inner.collectors().len(), 2);
+        assert_eq!(registry.inner.collectors().iter().count(), 2);
         drop(owner);
         engine.refresh();
-        assert_eq!(registry.inner.collectors().len(), 1);
+        assert_eq!(registry.inner.collectors().iter().count(), 1);
     }
 }

@@ -24,8 +24,4 @@ impl<T> List<T> {
         self.next_key += 1;
         self.next_key - 1
     }
-
-    pub(super) fn remove(&mut self, key: u64) -> Option<T> {
-        self.entries.remove(&key)
-    }
 }

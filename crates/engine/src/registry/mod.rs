@@ -56,7 +56,7 @@ mod waiting;
 pub use settings::RegistrySettings;
 
 pub use collectors::Collector;
-pub(crate) use hook::{CollectorCall, CollectorHook};
+pub(crate) use hook::{Callback, CollectorHook, SharedHooks};
 pub use labels::checked_labels;
 pub(crate) use labels::inherited_labels;
 pub(crate) use registration::Registration;

@@ -4,7 +4,7 @@ use super::contents::Scopes;
 use super::dynamic::{DynamicFamily, RecentKeys};
 use super::edits::{Edit, EditLog};
 use super::family::MetricFamily;
-use super::hook::{CollectorHook, StartCallback};
+use super::hook::{Hooks, StartCallback};
 use super::idle::Sweep;
 use super::interner::Interner;
 use super::late_gauges::LateGauges;
@@ -108,7 +108,7 @@ pub(crate) struct Tables {
     pub(crate) rejected: Vec<Rejected>,
     pub(crate) settings: Settings,
     /// The hooks that are called before each snapshot.
-    pub(super) collectors: List<CollectorHook>,
+    pub(super) collectors: Hooks,
     /// The slowest operations of each metric that has stages.
     pub(crate) slowest: SlowestTables,
     /// See [`add_slow_operations`](super::slowest::add_slow_operations).

@@ -5,10 +5,11 @@
 
 use crate::degraded::problems;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
-use std::sync::{Arc, RwLock};
+use std::sync::{Arc, Mutex, RwLock};
 use std::time::Duration;
-use tachometer::{Engine, Registry};
+use tachometer::{Collector, Engine, ManualClock, Registry};
 use test_support::loopback::wait_until;
+use test_support::manual_engine_with_clock;
 
 /// Starts an engine that takes snapshots only on request. Unlike a manual engine, it has threads on
 /// which to run callbacks.
@@ -122,4 +123,32 @@ fn many_blocked_collectors_do_not_stop_the_others() {
         now.counter("calls_total").unwrap() >= 3 && now.gauge("z") == Ok(2.0)
     });
     assert_eq!(gate.calls.load(SeqCst), 20);
+}
+
+/// The registry stores collectors in chunks, which a snapshot shares while it calls them.
+#[test]
+fn hundreds_of_collectors_run_in_order_while_others_are_removed() {
+    for is_manual in [false, true] {
+        let (registry, calls) = (Registry::new(), Arc::new(Mutex::new(Vec::new())));
+        let clock = ManualClock::at(Duration::ZERO);
+        let engine =
+            if is_manual { manual_engine_with_clock(&registry, &clock) } else { engine(&registry) };
+        let to_remove = Arc::new(Mutex::new(Vec::<Collector>::new()));
+        let removed = to_remove.clone();
+        registry.before_snapshots(move || {
+            removed.lock().unwrap().drain(..).for_each(|collector| collector.unregister());
+        });
+        let is_kept = |number: &u32| !(100..400).contains(number) && !number.is_multiple_of(7);
+        for number in 0..600 {
+            let calls = calls.clone();
+            let collector = registry.add_collector(move || calls.lock().unwrap().push(number));
+            to_remove.lock().unwrap().extend((!is_kept(&number)).then_some(collector));
+        }
+        // The first snapshot has begun when the collectors are removed.
+        for expected in [Vec::from_iter(0..600), (0..600).filter(is_kept).collect()] {
+            engine.refresh();
+            assert_eq!(std::mem::take(&mut *calls.lock().unwrap()), expected);
+        }
+        assert_eq!(Arc::strong_count(&calls), 1 + (0..600).filter(is_kept).count());
+    }
 }
