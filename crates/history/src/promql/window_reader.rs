@@ -2,7 +2,8 @@
 //! Functions such as `rate` need nothing else.
 //!
 //! Stored values are read in place, under the store's lock. If a series has not changed during the
-//! window, only its current value is read.
+//! window, only its current value is read. If the write buffer still has the whole window, only that
+//! buffer is read.
 
 use super::entries::{SelectedEntry, prefetch_columns};
 use super::scrapes::{last_scrape, may_be_scraped};
@@ -48,7 +49,10 @@ pub(super) fn for_each_latest(
     };
 
     let mut has_data = false;
-    for entry in entries {
+    for (position, entry) in entries.iter().enumerate() {
+        if let Some(upcoming) = entries.get(position + PREFETCH_BATCH) {
+            store.series().prefetch_value(upcoming.id);
+        }
         if !is_float(store, entry) {
             return None;
         }
@@ -136,13 +140,12 @@ impl Extent {
         Some(Extent { rows, first_block: first.block, first_ms, last_ms })
     }
 
-    /// Returns the ends of a series that has the value `bits` in all rows.
+    /// Returns the ends of a series that is in all rows, and is not reset.
     #[inline]
-    fn constant(&self, entry: &SelectedEntry, bits: u64) -> Ends {
-        let value = entry.exported(bits);
+    fn ends(&self, entry: &SelectedEntry, [first, last]: [f64; 2]) -> Ends {
         Ends {
-            first: (self.first_ms, value),
-            last: (self.last_ms, value),
+            first: (self.first_ms, first),
+            last: (self.last_ms, last),
             samples: self.rows.end - self.rows.start,
             lost: is_counter(entry.kind).then_some(0.0),
         }
@@ -186,13 +189,28 @@ impl<'a> WindowReader<'a> {
         times.flatten().copied().collect()
     }
 
+    /// Returns the slot of the write buffer that has all of a float series' rows in the window.
+    #[inline]
+    fn slot(&self, entry: &SelectedEntry) -> Option<usize> {
+        self.store.tiers()[0].staged.slot_from(entry.id, self.complete_from?)
+    }
+
     /// Prefetches the columns of the series in `batch` that have changed.
     pub(super) fn prefetch(&self, batch: &[SelectedEntry]) {
+        self.prefetch_unless(batch, |entry| self.is_unchanged(entry));
+    }
+
+    /// Prefetches the current values of the series in `batch`, and the columns of those that are
+    /// not skipped.
+    fn prefetch_unless(&self, batch: &[SelectedEntry], skips: impl Fn(&SelectedEntry) -> bool) {
         let Some(extent) = &self.extent else { return };
         let (mut changed, mut len) = ([0; PREFETCH_BATCH], 0);
-        for entry in batch.iter().filter(|entry| !self.is_unchanged(entry)) {
-            changed[len] = entry.id;
-            len += 1;
+        for entry in batch {
+            self.store.series().prefetch_value(entry.id);
+            if !skips(entry) {
+                changed[len] = entry.id;
+                len += 1;
+            }
         }
         // The read positions are not known yet, so prefetch from offset 0.
         let series = changed[..len].iter().map(|&id| (id, [0; 2]));
@@ -210,7 +228,9 @@ impl<'a> WindowReader<'a> {
         let extent = self.extent.clone();
         let mut previous_index = None;
         for batch in entries.chunks(PREFETCH_BATCH) {
-            self.prefetch(batch);
+            self.prefetch_unless(batch, |entry| {
+                self.is_unchanged(entry) || self.slot(entry).is_some()
+            });
             for entry in batch {
                 // Fall back for histograms, for scraped series, and for a series that has samples
                 // under both an old and a new definition (two entries with the same index).
@@ -220,14 +240,18 @@ impl<'a> WindowReader<'a> {
                 {
                     return None;
                 }
-                let ends = match extent.as_ref().filter(|_| self.is_unchanged(entry)) {
-                    Some(extent) => Some(extent.constant(entry, store.series().value(entry.id))),
-                    None => self.read(store.get(entry.id)?),
-                };
-                if let Some(ends) = &ends {
-                    each(entry.index, ends);
-                    previous_index = Some(entry.index);
-                }
+                let ends =
+                    if let Some(extent) = extent.as_ref().filter(|_| self.is_unchanged(entry)) {
+                        extent.ends(entry, [entry.exported(store.series().value(entry.id)); 2])
+                    } else if let Some((extent, slot)) = extent.as_ref().zip(self.slot(entry)) {
+                        let value = |row| entry.exported(store.tiers()[0].staged.value(slot, row));
+                        extent.ends(entry, [value(extent.rows.start), value(extent.rows.end - 1)])
+                    } else {
+                        let Some(ends) = self.read(store.get(entry.id)?) else { continue };
+                        ends
+                    };
+                each(entry.index, &ends);
+                previous_index = Some(entry.index);
             }
         }
         Some(previous_index.is_some())

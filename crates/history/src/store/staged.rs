@@ -57,6 +57,8 @@ pub(crate) struct Staged {
     states: Vec<u32>,
     /// The ID of each slot's series.
     owners: Vec<u32>,
+    /// The number of the row in which each slot's series got that slot.
+    first_rows: Vec<u64>,
     /// The slots that have no series.
     free: Vec<u32>,
     /// The value of each slot in the next row.
@@ -122,11 +124,13 @@ impl Staged {
     pub(crate) fn assign_slot(&mut self, id: u32) -> usize {
         let slot = self.free.pop().unwrap_or_else(|| {
             self.owners.push(FREE);
+            self.first_rows.push(0);
             self.next.push(0);
             self.owners.len() as u32 - 1
         });
         self.states[id as usize] = slot;
         self.owners[slot as usize] = id;
+        self.first_rows[slot as usize] = self.end;
         slot as usize
     }
 
@@ -188,13 +192,21 @@ impl Staged {
 
     /// Frees the memory of the slots, all of which must be free.
     pub(crate) fn drop_slots(&mut self) {
-        (self.owners, self.free, self.next, self.rows) = Default::default();
+        (self.owners, self.first_rows, self.free, self.next, self.rows) = Default::default();
     }
 
     /// The value of a slot in the row with this number.
     #[inline]
     pub(crate) fn value(&self, slot: usize, row: u64) -> u64 {
         self.rows[self.rows.len() - (self.end - row) as usize][slot]
+    }
+
+    /// Returns the slot of the scalar `id`, if it has the series' values from row number `row` on.
+    #[inline]
+    pub(crate) fn slot_from(&self, id: u32, row: u64) -> Option<usize> {
+        let State::Slot(slot) = self.state(id) else { return None };
+        let has_row = self.end - row <= self.rows.len() as u64;
+        (has_row && *self.first_rows.get(slot)? <= row).then_some(slot)
     }
 
     /// Copies the values of a slot in `rows` to `buffer`.
@@ -255,6 +267,7 @@ impl Staged {
         };
         let rows: usize = self.rows.iter().chain([&self.next]).map(row_bytes).sum();
         rows + self.rows.capacity() * size_of::<Vec<u64>>()
+            + size_of::<u64>() * self.first_rows.capacity()
             + size_of::<u32>() * (self.owners.capacity() + self.free.capacity())
             + self.deferred.capacity() * size_of::<(u32, Arc<HistogramSnapshot>)>()
             + self.deferred_bytes

@@ -78,6 +78,11 @@ impl SeriesTable {
         prefetch::value(&self.all[id as usize]);
     }
 
+    #[inline]
+    pub(crate) fn prefetch_value(&self, id: u32) {
+        prefetch::value(&self.values[id as usize]);
+    }
+
     /// The bits of a scalar's current value. Reading them does not load the [`Series`].
     #[inline]
     pub(crate) fn value(&self, id: u32) -> u64 {
