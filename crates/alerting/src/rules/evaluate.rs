@@ -9,9 +9,9 @@ use super::template::{Template, TemplateInputs};
 use super::text_budget::TextAllowance;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tachometer_query::bound::Inputs;
+use tachometer_query::bound::{Inputs, Outcome};
 use tachometer_query::{
-    Answer, InstantSample, Labels, METRIC_NAME, Query, QueryError, Sample, Source, clone_labels,
+    Answer, InstantSample, Labels, METRIC_NAME, Query, Sample, Source, clone_labels,
 };
 use tachometer_support::limits::MAX_RULE_ALERTS;
 
@@ -72,24 +72,34 @@ impl RuleContext<'_> {
             self.load_stored(rule, stored, &mut state.alerts, allowance);
             return Ok(RuleOutput::default());
         }
-        let results = match binding_inputs {
-            Some(inputs) => into_samples(budget.with_bindings(&mut state.bindings, |bindings| {
-                bindings.instant(&rule.query, inputs, self.query_time_ms, &self.settings.query)
-            }))?,
-            None => self.query_at(&rule.query, self.query_time_ms)?,
+        let (time_ms, settings) = (self.query_time_ms, &self.settings.query);
+        let outcome = match binding_inputs {
+            Some(inputs) => budget.with_bindings(&mut state.bindings, |bindings| {
+                bindings.evaluate(&rule.query, inputs, time_ms, settings)
+            }),
+            None => rule.query.instant(self.source, time_ms, settings).map(Outcome::from),
         };
+        let outcome = outcome.map_err(|error| error.to_string())?;
         if rule.is_alert {
+            let results = into_samples(outcome.into_answer())?;
             return self.update_alerts(rule, state, results, allowance);
         }
 
-        let Some(series) = state.output_labels.series(rule, &results) else {
-            return Err(DUPLICATE_LABELS_ERROR.to_owned() + "rule labels");
+        let samples = match state.output_labels.samples_of_same_series(&outcome) {
+            Some(samples) => samples,
+            None => {
+                let key = outcome.key();
+                let results = into_samples(outcome.into_answer())?;
+                let Some(series) = state.output_labels.series(rule, &results, key) else {
+                    return Err(DUPLICATE_LABELS_ERROR.to_owned() + "rule labels");
+                };
+                let values = results.into_iter().map(|sample| sample.value);
+                clone_labels(series.iter()).zip(values).collect()
+            }
         };
-        if self.limit > 0 && series.len() as u64 > self.limit {
-            return Err(format!("exceeded limit of {} with {} series", self.limit, series.len()));
+        if self.limit > 0 && samples.len() as u64 > self.limit {
+            return Err(format!("exceeded limit of {} with {} series", self.limit, samples.len()));
         }
-        let values = results.into_iter().map(|sample| sample.value);
-        let samples = clone_labels(series.iter()).zip(values).collect();
         Ok(RuleOutput { samples, ..RuleOutput::default() })
     }
 
@@ -99,7 +109,8 @@ impl RuleContext<'_> {
         query: &Query,
         time_ms: i64,
     ) -> Result<Vec<InstantSample>, String> {
-        into_samples(query.instant(self.source, time_ms, &self.settings.query))
+        let answer = query.instant(self.source, time_ms, &self.settings.query);
+        into_samples(answer.map_err(|error| error.to_string())?)
     }
 
     /// Updates the alerts of an alerting rule from the `results` of its expression.
@@ -234,8 +245,8 @@ impl RuleContext<'_> {
     }
 }
 
-fn into_samples(result: Result<Answer, QueryError>) -> Result<Vec<InstantSample>, String> {
-    match result.map_err(|error| error.to_string())? {
+fn into_samples(answer: Answer) -> Result<Vec<InstantSample>, String> {
+    match answer {
         Answer::Vector(samples) => Ok(samples),
         Answer::Scalar { time_ms, value } => {
             let value = Sample::Float(value);

@@ -5,6 +5,7 @@ use super::file::Rule;
 use foldhash::fast::RandomState;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
+use tachometer_query::bound::{Outcome, SeriesKey};
 use tachometer_query::{InstantSample, Labels, METRIC_NAME, Sample, SharedLabel, clone_labels};
 
 type LabelSet<'a> = HashSet<&'a Labels, RandomState>;
@@ -15,12 +16,28 @@ type LabelSet<'a> = HashSet<&'a Labels, RandomState>;
 pub(crate) struct OutputLabels {
     results: Arc<[Labels]>,
     recorded: Arc<[Labels]>,
+    /// Identifies `results`.
+    key: SeriesKey,
 }
 
 impl OutputLabels {
+    /// Returns the samples to record, if `outcome` is known to have the cached series.
+    pub(crate) fn samples_of_same_series(
+        &self,
+        outcome: &Outcome,
+    ) -> Option<Vec<(Labels, Sample)>> {
+        let values = outcome.values_of(&self.key)?.map(Sample::Float);
+        Some(clone_labels(self.recorded.iter()).zip(values).collect())
+    }
+
     /// Returns the labels under which each sample is recorded, and updates the cache. Returns
-    /// `None` if two samples would get the same labels.
-    pub(crate) fn series(&mut self, rule: &Rule, samples: &[InstantSample]) -> Option<&[Labels]> {
+    /// `None` if two samples would get the same labels. `key` identifies the series of `samples`.
+    pub(crate) fn series(
+        &mut self,
+        rule: &Rule,
+        samples: &[InstantSample],
+        key: SeriesKey,
+    ) -> Option<&[Labels]> {
         let results = samples.iter().map(|sample| &sample.labels);
         if !results.clone().eq(&*self.results) {
             let added = [(METRIC_NAME, rule.name.as_str())].into_iter().chain(rule.labels());
@@ -41,8 +58,9 @@ impl OutputLabels {
             {
                 return None;
             }
-            *self = OutputLabels { results: clone_labels(results).collect(), recorded };
+            (self.results, self.recorded) = (clone_labels(results).collect(), recorded);
         }
+        self.key = key;
         Some(&self.recorded)
     }
 }
@@ -136,8 +154,11 @@ mod tests {
         ];
         for nodes in rounds {
             let current = results(nodes);
-            let fresh = OutputLabels::default().series(&rule, &current).unwrap().to_vec();
-            assert_eq!(output.series(&rule, &current).unwrap(), fresh);
+            let fresh = OutputLabels::default()
+                .series(&rule, &current, SeriesKey::default())
+                .unwrap()
+                .to_vec();
+            assert_eq!(output.series(&rule, &current, SeriesKey::default()).unwrap(), fresh);
             let written: Vec<_> = fresh.iter().map(ToString::to_string).collect();
             let expected = nodes.iter().map(|node| format!("r{{node={node:?}, team=\"a\"}}"));
             assert_eq!(written, expected.collect::<Vec<_>>());
@@ -148,11 +169,14 @@ mod tests {
     fn results_with_duplicate_labels_are_rejected_in_every_evaluation() {
         let rule = rule("labels: {node: ''}");
         let mut output = OutputLabels::default();
-        assert_eq!(output.series(&rule, &results(&["1"])).unwrap().len(), 1);
+        assert_eq!(output.series(&rule, &results(&["1"]), SeriesKey::default()).unwrap().len(), 1);
         for _ in 0..2 {
-            assert!(output.series(&rule, &results(&["1", "2"])).is_none());
+            assert!(output.series(&rule, &results(&["1", "2"]), SeriesKey::default()).is_none());
         }
-        assert_eq!(output.series(&rule, &results(&["2"])).unwrap()[0].to_string(), "r");
+        assert_eq!(
+            output.series(&rule, &results(&["2"]), SeriesKey::default()).unwrap()[0].to_string(),
+            "r"
+        );
     }
 
     #[test]

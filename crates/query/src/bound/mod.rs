@@ -14,12 +14,14 @@
 mod changes;
 mod groups;
 mod operators;
+mod outcome;
 mod selection;
 mod selectors;
 mod series_table;
 
 pub use crate::matcher::{any_of, listed_values};
 pub use changes::{ChangeLog, IndexSet, LogPosition, insert_all};
+pub use outcome::{Outcome, SeriesKey};
 pub use selection::{
     Bind, BucketIncreases, FloatSamples, HistogramIncrease, ReadResult, Selection,
 };
@@ -30,12 +32,12 @@ use crate::context::Context;
 use crate::error::{QueryError, Result};
 use crate::eval::Evaluator;
 use crate::functions::Body;
-use crate::labels::{Labels, clone_labels};
-use crate::query::{Answer, InstantSample, Query};
+use crate::labels::Labels;
+use crate::query::{Answer, Query};
 use crate::select::SampleField;
 use crate::settings::Settings;
 use crate::source::Source;
-use crate::value::{Sample, Steps};
+use crate::value::Steps;
 use groups::SeriesGroups;
 use std::fmt;
 
@@ -77,6 +79,17 @@ impl Bindings {
         time_ms: i64,
         settings: &Settings,
     ) -> Result<Answer, QueryError> {
+        self.evaluate(query, inputs, time_ms, settings).map(Outcome::into_answer)
+    }
+
+    /// Like [`Bindings::instant`], but builds the labels of the result only on demand.
+    pub fn evaluate(
+        &mut self,
+        query: &Query,
+        inputs: Inputs<'_>,
+        time_ms: i64,
+        settings: &Settings,
+    ) -> Result<Outcome, QueryError> {
         let context = Context::implicit(settings);
         // Bound evaluation returns only instant vectors, does not resolve `step()` or `range()`,
         // and omits most warnings and infos. It would also bypass a source that evaluates queries
@@ -91,10 +104,10 @@ impl Bindings {
             let stateless = Evaluator::new(inputs.source, &context, steps, None);
             let mut evaluator = BoundEvaluator { stateless, inputs };
             if let Some(vector) = evaluator.try_bound(&mut self.0, &query.root)? {
-                return Ok(Answer::Vector(vector.to_samples(time_ms)));
+                return Ok(Outcome::bound(vector, time_ms));
             }
         }
-        query.instant_in(inputs.source, time_ms, &context)
+        query.instant_in(inputs.source, time_ms, &context).map(Outcome::from)
     }
 
     /// Estimates the memory that is kept between evaluations.
@@ -123,17 +136,6 @@ struct Vector {
 impl Vector {
     fn new(series_table: SeriesTable, samples: Vec<(u32, f64)>) -> Vector {
         Vector { series_table, samples, drops_name: false }
-    }
-
-    fn to_samples(&self, time_ms: i64) -> Vec<InstantSample> {
-        let labels = self.samples.iter().map(|&(index, _)| &self.series_table[index]);
-        let samples = clone_labels(labels).zip(&self.samples).map(|(mut labels, &(_, value))| {
-            if self.drops_name {
-                labels.drop_name();
-            }
-            InstantSample { labels, time_ms, value: Sample::Float(value) }
-        });
-        samples.collect()
     }
 }
 

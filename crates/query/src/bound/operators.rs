@@ -63,7 +63,13 @@ impl BoundEvaluator<'_> {
         // `sum` has its own path because it is the most common aggregation, and a `Sum` is far
         // smaller than an `Accumulator`.
         let samples = if expr.op == AggregateOp::Sum {
-            let sums = groups.accumulate(&vector.samples, Sum::default, Sum::add);
+            // The rates of idle series are zero, which leaves a sum as it is.
+            let add = |sum: &mut Sum, value: f64| {
+                if value != 0.0 {
+                    sum.add(value);
+                }
+            };
+            let sums = groups.accumulate(&vector.samples, Sum::default, add);
             sums.into_iter().map(|(group, sum)| (group, sum.total())).collect()
         } else {
             let add = |accumulator: &mut Accumulator, value| {
@@ -223,9 +229,14 @@ impl BoundEvaluator<'_> {
 
 /// Replaces each value, and removes the samples for which `map` returns `None`.
 fn filter_map(samples: &mut Vec<(u32, f64)>, map: impl Fn(f64) -> Option<f64>) {
-    samples.retain_mut(|(_, value)| {
-        let Some(mapped) = map(*value) else { return false };
-        *value = mapped;
-        true
-    });
+    // `retain_mut` is several times slower, because it loads each sample that was just written.
+    let mut len = 0;
+    for position in 0..samples.len() {
+        let (index, value) = samples[position];
+        if let Some(mapped) = map(value) {
+            samples[len] = (index, mapped);
+            len += 1;
+        }
+    }
+    samples.truncate(len);
 }

@@ -203,13 +203,20 @@ impl BoundEvaluator<'_> {
         let _scope = set_counts_from_zero(function.counts_from_zero);
         let mut read_count = 0;
         let mut has_reset_data = true;
+        let is_counter_change = function.is_rate_or_increase();
         let read = selection.ends(span.oldest_ms(), span.to_ms, &mut |index, ends| {
             read_count += ends.samples as usize;
             // `lost` is the amount that a counter lost through resets, if the source knows it.
             has_reset_data &= ends.lost.is_some();
-            samples.extend(eval_ends(ends, span).map(|value| (index, value)));
+            let is_idle =
+                ends.samples >= 2 && ends.lost == Some(0.0) && ends.last.1 - ends.first.1 == 0.0;
+            if is_counter_change && is_idle {
+                samples.push((index, 0.0));
+            } else if let Some(value) = eval_ends(ends, span) {
+                samples.push((index, value));
+            }
         });
-        if function.is_rate_or_increase() && !has_reset_data {
+        if is_counter_change && !has_reset_data {
             return Ok(None);
         }
         self.build_result(state, read, samples, read_count, function.keeps_name)

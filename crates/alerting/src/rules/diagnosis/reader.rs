@@ -9,7 +9,7 @@ use super::topology::Topology;
 use crate::rules::binding::{BindingBudget, BindingSlot};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use tachometer_query::bound::{Bind, Inputs, Selection, any_of};
+use tachometer_query::bound::{Bind, Inputs, Outcome, Selection, SeriesKey, any_of};
 use tachometer_query::{
     Answer, Labels, Matcher, Query, QueryError, Settings, Source, forward_source,
 };
@@ -50,6 +50,8 @@ pub(crate) struct Reading<'a> {
 pub(crate) struct Reader {
     last_read_ms: i64,
     topology: Arc<Topology>,
+    /// Identifies the series from which `topology` was computed.
+    identities: SeriesKey,
     /// The values of the [dividing label](Topology::dividing_label) in recent alerts, and when each
     /// was last seen.
     alerting: BTreeMap<String, i64>,
@@ -68,7 +70,11 @@ impl Reader {
     ) -> Result<Evidence, QueryError> {
         let now_ms = reading.now_ms;
         self.last_read_ms = now_ms;
-        self.topology.update(self.of_all.run(reading, IDENTITIES)?);
+        let identities = self.of_all.evaluate(reading, IDENTITIES)?;
+        if identities.values_of(&self.identities).is_none() {
+            self.identities = identities.key();
+            self.topology.update(finite_floats(identities));
+        }
         let mut evidence = Evidence::new(self.topology.clone());
         evidence.read_processes(|text| self.of_all.run(reading, text))?;
 
@@ -129,6 +135,10 @@ impl Queries {
 
     /// Returns the finite floats in the result of the query `text`.
     fn run(&mut self, reading: &mut Reading<'_>, text: &str) -> Result<Samples, QueryError> {
+        self.evaluate(reading, text).map(finite_floats)
+    }
+
+    fn evaluate(&mut self, reading: &mut Reading<'_>, text: &str) -> Result<Outcome, QueryError> {
         let Reading { now_ms, settings, .. } = *reading;
         let (query, slot) = match self.by_text.get_mut(text) {
             Some(known) => known,
@@ -140,20 +150,22 @@ impl Queries {
         let restriction = self.restriction.as_slice();
         let restricted = Restricted(reading.source, restriction);
         let source: &dyn Source = if restriction.is_empty() { reading.source } else { &restricted };
-        let answer = match reading.bind {
+        match reading.bind {
             Some(bind) => reading.budget.with_bindings(slot, |bindings| {
                 let inputs =
                     Inputs { source, bind: &Restricted(bind, restriction), on_read: &|_| {} };
-                bindings.instant(query, inputs, now_ms, settings)
+                bindings.evaluate(query, inputs, now_ms, settings)
             }),
-            None => query.instant(source, now_ms, settings),
-        };
-        let Answer::Vector(samples) = answer? else { return Ok(Vec::new()) };
-        let floats = samples
-            .into_iter()
-            .filter_map(|sample| Some((sample.labels, sample.value.as_float()?)));
-        Ok(floats.filter(|(_, value)| value.is_finite()).collect())
+            None => query.instant(source, now_ms, settings).map(Outcome::from),
+        }
     }
+}
+
+fn finite_floats(outcome: Outcome) -> Samples {
+    let Answer::Vector(samples) = outcome.into_answer() else { return Vec::new() };
+    let floats =
+        samples.into_iter().filter_map(|sample| Some((sample.labels, sample.value.as_float()?)));
+    floats.filter(|(_, value)| value.is_finite()).collect()
 }
 
 /// Adds matchers to each selector that reads a source.

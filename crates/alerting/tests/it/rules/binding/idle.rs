@@ -1,18 +1,19 @@
 //! Bound queries do not read the series that have not changed, and the diagnosis reads only the
 //! groups that have alerts. Neither may change a result.
 
-use super::{Fixture, GeneralSource, LastEvaluation, compare};
+use super::{Fixture, GeneralSource, LastEvaluation, compare, with_bindings};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use tachometer::catalogue::raft::{
     PeerMetrics, RaftConditionMetrics, RaftMetrics, RaftOperationMetrics, Rpc, RpcError, WriteStage,
 };
 use tachometer::query::{
     Answer, Context, Language, Matcher, Query, QueryError, Series, Settings, Source,
 };
-use tachometer::rules::{RuleFile, RuleManager};
+use tachometer::rules::{RuleFile, RuleManager, RuleSettings};
 use tachometer::{Gauge, History, Registry, Unit};
-use tachometer_query::bound::Bindings;
+use tachometer_query::bound::{Bindings, Inputs, SeriesKey};
 use test_support::random::Random;
 
 const FUNCTIONS: [&str; 22] = [
@@ -93,6 +94,100 @@ fn functions_of_series_that_go_idle_and_wake_match_the_general_evaluator() {
             }
         }
     }
+}
+
+/// The history reads the recent values of a changing series from a slot of its write buffer. The
+/// windows begin before, at and after the oldest row there, while slots pass from one series to
+/// another.
+#[test]
+fn recent_windows_of_series_that_wake_reset_and_end_match_the_general_evaluator() {
+    let mut fixture = Fixture::new(4);
+    let mut queries = Vec::new();
+    for seconds in [1, 2, 5, 31, 32, 33, 34] {
+        let texts = [
+            format!("level offset {seconds}s"),
+            format!("delta(level[3s] offset {seconds}s)"),
+            format!("sum by (b) (delta(level[{seconds}s]))"),
+            format!("increase(jobs_total[{seconds}s])"),
+        ];
+        queries.extend(texts.map(|text| with_bindings(&text)));
+    }
+    let mut is_awake = [true; 12];
+    for second in 0..300 {
+        let Fixture { registry, random, .. } = &mut fixture;
+        for (index, is_awake) in is_awake.iter_mut().enumerate() {
+            *is_awake ^= random.below(if *is_awake { 25 } else { 70 }) == 0;
+            let labels = [("a", index.to_string()), ("b", (index % 3).to_string())];
+            let scope = registry.scope(labels).unwrap();
+            if random.below(if index == 0 { 6 } else { 150 }) == 0 {
+                scope.unregister();
+            } else if *is_awake || index == 0 {
+                scope.gauge("level", "Test.").unwrap().set(random.below(5) as f64 - 2.0);
+                // With small steps, a counter often has the same value before and after a reset.
+                scope.counter("jobs_total", "Test.").unwrap().add(random.below(2));
+            }
+        }
+        fixture.snapshot();
+        for query in &mut queries {
+            let samples = compare(&fixture, query, &Settings::default());
+            assert!(samples.is_some() || second < 100, "{:?} at {second}", query.0);
+        }
+    }
+}
+
+/// A recording rule reuses its labels while its result has the same series. Here the number of
+/// series stays the same while they change.
+#[test]
+fn recording_rules_notice_when_one_series_takes_the_place_of_another() {
+    let mut fixture = Fixture::new(6);
+    let text = "groups: [{name: g, rules: [\
+        {record: awake, expr: level > 0}, \
+        {record: total, expr: sum by (a) (awake)}, \
+        {record: merged, expr: level > 1, labels: {a: all}}]}]";
+    let file = RuleFile::parse("rules.yml", text).unwrap();
+    let settings =
+        RuleSettings { recorded_retention: Duration::from_secs(1), ..RuleSettings::default() };
+    let [general, bound] = [(); 2].map(|()| Arc::new(LastEvaluation::default()));
+    let builder = |last: &Arc<LastEvaluation>| {
+        RuleManager::builder().settings(settings.clone()).file(file.clone()).observer(last.clone())
+    };
+    let source = Arc::new(GeneralSource(fixture.history.clone()));
+    let _general = builder(&general).start_over(&fixture.engine, source).unwrap();
+    let _bound = builder(&bound).start(&fixture.engine, &fixture.history).unwrap();
+    let registry = fixture.registry.clone();
+    let scope = |name: u64| registry.scope([("a", name.to_string())]).unwrap();
+    let mut names = [0, 1, 2];
+    for second in 0..120 {
+        if second % 7 == 6 {
+            let name = &mut names[fixture.random.below(3) as usize];
+            scope(std::mem::replace(name, second)).unregister();
+        }
+        // One group at a time is idle. `merged` fails while both others are above 1.
+        for (index, name) in (0..).zip(names) {
+            let value = if index == second / 3 % 3 { 0 } else { 1 + fixture.random.below(2) };
+            scope(name).gauge("level", "Test.").unwrap().set(value as f64);
+        }
+        fixture.snapshot();
+        assert_eq!(*bound.0.lock().unwrap(), *general.0.lock().unwrap(), "at {second}");
+    }
+}
+
+/// Each result has one sample, at the first index of its table of series.
+#[test]
+fn equal_indices_in_different_tables_are_different_series() {
+    let mut fixture = Fixture::new(0);
+    let (query, mut bindings) = with_bindings("first > 0 or second > 0");
+    let gauges = ["first", "second"].map(|name| fixture.registry.gauge(name, "Test.").unwrap());
+    let mut key = SeriesKey::default();
+    let reused = [[1.0, 0.0], [2.0, 0.0], [0.0, 3.0], [0.0, 4.0]].map(|values| {
+        gauges.iter().zip(values).for_each(|(gauge, value)| gauge.set(value));
+        fixture.snapshot();
+        let inputs = Inputs { source: &fixture.history, bind: &fixture.history, on_read: &|_| {} };
+        let outcome = bindings.evaluate(&query, inputs, fixture.now_ms, &Settings::default());
+        let outcome = outcome.unwrap();
+        outcome.values_of(&std::mem::replace(&mut key, outcome.key())).map(Vec::from_iter)
+    });
+    assert_eq!(reused, [None, Some(vec![2.0]), None, Some(vec![4.0])]);
 }
 
 /// What a group does for a while.
