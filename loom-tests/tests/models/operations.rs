@@ -52,6 +52,7 @@ fn stalled() {
 }
 
 /// An operation begins in a table that was in use, while `readers` threads find the table empty.
+/// The main thread is one of them.
 fn waking(readers: usize) {
     let table = Arc::new(Table::new(1));
     table.end(table.begin(10, 0));
@@ -59,10 +60,14 @@ fn waking(readers: usize) {
         let table = table.clone();
         thread::spawn(move || table.read())
     };
-    let threads: Vec<_> = (0..readers).map(spawn).collect();
-    assert_reachable("the table becomes idle first", table.is_idle());
-    let ticket = table.begin(20, 0);
-    assert_eq!(table.read().oldest, Some(20), "an open operation is missing");
+    let threads: Vec<_> = (1..readers).map(spawn).collect();
+    let shared = table.clone();
+    let writer = thread::spawn(move || (shared.is_idle(), shared.begin(20, 0), shared.read()));
+    table.read();
+    let (was_idle, ticket, reading) = writer.join().unwrap();
+    assert_reachable("the table becomes idle first", was_idle);
+    assert_reachable("the table is not idle yet", !was_idle);
+    assert_eq!(reading.oldest, Some(20), "an open operation is missing");
     for thread in threads {
         thread.join().unwrap();
     }

@@ -356,6 +356,36 @@ fn groups_that_are_mostly_idle_have_the_same_alerts_and_diagnoses_at_the_same_ti
     assert_eq!(ranges[0].floats, commit_indexes);
 }
 
+/// The diagnosis keeps the labels that tell replicas apart while their identities stay the same.
+#[test]
+fn the_diagnosis_tells_groups_apart_by_a_label_that_appears_later() {
+    let mut fixture = Fixture::new(0);
+    let [general, bound] = [(); 2].map(|()| Arc::new(LastEvaluation::default()));
+    let builder = |last: &Arc<LastEvaluation>| {
+        RuleManager::builder().file(raft_rules()).observer(last.clone())
+    };
+    let source = Arc::new(Unrestricted(GeneralSource(fixture.history.clone())));
+    let _general = builder(&general).start_over(&fixture.engine, source).unwrap();
+    let _bound = builder(&bound).start(&fixture.engine, &fixture.history).unwrap();
+    let mut groups = Vec::new();
+    for (label, activity) in [
+        (("rack", "r"), Activity::Stuck),
+        (("group", "a"), Activity::Leaderless),
+        (("group", "b"), Activity::Stuck),
+    ] {
+        groups
+            .push(Group { activity, ..Group::register(&fixture.registry, [label, ("zone", "z")]) });
+        for _ in 0..10 {
+            for group in &mut groups {
+                group.run_one_second(fixture.now_ms, &mut fixture.random);
+            }
+            fixture.snapshot();
+            assert_eq!(*bound.0.lock().unwrap(), *general.0.lock().unwrap());
+        }
+    }
+    assert!(bound.0.lock().unwrap().contains("diagnosis_cause"));
+}
+
 /// Notes the groups whose series are read from a history.
 struct Watched(History, Mutex<BTreeSet<String>>);
 
