@@ -5,10 +5,9 @@
 //!
 //! The store does not know who reads it, or where else its rows are written. Readers get shared
 //! references to its series and tiers. They can give series [`priority`], and follow the list of
-//! [`changes`]. Each new row is also passed to a [`sink`], if there is one.
+//! [changes](SeriesTable::changes). Each new row is also passed to a [`sink`], if there is one.
 
 mod admission;
-pub(crate) mod changes;
 pub(crate) mod columns;
 pub(crate) mod compaction;
 mod constant;

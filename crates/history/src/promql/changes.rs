@@ -2,15 +2,14 @@
 //! so that cached selections can be updated instead of rebuilt.
 
 use crate::store::Store;
-use crate::store::changes::Position;
 use crate::store::series::Series;
-use crate::store::staged::IdSet;
+use tachometer_support::changes::{IndexSet, LogPosition};
 
 /// Identifies a store, and the state of its series at one time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Version {
     /// The end of the store's list of changed IDs at that time.
-    position: Position,
+    position: LogPosition,
     /// The highest [`Series::serial`] at that time.
     serial: u64,
 }
@@ -19,7 +18,7 @@ pub(super) struct Version {
 /// so it may now belong to a different series.
 pub(super) struct Changes<'a> {
     store: &'a Store,
-    ids: IdSet,
+    ids: IndexSet,
     /// The highest [`Series::serial`] at the earlier version. A series with a higher serial number
     /// was added since then.
     serial: u64,

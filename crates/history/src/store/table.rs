@@ -1,6 +1,5 @@
 //! The table of all series and their current values, by ID. Their rows are in the tiers.
 
-use crate::store::changes::ChangeList;
 use crate::store::compaction::Renumbering;
 use crate::store::index::Index;
 use crate::store::labels::OwnedLabels;
@@ -10,6 +9,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_engine::columns::{Identity, Layout, prefetch};
 use tachometer_engine::external::SCRAPE_TIME;
+use tachometer_support::changes::ChangeLog;
 
 /// The tables that are indexed by ID grow by their length divided by this number.
 pub(super) const GROWTH_DIVISOR: usize = 32;
@@ -32,7 +32,7 @@ pub(crate) struct SeriesTable {
     owned_labels: OwnedLabels,
     /// The size in bytes of the definitions of series that are not in the engine's layout.
     pub(super) definition_bytes: usize,
-    changes: ChangeList,
+    changes: ChangeLog,
     /// The number of series that were ever inserted.
     last_serial: u64,
     has_scrapes: bool,
@@ -124,7 +124,7 @@ impl SeriesTable {
     }
 
     /// The series that were recently inserted or removed, or that started or ended.
-    pub(crate) fn changes(&self) -> &ChangeList {
+    pub(crate) fn changes(&self) -> &ChangeLog {
         &self.changes
     }
 
@@ -233,7 +233,7 @@ impl SeriesTable {
         self.by_key.renumber(&renumbering, &self.all);
         self.ending.iter_mut().for_each(|id| renumbering.update(id));
         // With a new list of changes, readers discard the IDs that they have cached.
-        self.changes = ChangeList::default();
+        self.changes = ChangeLog::default();
         renumbering
     }
 

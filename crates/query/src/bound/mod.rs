@@ -11,8 +11,8 @@
 //! has histograms, or if evaluating it would return an error. Both evaluators give the same results
 //! in the same order, and the same errors.
 
-mod changes;
 mod groups;
+mod insertion;
 mod operators;
 mod outcome;
 mod selection;
@@ -20,12 +20,13 @@ mod selectors;
 mod series_table;
 
 pub use crate::matcher::{any_of, listed_values};
-pub use changes::{ChangeLog, IndexSet, LogPosition, insert_all};
+pub use insertion::insert_all;
 pub use outcome::{Outcome, SeriesKey};
 pub use selection::{
     Bind, BucketIncreases, FloatSamples, HistogramIncrease, ReadResult, Selection,
 };
 pub use series_table::SeriesTable;
+pub use tachometer_support::changes::{ChangeLog, IndexSet, LogPosition};
 
 use crate::ast::{HistogramNeeds, Node, Type};
 use crate::context::Context;

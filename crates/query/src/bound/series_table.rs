@@ -1,6 +1,6 @@
 //! [`SeriesTable`]: the series that a selector or an operation can return.
 
-use super::changes::ChangeLog;
+use super::ChangeLog;
 use crate::labels::Labels;
 use std::ops::Index;
 use std::sync::Arc;
