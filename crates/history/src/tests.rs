@@ -121,6 +121,37 @@ fn evicting_an_ended_series_counts_each_of_its_chunks_as_dropped() {
 }
 
 #[test]
+fn a_recording_gives_up_the_id_of_a_removed_application_series() {
+    for is_evicted in [true, false] {
+        let fixture = Fixture::new();
+        let mut store = Store::new(&[(1_000, 60_000)], 64 << 20);
+        let run = |store: &mut Store, seconds: u32| {
+            for _ in 0..seconds {
+                fixture.append(store);
+            }
+        };
+        let level = fixture.metric("level", 0).gauge().unwrap();
+        run(&mut store, 1);
+        let key = store.series().named(|name| name == "level").next().unwrap().key.clone();
+        store.begin_recording(Some(key), 0);
+        level.unregister();
+        run(&mut store, if is_evicted { 3 } else { 600 });
+        if is_evicted {
+            store.evict_all_ended();
+        }
+        assert_eq!(store.refused_count(), 1, "the recording is tried again");
+
+        // This series reuses the ID.
+        let other = fixture.metric("other_total", 0).counter().unwrap();
+        run(&mut store, 1);
+        other.unregister();
+        run(&mut store, 3);
+        store.record(0, 7.0);
+        assert!(store.series().named(|name| name == "other_total").all(|series| !series.is_live));
+    }
+}
+
+#[test]
 fn staged_scalars_are_read_like_flushed_ones() {
     let fixture = Fixture::new();
     let gauge =

@@ -279,8 +279,9 @@ impl Store {
             for id in ids.filter(|id| is_removed(**id)) {
                 *id = REFUSED;
             }
-            self.recordings.refuse(is_removed);
         }
+        // A recording can also have the ID of an ended series, if the application had the same key.
+        self.recordings.refuse(is_removed);
     }
 
     /// Evicts series to bring [`Store::fixed_bytes`] closer to `target`. Returns `true` if a series

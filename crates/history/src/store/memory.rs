@@ -385,6 +385,7 @@ impl Store {
             }
         }
         self.series.prune_ending();
+        self.recordings.refuse(|id| self.series.get(id).is_none());
         self.series.recount_definition_bytes();
     }
 
