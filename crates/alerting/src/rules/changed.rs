@@ -8,7 +8,8 @@ use super::replace::rules_of;
 use super::resolution::reads_any;
 use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
-use tachometer_query::Labels;
+use tachometer_query::{Labels, Query};
+use tachometer_support::limits::RULE_OUTAGE_TOLERANCE;
 
 /// The output of recording rules, by the number of milliseconds until it is complete.
 type Delays = BTreeMap<i64, HashSet<Labels>>;
@@ -32,23 +33,35 @@ impl Rules {
         if changed.is_empty() {
             return changed;
         }
-        let delays = self.output_delays(&changed, call_interval);
+        // An output is current once its rule has run, and complete once the rule's ranges are full.
+        let until_current = self.output_delays(&changed, call_interval, |_| 0);
+        let delays = self.output_delays(&changed, call_interval, max_age_ms);
         // The grace period after a restart allows one lookback period for the first samples to
         // arrive. Here, that time is known.
         let start_ms = now_ms.saturating_sub(duration_to_ms(self.settings.query.lookback));
         for group in &mut self.groups {
             for (rule, state) in group.group.rules.iter().zip(&mut group.rules) {
                 state.is_changed = false;
-                let delay_ms = input_delay_ms(rule, &delays).filter(|_| rule.is_alert);
-                state.restored_ms =
-                    state.restored_ms.max(delay_ms.map(|ms| start_ms.saturating_add(ms)));
+                let after_delay = |delays, from_ms: i64| {
+                    let delay_ms = input_delay_ms(rule, delays).filter(|_| rule.is_alert);
+                    delay_ms.map(|ms| from_ms.saturating_add(ms))
+                };
+                state.restored_ms = state.restored_ms.max(after_delay(&delays, start_ms));
+                state.outdated_until_ms =
+                    state.outdated_until_ms.max(after_delay(&until_current, now_ms));
             }
         }
         changed
     }
 
-    /// Follows the `changed` outputs through all recording rules that read them.
-    fn output_delays(&self, changed: &HashSet<Labels>, call_interval: Duration) -> Delays {
+    /// Follows the `changed` outputs through all recording rules that read them. Each of those
+    /// takes `fill_ms` of its query in addition to the time until it runs.
+    fn output_delays(
+        &self,
+        changed: &HashSet<Labels>,
+        call_interval: Duration,
+        fill_ms: fn(&Query) -> i64,
+    ) -> Delays {
         let mut others = Vec::from_iter(rules_of(&self.groups).filter(|(.., rule)| !rule.is_alert));
         let (mut pending, mut outputs) = (Vec::new(), changed.clone());
         loop {
@@ -77,7 +90,8 @@ impl Rules {
                 let own_ms = duration_to_ms(interval.saturating_add(group.group.query_offset()));
                 let delay_ms = (input_delay_ms(rule, &delays).unwrap_or(0))
                     .saturating_add(own_ms)
-                    .saturating_add(max_age_ms(&rule.query));
+                    .saturating_add(fill_ms(&rule.query))
+                    .min(duration_to_ms(RULE_OUTAGE_TOLERANCE));
                 delays.entry(delay_ms).or_default().insert(rule.common_labels());
             }
         }

@@ -171,6 +171,8 @@ pub struct RuleState {
     /// The start of the rule's grace period, after its alerts were restored from an earlier process
     /// or a recording rule that it reads has [changed](super::changed).
     pub(crate) restored_ms: Option<i64>,
+    /// Until this time, the rule may read series that were computed before such a change.
+    pub(crate) outdated_until_ms: Option<i64>,
     /// Whether this is a recording rule that a reload has added or edited, and that has not run yet.
     pub(crate) is_changed: bool,
     pub(crate) tenure: Tenure,
@@ -375,7 +377,8 @@ impl Rules {
                     failing_outputs.remove(&rule.common_labels());
                 }
                 let reads_failing = reads_any(&rule.query, &failing_outputs);
-                let lacks_input = !is_fresh || reads_failing;
+                let lacks_input =
+                    !is_fresh || reads_failing || Some(now_ms) < state.outdated_until_ms;
 
                 let tracked = TrackedSource::new(&overlay);
                 let source: &dyn Source = if rule.is_alert { &tracked } else { &overlay };

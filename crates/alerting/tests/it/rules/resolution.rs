@@ -204,6 +204,7 @@ fn a_reload_that_widens_a_recording_rule_resolves_no_alert() {
         ("level > 5", "idelta(r[20s]) == 0"),
         ("sum(level) > 10", "sum(r) > 10"),
         ("level > 5", "twice > 5"),
+        ("sum(level) > 10", "sum(twice) > 20"),
     ] {
         let text = |expr, recording| {
             format!("{{alert: A, expr: '{expr}'}}, {{record: twice, expr: 2 * r}}, {recording}")
@@ -211,6 +212,27 @@ fn a_reload_that_widens_a_recording_rule_resolves_no_alert() {
         let seconds = resolutions_after_reload(&text(before, narrow), &text(after, wide), 400);
         assert_eq!(seconds, [0; 0], "{after}");
     }
+}
+
+#[test]
+fn a_long_range_after_an_edited_recording_rule_holds_alerts_for_at_most_an_hour() {
+    let file = |expr: &str| {
+        format!(
+            "groups: [{{name: g, interval: 1m, rules: [{{record: r, expr: '{expr}'}}, \
+             {{record: high, expr: 'last_over_time(r[1d]) > 5'}}, {{alert: A, expr: high}}]}}]"
+        )
+    };
+    let points = Vec::from_iter((0..70).map(|m| (m * 60_000, if m < 5 { 9.0 } else { 0.0 })));
+    let source = MemorySource::default().with(&[("__name__", "level")], &points);
+    let mut rules = rules(&file("level"));
+    for minute in 0..70 {
+        if minute == 3 {
+            assert_eq!(rules.count(Firing), 1);
+            rules.replace([RuleFile::parse("rules.yml", &file("1 * level")).unwrap()]);
+        }
+        rules.evaluate(minute * 60_000, &source);
+    }
+    assert_eq!(rules.count(Firing), 0);
 }
 
 #[test]
