@@ -38,7 +38,6 @@ impl Config {
 
     /// Runs the checks that [`Config::check_for_startup`] adds to those of [`Config::check`].
     pub(super) fn check_startup_requirements(&self, shared: &SharedConfig) -> Result<(), KeyError> {
-        self.check_filters(shared)?;
         shared.check()?;
         if self.history.enabled
             && let Some(path) = &self.history.directory
@@ -60,22 +59,6 @@ impl Config {
             }
         }
         self.check_sections(Inputs::Read)
-    }
-
-    /// Validates the filters of scrapes and targets. Each target must have been checked.
-    pub(super) fn check_filters(&self, shared: &SharedConfig) -> Result<(), KeyError> {
-        for (name, filter) in &shared.target_filters {
-            filter.check(&["targets", name])?;
-            // A filter can conflict with the labels that its target adds.
-            #[cfg(feature = "push")]
-            if let Some(config) = self.targets.get(name) {
-                let target = filter.apply(config.instantiate(name, Inputs::Skip)?);
-                let reads_files = false;
-                tachometer_push::check_target(target, name, reads_files)
-                    .map_err(|error| config.attribute_error(name, error))?;
-            }
-        }
-        shared.scrape.filter().check(&["scrape"])
     }
 
     /// Validates each section on its own, and the number of handlers, sources and targets.

@@ -5,8 +5,8 @@
 //! the section's [`TargetUrl`].
 
 use super::check::Inputs;
-use super::detached;
 use super::error::KeyError;
+use super::lost_keys::{Carried, warn_if_loaded};
 use super::{Secret, TargetUrl};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -130,7 +130,7 @@ impl ConnectionKeys {
         http.ca_file = self.ca_file.or(http.ca_file.take());
         http.identity = self.client_certificate.zip(self.client_key).or(http.identity.take());
         if inputs == Inputs::Read && self.proxy.is_none() {
-            detached::warn_if_proxy_was_loaded(path);
+            warn_if_loaded(path, Carried::Proxy);
         }
         if let (Some(proxy), Inputs::Read) = (self.proxy, inputs) {
             // An empty `proxy` selects a direct connection. Handle it here, because `reveal`

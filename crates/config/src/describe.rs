@@ -1,6 +1,5 @@
 //! Describes a configuration in one line per component, without secrets.
 
-use super::filter::FilterKeys;
 use super::{
     Config, Figures, ListenerConfig, QueriesConfig, SharedConfig, TargetConfig, WorstConfig,
     service_variables,
@@ -36,12 +35,7 @@ impl Config {
         if !self.targets.is_empty() {
             lines.push(format!("push: the last flush takes at most {}", self.push.flush_within));
         }
-        for (name, target) in &self.targets {
-            let phrases = shared.target_filters.get(name).map(FilterKeys::phrases);
-            lines.push(
-                [vec![target.summary(name)], phrases.unwrap_or_default()].concat().join("; "),
-            );
-        }
+        lines.extend(self.targets.iter().map(|(name, target)| target.summary(name)));
         lines.extend(self.process_line());
         lines.extend(shared.lines());
         if !variables.is_empty() {
@@ -135,7 +129,7 @@ impl ListenerConfig {
 impl TargetConfig {
     fn summary(&self, name: &str) -> String {
         let kind = self.kind.map_or("none", |kind| kind.name());
-        let url = self.url.as_ref().map(ToString::to_string);
+        let url = self.given_url().map(ToString::to_string);
         let destination = url.or_else(|| self.address.clone()).unwrap_or_default();
         let mut line = format!("target {name}: {kind} at {destination}, every {}", self.interval);
         if let Some(user) = &self.user {
@@ -150,6 +144,9 @@ impl TargetConfig {
         if let Some(file) = &self.spool_file {
             let _ = write!(line, ", spool in {}", file.display());
         }
+        for phrase in self.filter().phrases() {
+            let _ = write!(line, "; {phrase}");
+        }
         line
     }
 }
@@ -157,9 +154,7 @@ impl TargetConfig {
 impl SharedConfig {
     /// Describes the sections that differ from their defaults, one per line.
     fn lines(&self) -> Vec<String> {
-        let SharedConfig {
-            queries, budget, formats, scrape, worst, peaks, external_labels, ..
-        } = self;
+        let SharedConfig { queries, budget, formats, scrape, worst, peaks, external_labels } = self;
         let mut lines = Vec::new();
         lines.extend(budget.memory.map(|bytes| format!("budget: at most {bytes} bytes of memory")));
         lines.extend(budget.processor.map(|share| format!("budget: at most {share} of one CPU")));

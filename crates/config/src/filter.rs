@@ -3,8 +3,6 @@
 use super::error::KeyError;
 use std::collections::BTreeMap;
 use tachometer_engine::columns::{Filter, SelectorParser};
-#[cfg(feature = "push")]
-use tachometer_push::Target;
 
 #[cfg(feature = "promql")]
 const PARSER: Option<SelectorParser> = Some(tachometer_query::parse_export_selector);
@@ -20,14 +18,6 @@ pub(super) struct FilterKeys {
 }
 
 impl FilterKeys {
-    #[cfg(feature = "push")]
-    pub(super) fn apply(&self, mut target: Target) -> Target {
-        for (label, metrics) in &self.drop_labels {
-            target = target.drop_label(label, metrics);
-        }
-        target.keep_series(&self.keep).drop_series(&self.drop)
-    }
-
     /// Checks the keys of the table at `path`. Each selector is checked alone, so that an error has
     /// the selector's own line.
     pub(super) fn check(&self, path: &[&str]) -> Result<(), KeyError> {

@@ -43,8 +43,8 @@
 //! | `[push]`, `[targets.NAME]` | Push targets | `Config::pusher` (feature `push`) |
 //!
 //! [`Config::load_all`] loads all sections from a file, and [`Config::parse_all`] from a string.
-//! [`SharedConfig::apply`] applies `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]`,
-//! `[peaks]` and the filters of the targets.
+//! [`SharedConfig::apply`] applies `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]` and
+//! `[peaks]`.
 //!
 //! Environment variables override single keys ([`Config::parse_with`]):
 //! `TACHOMETER_ENGINE_INTERVAL=250ms` sets `interval` in `[engine]`.
@@ -71,7 +71,6 @@
 mod check;
 mod connection;
 mod describe;
-mod detached;
 mod engine;
 mod error;
 mod files;
@@ -80,6 +79,7 @@ mod health;
 mod history;
 mod listener;
 mod load;
+mod lost_keys;
 mod notify;
 mod overrides;
 #[cfg(feature = "push")]
@@ -121,8 +121,6 @@ pub use target::{
 pub use url::TargetUrl;
 pub use worst::WorstConfig;
 
-use error::KeyError;
-use filter::FilterKeys;
 use schema::settings;
 use serde::{Deserialize, Serialize};
 use shared::discard_shared;
@@ -133,11 +131,11 @@ pub const EXAMPLE: &str = include_str!("example.toml");
 
 /// The operator's settings, with a field for most sections of the configuration file.
 ///
-/// `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]`, `[peaks]`,
-/// `[rules.external_labels]` and the filters of the targets are in [`SharedConfig`] instead, because
-/// adding fields to this struct would break programs that build it with a struct literal.
+/// `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]`, `[peaks]` and
+/// `[rules.external_labels]` are in [`SharedConfig`] instead, because adding fields to this struct
+/// would break programs that build it with a struct literal.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(try_from = "Schema")]
+#[serde(from = "Schema")]
 pub struct Config {
     /// Process-wide settings.
     pub process: ProcessConfig,
@@ -205,21 +203,13 @@ settings! {
         pub push: PushConfig,
         /// A push target (feature `push`). OTLP targets take the keys that are omitted or have
         /// their defaults from the standard `OTEL_*` variables.
-        pub targets: BTreeMap<String, target::TargetSection>,
+        pub targets: BTreeMap<String, TargetConfig>,
     }
 }
 
 impl Schema {
     /// Splits the sections between the two public structs.
-    fn split(mut self) -> Result<(Config, SharedConfig), KeyError> {
-        let (mut targets, mut target_filters) = (BTreeMap::new(), BTreeMap::new());
-        for (name, section) in self.targets {
-            let (target, filter) = section.split(&name)?;
-            if filter != FilterKeys::default() {
-                target_filters.insert(name.clone(), filter);
-            }
-            targets.insert(name, target);
-        }
+    fn split(mut self) -> (Config, SharedConfig) {
         let shared = SharedConfig {
             queries: self.queries,
             budget: self.budget,
@@ -228,7 +218,6 @@ impl Schema {
             worst: self.worst,
             peaks: self.peaks,
             external_labels: std::mem::take(&mut self.rules.external_labels),
-            target_filters,
         };
 
         let config = Config {
@@ -243,17 +232,14 @@ impl Schema {
             health: self.health,
             sources: self.sources,
             push: self.push,
-            targets,
+            targets: self.targets,
         };
-        detached::note_loaded(&config, &shared);
-        Ok((config, shared))
+        (config, shared)
     }
 }
 
-impl TryFrom<Schema> for Config {
-    type Error = ConfigError;
-
-    fn try_from(schema: Schema) -> Result<Config, ConfigError> {
-        schema.split().map(discard_shared).map_err(KeyError::without_position)
+impl From<Schema> for Config {
+    fn from(schema: Schema) -> Config {
+        discard_shared(schema.split())
     }
 }

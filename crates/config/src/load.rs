@@ -25,8 +25,8 @@ impl Config {
     /// Parses and validates a TOML configuration.
     ///
     /// A `Config` cannot hold `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]`,
-    /// `[peaks]`, `[rules.external_labels]` or the filters of targets, so this discards them, and
-    /// logs a warning if `text` changes one of them.
+    /// `[peaks]` or `[rules.external_labels]`, so this discards those sections, and logs a warning
+    /// if `text` changes one of them.
     ///
     /// # Errors
     /// See [`Config::parse_all`].
@@ -190,14 +190,16 @@ fn parse(
         schema = Schema::deserialize(table).map_err(to_config_error)?;
     }
 
-    let attribute = |error| attribute_error(error, &overrides, text);
-    let (mut config, shared) = schema.split().map_err(attribute)?;
+    let (mut config, shared) = schema.split();
     if !has_address && let Some(address) = address {
         address.clone_into(&mut config.listener.address);
     }
 
-    config.check_sections(Inputs::Skip).map_err(attribute)?;
-    config.check_filters(&shared).map_err(attribute)?;
+    let result = config
+        .check_sections(Inputs::Skip)
+        .and_then(|()| shared.scrape.filter().check(&["scrape"]));
+    result.map_err(|error| attribute_error(error, &overrides, text))?;
+    super::lost_keys::note_loaded(&config);
     let variables = overrides.into_iter().map(|variable| variable.name).collect();
     Ok(LoadedConfig { config, shared, variables })
 }

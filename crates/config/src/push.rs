@@ -1,8 +1,9 @@
 //! Builds push targets from the `[targets.NAME]` sections. Requires the `push` feature.
 
 use super::check::Inputs;
-use super::detached;
 use super::error::KeyError;
+use super::filter::FilterKeys;
+use super::lost_keys::{Carried, warn_if_loaded};
 use super::schema::set_if_some;
 use super::{Config, Span, TargetConfig, TargetFormat, TargetTemporality, TargetType};
 use std::path::PathBuf;
@@ -18,13 +19,12 @@ use {super::TargetVersion, tachometer_export::RemoteWriteVersion};
 /// Requires the `push` feature.
 impl Config {
     /// Returns a builder for a pusher that sends the snapshots of `engine` to all targets, and
-    /// resolves their secrets. Returns `None` if there are no targets. The targets' filters take
-    /// effect only after [`SharedConfig::apply`](super::SharedConfig::apply).
+    /// resolves their secrets. Returns `None` if there are no targets.
     ///
     /// ```no_run
     /// use tachometer::config::Config;
     /// use tachometer::{Engine, Registry};
-    /// let (config, shared) = Config::parse_all(
+    /// let (config, _shared) = Config::parse_all(
     ///     r#"
     ///     [targets.gateway]
     ///     type = "pushgateway"
@@ -32,7 +32,6 @@ impl Config {
     ///     job = "nightly"
     ///     "#,
     /// )?;
-    /// shared.apply()?;
     /// let engine = Engine::builder().registry(&Registry::new()).start()?;
     /// let pusher = config.pusher(&engine)?.expect("there is a target").start()?;
     /// assert_eq!(pusher.status()[0].name, "gateway");
@@ -45,7 +44,6 @@ impl Config {
         if self.targets.is_empty() {
             return Ok(None);
         }
-        detached::warn_of_unused_filters(&self.targets);
         let mut builder = Pusher::builder(engine).flush_within(self.push.flush_within.0);
         for (name, target) in &self.targets {
             builder = builder.target(name, target.target(name)?);
@@ -58,17 +56,16 @@ impl Config {
 impl TargetConfig {
     /// Creates the target and resolves its secrets. `name` identifies it in error messages.
     ///
-    /// The target gets the filter of `[targets.NAME]` from the [`SharedConfig`](super::SharedConfig)
-    /// that was applied last.
-    ///
     /// # Errors
     /// Returns an error if a required key is missing, a value is invalid, or a secret cannot be
     /// resolved.
     pub fn target(&self, name: &str) -> Result<Target, Error> {
         let invalid = |error: KeyError| error.into_setting_error("targets");
         self.check(name, Inputs::Skip).map_err(invalid)?;
-        let target = self.instantiate(name, Inputs::Read).map_err(invalid)?;
-        Ok(detached::filter_of(name).apply(target))
+        if self.filter() == FilterKeys::default() {
+            warn_if_loaded(&["targets", name], Carried::Filter);
+        }
+        self.instantiate(name, Inputs::Read).map_err(invalid)
     }
 
     /// Creates the target. With [`Inputs::Skip`], a placeholder stands in for each secret.
@@ -112,7 +109,11 @@ impl TargetConfig {
         for (name, value) in &self.grouping {
             target = target.grouping(name, value);
         }
-        Ok(target)
+        let filter = self.filter();
+        for (label, metrics) in &filter.drop_labels {
+            target = target.drop_label(label, metrics);
+        }
+        Ok(target.keep_series(&filter.keep).drop_series(&filter.drop))
     }
 
     /// Creates the target from its type and the keys that the type requires, such as `url`. Assumes
@@ -128,7 +129,7 @@ impl TargetConfig {
             TargetType::Http => self.http_target(name, url)?,
             TargetType::Pushgateway => Target::pushgateway(url, or_empty(&self.job)),
             TargetType::VictoriaMetrics => Target::victoria_metrics(url),
-            TargetType::Otlp if self.url.is_none() => Target::otlp_from_env(),
+            TargetType::Otlp if self.given_url().is_none() => Target::otlp_from_env(),
             TargetType::Otlp => Target::otlp(url),
             TargetType::OtlpJson => Target::otlp(url).json(true),
             #[cfg(feature = "grpc")]

@@ -192,10 +192,8 @@ macro_rules! settings {
         $crate::schema::public_conversions!($name { $($key)+ } $($schema)?);
     };
     ($(#[$attribute:meta])* pub struct $name:ident { $($keys:tt)+ }
-     struct $schema:ident adds { $($added:tt)+ } $(extended_by $outer:ident)?) => {
-        $crate::schema::settings! {
-            pub(crate) struct $schema { $($keys)+ $($added)+ } $(extended_by $outer)?
-        }
+     struct $schema:ident adds { $($added:tt)+ }) => {
+        $crate::schema::settings! { pub(crate) struct $schema { $($keys)+ $($added)+ } }
         $crate::schema::settings! {
             $(#[$attribute])* pub struct $name { $($keys)+ } extended_by $schema
         }
@@ -207,11 +205,10 @@ macro_rules! settings {
     ($(#[$attribute:meta])* pub struct $name:ident { $($keys:tt)+ }
      struct $schema:ident adds to $url:ident {
         $($(#[$doc:meta])* $added:ident $(as $text:literal)?: $type:ty $(=> $rule:ident())?,)+
-    } $(extended_by $outer:ident)?) => {
+    }) => {
         $crate::schema::settings! {
             $(#[$attribute])* pub struct $name { $($keys)+ }
             struct $schema adds { $($(#[$doc])* pub $added $(as $text)?: $type $(=> $rule())?,)+ }
-            $(extended_by $outer)?
         }
 
         impl TryFrom<$schema> for $name {
@@ -229,18 +226,6 @@ macro_rules! settings {
                 let added = ConnectionKeys::stored_in(&public.$url);
                 $schema { $($added: added.$added,)+ ..$schema::from_public(public) }
             }
-        }
-    };
-    // A third struct adds keys that the public struct does not hold in any form.
-    ($(#[$attribute:meta])* pub struct $name:ident { $($keys:tt)+ }
-     struct $schema:ident adds to $url:ident { $($(#[$doc:meta])* $added:ident: $type:ty,)+ }
-     struct $outer:ident adds { $($more:tt)+ }) => {
-        $crate::schema::settings! {
-            pub(crate) struct $outer { $($keys)+ $($(#[$doc])* pub $added: $type,)+ $($more)+ }
-        }
-        $crate::schema::settings! {
-            $(#[$attribute])* pub struct $name { $($keys)+ }
-            struct $schema adds to $url { $($(#[$doc])* $added: $type,)+ } extended_by $outer
         }
     };
 }

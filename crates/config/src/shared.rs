@@ -1,7 +1,6 @@
 //! The sections of [`SharedConfig`]. They are not fields of [`Config`], because new fields would
 //! break programs that build a `Config` with a struct literal.
 
-use super::detached::{self, Filters};
 use super::error::KeyError;
 use super::filter::FilterKeys;
 use super::schema::{Table, set_if_some, settings};
@@ -18,8 +17,7 @@ use tachometer_support::limits::{
     DEFAULT_QUERY_BYTES, DEFAULT_QUERY_SAMPLES, DEFAULT_QUERY_TIME_LIMIT,
 };
 
-/// The process-wide sections that are not fields of [`Config`], and the keys `keep`, `drop` and
-/// `drop_labels` of each push target. Once applied, those filter the target of that name.
+/// The process-wide sections that are not fields of [`Config`].
 #[derive(Clone, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub struct SharedConfig {
@@ -38,7 +36,6 @@ pub struct SharedConfig {
     /// `[rules.external_labels]`: labels to add to the alerts that are sent. `tachometer::start`
     /// passes them to `NotifierBuilder::external_label` and `RuleSettings::external_labels`.
     pub external_labels: BTreeMap<String, String>,
-    pub(super) target_filters: Filters,
 }
 
 impl SharedConfig {
@@ -80,14 +77,13 @@ impl SharedConfig {
         if is_selected(&self.budget) {
             self.budget.apply()?;
         }
-        // Only a configuration sets these, so there are no settings of the application to keep.
-        detached::apply_filters(&self.target_filters);
         Ok(())
     }
 
     pub(super) fn check(&self) -> Result<(), KeyError> {
         let in_section = |section| move |error| KeyError::for_setting(&[section], error, &[]);
         self.budget.to_budget().check().map_err(in_section("budget"))?;
+        self.scrape.filter().check(&["scrape"])?;
         #[cfg(feature = "http")]
         configure::check_settings(&self.scrape.builder()).map_err(in_section("scrape"))?;
         self.worst.to_worst().map_err(in_section("worst"))?;
@@ -116,7 +112,6 @@ pub(super) fn discard_shared((config, shared): (Config, SharedConfig)) -> Config
     if !shared.external_labels.is_empty() {
         keys.push("`rules.external_labels`".to_owned());
     }
-    keys.extend(shared.target_filters.keys().map(|name| format!("a filter in `targets.{name}`")));
     if !keys.is_empty() {
         let message = format!(
             "the configuration sets {}, which a `Config` cannot hold; unless the application \

@@ -57,8 +57,7 @@ settings! {
 settings! {
     /// A `[targets.NAME]` section. See `Target` (feature `push`).
     ///
-    /// [`EXAMPLE`](super::EXAMPLE) shows which keys apply to each target type. The keys `keep`,
-    /// `drop` and `drop_labels` are in [`SharedConfig`](super::SharedConfig).
+    /// [`EXAMPLE`](super::EXAMPLE) shows which keys apply to each target type.
     #[serde(try_from = "TargetSchema", into = "TargetSchema")]
     pub struct TargetConfig {
         /// The type of the target. Required.
@@ -137,13 +136,10 @@ settings! {
         pub datagram_bytes: Option<usize> => only_for(&["statsd", "telegraf"]),
     }
     // Further keys of this section. Their values are stored inside the `TargetUrl` in `url`.
-    struct TargetSchema adds to url {
+    struct TargetSchema adds {
         /// The HTTP proxy, which is a secret because it may contain a password. `""` connects
         /// directly. By default, `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY` apply.
-        proxy: Option<Secret>,
-    }
-    // The keys of the target's filter, which is part of `SharedConfig`.
-    struct TargetSection adds {
+        pub proxy: Option<Secret>,
         /// The series to send, as metric names, prefixes followed by `*`, or PromQL selectors
         /// (feature `promql`). An empty list keeps all series.
         pub keep: Vec<String>,
@@ -156,13 +152,27 @@ settings! {
     }
 }
 
-impl TargetSection {
-    /// Separates the target `name` from its filter.
-    pub(super) fn split(self, name: &str) -> Result<(TargetConfig, FilterKeys), KeyError> {
-        let TargetSection { keep, drop, drop_labels, .. } = self.clone();
-        let target = TargetConfig::try_from(self.into_public());
-        let target = target.map_err(|reason| KeyError::at(&["targets", name], reason))?;
-        Ok((target, FilterKeys { keep, drop, drop_labels }))
+impl TryFrom<TargetSchema> for TargetConfig {
+    type Error = String;
+
+    fn try_from(mut schema: TargetSchema) -> Result<Self, String> {
+        let connection = ConnectionKeys { proxy: schema.proxy.take(), ..Default::default() };
+        connection.store_in(&mut schema.url, "url")?;
+        let TargetSchema { keep, drop, drop_labels, .. } = schema.clone();
+        let filter = FilterKeys { keep, drop, drop_labels };
+        if filter != FilterKeys::default() {
+            let placeholder = TargetUrl { is_placeholder: true, ..TargetUrl::new("") };
+            *schema.url.get_or_insert(placeholder).filter = filter;
+        }
+        Ok(schema.into_public())
+    }
+}
+
+impl From<TargetConfig> for TargetSchema {
+    fn from(public: TargetConfig) -> Self {
+        let FilterKeys { keep, drop, drop_labels } = public.filter();
+        let (url, proxy) = (public.given_url().cloned(), public.connection().proxy);
+        TargetSchema { url, proxy, keep, drop, drop_labels, ..TargetSchema::from_public(public) }
     }
 }
 
@@ -237,6 +247,16 @@ pub enum TargetVersion {
 }
 
 impl TargetConfig {
+    /// Returns the value of the key `url`.
+    pub(super) fn given_url(&self) -> Option<&TargetUrl> {
+        self.url.as_ref().filter(|url| !url.is_placeholder)
+    }
+
+    /// Returns the filter keys, which have no fields here and are stored in the URL.
+    pub(super) fn filter(&self) -> FilterKeys {
+        self.url.as_ref().map(|url| (*url.filter).clone()).unwrap_or_default()
+    }
+
     /// Returns the connection keys. `proxy` has no field here, and is stored in the URL.
     pub(super) fn connection(&self) -> ConnectionKeys {
         let target = self.clone();
@@ -266,6 +286,7 @@ impl TargetConfig {
             },
         )?;
         self.connection().check(&path)?;
+        self.filter().check(&path)?;
         #[cfg(feature = "push")]
         {
             let target = self.instantiate(name, inputs)?;

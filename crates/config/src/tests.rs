@@ -90,7 +90,7 @@ fn the_example_has_every_default() {
     assert_eq!(Config::parse_all("").unwrap().0, Config::default());
     // Where a key has a default, the example uses it, even in commented-out lines.
     let text = uncommented_example();
-    let example = toml::from_str::<Schema>(&text).unwrap().split().unwrap().0;
+    let example = toml::from_str::<Schema>(&text).unwrap().split().0;
     let to_table = |config: &Config| toml::Table::try_from(config).unwrap();
     let mut example_recording = example.recording.clone();
     // The entries of `precision` are illustrations, and not defaults.

@@ -1,6 +1,6 @@
 //! The keys `keep`, `drop` and `drop_labels` of `[scrape]` and of targets.
 
-use tachometer::config::{Config, TargetConfig, TargetUrl};
+use tachometer::config::{Config, TargetUrl};
 use tachometer::{Listener, Monitor, Registry};
 use test_support::http::{client::get, tools};
 use test_support::process::isolated_stderr;
@@ -42,102 +42,34 @@ fn scrapes_are_filtered_and_queries_are_not() {
     });
 }
 
-/// Applies `shared`, and returns what the target `agent` of `config` sends to a Unix socket.
+#[test]
 #[cfg(unix)]
-fn sent_to_socket(mut config: Config, shared: &tachometer::config::SharedConfig) -> String {
+fn a_target_at_a_unix_socket_is_filtered_by_the_file_or_the_environment() {
     let path = std::env::temp_dir().join(format!("config-statsd-{}", std::process::id()));
     let socket = std::os::unix::net::UnixDatagram::bind(&path).unwrap();
     socket.set_read_timeout(Some(test_support::loopback::WAIT_TIMEOUT)).unwrap();
-    config.targets.get_mut("agent").unwrap().address = Some(format!("unix://{}", path.display()));
-    shared.apply().unwrap();
-    let engine = manual_engine(&registry());
-    let pusher = config.pusher(&engine).unwrap().unwrap();
-    let pusher = pusher.flush_within(test_support::loopback::WAIT_TIMEOUT).start().unwrap();
-    assert!(pusher.stop().is_complete());
-    let mut datagram = [0; 1_000];
-    let len = socket.recv(&mut datagram).unwrap();
-    std::fs::remove_file(path).unwrap();
-    String::from_utf8_lossy(&datagram[..len]).into_owned()
-}
-
-#[cfg(unix)]
-const AGENT: &str = "[targets.agent]\ntype = 'statsd'\naddress = '127.0.0.1:1'\n";
-
-#[test]
-#[cfg(unix)]
-fn a_target_at_a_unix_socket_is_filtered_by_the_environment() {
-    let mut command = test_support::process::current_test_command();
-    command.envs([
+    let target =
+        format!("[targets.agent]\ntype = 'statsd'\naddress = 'unix://{}'\n", path.display());
+    let (from_file, _) = Config::parse_all(&format!("{target}{KEYS}")).unwrap();
+    let variables = [
         ("TACHOMETER_TARGETS_AGENT_KEEP", "sent_*"),
         ("TACHOMETER_TARGETS_AGENT_DROP", "{peer=\"c\"}"),
         ("TACHOMETER_TARGETS_AGENT_DROP_LABELS_PEER", "sent_total"),
-    ]);
-    test_support::process::run_isolated_with(command, || {
-        let path = tools::folder("config-filter-target").join("settings.toml");
-        std::fs::write(&path, AGENT).unwrap();
-        let (config, shared) = Config::load_all(Some(&path)).unwrap();
-        assert_eq!(Config::parse_all(&format!("{AGENT}{KEYS}")).unwrap().1, shared);
-        let (_, description) = Config::check_file(&path).unwrap();
-        assert!(description.contains(", every 10s; only sent_*; without"), "{description}");
-        assert_eq!(sent_to_socket(config, &shared), "sent_total:21|c\n");
-    });
-}
+    ];
+    assert_eq!(Config::parse_with(&target, variables).unwrap().0, from_file);
+    assert_eq!(Config::parse_all(&toml::to_string(&from_file).unwrap()).unwrap().0, from_file);
+    let description = from_file.description();
+    let expected = format!("statsd at unix://{}, every 10s; only sent_*; without", path.display());
+    assert!(description.contains(&expected), "{description}");
 
-#[test]
-#[cfg(unix)]
-fn a_target_keeps_its_filter_when_all_its_fields_are_replaced() {
-    run_isolated(|| {
-        let text = format!("[targets.agent]\ntype = 'otlp'\nurl = 'http://127.0.0.1:1'\n{KEYS}");
-        let (mut config, shared) = Config::parse_all(&text).unwrap();
-        let kind = Some(tachometer::config::TargetType::Statsd);
-        config.targets.insert("agent".to_owned(), TargetConfig { kind, ..Default::default() });
-        assert_eq!(sent_to_socket(config, &shared), "sent_total:21|c\n");
-
-        // The filter does not outlive its configuration.
-        let (config, shared) = Config::parse_all(AGENT).unwrap();
-        assert_eq!(sent_to_socket(config, &shared).lines().count(), 6);
-    });
-}
-
-#[test]
-fn a_filter_or_proxy_that_code_has_lost_is_logged() {
-    let Some(log) = isolated_stderr(|| {
-        let engine = manual_engine(&registry());
-        let load = |name: &str, keys: &str| {
-            let table = "type = 'otlp'\nurl = 'http://127.0.0.1:1'";
-            Config::parse_all(&format!("[targets.{name}]\n{table}\n{keys}")).unwrap()
-        };
-        // No pusher is started, so nothing is sent.
-        let build = |config: &Config| drop(config.pusher(&engine).unwrap());
-        build(&load("unapplied", KEYS).0);
-
-        let (mut config, shared) = load("renamed", KEYS);
-        shared.apply().unwrap();
-        let target = config.targets.remove("renamed").unwrap();
-        config.targets.insert("other".to_owned(), target);
-        build(&config);
-
-        let proxy = "proxy = 'http://127.0.0.1:2'\n";
-        let (mut config, shared) = load("moved", proxy);
-        shared.apply().unwrap();
-        config.targets.get_mut("moved").unwrap().url = Some(TargetUrl::new("http://127.0.0.1:3"));
-        build(&config);
-
-        let (config, shared) = load("intact", &format!("{proxy}{KEYS}"));
-        shared.apply().unwrap();
-        build(&config);
-    }) else {
-        return;
-    };
-    let sections = ["unapplied", "renamed", "moved", "intact"];
-    let counts = sections.map(|name| log.matches(&format!("`targets.{name}`")).count());
-    assert_eq!(counts, [1, 1, 1, 0], "{log}");
-}
-
-#[test]
-fn a_target_that_is_deserialized_alone_refuses_a_filter() {
-    let error = toml::from_str::<TargetConfig>(&format!("type = 'otlp'\n{KEYS}")).unwrap_err();
-    assert!(error.to_string().contains("unknown field"), "{error}");
+    let engine = manual_engine(&registry());
+    let pusher = from_file.pusher(&engine).unwrap().unwrap();
+    let pusher = pusher.flush_within(test_support::loopback::WAIT_TIMEOUT).start().unwrap();
+    assert!(pusher.stop().is_complete());
+    let mut datagram = [0; 100];
+    let len = socket.recv(&mut datagram).unwrap();
+    assert_eq!(&datagram[..len], b"sent_total:21|c\n");
+    std::fs::remove_file(path).unwrap();
 }
 
 #[test]
@@ -167,4 +99,31 @@ fn an_invalid_selector_is_refused_with_its_file_and_line() {
     }
     let error = Config::parse_with("", [("TACHOMETER_SCRAPE_DROP", "up{")]).unwrap_err();
     assert!(error.to_string().contains("the variable TACHOMETER_SCRAPE_DROP"), "{error}");
+}
+
+#[test]
+fn a_filter_or_proxy_that_is_lost_with_its_url_is_logged() {
+    let Some(log) = isolated_stderr(|| {
+        let engine = manual_engine(&registry());
+        let proxy = "proxy = 'http://127.0.0.1:2'\n";
+        let both = format!("{proxy}{KEYS}");
+        for (name, keys) in
+            [("filtered", KEYS), ("proxied", proxy), ("plain", ""), ("intact", &both)]
+        {
+            let table = "type = 'otlp'\nurl = 'http://127.0.0.1:1'";
+            let (mut config, _) =
+                Config::parse_all(&format!("[targets.{name}]\n{table}\n{keys}")).unwrap();
+            if name != "intact" {
+                let url = TargetUrl::new("http://127.0.0.1:3");
+                config.targets.get_mut(name).unwrap().url = Some(url);
+            }
+            // No pusher is started, so nothing is sent.
+            drop(config.pusher(&engine).unwrap());
+        }
+    }) else {
+        return;
+    };
+    assert!(log.contains("the filter of `targets.filtered` is not used"), "{log}");
+    assert!(log.contains("the proxy of `targets.proxied` is not used"), "{log}");
+    assert_eq!(log.matches("is not used").count(), 2, "{log}");
 }
