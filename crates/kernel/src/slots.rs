@@ -17,7 +17,7 @@ use crate::histogram::Shape;
 use crate::limits::MANY_HISTOGRAMS;
 use crate::record::prepare_thread;
 use crate::shared::Shared;
-use crate::storage::layout::{SlotCounts, cell_offset};
+use crate::storage::layout::{SLOTS_PER_PAGE, SlotCounts, cell_offset};
 use std::collections::BTreeMap;
 use std::sync::Weak;
 use std::sync::atomic::Ordering;
@@ -30,8 +30,6 @@ pub const DISCARD_SLOT: usize = 1;
 /// A registering thread makes this many bytes of its journal resident for each histogram. That is
 /// enough for 16 values.
 const JOURNAL_BYTES_PER_HISTOGRAM: usize = 128;
-/// The number of scalars in the smallest page.
-const SLOTS_PER_PAGE: usize = 512;
 
 /// The kind of metric that a slot stores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -177,7 +175,7 @@ impl Slots {
                 self.allocate_unprepared(Class::Scalar, SLOTS_PER_PAGE)
         {
             self.last_partition = None;
-            self.free.insert(singles, (slot..slot + len).rev().collect());
+            self.free.entry(singles).or_default().extend((slot..slot + len).rev());
         }
     }
 

@@ -18,7 +18,8 @@ use crate::epoch::parity;
 use crate::shard::{FAULTED_JOURNAL_BYTES, TRIMMING};
 use crate::shared::Shared;
 use crate::storage::layout::{
-    HEADER_BYTES, JOURNAL, JOURNAL_BYTES, cell_offset, descriptor_link_offset, mark_offset,
+    HEADER_BYTES, JOURNAL, JOURNAL_BYTES, SLOTS_PER_PAGE, cell_offset, descriptor_link_offset,
+    mark_offset,
 };
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -43,8 +44,6 @@ const MAX_AHEAD_BYTES: usize = JOURNAL_BYTES / 2;
 const BUSY_JOURNAL_BYTES: usize = 128 << 10;
 /// Journals are made resident in steps of this many bytes.
 const STEP_BYTES: usize = 32 << 10;
-/// The smallest page size.
-const PAGE_BYTES: usize = 4 << 10;
 /// The most pages of counters and gauges that [`prepare_switch`] covers.
 const MAX_SCALAR_PAGES: usize = 64;
 
@@ -130,7 +129,7 @@ impl BufferUsage {
         if let Some((start, end)) = grow(&mut self.resident.pool, wanted.pool) {
             let pool = shard.arena.plan.pool_start();
             buffer.populate(pool + start..pool + end);
-            let links = shard.arena.committed_histograms().min(PAGE_BYTES / 8);
+            let links = shard.arena.committed_histograms().min(SLOTS_PER_PAGE);
             buffer.populate(descriptor_link_offset(0)..descriptor_link_offset(links));
             self.spare_since = now;
         }
@@ -330,7 +329,6 @@ impl Residency {
 /// Makes the pages resident that a thread first writes when a cut switches it away from `active`,
 /// for the counters and gauges that it has changed there.
 fn prepare_switch(active: StampedBuffer) {
-    const SLOTS_PER_PAGE: usize = PAGE_BYTES / 8;
     let Some(shared) = domain().shared() else { return };
     let slots = active.shard.arena.committed_scalars().min(shared.arena.committed_scalars());
     let mut pages = Vec::new();

@@ -89,6 +89,8 @@ pub(crate) const EMPTY_DESCRIPTOR: usize = if IS_LOOM { 104 } else { 128 };
 
 /// The number of scalars that share a mark: one cache line of cells.
 pub(crate) const SLOTS_PER_LINE: usize = if IS_LOOM { 2 } else { 8 };
+/// The number of words in the smallest page.
+pub(crate) const SLOTS_PER_PAGE: usize = 512;
 /// The size of a mark, which shows that a line of scalars has changed.
 pub(crate) const MARK_BYTES: usize = if IS_LOOM { 8 } else { 1 };
 /// The size of the part before the marks: the header and [`EMPTY_DESCRIPTOR`].
