@@ -1,6 +1,6 @@
 //! Many Raft groups in one process, with default settings, a history and the built-in rules.
 //!
-//! `cargo bench --features health,page --bench groups` measures everything. Arguments select one
+//! `cargo bench --bench groups` measures everything. Arguments select one
 //! measurement:
 //!
 //! - `watch GROUPS SECONDS [BUSY [heartbeats]]`: the memory and CPU time of monitoring. After the
