@@ -289,11 +289,6 @@ impl IdSet {
         self.0[id as usize / 64] |= 1 << (id % 64);
     }
 
-    #[inline]
-    pub(crate) fn contains(&self, id: u32) -> bool {
-        self.0.get(id as usize / 64).is_some_and(|word| word >> (id % 64) & 1 == 1)
-    }
-
     pub(crate) fn remove(&mut self, id: u32) {
         self.0[id as usize / 64] &= !(1 << (id % 64));
     }
@@ -312,11 +307,6 @@ impl IdSet {
     /// Removes all IDs, and returns them in ascending order.
     pub(crate) fn drain(&mut self) -> impl Iterator<Item = u32> {
         ids_in(self.0.iter_mut().map(std::mem::take))
-    }
-
-    /// Returns the IDs in ascending order.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = u32> {
-        ids_in(self.0.iter().copied())
     }
 }
 
