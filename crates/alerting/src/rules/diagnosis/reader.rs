@@ -21,6 +21,7 @@ const LINGER_MS: u64 = 300_000;
 const IDENTITIES: &str = "raft_node_info == 1";
 
 /// Returns every query that a diagnosis can run.
+#[cfg(feature = "history")]
 pub(crate) fn all_queries() -> Result<Vec<Query>, QueryError> {
     let mut queries = vec![Query::parse(IDENTITIES)?];
     // Some queries run only if an earlier one has a result, so each gets one.
