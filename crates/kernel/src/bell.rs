@@ -2,7 +2,8 @@
 //! attention: it has reached pages that are not resident, or is half full.
 //!
 //! Without this, the aggregator would have to choose between waking often in an idle process and
-//! noticing a burst too late.
+//! noticing a burst too late. The bell also rings while nobody listens, so that an aggregator that
+//! is still starting hears it when it first sleeps.
 //!
 //! The bell is only a hint. If a ring is lost, the thread takes page faults or overflows into
 //! buckets, as it does without an aggregator. So all accesses are relaxed, and nothing ever waits
@@ -15,7 +16,6 @@ use std::sync::{Arc, Mutex};
 /// neither lock nor allocate. Elsewhere the aggregator hears the bell when it next wakes.
 const CAN_WAKE: bool = cfg!(any(target_os = "linux", target_os = "android", windows));
 
-static HAS_LISTENER: AtomicBool = AtomicBool::new(false);
 static HAS_RUNG: AtomicBool = AtomicBool::new(false);
 static LISTENER: Mutex<Option<Arc<dyn Fn() + Send + Sync>>> = Mutex::new(None);
 
@@ -25,7 +25,6 @@ pub fn listen(wake: &Arc<dyn Fn() + Send + Sync>) {
     if CAN_WAKE && let Ok(mut listener) = LISTENER.try_lock() {
         *listener = Some(wake.clone());
     }
-    HAS_LISTENER.store(true, Ordering::Relaxed);
 }
 
 /// Whether a thread has rung since the last [`reset`].
@@ -36,11 +35,6 @@ pub fn has_rung() -> bool {
 /// Lets the next ring call the listener.
 pub fn reset() {
     HAS_RUNG.store(false, Ordering::Relaxed);
-}
-
-/// Whether the process has ever had an aggregator thread.
-pub(crate) fn has_listener() -> bool {
-    HAS_LISTENER.load(Ordering::Relaxed)
 }
 
 /// Calls the listener, unless the bell has rung since the last [`reset`].

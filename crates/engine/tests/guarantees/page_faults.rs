@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 use tachometer::{Engine, Histogram, ManualClock, Registry};
-use tachometer_kernel::{bell, locks};
+use tachometer_kernel::locks;
 use test_support::loopback::wait_until;
 use test_support::process::resident_bytes;
 use test_support::{manual_engine_with_clock, run_isolated};
@@ -30,12 +30,7 @@ fn a_thread_that_becomes_busy_wakes_the_aggregator_which_prepares_its_pages() {
         let a_day = Duration::from_secs(86_400);
         let engine = Engine::builder().registry(&registry).interval(a_day).start().unwrap();
         faults_of_burst(&histogram, 1_100);
-        // The aggregator may not be listening yet. A value with a weight can always ring.
-        wait_until("the aggregator reads the journal", || {
-            bell::reset();
-            histogram.record_n(1_000, 2);
-            locks::cutter().journals_read() > 0.0
-        });
+        wait_until("the aggregator reads the journal", || locks::cutter().journals_read() > 0.0);
         let faults = faults_of_burst(&histogram, 15_000);
         assert!(faults <= 5, "{faults} faults in 29 pages");
         engine.stop();

@@ -275,8 +275,8 @@ fn record_own(shard: &Shard, pool: Pool<'_>, slot: usize, value: u64, n: u64) ->
         return allocate();
     }
     // Ringing can make a system call, which a prepared thread must not. The aggregator polls the
-    // journal of such a thread without being asked.
-    if bell::has_listener()
+    // journal of such a thread without being asked. A loom model has no bell.
+    if !cfg!(tachometer_loom)
         && !shard.is_prepared()
         && !journal::set_alarm(buffer, shard.journal_alarm(shard.index_of(buffer)))
     {

@@ -58,6 +58,14 @@ fn a_thread_rings_when_it_outruns_its_pages_and_when_its_journal_is_half_full() 
     });
 }
 
+#[test]
+fn a_thread_rings_before_anyone_listens() {
+    in_new_process(|| {
+        let rung_after = values_until_ring(new_histogram());
+        assert_eq!(rung_after, Some(1_024 + usize::from(has_fast_paths())));
+    });
+}
+
 /// Whether the words are resident in which a gauge is saved during a cut.
 fn can_save_without_faults(slot: u32) -> bool {
     let arena = &domain().shared().unwrap().arena;
