@@ -231,12 +231,23 @@ fn forking_is_safe_while_the_process_is_read() {
         let registry = Registry::new();
         process::register(&registry).unwrap();
         let (engine, is_done) = (manual_engine(&registry), AtomicBool::new(false));
+        let is_refreshing = AtomicBool::new(false);
         std::thread::scope(|scope| {
             let _stop = test_support::causality::SetOnDrop(&is_done);
             scope.spawn(|| {
                 while !is_done.load(Ordering::Relaxed) {
                     engine.refresh();
+                    is_refreshing.store(true, Ordering::Relaxed);
                 }
+            });
+            // The standard library holds a lock while a thread starts. A child that inherits that
+            // lock cannot start threads of its own.
+            test_support::loopback::wait_until("both threads have started", || {
+                let tasks = std::fs::read_dir("/proc/self/task").unwrap().flatten();
+                let mut states =
+                    tasks.flat_map(|task| std::fs::read_to_string(task.path().join("stat")));
+                is_refreshing.load(Ordering::Relaxed)
+                    && states.any(|stat| stat.contains("(tachometer-paus) S"))
             });
             for _ in 0..20 {
                 let exit = run_forked(|| drop(manual_engine(&registry).refresh()));
