@@ -142,7 +142,8 @@ pub use domain::{Usage, count, has_recorded, shard_count, statistic};
 #[cfg(tachometer_loom)]
 use model::sizes;
 pub use platform::clock::{monotonic, process_time, thread_time, uptime};
-pub use platform::thread::{HAS_THREADS, spawn as spawn_thread};
+pub use platform::thread::HAS_THREADS;
 pub use platform::time;
 pub use retired::retire;
 pub use shared::Statistic;
+pub use sync::spawning::spawn_thread;

@@ -240,14 +240,9 @@ fn forking_is_safe_while_the_process_is_read() {
                     is_refreshing.store(true, Ordering::Relaxed);
                 }
             });
-            // The standard library holds a lock while a thread starts. A child that inherits that
-            // lock cannot start threads of its own.
-            test_support::loopback::wait_until("both threads have started", || {
-                let tasks = std::fs::read_dir("/proc/self/task").unwrap().flatten();
-                let mut states =
-                    tasks.flat_map(|task| std::fs::read_to_string(task.path().join("stat")));
+            // `fork` waits only for the engine's threads to start, and not for this one.
+            test_support::loopback::wait_until("the thread has started", || {
                 is_refreshing.load(Ordering::Relaxed)
-                    && states.any(|stat| stat.contains("(tachometer-paus) S"))
             });
             for _ in 0..20 {
                 let exit = run_forked(|| drop(manual_engine(&registry).refresh()));

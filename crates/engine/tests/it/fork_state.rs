@@ -8,6 +8,7 @@ use tachometer::{
     EnumFamily, Histogram, Operations, Registry, StageTimer, Stages, Stamp, SummarySettings, Unit,
     labels,
 };
+use tachometer_engine::runtime::spawn_thread;
 use tachometer_engine::standalone::{HistogramHandle, Metric, SeriesMap, Type};
 use test_support::causality::SetOnDrop;
 use test_support::forked::{ChildExit, run_forked};
@@ -31,6 +32,30 @@ fn forking_is_safe_while_standalone_series_are_added_and_removed() {
             for _ in 0..20 {
                 std::thread::sleep(Duration::from_millis(2));
                 assert_eq!(run_forked(|| drop(map.get_or_create(&["child"]))), ChildExit::Returned);
+            }
+        });
+    });
+}
+
+#[test]
+fn a_child_can_start_threads_while_background_threads_start_and_end() {
+    run_isolated(|| {
+        let run_thread = || spawn_thread("short", || ()).unwrap().join().unwrap();
+        let (stop, started) = (AtomicBool::new(false), std::sync::Barrier::new(3));
+        std::thread::scope(|scope| {
+            let _stop = SetOnDrop(&stop);
+            for _ in 0..2 {
+                scope.spawn(|| {
+                    run_thread();
+                    started.wait();
+                    while !stop.load(Ordering::Relaxed) {
+                        run_thread();
+                    }
+                });
+            }
+            started.wait();
+            for _ in 0..300 {
+                assert_eq!(run_forked(run_thread), ChildExit::Returned);
             }
         });
     });

@@ -11,12 +11,11 @@ use std::time::Duration;
 /// Whether this process can start threads. WebAssembly has none, and madsim forbids them.
 pub const HAS_THREADS: bool = !cfg!(any(target_family = "wasm", madsim));
 
-/// Starts a background thread that blocks asynchronous signals, so that they go to the
-/// application's threads.
+/// Starts a thread that blocks asynchronous signals.
 ///
 /// The signals are blocked before the spawn, so the new thread inherits the mask and can never
 /// receive one.
-pub fn spawn<T: Send + 'static>(
+pub(crate) fn spawn<T: Send + 'static>(
     name: &str,
     run: impl FnOnce() -> T + Send + 'static,
 ) -> std::io::Result<JoinHandle<T>> {

@@ -76,6 +76,7 @@ pub(super) fn leave() {
 mod handlers {
     use super::{DEPTH, FORKS, GATE, RESETS};
     use crate::platform;
+    use crate::sync::spawning;
     use std::sync::Weak;
     use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -96,6 +97,7 @@ mod handlers {
     extern "C" fn before_fork() {
         if DEPTH.replace(DEPTH.get() + 1) == 0 {
             GATE.close();
+            spawning::wait_for_transitions();
         }
     }
 
@@ -117,6 +119,7 @@ mod handlers {
                 state.reset_in_child();
             }
         }
+        spawning::forget_transitions();
         GATE.restart(!is_outermost);
         DEPTH.set(DEPTH.get() - 1);
     }

@@ -10,6 +10,7 @@ pub mod fork_gate;
 pub mod fork_lock;
 pub mod forking;
 pub mod reentrancy;
+pub(crate) mod spawning;
 #[cfg(tachometer_loom)]
 mod swap;
 pub mod weaken;
