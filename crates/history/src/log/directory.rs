@@ -181,6 +181,9 @@ impl Directory {
             files.segments.push_back(Segment::new(path, bytes, last_time, span_ms));
         }
         unmatched.segments.extend(unreadable);
+        // The writer deletes from the front, and these segments have different spans or no age.
+        let expiry = |segment: &Segment| segment.last_time.saturating_add(segment.span_ms);
+        unmatched.segments.make_contiguous().sort_by_key(expiry);
         tiers.push(unmatched);
 
         report.time = start.elapsed();

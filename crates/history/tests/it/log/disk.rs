@@ -87,6 +87,29 @@ fn a_segment_without_a_readable_row_expires_with_the_segments_after_it() {
 }
 
 #[test]
+fn the_segments_of_removed_tiers_expire_each_at_its_own_time() {
+    let dir = TempDir::new();
+    let run_for = |start: u64, steps: u64, coarse_tiers: &[(u64, u64)]| {
+        let mut run = Run::begin(start);
+        let mut builder = History::builder().directory(dir.log()).tier(seconds(1), seconds(120));
+        for &(step, span) in coarse_tiers {
+            builder = builder.tier(seconds(step), seconds(span));
+        }
+        let history = builder.start(&run.engine).unwrap();
+        run.steps(steps);
+        flush(&history);
+        segments(&dir.log())
+    };
+    let long_lived = run_for(0, 20, &[(10, 100_000)]);
+    let all = run_for(30, 20, &[(5, 200)]);
+    assert_eq!((long_lived.len() >= 2, all.len() > long_lived.len() + 1), (true, true));
+
+    let left = run_for(60, 600, &[]);
+    let kept: Vec<_> = all.iter().filter(|segment| left.contains(segment)).collect();
+    assert!(kept.len() == 1 && long_lived.contains(kept[0]), "{} segments are kept", kept.len());
+}
+
+#[test]
 fn a_row_larger_than_the_size_limit_is_reported() {
     let dir = TempDir::new();
     let registry = Registry::new();
