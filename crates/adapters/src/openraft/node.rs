@@ -75,7 +75,11 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
         };
         let write = ClientWrite::start(shared, shared.contents.proposed(&data));
         let result = self.raft.client_write(data).await;
-        result.inspect(|response| write.succeeded(response.log_id.index))
+        match &result {
+            Ok(response) => write.succeeded(response.log_id.index),
+            Err(_) => write.refused(),
+        }
+        result
     }
 
     /// Requests a Raft snapshot like `trigger().snapshot()`, and records `trigger` as its reason.

@@ -25,9 +25,8 @@
 //! an entry counts as one command, and no bytes are reported. Commit latency is then
 //! measured from the leader's append, which excludes the time in openraft's own queue.
 //!
-//! Until [`ProbedRaft::client_write`] is first called, the leader counts and times the writes that
-//! it appends. From then on, only the calls of that method are counted; count other writes through
-//! [`Probe::metrics`]. If the application defines its own membership type, the
+//! The leader also counts the successful writes that bypass [`ProbedRaft::client_write`], and times
+//! them until that method is first called. If the application defines its own membership type, the
 //! adapter assumes that a quorum is a majority of the voters, and only the leader reports learners.
 //!
 //! The series of a member (`node_state{node}` and all series with a `peer` or `follower` label)

@@ -141,6 +141,9 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         if let Some(campaign) = progress.campaign.take() {
             let is_won = is_for_this_node && vote.is_committed && campaign.term == term;
             record_election(&self.metrics, campaign.started, is_won);
+            if is_won {
+                self.direct_writes.on_elected();
+            }
         }
         if vote.is_committed {
             if progress.leader_vote.as_ref() != Some(&vote) {

@@ -240,7 +240,7 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
             started,
             is_leader,
             commands: 0,
-            direct_commands: 0,
+            own_commands: 0,
             last_index: None,
         })
     }
@@ -308,8 +308,8 @@ pub(crate) struct Apply<'a, Id, K> {
     /// Only the leader records commits, so that each commit is counted once in the cluster.
     is_leader: bool,
     commands: u64,
-    /// The commands of the writes that did not pass through the wrapper of `Raft`.
-    direct_commands: u64,
+    /// The commands that this node has appended for clients.
+    own_commands: u64,
     last_index: Option<u64>,
 }
 
@@ -329,7 +329,7 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
             let commands = commands(&shared.contents);
             self.commands += commands;
             if shared.direct_writes.contains(index) {
-                self.direct_commands += commands;
+                self.own_commands += commands;
             }
             if shared.has_proposal_times {
                 let commit = Commit::new(&shared.metrics.commit_latency, self.started);
@@ -345,13 +345,14 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
 
     #[inline]
     pub fn finish(self) {
-        let Apply { shared, started, commands, direct_commands, last_index, .. } = self;
+        let Apply { shared, started, commands, own_commands, last_index, .. } = self;
         let now = Stamp::now();
         shared.timeline.machine.stop(|| now);
         if let Some(last_index) = last_index {
             // Entries without commands, such as a new leader's first entry, are not writes.
-            shared.timeline.on_applied(last_index, now, direct_commands > 0);
-            shared.direct_writes.on_applied(direct_commands, &shared.metrics);
+            let ends_writes = own_commands > 0 && shared.direct_writes.times_batches();
+            shared.timeline.on_applied(last_index, now, ends_writes);
+            shared.direct_writes.on_applied(own_commands, &shared.metrics);
         }
         if commands > 0 {
             shared.metrics.commit_batch.record(commands);

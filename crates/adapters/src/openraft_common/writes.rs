@@ -1,7 +1,8 @@
 //! Counts and times client writes. The [`Timeline`] divides each write into stages.
 //!
-//! An application may never write through the wrapper of `Raft`. Its writes are called direct.
-//! A leader then times each batch from its append until it is applied.
+//! A write that does not pass through the wrapper of `Raft` is called direct. A leader counts the
+//! commands that it applies beyond those that the wrapper has proposed. Until the wrapper is first
+//! used, it also times each batch from its append until it is applied.
 
 use super::state::ProbeState;
 use crate::consensus::stages::Moment;
@@ -10,15 +11,20 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use tachometer_catalogue::raft::{Outcome, RaftMetrics};
 use tachometer_engine::Stamp;
 
-/// The value of `first_direct_index` while no direct writes are tracked.
-const NOT_DIRECT: u64 = u64::MAX;
+/// The value of `DirectWrites::first_index` while the node does not append as the leader.
+const NOT_LEADING: u64 = u64::MAX;
+/// The value of `DirectWrites::first_index` between an election and the leader's first entry.
+const ELECTED: u64 = u64::MAX - 1;
 
-/// Which of a node's writes are direct.
+/// Finds the direct writes of a node.
 #[derive(Debug)]
 pub(crate) struct DirectWrites {
-    /// The index from which on the entries are direct writes. Relaxed: only the log's task writes
-    /// it, and the entries reach the state machine through a channel.
+    /// The index from which on the entries are this node's writes. Relaxed: only the log's task
+    /// writes it, and the entries reach the state machine through a channel.
     first_index: AtomicU64,
+    /// The commands that the wrapper has proposed, and that were neither refused nor applied by
+    /// this node as the leader. Relaxed, like `is_wrapped`.
+    wrapped_commands: AtomicU64,
     /// Whether a write has ever passed through the wrapper. Relaxed: a write reaches the hooks
     /// through openraft's channel, which makes the store visible to them.
     is_wrapped: AtomicBool,
@@ -29,7 +35,8 @@ pub(crate) struct DirectWrites {
 impl Default for DirectWrites {
     fn default() -> DirectWrites {
         DirectWrites {
-            first_index: AtomicU64::new(NOT_DIRECT),
+            first_index: AtomicU64::new(NOT_LEADING),
+            wrapped_commands: AtomicU64::new(0),
             is_wrapped: AtomicBool::new(false),
             is_counted_by_application: AtomicBool::new(false),
         }
@@ -41,28 +48,52 @@ impl DirectWrites {
         set(&self.is_counted_by_application);
     }
 
-    /// Returns `true` if this node appended the entry at `index` as a direct write.
+    /// Returns `true` if this node appended the entry at `index` for a client.
     #[inline]
     pub fn contains(&self, index: u64) -> bool {
         index >= self.first_index.load(Ordering::Relaxed)
     }
 
+    /// Called when the node has won an election. Its next entry is blank, which `Contents` cannot
+    /// tell if the application has its own entry type.
+    pub fn on_elected(&self) {
+        self.first_index.store(ELECTED, Ordering::Relaxed);
+    }
+
     /// Called when the node has appended entries from `first_index` on.
     #[inline]
     pub fn on_appended(&self, first_index: u64, is_leader: bool) {
-        let is_direct = is_leader && !self.is_wrapped.load(Ordering::Relaxed);
-        if is_direct == (self.first_index.load(Ordering::Relaxed) == NOT_DIRECT) {
-            let first_index = if is_direct { first_index } else { NOT_DIRECT };
-            self.first_index.store(first_index, Ordering::Relaxed);
+        let first_index = match (self.first_index.load(Ordering::Relaxed), is_leader) {
+            (ELECTED, true) => first_index + 1,
+            (NOT_LEADING, true) => first_index,
+            (NOT_LEADING, false) | (_, true) => return,
+            (_, false) => NOT_LEADING,
+        };
+        self.first_index.store(first_index, Ordering::Relaxed);
+    }
+
+    /// Whether applied batches are timed as writes.
+    #[inline]
+    pub fn times_batches(&self) -> bool {
+        !self.is_wrapped.load(Ordering::Relaxed)
+    }
+
+    /// Called when `commands` that this node has appended for clients are applied.
+    #[inline]
+    pub fn on_applied(&self, commands: u64, metrics: &RaftMetrics) {
+        let direct = commands - self.take_wrapped(commands);
+        if direct > 0 && !self.is_counted_by_application.load(Ordering::Relaxed) {
+            metrics.proposals.at(Outcome::Ok).add(direct);
         }
     }
 
-    /// Called when the `commands` of direct writes are applied.
+    /// Subtracts up to `commands` from `wrapped_commands`, and returns how many.
     #[inline]
-    pub fn on_applied(&self, commands: u64, metrics: &RaftMetrics) {
-        if commands > 0 && !self.is_counted_by_application.load(Ordering::Relaxed) {
-            metrics.proposals.at(Outcome::Ok).add(commands);
-        }
+    fn take_wrapped(&self, commands: u64) -> u64 {
+        let take =
+            |wrapped: u64| (wrapped.min(commands) > 0).then(|| wrapped.saturating_sub(commands));
+        let before = self.wrapped_commands.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take);
+        before.map_or(0, |wrapped| wrapped.min(commands))
     }
 }
 
@@ -79,6 +110,7 @@ fn set(flag: &AtomicBool) {
 pub(crate) struct ClientWrite<'a> {
     metrics: &'a RaftMetrics,
     timeline: &'a Timeline,
+    direct_writes: &'a DirectWrites,
     /// The number of application commands in the write.
     commands: u64,
     proposed: Moment,
@@ -89,15 +121,23 @@ pub(crate) struct ClientWrite<'a> {
 impl<'a> ClientWrite<'a> {
     #[inline]
     pub fn start<Id, K>(state: &'a ProbeState<Id, K>, commands: u64) -> Self {
-        set(&state.direct_writes.is_wrapped);
+        let direct_writes = &state.direct_writes;
+        set(&direct_writes.is_wrapped);
+        direct_writes.wrapped_commands.fetch_add(commands, Ordering::Relaxed);
         let timeline = &*state.timeline;
         let proposed = timeline.moment(Stamp::now());
-        Self { metrics: &state.metrics, timeline, commands, proposed, index: None }
+        Self { metrics: &state.metrics, timeline, direct_writes, commands, proposed, index: None }
     }
 
     #[inline]
     pub fn succeeded(mut self, index: u64) {
         self.index = Some(index);
+    }
+
+    /// Ends a write for which openraft has returned an error. Unlike a cancelled write, it is not
+    /// going to be applied under this leader.
+    pub fn refused(self) {
+        self.direct_writes.take_wrapped(self.commands);
     }
 }
 

@@ -7,7 +7,7 @@ mod network;
 #[path = "../../../../examples/openraft_0_10/store.rs"]
 mod store;
 
-use futures_util::Stream;
+use futures_util::{Stream, StreamExt as _};
 use network::Network;
 use openraft_0_10::storage::{
     EntryResponder, IOFlushed, LogState, RaftLogStorage, RaftStateMachine,
@@ -133,6 +133,41 @@ async fn write_without_the_wrapper(counts_itself: bool) -> (u64, u64) {
 async fn the_writes_of_a_plain_raft_are_timed_and_counted_once() {
     assert_eq!(write_without_the_wrapper(false).await, (5, 5));
     assert_eq!(write_without_the_wrapper(true).await, (5, 5));
+}
+
+#[tokio::test]
+async fn writes_beside_the_wrapper_are_counted_once() {
+    /// Cannot tell a blank entry from a write, as with an entry type of the application.
+    struct Opaque;
+    impl Contents<Types> for Opaque {
+        fn commands(&self, _: &EntryOf<Types>) -> u64 {
+            1
+        }
+    }
+
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let probe = Probe::<Types, _>::with_contents(&registry, 1, Opaque).unwrap();
+    let (log, machine) = (probe.log(Log::default()), probe.state_machine(Machine::default()));
+    let config = Arc::new(Config::default());
+    let raft = Raft::new(1, config, Network::default(), log, machine).await.unwrap();
+    let probed = probe.follow(raft.clone());
+    probed.client_write(0).await.unwrap_err();
+    raft.initialize(BTreeMap::from([(1, ())])).await.unwrap();
+    raft.wait(None).state(openraft_0_10::ServerState::Leader, "the election").await.unwrap();
+    for value in 0..20 {
+        let many = async { raft.client_write_many([value; 3]).await.unwrap().count().await };
+        let (wrapped, direct, many) =
+            tokio::join!(probed.client_write(value), raft.client_write(value), many);
+        assert_eq!((wrapped.is_ok(), direct.is_ok(), many), (true, true, 3));
+    }
+    let last = probed.client_write(0).await.unwrap().log_id.index;
+    raft.wait(None).applied_index_at_least(Some(last), "the apply").await.unwrap();
+
+    let snapshot = engine.refresh();
+    let count = |result| snapshot.counter_with("raft_proposals_total", &[("result", result)]);
+    assert_eq!([count("ok"), count("error")], [Ok(101), Ok(1)]);
+    assert_eq!(snapshot.histogram("raft_write_duration_seconds").unwrap().count(), 21);
 }
 
 /// Runs a node as a new process would, and returns its metrics after one write.
