@@ -3,6 +3,7 @@
 #![cfg(unix)]
 
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Barrier, mpsc};
 use std::time::Duration;
 use tachometer::{
     EnumFamily, Histogram, Operations, Registry, StageTimer, Stages, Stamp, SummarySettings, Unit,
@@ -38,13 +39,35 @@ fn forking_is_safe_while_standalone_series_are_added_and_removed() {
 }
 
 #[test]
+fn fork_waits_for_a_background_thread_that_ends() {
+    static HAS_ENDED: AtomicBool = AtomicBool::new(false);
+    /// The result of a detached thread, which drops it as it ends.
+    struct Slow(mpsc::Sender<()>);
+    impl Drop for Slow {
+        fn drop(&mut self) {
+            self.0.send(()).unwrap();
+            std::thread::sleep(Duration::from_millis(20));
+            HAS_ENDED.store(true, Ordering::Relaxed);
+        }
+    }
+
+    run_isolated(|| {
+        let ((ending, is_ending), (detached, is_detached)) = (mpsc::channel(), mpsc::channel());
+        drop(spawn_thread("slow", move || is_detached.recv().map(|()| Slow(ending))).unwrap());
+        detached.send(()).unwrap();
+        is_ending.recv().unwrap();
+        assert_eq!(run_forked(|| assert!(HAS_ENDED.load(Ordering::Relaxed))), ChildExit::Returned);
+    });
+}
+
+#[test]
 fn a_child_can_start_threads_while_background_threads_start_and_end() {
     run_isolated(|| {
         let run_thread = || spawn_thread("short", || ()).unwrap().join().unwrap();
-        let (stop, started) = (AtomicBool::new(false), std::sync::Barrier::new(3));
+        let (stop, started) = (AtomicBool::new(false), Barrier::new(9));
         std::thread::scope(|scope| {
             let _stop = SetOnDrop(&stop);
-            for _ in 0..2 {
+            for _ in 0..8 {
                 scope.spawn(|| {
                     run_thread();
                     started.wait();
