@@ -20,7 +20,8 @@ pub trait Contents<C: RaftTypeConfig>: Send + Sync + 'static {
     /// If `false`, commit latency is measured from the leader's append.
     const STAMPED: bool = false;
 
-    /// Returns the number of commands in a proposal. The default is 1.
+    /// Returns the number of commands in a proposal, which must equal
+    /// [`commands`](Self::commands) of its entry. The default is 1.
     fn proposed(&self, _data: &C::D) -> u64 {
         1
     }

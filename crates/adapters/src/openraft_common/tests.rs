@@ -53,6 +53,23 @@ fn with_clock(test: fn(&Registry, &ManualClock, &Engine)) {
 }
 
 #[test]
+fn a_leader_that_is_elected_again_counts_its_earlier_writes_and_no_blank_entry() {
+    with_clock(|registry, _, engine| {
+        let mut leader = Node::start(registry, 1);
+        drop(leader.append(1));
+        for is_committed in [false, true] {
+            leader.log.on_vote_saved(Vote { term: 2, candidate: Some(1), is_committed });
+        }
+        for index in 2..=3 {
+            drop(leader.append(index));
+        }
+        (1..=3).for_each(|index| leader.commit_and_apply(index));
+        let labels = [("replica", "1"), ("result", "ok")];
+        assert_eq!(engine.refresh().counter_with("raft_proposals_total", &labels), Ok(2));
+    });
+}
+
+#[test]
 #[cfg_attr(not(debug_assertions), ignore = "locks are counted only in debug builds")]
 fn the_hooks_of_a_write_neither_lock_nor_allocate() {
     test_support::run_isolated(|| {

@@ -13,7 +13,7 @@ use tachometer_engine::Stamp;
 
 /// The value of `DirectWrites::first_index` while the node does not append as the leader.
 const NOT_LEADING: u64 = u64::MAX;
-/// The value of `DirectWrites::first_index` between an election and the leader's first entry.
+/// The value of `DirectWrites::blank_index` between an election and the leader's first entry.
 const ELECTED: u64 = u64::MAX - 1;
 
 /// Finds the direct writes of a node.
@@ -22,6 +22,9 @@ pub(crate) struct DirectWrites {
     /// The index from which on the entries are this node's writes. Relaxed: only the log's task
     /// writes it, and the entries reach the state machine through a channel.
     first_index: AtomicU64,
+    /// The index of the blank entry that began the node's last term as the leader. Relaxed, like
+    /// `first_index`.
+    blank_index: AtomicU64,
     /// The commands that the wrapper has proposed, and that were neither refused nor applied by
     /// this node as the leader. Relaxed, like `is_wrapped`.
     wrapped_commands: AtomicU64,
@@ -36,6 +39,7 @@ impl Default for DirectWrites {
     fn default() -> DirectWrites {
         DirectWrites {
             first_index: AtomicU64::new(NOT_LEADING),
+            blank_index: AtomicU64::new(NOT_LEADING),
             wrapped_commands: AtomicU64::new(0),
             is_wrapped: AtomicBool::new(false),
             is_counted_by_application: AtomicBool::new(false),
@@ -52,24 +56,25 @@ impl DirectWrites {
     #[inline]
     pub fn contains(&self, index: u64) -> bool {
         index >= self.first_index.load(Ordering::Relaxed)
+            && index != self.blank_index.load(Ordering::Relaxed)
     }
 
     /// Called when the node has won an election. Its next entry is blank, which `Contents` cannot
     /// tell if the application has its own entry type.
     pub fn on_elected(&self) {
-        self.first_index.store(ELECTED, Ordering::Relaxed);
+        self.blank_index.store(ELECTED, Ordering::Relaxed);
     }
 
     /// Called when the node has appended entries from `first_index` on.
     #[inline]
     pub fn on_appended(&self, first_index: u64, is_leader: bool) {
-        let first_index = match (self.first_index.load(Ordering::Relaxed), is_leader) {
-            (ELECTED, true) => first_index + 1,
-            (NOT_LEADING, true) => first_index,
-            (NOT_LEADING, false) | (_, true) => return,
-            (_, false) => NOT_LEADING,
-        };
-        self.first_index.store(first_index, Ordering::Relaxed);
+        if self.blank_index.load(Ordering::Relaxed) == ELECTED {
+            self.blank_index.store(first_index, Ordering::Relaxed);
+        }
+        if is_leader == (self.first_index.load(Ordering::Relaxed) == NOT_LEADING) {
+            let first_index = if is_leader { first_index } else { NOT_LEADING };
+            self.first_index.store(first_index, Ordering::Relaxed);
+        }
     }
 
     /// Whether applied batches are timed as writes.

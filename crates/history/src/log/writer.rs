@@ -40,7 +40,7 @@ impl Segment {
 pub(super) struct TierFiles {
     pub(super) step_ms: i64,
     pub(super) span_ms: i64,
-    /// Oldest first.
+    /// In the order in which they expire.
     pub(super) segments: VecDeque<Segment>,
     /// The file of the last segment while it is being appended to, and the checksum of its last
     /// row.
