@@ -165,7 +165,11 @@ impl SharedState<'_> {
 fn main() -> Result<(), Box<dyn Error>> {
     // `cargo bench` adds `--bench` to the arguments.
     let argument = std::env::args().skip(1).find(|argument| argument != "--bench");
-    let seconds: u64 = argument.map_or(Ok(20), |text| text.parse())?;
+    // Any other argument is a filter that is meant for other benchmarks.
+    let Ok(seconds) = argument.as_ref().map_or(Ok(20_u64), |text| text.parse()) else {
+        eprintln!("history_soak: skipped, because its argument is not a number of seconds");
+        return Ok(());
+    };
     let report_interval = Duration::from_millis((seconds * 250).clamp(250, 10_000));
     let registry = Registry::new();
     let requests =
