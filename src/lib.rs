@@ -26,8 +26,8 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
-//! Paths such as `docs/recording.md` name pages of the [manual]. The feature `json` enables the
-//! items that are marked `hdr-v2`, and `config` or `rules` those marked `thresholds`.
+//! Paths under `docs/` name pages of the [manual]. The feature `json` enables the items that are
+//! marked `hdr-v2`, and `config` or `rules` those marked `thresholds`.
 //!
 //! # Recording
 //!
@@ -44,7 +44,7 @@
 //! Recording returns no errors and does not panic. After [`prepare_thread`], updating an existing
 //! series takes no lock, does not allocate and makes no system call. Other cases, such as the
 //! first use of a `static` handle or of a set of label values, can lock and allocate.
-//! `docs/recording.md` lists these slow paths.
+//! [`docs/recording.md`] lists these slow paths.
 //!
 //! # Consistency
 //!
@@ -56,13 +56,13 @@
 //! The guarantee does not cover summaries, peak gauges, or values that come from callbacks, other
 //! libraries' registries or other processes. It has further exceptions, such as messages that are
 //! sent inside a group. A thread that blocks inside a group makes snapshots incomplete.
-//! `docs/concepts.md` states the guarantee and all of its exceptions.
+//! [`docs/concepts.md`] states the guarantee and all of its exceptions.
 //!
 //! # Cost
 //!
 //! On x86-64, the fast path of `Counter::inc` is a few loads and stores around one add to memory,
 //! with no function call and no `lock` prefix. The time it takes depends mostly on whether that
-//! memory is in the CPU's cache. `docs/performance.md` has the measurements, and `docs/memory.md`
+//! memory is in the CPU's cache. [`docs/performance.md`] has the measurements, and [`docs/memory.md`]
 //! describes the memory that handles and shards use.
 //!
 //! # Limits
@@ -78,7 +78,7 @@
 //!
 //! # Platforms
 //!
-//! The crate needs a target with 64-bit atomics; `docs/platforms.md` says which have been tested.
+//! The crate needs a target with 64-bit atomics; [`docs/platforms.md`] says which have been tested.
 //! It uses the `membarrier` system call (Linux 4.14 or later) or the system's equivalent. If
 //! that call is unavailable at startup, every update executes a memory fence instead, which is
 //! slower. [`barrier_mode`] and the `tachometer_info` series report which mode is in use.
@@ -101,16 +101,46 @@
 //!    shard's current buffer accepts updates.
 //! 3. `crates/kernel/src/buffer/scalars.rs` adds to the counter in that buffer.
 //!
-//! `crates/kernel/src/lib.rs` describes how a consistent cut is taken. `docs/architecture.md`
-//! describes the other crates, and `docs/verification.md` explains how they are tested.
+//! `crates/kernel/src/lib.rs` describes how a consistent cut is taken. [`docs/architecture.md`]
+//! describes the other crates, and [`docs/verification.md`] explains how they are tested.
 //!
-#![cfg_attr(docsrs, doc = concat!(
-    "[manual]: ", env!("CARGO_PKG_REPOSITORY"), "/blob/v", env!("CARGO_PKG_VERSION"), "/docs/README.md"
-))]
-#![cfg_attr(not(docsrs), doc = concat!("[manual]: <", env!("CARGO_MANIFEST_DIR"), "/docs/README.md>"))]
+#![doc = manual_link!("manual", "README")]
+#![doc = manual_link!("`docs/architecture.md`", "architecture")]
+#![doc = manual_link!("`docs/concepts.md`", "concepts")]
+#![doc = manual_link!("`docs/memory.md`", "memory")]
+#![doc = manual_link!("`docs/performance.md`", "performance")]
+#![doc = manual_link!("`docs/platforms.md`", "platforms")]
+#![doc = manual_link!("`docs/recording.md`", "recording")]
+#![doc = manual_link!("`docs/verification.md`", "verification")]
 #![cfg_attr(docsrs, feature(doc_cfg))]
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
+
+/// Defines the target of a link to a page of the manual, at this release's tag.
+#[cfg(docsrs)]
+macro_rules! manual_link {
+    ($label:literal, $page:literal) => {
+        concat!(
+            "[",
+            $label,
+            "]: ",
+            env!("CARGO_PKG_REPOSITORY"),
+            "/blob/v",
+            env!("CARGO_PKG_VERSION"),
+            "/docs/",
+            $page,
+            ".md"
+        )
+    };
+}
+/// Defines the target of a link to a page of the manual, in the checkout.
+#[cfg(not(docsrs))]
+macro_rules! manual_link {
+    ($label:literal, $page:literal) => {
+        concat!("[", $label, "]: <", env!("CARGO_MANIFEST_DIR"), "/docs/", $page, ".md>")
+    };
+}
+use manual_link;
 
 #[cfg(feature = "generate")]
 pub mod generate;

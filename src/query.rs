@@ -46,7 +46,7 @@
 //!
 //! # Supported features
 //!
-//! `docs/promql.md` in the repository lists the supported functions, operators and modifiers, and
+//! [`docs/promql.md`] lists the supported functions, operators and modifiers, and
 //! the results of Prometheus's own test suite. Features that Prometheus keeps behind feature flags
 //! require [`Language::experimental`]. As an extension, a selector can have `or` between its
 //! matchers.
@@ -87,6 +87,8 @@
 //! The memory limit covers all parts of a query together: selectors, subqueries and intermediate
 //! results. A query that exceeds a limit fails with an error that suggests how to change the query.
 //! The error is returned to the caller and is not counted in any metric.
+//!
+#![doc = crate::manual_link!("`docs/promql.md`", "promql")]
 
 #[doc(inline)]
 pub use tachometer_query::{
