@@ -13,7 +13,7 @@ use crate::cut::{Cut, Cutter};
 use crate::retired::RETIRED;
 use crate::slots::Slots;
 use crate::sync::fork_lock::ForkLock;
-pub use crate::sync::forking::forks;
+pub use crate::sync::forking::{forks, take_fork_timeout};
 use crate::sync::reentrancy::{Busy, BusyMutexGuard};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;

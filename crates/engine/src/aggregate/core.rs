@@ -347,6 +347,11 @@ impl Core {
                            which is slower; allow membarrier() in the sandbox to avoid that";
             log_message(Level::Warn, message);
         }
+        if locks::take_fork_timeout() {
+            let message = "fork() stopped waiting for a background thread to start or end: the child \
+                           may hang if it starts a thread; avoid forking while a library is being loaded";
+            log_message(Level::Warn, message);
+        }
 
         // Read the jumps only once. Otherwise a jump between two reads would be logged but not
         // counted.

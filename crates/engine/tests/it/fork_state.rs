@@ -4,7 +4,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Barrier, mpsc};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tachometer::{
     EnumFamily, Histogram, Operations, Registry, StageTimer, Stages, Stamp, SummarySettings, Unit,
     labels,
@@ -13,6 +13,7 @@ use tachometer_engine::runtime::spawn_thread;
 use tachometer_engine::standalone::{HistogramHandle, Metric, SeriesMap, Type};
 use test_support::causality::SetOnDrop;
 use test_support::forked::{ChildExit, run_forked};
+use test_support::process::isolated_stderr;
 use test_support::{manual_engine, run_isolated};
 
 #[test]
@@ -56,8 +57,39 @@ fn fork_waits_for_a_background_thread_that_ends() {
         drop(spawn_thread("slow", move || is_detached.recv().map(|()| Slow(ending))).unwrap());
         detached.send(()).unwrap();
         is_ending.recv().unwrap();
-        assert_eq!(run_forked(|| assert!(HAS_ENDED.load(Ordering::Relaxed))), ChildExit::Returned);
+        let forking = Instant::now();
+        // On a stalled machine, the wait may reach its limit.
+        let has_waited = || HAS_ENDED.load(Ordering::Relaxed) || forking.elapsed().as_secs() >= 1;
+        assert_eq!(run_forked(|| assert!(has_waited())), ChildExit::Returned);
     });
+}
+
+#[test]
+fn a_fork_that_stops_waiting_for_a_background_thread_is_logged_once() {
+    /// The result of a detached thread, which keeps it from ending between two meetings.
+    struct Stuck(&'static Barrier);
+    impl Drop for Stuck {
+        fn drop(&mut self) {
+            self.0.wait();
+            self.0.wait();
+        }
+    }
+
+    let logged = isolated_stderr(|| {
+        static MEETING: Barrier = Barrier::new(2);
+        let engine = manual_engine(&Registry::new());
+        let (detached, is_detached) = mpsc::channel();
+        drop(spawn_thread("stuck", move || is_detached.recv().map(|()| Stuck(&MEETING))).unwrap());
+        detached.send(()).unwrap();
+        MEETING.wait();
+        assert_eq!(run_forked(|| ()), ChildExit::Returned);
+        MEETING.wait();
+        engine.refresh();
+        engine.refresh();
+    });
+    if let Some(logged) = logged {
+        assert_eq!(logged.matches("fork() stopped waiting").count(), 1, "{logged}");
+    }
 }
 
 #[test]

@@ -7,13 +7,17 @@
 use super::fork_gate::Gate;
 use super::fork_lock::ForkLock;
 use std::cell::Cell;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 
 #[cfg(not(tachometer_loom))]
 static GATE: Gate = Gate::new();
 /// Relaxed: it changes only in a child that has one thread.
 static FORKS: AtomicU64 = AtomicU64::new(0);
+/// The number of existing [`Transition`]s.
+static TRANSITIONS: AtomicUsize = AtomicUsize::new(0);
+/// See [`take_fork_timeout`]. Relaxed: it publishes no other data.
+static HAS_TIMED_OUT: AtomicBool = AtomicBool::new(false);
 /// The arguments of [`reset_in_children`].
 static RESETS: ForkLock<Vec<Weak<dyn ResetInChild>>> = ForkLock::new(Vec::new());
 
@@ -49,6 +53,12 @@ pub fn forks() -> u64 {
     FORKS.load(Ordering::Relaxed)
 }
 
+/// Returns `true` if, since the last call, a fork has stopped waiting for a background thread to
+/// start or end.
+pub fn take_fork_timeout() -> bool {
+    HAS_TIMED_OUT.swap(false, Ordering::Relaxed)
+}
+
 /// Whether the calling thread is between [`enter`] and [`leave`].
 pub(super) fn has_entered() -> bool {
     DEPTH.get() > 0
@@ -72,11 +82,39 @@ pub(super) fn leave() {
     DEPTH.set(DEPTH.get() - 1);
 }
 
+/// Makes `fork` wait while a background thread starts or ends.
+///
+/// The standard library holds a lock at both moments, and a child that inherits it cannot start a
+/// thread. A transition begins inside the gate, so the forking thread sees each one after it has
+/// closed the gate, and no other begins until it opens the gate again.
+///
+/// A transition does not keep the gate from closing, because the thread can be waiting for a lock
+/// that the forking thread holds, such as the dynamic loader's. So the wait has a limit.
+pub(super) struct Transition(());
+
+impl Transition {
+    pub(super) fn begin() -> Transition {
+        enter();
+        // Relaxed: leaving the gate publishes it.
+        TRANSITIONS.fetch_add(1, Ordering::Relaxed);
+        leave();
+        Transition(())
+    }
+}
+
+impl Drop for Transition {
+    fn drop(&mut self) {
+        // The count is already zero if a fork handler of the application started the thread, and
+        // ours ran after it.
+        let end = |count: usize| count.checked_sub(1);
+        let _ = TRANSITIONS.fetch_update(Ordering::Release, Ordering::Relaxed, end);
+    }
+}
+
 #[cfg(not(tachometer_loom))]
 mod handlers {
-    use super::{DEPTH, FORKS, GATE, RESETS};
+    use super::{DEPTH, FORKS, GATE, HAS_TIMED_OUT, RESETS, TRANSITIONS};
     use crate::platform;
-    use crate::sync::spawning;
     use std::sync::Weak;
     use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -97,8 +135,21 @@ mod handlers {
     extern "C" fn before_fork() {
         if DEPTH.replace(DEPTH.get() + 1) == 0 {
             GATE.close();
-            spawning::wait_for_transitions();
+            wait_for_transitions();
         }
+    }
+
+    /// Waits for about a second at most until no thread starts or ends. The gate must be closed.
+    fn wait_for_transitions() {
+        for _ in 0..5_000 {
+            // Acquire: pairs with the release in `Transition::drop`.
+            if TRANSITIONS.load(Ordering::Acquire) == 0 {
+                return;
+            }
+            std::thread::sleep(std::time::Duration::from_micros(200));
+        }
+        // A fork handler cannot call the application's logger.
+        HAS_TIMED_OUT.store(true, Ordering::Relaxed);
     }
 
     extern "C" fn after_fork_in_parent() {
@@ -119,7 +170,8 @@ mod handlers {
                 state.reset_in_child();
             }
         }
-        spawning::forget_transitions();
+        // Relaxed: the child has one thread.
+        TRANSITIONS.store(0, Ordering::Relaxed);
         GATE.restart(!is_outermost);
         DEPTH.set(DEPTH.get() - 1);
     }
