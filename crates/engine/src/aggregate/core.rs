@@ -4,13 +4,14 @@
 //! `snapshot` module), and publish it. Building starts with a cut, which reads a consistent state
 //! from all recording threads.
 //!
-//! A refresh request builds a snapshot on the calling thread. If another thread's cut began after
-//! the request, the request returns that thread's snapshot instead.
+//! A refresh request builds a snapshot on the calling thread. If the cut of another request began
+//! after it, it returns the latest snapshot instead. A periodic snapshot cannot stand in for a
+//! requested one, because its collectors may reuse earlier readings.
 
 use super::callbacks::Callbacks;
 use super::heartbeat::{EngineStatus, Heartbeat};
 use super::losses::Losses;
-use super::periodic::IS_PERIODIC;
+use super::periodic::{IS_PERIODIC, is_periodic_snapshot};
 use super::self_metrics::SelfMetrics;
 use super::sleeper::{Sleeper, WakeState};
 use super::snapshot::{BuiltSnapshot, SnapshotBuilder};
@@ -75,8 +76,8 @@ pub(super) struct Core {
 #[derive(Debug)]
 struct State {
     builder: SnapshotBuilder,
-    /// The value of `started_cuts` for the last published snapshot.
-    last_published_cut: u64,
+    /// The value of `started_cuts` for the last published snapshot that was requested.
+    last_requested_cut: u64,
     /// The total number of wall clock jumps, as of the last snapshot.
     jumps: u64,
     /// When a jump was last logged, on the engine's monotonic clock.
@@ -165,7 +166,7 @@ impl Core {
             alert_sources: Mutex::default(),
             state: Mutex::new(State {
                 builder,
-                last_published_cut: 0,
+                last_requested_cut: 0,
                 jumps,
                 jump_logged_at: None,
                 recorded_cpu_time,
@@ -307,7 +308,7 @@ impl Core {
         // Relaxed: ordered by the fence.
         let cuts_before_request = self.started_cuts.load(Ordering::Relaxed);
         let state = self.state.lock();
-        if state.last_published_cut > cuts_before_request || self.is_stopped() {
+        if state.last_requested_cut > cuts_before_request || self.is_stopped() {
             return self.publisher.latest();
         }
         self.take_snapshot(state)
@@ -341,7 +342,9 @@ impl Core {
         // Drop `last` first. Its old bucket counts can be freed only if nothing else holds it.
         drop(last);
         state.builder.release_old_counts();
-        state.last_published_cut = cut_number;
+        if !is_periodic_snapshot() {
+            state.last_requested_cut = cut_number;
+        }
         if cut.lost_barrier {
             let message = "the system no longer allows membarrier(): every update now uses a memory fence, \
                            which is slower; allow membarrier() in the sandbox to avoid that";

@@ -82,8 +82,8 @@ impl Engine {
     /// Takes a snapshot, which contains every update that happened before this call.
     ///
     /// The snapshot is built on the calling thread, which takes microseconds to milliseconds
-    /// depending on the number of series and recording threads. If another thread starts a snapshot
-    /// after this call begins, that snapshot may be returned instead.
+    /// depending on the number of series and recording threads. If another thread requests a
+    /// snapshot at the same time, both calls may return the same one.
     ///
     /// If the engine has stopped or was inherited through `fork`, this method returns its last
     /// snapshot.
