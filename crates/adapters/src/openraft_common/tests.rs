@@ -70,6 +70,40 @@ fn a_leader_that_is_elected_again_counts_its_earlier_writes_and_no_blank_entry()
 }
 
 #[test]
+fn a_wrapped_write_that_ends_under_another_leader_or_in_a_pause_hides_no_direct_write() {
+    with_clock(|registry, _, engine| {
+        let mut node = Node::start(registry, 1);
+        let state = node.state.clone();
+        let labels = [("replica", "1"), ("result", "ok")];
+        let writes = || engine.refresh().counter_with("raft_proposals_total", &labels).unwrap();
+
+        let write = ClientWrite::start(&state, 1);
+        drop(node.append(1));
+        node.log.on_vote_saved(Vote { term: 2, candidate: Some(2), is_committed: true });
+        drop(node.append(2));
+        (1..=2).for_each(|index| node.commit_and_apply(index));
+        write.succeeded(1, false);
+        for is_committed in [false, true] {
+            node.log.on_vote_saved(Vote { term: 3, candidate: Some(1), is_committed });
+        }
+        // Entry 3 is blank, and entry 4 is a direct write.
+        for index in 3..=4 {
+            drop(node.append(index));
+            node.commit_and_apply(index);
+        }
+        assert_eq!(writes(), 2);
+
+        // The hooks do not see that entry 5 is applied.
+        let write = ClientWrite::start(&state, 1);
+        drop(node.append(5));
+        write.succeeded(5, true);
+        drop(node.append(6));
+        node.commit_and_apply(6);
+        assert_eq!(writes(), 4);
+    });
+}
+
+#[test]
 #[cfg_attr(not(debug_assertions), ignore = "locks are counted only in debug builds")]
 fn the_hooks_of_a_write_neither_lock_nor_allocate() {
     test_support::run_isolated(|| {
@@ -95,7 +129,7 @@ fn the_hooks_of_a_write_neither_lock_nor_allocate() {
                 leader.commit_and_apply(index);
                 follower.commit_and_apply(index);
                 if index.is_multiple_of(2) {
-                    write.succeeded(index);
+                    write.succeeded(index, false);
                 } else {
                     drop(write);
                 }
@@ -135,7 +169,7 @@ fn openraft_0_9_is_blocked_in_its_log_until_a_flush_ends() {
             drop(purge);
             wait(8);
             leader.commit_and_apply(1);
-            write.succeeded(1);
+            write.succeeded(1, false);
             let snapshot = engine.refresh();
             let stages = snapshot.slowest()[0].stages().map(|(_, time)| time.as_millis());
             assert_eq!(Vec::from_iter(stages), [0, 352, 12, 0, 0]);
@@ -209,7 +243,7 @@ fn a_pause_of_the_leader_is_not_charged_to_its_followers() {
         let silence_ns = connection.link.timer.duration().as_nanos() as u64;
         connection.link.on_acknowledged(1, call.finish(Ok(())));
         leader.commit_and_apply(1);
-        write.succeeded(1);
+        write.succeeded(1, false);
         let condition = tachometer_catalogue::raft::RaftConditionMetrics::register(&scope).unwrap();
         connection.link.publish(&condition, "2", true);
         let running_ns = started.elapsed_ns() - 1_500_000_000;

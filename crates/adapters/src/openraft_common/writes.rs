@@ -25,8 +25,8 @@ pub(crate) struct DirectWrites {
     /// The index of the blank entry that began the node's last term as the leader. Relaxed, like
     /// `first_index`.
     blank_index: AtomicU64,
-    /// The commands that the wrapper has proposed, and that were neither refused nor applied by
-    /// this node as the leader. Relaxed, like `is_wrapped`.
+    /// The commands that the wrapper has proposed, and that this node may still apply as the
+    /// leader. Relaxed, like `is_wrapped`.
     wrapped_commands: AtomicU64,
     /// Whether a write has ever passed through the wrapper. Relaxed: a write reaches the hooks
     /// through openraft's channel, which makes the store visible to them.
@@ -135,8 +135,12 @@ impl<'a> ClientWrite<'a> {
     }
 
     #[inline]
-    pub fn succeeded(mut self, index: u64) {
+    pub fn succeeded(mut self, index: u64, is_paused: bool) {
         self.index = Some(index);
+        // The hooks do not count what is applied under another leader or during a pause.
+        if !self.direct_writes.contains(index) || is_paused {
+            self.direct_writes.take_wrapped(self.commands);
+        }
     }
 
     /// Ends a write for which openraft has returned an error. Unlike a cancelled write, it is not
