@@ -68,6 +68,15 @@ export class Frame {
     if (!Number.isNaN(value)) values[values.length - 1] = value;
   }
 
+  /** Continues with the values of a later frame, and keeps `span` seconds. */
+  append(later, span) {
+    later.times.forEach((time, at) => {
+      this.advance(time, span);
+      for (const { key, labels, target, values } of later.rows.values()) this.put(key, labels, target, values[at]);
+    });
+    return this;
+  }
+
   /** The time of the first value, or Infinity. */
   firstTime() {
     const rows = [...this.rows.values()];

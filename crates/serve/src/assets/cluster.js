@@ -4,10 +4,11 @@
 import { ask } from "./api.js";
 import { failure, make } from "./dom.js";
 import { inUnit } from "./format.js";
-import { factsQuery, membersOf } from "./members.js";
+import { factsQuery, membersOf, replicasOf } from "./members.js";
 import { GROUPS, learnIds } from "./nodes.js";
 import { filtered } from "./promql.js";
 import { state } from "./state.js";
+import { MANY, RELOAD } from "./worst.js";
 
 /** @typedef {import("./members.js").Member} Member */
 
@@ -72,6 +73,8 @@ export class NodeTable {
     this.shown = "";
     /** The next query starts no earlier than this time of `performance.now()`. */
     this.restsUntil = 0;
+    /** A table of many groups waits until `until` for newer data, unless the user changes the `selection`. */
+    this.kept = { selection: "", until: 0 };
     /** @type {HTMLElement} */
     this.rows = make("tbody");
     /** @type {HTMLElement} */
@@ -92,13 +95,16 @@ export class NodeTable {
     // A filter for one node would hide what its peers report about it.
     const filter = Object.fromEntries(Object.entries(state.filter).filter(([name]) => GROUPS.includes(name)));
     const wanted = JSON.stringify([time, filter]);
+    const selection = JSON.stringify([state.to, filter]);
     const started = performance.now();
+    if (selection === this.kept.selection && started < this.kept.until) return;
     if (wanted === this.shown || started < this.restsUntil) return;
     this.restsUntil = Infinity;
     try {
       const { result } = await ask("query", { query: filtered(this.query, filter), time, step: DISK_WINDOW });
       this.show(membersOf(result));
       this.shown = wanted;
+      this.kept = { selection, until: replicasOf(result) > MANY ? started + 1000 * RELOAD : 0 };
     } catch (error) {
       this.problem.replaceChildren(failure(/** @type {Error & { query: string }} */ (error)));
     } finally {

@@ -32,6 +32,13 @@ export class Columns {
     while (this.all.length > 0 && this.all[0].time < time - span - this.step) this.all.shift();
   }
 
+  /** Continues with the columns of an answer for a later range, which has none for the `times` without values. */
+  append(times, { resolution, columns }, span) {
+    for (const time of times) {
+      this.add(time, { resolution, columns: columns.filter((column) => Math.abs(column.time - time) < this.step / 2) }, span);
+    }
+  }
+
   /**
    * The time span covered by the columns drawn between `from` and `to`. A column counts the values of at least three samples,
    * which are `spacing` apart.

@@ -36,6 +36,7 @@ export function factsQuery(prefix) {
   const appends = `${prefix}log_append_duration_seconds`;
   const facts = {
     id: `count by (${process}, node) (${prefix}node_info)`,
+    replicas: `count(${prefix}running)`,
     running: `max by (${process}) (${prefix}running)`,
     failed: `max by (${process}) (${prefix}failed)`,
     // A node that is starting or has stopped reports that no node has a role, which says nothing about the others.
@@ -53,6 +54,12 @@ export function factsQuery(prefix) {
   };
   return Object.entries(facts).map(([name, text]) => `label_replace(${text}, "${FACT}", "${name}", "", "")`).join(" or ");
 }
+
+/**
+ * The number of replicas that the query has read, in all groups.
+ * @param {{ metric: Record<string, string>, value: [number, string] }[]} result The result of `factsQuery`.
+ */
+export const replicasOf = (result) => Number(result.find(({ metric }) => metric[FACT] === "replicas")?.value[1] ?? 0);
 
 /** @param {Fact} fact */
 const clusterOf = ({ labels }) => CLUSTERS.map((name) => labels[name]).filter(Boolean).join(" ");

@@ -9,14 +9,14 @@ import { noteData, shownRange } from "./extent.js";
 import { inUnit, moment, named, telling } from "./format.js";
 import { Columns, QUANTILES, drawHeatmap } from "./heatmap.js";
 import { labelName } from "./nodes.js";
-import { POINTS, plan } from "./plan.js";
+import { POINTS, plan, timesOf } from "./plan.js";
 import { filtered } from "./promql.js";
 import { Slowest } from "./slowest.js";
 import { TOTAL, split, totalRate } from "./split.js";
 import { change, state } from "./state.js";
 import { LANES, drawTimeline, oneRowPerNode } from "./timeline.js";
 import { Tools, panelId } from "./tools.js";
-import { MANY, WORST, orderOf } from "./worst.js";
+import { MANY, RELOAD, WORST, orderOf } from "./worst.js";
 
 /** Seconds that a timeline shows one by one. */
 const FINE = 900;
@@ -24,8 +24,8 @@ const FINE = 900;
 const LEGEND = 8;
 /** A longer name may be cut short in a legend, so its tooltip has all of it. */
 const LONG_NAME = 40;
-/** The interval in seconds at which a panel with many series is reloaded, instead of being updated with each tick. */
-const RELOAD = 5;
+/** A panel that adds up many series keeps its points until they should be this many times further apart, or closer. */
+const STEP_TOLERANCE = 1.5;
 
 /**
  * What is looked at now: beginning, end, and how far the values are apart. Expressions leave `$window` to the listener, which knows what
@@ -150,8 +150,8 @@ export class Panel {
     return { queries: this.targets().map(({ text }) => text), heatmaps: this.isHeatmap ? [this.cells()] : [] };
   }
 
-  /** Queries the whole range. */
-  async load() {
+  /** Queries the whole range. To `update` a panel that adds up many series, it queries only what is new. */
+  async load(update = false) {
     this.isDue = false;
     this.controller?.abort();
     const controller = this.controller = new AbortController();
@@ -163,32 +163,37 @@ export class Panel {
       controller.signal.throwIfAborted();
       this.isLarge = isLarge;
       const shown = this.view(points);
-      const { step } = shown;
-      // No tick adds the newest values to a large panel, so its last point is the end of the range.
-      const end = isLarge ? shown.to : Math.floor(shown.to / step) * step;
-      const start = isLarge ? end - Math.ceil((end - shown.from) / step) * step : Math.floor(shown.from / step) * step;
-      const range = { start, end, step };
+      const isContinued = update && this.isCoarse && points !== undefined
+        && Math.max(shown.step / this.loaded.step, this.loaded.step / shown.step) <= STEP_TOLERANCE;
+      if (isContinued) shown.step = this.loaded.step;
+      const whole = timesOf(shown, isLarge);
+      const recent = isContinued ? timesOf({ ...shown, from: Math.max(shown.from, this.loaded.to + shown.step) }, isLarge) : whole;
+      // The lines over a heat map are those of the worst series, which can change.
+      const keepsLines = isContinued && targets.length === this.asked.length && targets.every(({ text }, at) => text === this.asked[at].text);
+      const range = keepsLines ? recent : whole;
       const lines = targets.map(({ text }) => answer("query_range", { ...range, query: text }, controller.signal));
       const cells = this.isHeatmap
-        ? answer("heatmap", { ...range, query: this.cells(), quantile: QUANTILES.map(([q]) => q) }, controller.signal)
+        ? answer("heatmap", { ...recent, query: this.cells(), quantile: QUANTILES.map(([q]) => q) }, controller.signal)
         : null;
       const [map, ...answers] = await Promise.all([cells, ...lines]);
       controller.signal.throwIfAborted();
-      const frame = new Frame(start, end, step);
+      const frame = new Frame(range.start, range.end, range.step);
       answers.forEach(({ data }, index) => {
         for (const { metric, values } of data.result) {
           if (values) frame.fill(keyOf(index, metric), metric, index, values);
         }
       });
-      this.frame = frame;
+      this.frame = keepsLines ? this.frame.append(frame, state.range) : frame;
       this.asked = targets;
       this.total = total;
-      this.columns = null;
-      if (map) {
-        this.columns = new Columns(step);
-        this.columns.fill(map.data);
+      if (isContinued) {
+        this.columns?.append(new Frame(recent.start, recent.end, recent.step).times, map.data, state.range);
+      } else {
+        this.columns = map && new Columns(shown.step);
+        this.columns?.fill(map.data);
       }
-      this.notes.replaceChildren((this.spec.isQuiet ? null : notes([map, ...answers])) ?? "");
+      const remarks = this.spec.isQuiet ? null : notes([map, ...answers]);
+      if (remarks || !isContinued) this.notes.replaceChildren(remarks ?? "");
       this.loaded = shown;
       this.isCoarse = points !== undefined;
       this.error = null;
@@ -219,7 +224,7 @@ export class Panel {
     if (!this.frame || this.isDue || this.isLarge === null || state.to !== null) return;
     if (this.isLarge) {
       const interval = this.spec.histogram ? Math.min(Math.max(this.loaded.step, RELOAD), 3 * RELOAD) : RELOAD;
-      if (!this.isLoading && time - this.loaded.to >= interval) this.load();
+      if (!this.isLoading && time - this.loaded.to >= interval) this.load(true);
       return;
     }
     const hasGrown = !this.spec.isUnranked && this.targets().some(({ text }) => values.get(text)?.result?.length > MANY);

@@ -37,6 +37,16 @@ const MIN_POINTS = 10;
 const fewerPoints = (samples, series) => Math.min(POINTS, Math.max(MIN_POINTS, Math.floor(samples / series)));
 
 /**
+ * The times of a range query that covers the view. No tick adds the newest values to a large panel, so its last point is the end of the view.
+ * @param {{ from: number, to: number, step: number }} view
+ * @param {boolean} isLarge
+ */
+export function timesOf({ from, to, step }, isLarge) {
+  if (isLarge) return { start: to - Math.max(0, Math.ceil((to - from) / step)) * step, end: to, step };
+  return { start: Math.floor(from / step) * step, end: Math.floor(to / step) * step, step };
+}
+
+/**
  * Restricts each target that has too many series to the worst of them.
  * @param {Spec} spec
  * @param {Target[]} targets

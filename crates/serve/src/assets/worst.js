@@ -10,6 +10,8 @@ import { filtered } from "./promql.js";
 export const MANY = 100;
 /** The number of series that such a panel shows. */
 export const WORST = 8;
+/** The interval in seconds at which a view of many series is reloaded, instead of being updated with each tick. */
+export const RELOAD = 5;
 
 /** Names of states that indicate a problem, from the least to the most severe. */
 const BAD_STATES = ["candidate", "warning", "none", "stopped", "down", "firing", "critical", "failing"];

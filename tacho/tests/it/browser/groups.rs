@@ -1,12 +1,15 @@
-//! The dashboard of a process with 1,000 Raft groups. The process runs on a manual clock.
+//! The dashboard of a process with many Raft groups. The process runs on a manual clock.
 
 use std::time::Duration;
 
 use serde_json::json;
+use tachometer::Registry;
+use tachometer::catalogue::raft::{Outcome, RaftMetrics};
+use tachometer::rules::RuleFile;
 
 use crate::browser::driver::{Browser, ENTER};
 use crate::browser::{TIMELINE, save_screenshot, wait_for_nodes};
-use crate::common::broker::Broker;
+use crate::common::broker::{Broker, Process};
 
 const LAG: &str = "[data-metric=raft_follower_lag_seconds]";
 const COMMITTED: &str = "[data-metric=raft_entries_committed_total]";
@@ -123,4 +126,72 @@ fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds(
         let message = browser.run("return document.getElementById('group').validationMessage");
         (message == "No group matches \"payments\".").then_some(())
     });
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn charts_that_add_up_many_groups_read_only_what_is_new_and_keep_the_rest() {
+    const HEAT_MAP: &str = "#overview .heatmap";
+    const THROUGHPUT: &str = "#overview [data-metric=throughput]";
+
+    let registry = Registry::new();
+    let register = |group: usize| {
+        let scope = registry.scope([("group", &*group.to_string()), ("replica", "1")]);
+        RaftMetrics::register(&scope.expect("a scope")).expect("a bundle")
+    };
+    let groups: Vec<_> = (0..120).map(register).collect();
+    let rules = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).expect("rules");
+    let mut process = Process::start(&registry, rules, false);
+    let url = process.url();
+    // Each group has `writes` writes per second, which take as many milliseconds.
+    let mut run = |snapshots: usize, writes: u64| {
+        for _ in 0..snapshots {
+            for raft in &groups {
+                raft.entries_committed.add(3 * writes);
+                raft.proposals.at(Outcome::Ok).add(3 * writes);
+                raft.write_duration.record(1_000_000 * writes);
+            }
+            process.advance(3);
+        }
+    };
+    run(30, 1);
+    let browser = Browser::start(1440, 1000).with_timeout(Duration::from_secs(300));
+    browser.go(&format!("{url}/#range=300"));
+    let wait_for_figure = |panel: &str, text: &str| {
+        let figure = format!("{panel} .figure");
+        browser.wait(text, |browser| browser.text(&figure).filter(|found| found == text));
+    };
+    wait_for_figure(HEAT_MAP, "p99 1 ms");
+    wait_for_figure(THROUGHPUT, "writes 120/s");
+    // A first update, after which the dashboard knows how far apart the samples are.
+    run(5, 2);
+    wait_for_figure(HEAT_MAP, "p99 2 ms");
+    wait_for_figure(THROUGHPUT, "writes 240/s");
+
+    browser.run(
+        "const send = fetch;
+         window.spans = [];
+         window.fetch = (url, options) => {
+           const query = options.body?.get('query') ?? '';
+           if (options.body?.has('start') && /^sum\\((increase.raft_write_duration|rate.raft_proposals)/.test(query)) {
+             spans.push(options.body.get('end') - options.body.get('start'));
+           }
+           return send(url, options);
+         }",
+    );
+    run(5, 4);
+    wait_for_figure(HEAT_MAP, "p99 4 ms");
+    wait_for_figure(THROUGHPUT, "writes 480/s");
+    let spans: Vec<f64> = serde_json::from_value(browser.run("return spans")).expect("numbers");
+    assert!(spans.len() >= 3 && spans.iter().all(|seconds| *seconds <= 15.0), "{spans:?}");
+
+    // Twenty points back, the charts still have what they read first.
+    for (panel, earlier) in [(HEAT_MAP, "p99 1 ms"), (THROUGHPUT, "writes 120/s")] {
+        browser.run(&format!(
+            "for (const key of ['End', 'ArrowLeft', 'ArrowLeft']) {{
+               document.querySelector('{panel} .chart').dispatchEvent(new KeyboardEvent('keydown', {{ key, shiftKey: true }}));
+             }}"
+        ));
+        wait_for_figure(panel, earlier);
+    }
 }
