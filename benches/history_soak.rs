@@ -165,11 +165,14 @@ impl SharedState<'_> {
 fn main() -> Result<(), Box<dyn Error>> {
     // `cargo bench` adds `--bench` to the arguments.
     let argument = std::env::args().skip(1).find(|argument| argument != "--bench");
-    // Any other argument is a filter that is meant for other benchmarks.
-    let Ok(seconds) = argument.as_ref().map_or(Ok(20_u64), |text| text.parse()) else {
+    let text = argument.as_deref().unwrap_or("20");
+    // An argument without a leading digit is a filter that is meant for other benchmarks.
+    if !text.starts_with(|first: char| first.is_ascii_digit()) {
         eprintln!("history_soak: skipped, because its argument is not a number of seconds");
         return Ok(());
-    };
+    }
+    let seconds: u64 =
+        text.parse().map_err(|_| format!("expected a number of seconds, such as 60: {text}"))?;
     let report_interval = Duration::from_millis((seconds * 250).clamp(250, 10_000));
     let registry = Registry::new();
     let requests =
