@@ -260,7 +260,8 @@ impl Writer {
     }
 
     /// Deletes closed segments until there is space for `bytes` within the disk limit. Segments of
-    /// coarser tiers are deleted first, and within a tier the oldest are deleted first.
+    /// removed tiers are deleted first, in order of expiry. Then coarser tiers go before finer
+    /// ones, and within a tier the oldest segments go first.
     fn free_space(&mut self, bytes: u64) -> Result<(), String> {
         let limit = self.settings.disk_bytes;
         let is_full = |writer: &Writer| writer.bytes() + bytes > limit;
@@ -280,7 +281,7 @@ impl Writer {
         Err(format!("a row of {bytes} bytes does not fit within disk_bytes ({limit}); {advice}"))
     }
 
-    /// Deletes the oldest closed segments of a tier for as long as `should_delete` returns `true`
+    /// Deletes the first closed segments of a tier for as long as `should_delete` returns `true`
     /// for their index, and returns their number. A segment that cannot be deleted is skipped. It
     /// still counts towards the disk limit, and is tried again by the next call.
     fn delete_while(&mut self, tier: usize, should_delete: impl Fn(&Writer, usize) -> bool) -> u64 {
