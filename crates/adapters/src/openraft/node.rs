@@ -76,7 +76,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
         let write = ClientWrite::start(shared, shared.contents.proposed(&data));
         let result = self.raft.client_write(data).await;
         match &result {
-            Ok(response) => write.succeeded(response.log_id.index, shared.is_paused()),
+            Ok(response) => write.succeeded(response.log_id.index),
             Err(_) => write.refused(),
         }
         result

@@ -328,7 +328,10 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
         if self.is_leader {
             let commands = commands(&shared.contents);
             self.commands += commands;
-            if shared.direct_writes.contains(index) {
+            if commands > 0 && shared.direct_writes.contains(index) {
+                if self.own_commands == 0 {
+                    shared.direct_writes.on_applying();
+                }
                 self.own_commands += commands;
             }
             if shared.has_proposal_times {
@@ -352,7 +355,7 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
             // Entries without commands, such as a new leader's first entry, are not writes.
             let ends_writes = own_commands > 0 && shared.direct_writes.times_batches();
             shared.timeline.on_applied(last_index, now, ends_writes);
-            shared.direct_writes.on_applied(own_commands, &shared.metrics);
+            shared.direct_writes.on_applied(last_index, own_commands, &shared.metrics);
         }
         if commands > 0 {
             shared.metrics.commit_batch.record(commands);

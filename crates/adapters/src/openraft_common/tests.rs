@@ -80,9 +80,10 @@ fn a_wrapped_write_that_ends_under_another_leader_or_in_a_pause_hides_no_direct_
         let write = ClientWrite::start(&state, 1);
         drop(node.append(1));
         node.log.on_vote_saved(Vote { term: 2, candidate: Some(2), is_committed: true });
+        node.commit_and_apply(1);
+        write.succeeded(1);
         drop(node.append(2));
-        (1..=2).for_each(|index| node.commit_and_apply(index));
-        write.succeeded(1, false);
+        node.commit_and_apply(2);
         for is_committed in [false, true] {
             node.log.on_vote_saved(Vote { term: 3, candidate: Some(1), is_committed });
         }
@@ -93,13 +94,23 @@ fn a_wrapped_write_that_ends_under_another_leader_or_in_a_pause_hides_no_direct_
         }
         assert_eq!(writes(), 2);
 
-        // The hooks do not see that entry 5 is applied.
+        // As in a pause, the hooks do not see that entry 5 is applied.
         let write = ClientWrite::start(&state, 1);
         drop(node.append(5));
-        write.succeeded(5, true);
+        write.succeeded(5);
         drop(node.append(6));
         node.commit_and_apply(6);
         assert_eq!(writes(), 4);
+
+        // A write that is answered before its batch ends counts once, even if a pause begins.
+        let write = ClientWrite::start(&state, 1);
+        drop(node.append(7));
+        let mut apply = node.machine.start_apply().unwrap();
+        apply.add_entry(7, |()| 1, |(), _| ());
+        state.set_paused(true);
+        write.succeeded(7);
+        apply.finish();
+        assert_eq!(writes(), 5);
     });
 }
 
@@ -129,7 +140,7 @@ fn the_hooks_of_a_write_neither_lock_nor_allocate() {
                 leader.commit_and_apply(index);
                 follower.commit_and_apply(index);
                 if index.is_multiple_of(2) {
-                    write.succeeded(index, false);
+                    write.succeeded(index);
                 } else {
                     drop(write);
                 }
@@ -169,7 +180,7 @@ fn openraft_0_9_is_blocked_in_its_log_until_a_flush_ends() {
             drop(purge);
             wait(8);
             leader.commit_and_apply(1);
-            write.succeeded(1, false);
+            write.succeeded(1);
             let snapshot = engine.refresh();
             let stages = snapshot.slowest()[0].stages().map(|(_, time)| time.as_millis());
             assert_eq!(Vec::from_iter(stages), [0, 352, 12, 0, 0]);
@@ -243,7 +254,7 @@ fn a_pause_of_the_leader_is_not_charged_to_its_followers() {
         let silence_ns = connection.link.timer.duration().as_nanos() as u64;
         connection.link.on_acknowledged(1, call.finish(Ok(())));
         leader.commit_and_apply(1);
-        write.succeeded(1, false);
+        write.succeeded(1);
         let condition = tachometer_catalogue::raft::RaftConditionMetrics::register(&scope).unwrap();
         connection.link.publish(&condition, "2", true);
         let running_ns = started.elapsed_ns() - 1_500_000_000;

@@ -28,6 +28,9 @@ pub(crate) struct DirectWrites {
     /// The commands that the wrapper has proposed, and that this node may still apply as the
     /// leader. Relaxed, like `is_wrapped`.
     wrapped_commands: AtomicU64,
+    /// The end of the last batch in which this node applied its clients' commands as the leader, or
+    /// `u64::MAX` during such a batch. Relaxed: a response reaches the wrapper through a channel.
+    counted_index: AtomicU64,
     /// Whether a write has ever passed through the wrapper. Relaxed: a write reaches the hooks
     /// through openraft's channel, which makes the store visible to them.
     is_wrapped: AtomicBool,
@@ -41,6 +44,7 @@ impl Default for DirectWrites {
             first_index: AtomicU64::new(NOT_LEADING),
             blank_index: AtomicU64::new(NOT_LEADING),
             wrapped_commands: AtomicU64::new(0),
+            counted_index: AtomicU64::new(0),
             is_wrapped: AtomicBool::new(false),
             is_counted_by_application: AtomicBool::new(false),
         }
@@ -83,9 +87,20 @@ impl DirectWrites {
         !self.is_wrapped.load(Ordering::Relaxed)
     }
 
-    /// Called when `commands` that this node has appended for clients are applied.
+    /// Called before the first command of a batch that this node has appended for a client is
+    /// applied. openraft 0.10 responds to the client before the batch ends.
     #[inline]
-    pub fn on_applied(&self, commands: u64, metrics: &RaftMetrics) {
+    pub fn on_applying(&self) {
+        self.counted_index.store(u64::MAX, Ordering::Relaxed);
+    }
+
+    /// Called when a batch is applied, with its `commands` that this node has appended for clients.
+    #[inline]
+    pub fn on_applied(&self, last_index: u64, commands: u64, metrics: &RaftMetrics) {
+        if commands == 0 {
+            return;
+        }
+        self.counted_index.store(last_index, Ordering::Relaxed);
         let direct = commands - self.take_wrapped(commands);
         if direct > 0 && !self.is_counted_by_application.load(Ordering::Relaxed) {
             metrics.proposals.at(Outcome::Ok).add(direct);
@@ -95,8 +110,7 @@ impl DirectWrites {
     /// Subtracts up to `commands` from `wrapped_commands`, and returns how many.
     #[inline]
     fn take_wrapped(&self, commands: u64) -> u64 {
-        let take =
-            |wrapped: u64| (wrapped.min(commands) > 0).then(|| wrapped.saturating_sub(commands));
+        let take = |wrapped: u64| (wrapped > 0).then(|| wrapped.saturating_sub(commands));
         let before = self.wrapped_commands.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take);
         before.map_or(0, |wrapped| wrapped.min(commands))
     }
@@ -135,10 +149,10 @@ impl<'a> ClientWrite<'a> {
     }
 
     #[inline]
-    pub fn succeeded(mut self, index: u64, is_paused: bool) {
+    pub fn succeeded(mut self, index: u64) {
         self.index = Some(index);
         // The hooks do not count what is applied under another leader or during a pause.
-        if !self.direct_writes.contains(index) || is_paused {
+        if index > self.direct_writes.counted_index.load(Ordering::Relaxed) {
             self.direct_writes.take_wrapped(self.commands);
         }
     }
