@@ -12,6 +12,11 @@ const HEIGHT = 190;
 const ENLARGED_HEIGHT = 420;
 /** The last two digits of a band's hexadecimal colour. */
 const BAND_OPACITY = "38";
+/** How late a tick can be and still count as on time, in seconds. */
+const JITTER = 0.1;
+
+/** Whether a point at `time` takes the place of the `last` one. Each point covers a step, so a longer distance would leave values out. */
+export const isReplaced = (before, last, time, step) => last - before < step * 0.75 && time - before <= step + JITTER;
 
 /** Times, and a row of values for each series. Shared by all lines of a chart. */
 export class Frame {
@@ -48,7 +53,7 @@ export class Frame {
       for (const row of this.rows.values()) row.values[last] = null;
       return;
     }
-    const isProvisional = last >= 1 && this.times[last] - this.times[last - 1] < this.step * 0.75;
+    const isProvisional = last >= 1 && isReplaced(this.times[last - 1], this.times[last], time, this.step);
     if (isProvisional) this.times[last] = time;
     else this.times.push(time);
     for (const row of this.rows.values()) {

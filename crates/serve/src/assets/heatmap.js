@@ -1,6 +1,6 @@
 // Heat maps: where values lie over time, from the buckets of a histogram, with quantiles as lines over them.
 
-import { drawThresholds, timeAxis } from "./chart.js";
+import { drawThresholds, isReplaced, timeAxis } from "./chart.js";
 import { colour } from "./dom.js";
 import { inUnit } from "./format.js";
 
@@ -27,7 +27,7 @@ export class Columns {
     const last = this.all.at(-1);
     const before = this.all.at(-2);
     if (last && time <= last.time) this.all.pop();
-    else if (before && last.time - before.time < this.step * 0.75) this.all.pop();
+    else if (before && isReplaced(before.time, last.time, time, this.step)) this.all.pop();
     this.all.push({ ...column, time });
     while (this.all.length > 0 && this.all[0].time < time - span - this.step) this.all.shift();
   }

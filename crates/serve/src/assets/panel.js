@@ -163,7 +163,7 @@ export class Panel {
       controller.signal.throwIfAborted();
       this.isLarge = isLarge;
       const shown = this.view(points);
-      const isContinued = update && this.isCoarse && points !== undefined
+      const isContinued = update && this.isCoarse && points !== undefined && shown.from >= this.loaded.from - this.loaded.step
         && Math.max(shown.step / this.loaded.step, this.loaded.step / shown.step) <= STEP_TOLERANCE;
       if (isContinued) shown.step = this.loaded.step;
       const whole = timesOf(shown, isLarge);
@@ -193,7 +193,9 @@ export class Panel {
         this.columns?.fill(map.data);
       }
       const remarks = this.spec.isQuiet ? null : notes([map, ...answers]);
-      if (remarks || !isContinued) this.notes.replaceChildren(remarks ?? "");
+      // A note stays for as long as the points that it came with.
+      if (remarks || !isContinued || shown.from > this.notedAt) this.notes.replaceChildren(remarks ?? "");
+      if (remarks) this.notedAt = shown.to;
       this.loaded = shown;
       this.isCoarse = points !== undefined;
       this.error = null;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use tachometer::Registry;
-use tachometer::catalogue::raft::{Outcome, RaftMetrics};
+use tachometer::catalogue::raft::{Outcome, RaftMetrics, RaftOperationMetrics};
 use tachometer::rules::RuleFile;
 
 use crate::browser::driver::{Browser, ENTER};
@@ -137,7 +137,9 @@ fn charts_that_add_up_many_groups_read_only_what_is_new_and_keep_the_rest() {
     let registry = Registry::new();
     let register = |group: usize| {
         let scope = registry.scope([("group", &*group.to_string()), ("replica", "1")]);
-        RaftMetrics::register(&scope.expect("a scope")).expect("a bundle")
+        let scope = scope.expect("a scope");
+        let raft = RaftMetrics::register(&scope).expect("a bundle");
+        (raft, RaftOperationMetrics::register(&scope).expect("a bundle"))
     };
     let groups: Vec<_> = (0..120).map(register).collect();
     let rules = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).expect("rules");
@@ -146,10 +148,10 @@ fn charts_that_add_up_many_groups_read_only_what_is_new_and_keep_the_rest() {
     // Each group has `writes` writes per second, which take as many milliseconds.
     let mut run = |snapshots: usize, writes: u64| {
         for _ in 0..snapshots {
-            for raft in &groups {
+            for (raft, operations) in &groups {
                 raft.entries_committed.add(3 * writes);
                 raft.proposals.at(Outcome::Ok).add(3 * writes);
-                raft.write_duration.record(1_000_000 * writes);
+                operations.write_duration.record(1_000_000 * writes);
             }
             process.advance(3);
         }
@@ -157,16 +159,20 @@ fn charts_that_add_up_many_groups_read_only_what_is_new_and_keep_the_rest() {
     run(30, 1);
     let browser = Browser::start(1440, 1000).with_timeout(Duration::from_secs(300));
     browser.go(&format!("{url}/#range=300"));
-    let wait_for_figure = |panel: &str, text: &str| {
-        let figure = format!("{panel} .figure");
-        browser.wait(text, |browser| browser.text(&figure).filter(|found| found == text));
+    // The figures read like "p99 2.01 ms" and "writes 240/s".
+    let wait_for_writes = |writes: f64| {
+        for (panel, expected) in [(HEAT_MAP, writes), (THROUGHPUT, 120.0 * writes)] {
+            browser.wait(&format!("{expected} in {panel}"), |browser| {
+                let figure = browser.text(&format!("{panel} .figure"))?;
+                let value: f64 = figure.split([' ', '/']).nth(1)?.parse().ok()?;
+                ((value / expected - 1.0).abs() < 0.02).then_some(())
+            });
+        }
     };
-    wait_for_figure(HEAT_MAP, "p99 1 ms");
-    wait_for_figure(THROUGHPUT, "writes 120/s");
+    wait_for_writes(1.0);
     // A first update, after which the dashboard knows how far apart the samples are.
     run(5, 2);
-    wait_for_figure(HEAT_MAP, "p99 2 ms");
-    wait_for_figure(THROUGHPUT, "writes 240/s");
+    wait_for_writes(2.0);
 
     browser.run(
         "const send = fetch;
@@ -180,18 +186,39 @@ fn charts_that_add_up_many_groups_read_only_what_is_new_and_keep_the_rest() {
          }",
     );
     run(5, 4);
-    wait_for_figure(HEAT_MAP, "p99 4 ms");
-    wait_for_figure(THROUGHPUT, "writes 480/s");
+    wait_for_writes(4.0);
     let spans: Vec<f64> = serde_json::from_value(browser.run("return spans")).expect("numbers");
     assert!(spans.len() >= 3 && spans.iter().all(|seconds| *seconds <= 15.0), "{spans:?}");
 
-    // Twenty points back, the charts still have what they read first.
-    for (panel, earlier) in [(HEAT_MAP, "p99 1 ms"), (THROUGHPUT, "writes 120/s")] {
+    // Forty points back, the charts still have what they read first.
+    for panel in [HEAT_MAP, THROUGHPUT] {
         browser.run(&format!(
-            "for (const key of ['End', 'ArrowLeft', 'ArrowLeft']) {{
+            "for (const key of ['End', ...Array(4).fill('ArrowLeft')]) {{
                document.querySelector('{panel} .chart').dispatchEvent(new KeyboardEvent('keydown', {{ key, shiftKey: true }}));
              }}"
         ));
-        wait_for_figure(panel, earlier);
     }
+    wait_for_writes(1.0);
+
+    // Whatever the step and the interval of the updates, the columns cover all of the time.
+    browser.run(
+        "Promise.all(['heatmap', 'plan', 'chart'].map((name) => import(`./page/${name}.js`))).then(([{ Columns }, { timesOf }, { Frame }]) => {
+           const gaps = [];
+           for (let step = 1; step <= 120; step += 1) {
+             for (const interval of [5, 7, 15]) {
+               const columns = new Columns(step);
+               for (let to = 0; to < 600; to += interval) {
+                 const { start, end } = timesOf({ from: to - interval + step, to, step }, true);
+                 columns.append(new Frame(start, end, step).times, { columns: [] }, 600);
+               }
+               const times = columns.all.map(({ time }) => time);
+               if (times.length < 5 || times.some((time, at) => time - times[at - 1] > step)) gaps.push([step, interval]);
+             }
+           }
+           window.gaps = gaps;
+         })",
+    );
+    let gaps =
+        browser.wait("the gaps", |browser| browser.run("return window.gaps").as_array().cloned());
+    assert!(gaps.is_empty(), "{gaps:?}");
 }
