@@ -141,8 +141,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         if let Some(campaign) = progress.campaign.take() {
             let is_won = is_for_this_node && vote.is_committed && campaign.term == term;
             record_election(&self.metrics, campaign.started, is_won);
-            // A paused probe does not see the blank entry.
-            if is_won && !self.is_paused() {
+            if is_won {
                 self.direct_writes.on_elected();
             }
         }

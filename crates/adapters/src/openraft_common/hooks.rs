@@ -100,7 +100,11 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     /// Starts an append. Returns `None` if nothing is being recorded.
     #[inline]
     pub fn start_append(&mut self) -> Option<Append<'_, Id, K>> {
-        let shared = state_if_recording(&self.shared)?;
+        let shared = self.shared.as_deref()?;
+        if shared.is_paused() {
+            shared.direct_writes.on_unseen_append();
+            return None;
+        }
         // Only a leader sends entries, so a node that appends has one.
         shared.elections.end_pre_vote();
         let (is_leader, now) = (shared.elections.is_leader(), Stamp::now());

@@ -70,6 +70,29 @@ fn a_leader_that_is_elected_again_counts_its_earlier_writes_and_no_blank_entry()
 }
 
 #[test]
+fn entries_that_another_leader_sent_during_a_pause_are_not_counted() {
+    with_clock(|registry, _, engine| {
+        let mut node = Node::start(registry, 1);
+        drop(node.append(1));
+        node.commit_and_apply(1);
+        node.state.set_paused(true);
+        node.log.on_vote_saved(Vote { term: 2, candidate: Some(2), is_committed: true });
+        assert!(node.log.start_append().is_none());
+        node.state.set_paused(false);
+        for is_committed in [false, true] {
+            node.log.on_vote_saved(Vote { term: 3, candidate: Some(1), is_committed });
+        }
+        // Entry 2 is the other leader's, and entry 3 is blank.
+        for index in 3..=4 {
+            drop(node.append(index));
+        }
+        (2..=4).for_each(|index| node.commit_and_apply(index));
+        let labels = [("replica", "1"), ("result", "ok")];
+        assert_eq!(engine.refresh().counter_with("raft_proposals_total", &labels), Ok(2));
+    });
+}
+
+#[test]
 fn a_wrapped_write_that_ends_under_another_leader_or_in_a_pause_hides_no_direct_write() {
     with_clock(|registry, _, engine| {
         let mut node = Node::start(registry, 1);

@@ -30,7 +30,7 @@ pub(crate) struct DirectWrites {
     wrapped_commands: AtomicU64,
     /// The end of the last batch in which this node applied its clients' commands as the leader, or
     /// `u64::MAX` during such a batch. Relaxed: a response reaches the wrapper through a channel.
-    counted_index: AtomicU64,
+    own_batch_end: AtomicU64,
     /// Whether a write has ever passed through the wrapper. Relaxed: a write reaches the hooks
     /// through openraft's channel, which makes the store visible to them.
     is_wrapped: AtomicBool,
@@ -44,7 +44,7 @@ impl Default for DirectWrites {
             first_index: AtomicU64::new(NOT_LEADING),
             blank_index: AtomicU64::new(NOT_LEADING),
             wrapped_commands: AtomicU64::new(0),
-            counted_index: AtomicU64::new(0),
+            own_batch_end: AtomicU64::new(0),
             is_wrapped: AtomicBool::new(false),
             is_counted_by_application: AtomicBool::new(false),
         }
@@ -81,6 +81,12 @@ impl DirectWrites {
         }
     }
 
+    /// Called for an append during a pause. Its entries may be blank, or another leader's.
+    #[inline]
+    pub fn on_unseen_append(&self) {
+        self.on_appended(NOT_LEADING, false);
+    }
+
     /// Whether applied batches are timed as writes.
     #[inline]
     pub fn times_batches(&self) -> bool {
@@ -91,7 +97,7 @@ impl DirectWrites {
     /// applied. openraft 0.10 responds to the client before the batch ends.
     #[inline]
     pub fn on_applying(&self) {
-        self.counted_index.store(u64::MAX, Ordering::Relaxed);
+        self.own_batch_end.store(u64::MAX, Ordering::Relaxed);
     }
 
     /// Called when a batch is applied, with its `commands` that this node has appended for clients.
@@ -100,7 +106,7 @@ impl DirectWrites {
         if commands == 0 {
             return;
         }
-        self.counted_index.store(last_index, Ordering::Relaxed);
+        self.own_batch_end.store(last_index, Ordering::Relaxed);
         let direct = commands - self.take_wrapped(commands);
         if direct > 0 && !self.is_counted_by_application.load(Ordering::Relaxed) {
             metrics.proposals.at(Outcome::Ok).add(direct);
@@ -152,7 +158,7 @@ impl<'a> ClientWrite<'a> {
     pub fn succeeded(mut self, index: u64) {
         self.index = Some(index);
         // The hooks do not count what is applied under another leader or during a pause.
-        if index > self.direct_writes.counted_index.load(Ordering::Relaxed) {
+        if index > self.direct_writes.own_batch_end.load(Ordering::Relaxed) {
             self.direct_writes.take_wrapped(self.commands);
         }
     }
