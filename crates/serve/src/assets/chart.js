@@ -15,7 +15,10 @@ const BAND_OPACITY = "38";
 /** How late a tick can be and still count as on time, in seconds. */
 const JITTER = 0.1;
 
-/** Whether a point at `time` takes the place of the `last` one. Each point covers a step, so a longer distance would leave values out. */
+/**
+ * Whether a point at `time` takes the place of the `last` one, which follows the one `before`. Each point covers a step, so points that
+ * are further apart would leave values out.
+ */
 export const isReplaced = (before, last, time, step) => last - before < step * 0.75 && time - before <= step + JITTER;
 
 /** Times, and a row of values for each series. Shared by all lines of a chart. */
@@ -46,7 +49,7 @@ export class Frame {
     }
   }
 
-  /** Begins a column for `time`; within a step of the one before it, in its place. */
+  /** Begins a column for `time`, in the place of the last one if that `isReplaced`. */
   advance(time, span) {
     const last = this.times.length - 1;
     if (last >= 0 && time <= this.times[last]) {

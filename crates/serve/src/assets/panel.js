@@ -150,8 +150,8 @@ export class Panel {
     return { queries: this.targets().map(({ text }) => text), heatmaps: this.isHeatmap ? [this.cells()] : [] };
   }
 
-  /** Queries the whole range. To `update` a panel that adds up many series, it queries only what is new. */
-  async load(update = false) {
+  /** Queries the whole range. For an update, a panel that adds up many series queries only what is new. */
+  async load({ isUpdate = false } = {}) {
     this.isDue = false;
     this.controller?.abort();
     const controller = this.controller = new AbortController();
@@ -163,7 +163,7 @@ export class Panel {
       controller.signal.throwIfAborted();
       this.isLarge = isLarge;
       const shown = this.view(points);
-      const isContinued = update && this.isCoarse && points !== undefined && shown.from >= this.loaded.from - this.loaded.step
+      const isContinued = isUpdate && this.isCoarse && points !== undefined && shown.from >= this.loaded.from - this.loaded.step
         && Math.max(shown.step / this.loaded.step, this.loaded.step / shown.step) <= STEP_TOLERANCE;
       if (isContinued) shown.step = this.loaded.step;
       const whole = timesOf(shown, isLarge);
@@ -226,7 +226,7 @@ export class Panel {
     if (!this.frame || this.isDue || this.isLarge === null || state.to !== null) return;
     if (this.isLarge) {
       const interval = this.spec.histogram ? Math.min(Math.max(this.loaded.step, RELOAD), 3 * RELOAD) : RELOAD;
-      if (!this.isLoading && time - this.loaded.to >= interval) this.load(true);
+      if (!this.isLoading && time - this.loaded.to >= interval) this.load({ isUpdate: true });
       return;
     }
     const hasGrown = !this.spec.isUnranked && this.targets().some(({ text }) => values.get(text)?.result?.length > MANY);
