@@ -136,9 +136,19 @@ fn a_fleet_has_a_row_for_each_node_even_if_it_is_dead() {
     expected[2] = json!(["node 3 n3", "down", "–", "3 s", "–"]);
     wait_for_nodes(&browser, &expected);
     // The chart is rebuilt with the dead node first, and keeps its cursor.
-    wait_for_text(&browser, &lanes, "node 3nonenode 1leadernode 2follower");
+    browser.wait("node 3 first", |browser| {
+        browser.text(&lanes).filter(|text| text.starts_with("node 3"))
+    });
     let cursor_time = browser.text(&format!("{TIMELINE} .at")).expect("an element");
     assert!(cursor_time.contains(':'), "{cursor_time:?}");
+    // The cursor's time depends on which updates arrived, and can be from before the node died.
+    let press_end = format!(
+        "document.querySelector('{TIMELINE} .chart').dispatchEvent(new KeyboardEvent('keydown', {{ key: 'End' }}))"
+    );
+    browser.wait("the latest roles", |browser| {
+        browser.run(&press_end);
+        browser.text(&lanes).filter(|text| text == "node 3nonenode 1leadernode 2follower")
+    });
     save_screenshot(&browser, "fleet.png");
     check_phone_layout(&browser, "fleet-phone.png");
     assert_eq!(browser.console_errors(), [""; 0]);
