@@ -7,11 +7,12 @@ use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 /// Each release, and the folder of its programs.
-const RELEASES: [(&str, &str); 4] = [
+const RELEASES: [(&str, &str); 5] = [
     ("7d59e481", "programs"),
     ("018ab02", "018ab02/programs"),
     ("7362652c", "7362652c/programs"),
     ("8fec224c", "8fec224c/programs"),
+    ("041370af", "041370af/programs"),
 ];
 
 /// This file is compiled against the wrapper in `harness/http_client.rs` instead of plain `ureq`.

@@ -28,6 +28,7 @@ fn main() -> ExitCode {
         trial("018ab02/features", || features::features_are_kept("018ab02")),
         trial("7362652c/features", || features::features_are_kept("7362652c")),
         trial("8fec224c/features", || features::features_are_kept("8fec224c")),
+        trial("041370af/features", || features::features_are_kept("041370af")),
     ];
     trials.extend(programs::ALL.iter().map(|(name, _)| trial(name, || runner::run(name))));
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()

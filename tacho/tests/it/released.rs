@@ -108,6 +108,11 @@ fn an_archive_packed_by_8fec224c_opens() {
     assert_archive_opens("8fec224c");
 }
 
+#[test]
+fn an_archive_packed_by_041370af_opens() {
+    assert_archive_opens("041370af");
+}
+
 /// Opens the archive that `release` packed, and queries it. `programs/files.rs` in `tests/released`
 /// describes its contents.
 fn assert_archive_opens(release: &str) {

@@ -9,17 +9,19 @@ use sha2::{Digest as _, Sha256};
 use super::{Result, root};
 
 /// Everything in these folders is frozen.
-const FROZEN: [&str; 10] = [
+const FROZEN: [&str; 12] = [
     "data",
     "lists",
     "programs",
     "018ab02",
     "7362652c",
     "8fec224c",
+    "041370af",
     "api/src/release_7d59e481",
     "api/src/release_018ab02",
     "api/src/release_7362652c",
     "api/src/release_8fec224c",
+    "api/src/release_041370af",
 ];
 
 pub fn frozen_files_are_unchanged() -> Result {

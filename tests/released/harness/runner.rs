@@ -16,15 +16,25 @@ pub fn run(program: &str) -> Result {
     match program {
         "7d59e481/axum" => return check_axum(command),
         "7d59e481/files" => {
-            let folders =
-                ["data", "018ab02/data/files", "7362652c/data/files", "8fec224c/data/files"];
+            let folders = [
+                "data",
+                "018ab02/data/files",
+                "7362652c/data/files",
+                "8fec224c/data/files",
+                "041370af/data/files",
+            ];
             return check_data(program, &folders);
         }
         "018ab02/recorded" => return check_data(program, &["018ab02/data/recorded"]),
         "7362652c/kinds" => {
-            return check_data(program, &["7362652c/data/kinds", "8fec224c/data/kinds"]);
+            return check_data(
+                program,
+                &["7362652c/data/kinds", "8fec224c/data/kinds", "041370af/data/kinds"],
+            );
         }
-        "8fec224c/slowest" => return check_data(program, &["8fec224c/data/slowest"]),
+        "8fec224c/slowest" => {
+            return check_data(program, &["8fec224c/data/slowest", "041370af/data/slowest"]);
+        }
         "7d59e481/event_store" => command.args(["--for", "0s"]),
         // Any longer soak asserts that a snapshot is made within 250 ms of wall time.
         "7d59e481/history_soak" => command.arg("0"),

@@ -39,3 +39,12 @@ mod release_8fec224c {
     #[cfg(feature = "all")]
     mod all;
 }
+
+#[rustfmt::skip]
+mod release_041370af {
+    mod none;
+    #[cfg(feature = "openraft")]
+    mod openraft;
+    #[cfg(feature = "all")]
+    mod all;
+}

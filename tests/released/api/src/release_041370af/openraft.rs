@@ -1,0 +1,1 @@
+// Generated from commit 041370af. Do not edit.
