@@ -22,7 +22,7 @@
 //! | `process_context_switches_total{kind}` | `getrusage`; not available for another process |
 //! | `process_disk_read_bytes_total`, `process_disk_written_bytes_total` | `io`; counts only I/O that reached a device |
 //! | `process_network_receive_bytes_total`, `process_network_transmit_bytes_total` | `net/netstat`; counts the IP traffic of the whole network namespace |
-//! | `process_cgroup_cpu_throttled_seconds_total`, `process_cgroup_memory_limit_bytes` | `cgroup`, and the files of that group and its ancestors under `/sys/fs/cgroup`, in version 1 or 2 |
+//! | `process_cgroup_cpu_throttled_seconds_total`, `process_cgroup_memory_limit_bytes` | `cgroup`, and the files of that group and its ancestors under `/sys/fs/cgroup`, in version 1, version 2 or hybrid mode. Of the ancestors that a container cannot see, only the memory limit of version 1 is known |
 //! | `process_paused_seconds_total` | The lateness of a thread that wakes every 100 ms while an engine runs; not available for another process. A pause of a virtual machine counts only if the guest's clock includes it |
 //!
 //! Reading the files takes about twice as long as taking a snapshot, so the engine's periodic
@@ -46,7 +46,7 @@ use tachometer_catalogue::process::{ProcessMetrics, StarvationMetrics};
 use tachometer_engine::adapter::{
     attached, copied_counter, declare_bundle, had_snapshot, when_running,
 };
-use tachometer_engine::resources::Cgroup;
+use tachometer_engine::resources::{Cgroup, Throttling};
 use tachometer_engine::runtime::is_periodic_snapshot;
 use tachometer_engine::{Counter, Error, Gauge, Kind, Registry, Unit};
 use tachometer_support::sync::ForkLock;
@@ -217,6 +217,7 @@ struct Procfs {
     last_reading: Option<(Reading, Instant)>,
     /// The bytes received and sent over the network, and when they were read.
     network: Option<([Option<f64>; 2], Instant)>,
+    throttling: Throttling,
     /// A reusable buffer with the contents of the last file.
     buffer: Vec<u8>,
 }
@@ -226,7 +227,15 @@ impl Procfs {
         let is_self = directory == Path::new(PROC_SELF);
         let directory = directory.to_owned();
         let buffer = Vec::with_capacity(INITIAL_BUFFER_BYTES);
-        Procfs { directory, is_self, boot: None, last_reading: None, network: None, buffer }
+        Procfs {
+            directory,
+            is_self,
+            boot: None,
+            last_reading: None,
+            network: None,
+            throttling: Throttling::default(),
+            buffer,
+        }
     }
 
     /// Returns the contents of a file, or an empty string if it cannot be read.
@@ -315,10 +324,10 @@ impl Procfs {
         // Another process may have other mounts, which its `root` leads to.
         let root = if self.is_self { PathBuf::from("/") } else { self.directory.join("root") };
         let read = |path: &Path| fs::read_to_string(root.join(path.strip_prefix("/").ok()?)).ok();
-        let groups = self.read_file("cgroup");
+        let groups = self.read_file("cgroup").into_owned();
         let cgroup = Cgroup::new(&groups, read);
         let to_float = |value| if value == u64::MAX { f64::INFINITY } else { value as f64 };
-        [cgroup.throttled_ns().map(|ns| ns as f64), cgroup.memory_limit().map(to_float)]
+        [self.throttling.update(&cgroup).map(|ns| ns as f64), cgroup.memory_limit().map(to_float)]
     }
 
     /// Returns the bytes received and sent over the network.

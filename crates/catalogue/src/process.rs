@@ -99,8 +99,9 @@ bundle! {
                    .summary("The process was paused")
                    .description("The process did not run for {{ $value | humanizePercentage }} of the last minute.")
                    .action("Look for a stop signal, a debugger, a frozen container, a paused virtual machine or heavy swapping."));
-        /// Time for which the CPU limits of the process's control group and its ancestors held
-        /// threads back, summed over the CPUs.
+        /// Time for which CPU limits held the threads of the process's control group back, summed
+        /// over the CPUs. An ancestor's throttling counts in proportion to the group's share of its
+        /// CPU time.
         pub cpu_throttled: Counter = "cgroup_cpu_throttled_seconds_total", unit(Unit::Nanoseconds)
             => asks("Does a CPU limit hold the process back?"), titled("Time throttled, per second"),
                plots("rate(process_cgroup_cpu_throttled_seconds_total[1m])", ""),

@@ -5,7 +5,7 @@
 //! [`Throttle`]. [`MemoryUsage`], [`CpuUsage`] (CPU time) and [`ShardUse`] report the current use.
 
 pub use crate::budget::allowance::Allowance;
-pub use crate::budget::cgroup::{Cgroup, within_cgroup};
+pub use crate::budget::cgroup::{Cgroup, Throttling, within_cgroup};
 pub use crate::budget::cpu::{CpuGuard, CpuUsage, Throttle, Work, query_wait};
 pub use crate::budget::memory::{
     Cache, Claim, MemoryPart, MemoryUsage, Reservation, register_cache,

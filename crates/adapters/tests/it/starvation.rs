@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 use tachometer::{Engine, Registry, facade::process};
@@ -12,27 +12,56 @@ use test_support::{manual_engine, run_isolated};
 
 const PAUSED: &str = "process_paused_seconds_total";
 
-/// Returns the throttled nanoseconds and the memory limit of a process whose `cgroup` file is
-/// `groups`. `files` are relative to its `/sys/fs/cgroup`.
-fn read_cgroup(groups: &str, files: &[(&str, &str)]) -> (Option<u64>, Option<f64>) {
-    let name = format!("cgroup-{}", std::process::id());
-    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
-    let mount = directory.join("root/sys/fs/cgroup");
-    fs::create_dir_all(&mount).unwrap();
-    fs::write(directory.join("cgroup"), groups).unwrap();
+/// The files of a process, in a temporary directory, and an engine that reads them.
+struct Container {
+    directory: PathBuf,
+    engine: Engine,
+}
+
+/// The path of each file below `/sys/fs/cgroup`, and its text.
+type Files<'a> = &'a [(&'a str, &'a str)];
+
+/// Writes `files`, and removes those whose text is empty.
+fn write_files(directory: &Path, files: Files<'_>) {
     for (path, text) in files {
-        fs::create_dir_all(mount.join(path).parent().unwrap()).unwrap();
-        fs::write(mount.join(path), text).unwrap();
+        let path = directory.join("root/sys/fs/cgroup").join(path);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        if text.is_empty() { fs::remove_file(path) } else { fs::write(path, text) }.unwrap();
     }
-    let registry = Registry::new();
-    process::register_at(&registry, &directory).unwrap();
-    let now = manual_engine(&registry).refresh();
-    fs::remove_dir_all(&directory).unwrap();
-    assert!(now.counter(PAUSED).is_err(), "another process's pauses are unknown");
-    (
-        now.counter("process_cgroup_cpu_throttled_seconds_total").ok(),
-        now.gauge("process_cgroup_memory_limit_bytes").ok(),
-    )
+}
+
+impl Container {
+    /// `groups` is the text of the process's `cgroup` file.
+    fn new(groups: &str, files: Files<'_>) -> Container {
+        let name = format!("cgroup-{}-{:?}", std::process::id(), std::thread::current().id());
+        let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+        write_files(&directory, files);
+        fs::write(directory.join("cgroup"), groups).unwrap();
+        let registry = Registry::new();
+        process::register_at(&registry, &directory).unwrap();
+        Container { directory, engine: manual_engine(&registry) }
+    }
+
+    /// Changes `files`, and returns the throttled nanoseconds and the memory limit.
+    fn read_after(&self, files: Files<'_>) -> (Option<u64>, Option<f64>) {
+        write_files(&self.directory, files);
+        let now = self.engine.refresh();
+        assert!(now.counter(PAUSED).is_err(), "another process's pauses are unknown");
+        (
+            now.counter("process_cgroup_cpu_throttled_seconds_total").ok(),
+            now.gauge("process_cgroup_memory_limit_bytes").ok(),
+        )
+    }
+}
+
+impl Drop for Container {
+    fn drop(&mut self) {
+        fs::remove_dir_all(&self.directory).unwrap();
+    }
+}
+
+fn read_cgroup(groups: &str, files: Files<'_>) -> (Option<u64>, Option<f64>) {
+    Container::new(groups, files).read_after(&[])
 }
 
 #[test]
@@ -40,7 +69,7 @@ fn throttling_and_the_memory_limit_include_the_enclosing_groups() {
     let version_2 = [
         ("pod/app/cpu.stat", "usage_usec 9\nnr_throttled 3\nthrottled_usec 1500\n"),
         ("pod/app/memory.max", "max\n"),
-        ("pod/cpu.stat", "throttled_usec 500\n"),
+        ("pod/cpu.stat", "usage_usec 9\nthrottled_usec 500\n"),
         ("pod/memory.max", "1024\n"),
         ("pod/other/cpu.stat", "throttled_usec 70000\n"),
         ("pod/other/memory.max", "1\n"),
@@ -68,6 +97,77 @@ fn throttling_and_the_memory_limit_include_the_enclosing_groups() {
 
     let malformed = [("cpu.stat", "throttled_usec x\n"), ("memory.max", "\n")];
     assert_eq!(read_cgroup("nonsense\n0::/\n", &malformed), (None, None));
+}
+
+#[test]
+fn version_1_has_the_memory_limit_of_a_hidden_parent() {
+    let limit = |own: &str, inherited: &str| {
+        let stat = format!("rss 4096\nhierarchical_memory_limit {inherited}\n");
+        let files = [("memory/memory.limit_in_bytes", own), ("memory/memory.stat", &stat)];
+        read_cgroup("4:memory:/ecs/task/container\n", &files).1
+    };
+    let unlimited = "9223372036854771712";
+    assert_eq!(limit(unlimited, "536870912"), Some(536_870_912.0));
+    assert_eq!(limit(unlimited, unlimited), Some(f64::INFINITY));
+}
+
+#[test]
+fn hybrid_mode_has_each_controller_in_its_own_version() {
+    let files = [
+        ("cpu/app/cpu.stat", "throttled_time 7\n"),
+        ("unified/app/cpu.stat", "usage_usec 9\n"),
+        ("unified/app/memory.max", "2048\n"),
+    ];
+    assert_eq!(read_cgroup("2:cpu,cpuacct:/app\n0::/app\n", &files), (Some(7), Some(2048.0)));
+    let files = [
+        ("memory/app/memory.limit_in_bytes", "1024\n"),
+        ("unified/app/cpu.stat", "throttled_usec 7\n"),
+    ];
+    assert_eq!(read_cgroup("2:memory:/app\n0::/app\n", &files), (Some(7_000), Some(1024.0)));
+}
+
+/// Returns the text of `cpu.stat` in version 2, for times in microseconds.
+fn cpu_stat(usage: u64, throttled: u64) -> String {
+    format!("usage_usec {usage}\nthrottled_usec {throttled}\n")
+}
+
+#[test]
+fn an_ancestors_throttling_is_shared_by_cpu_time() {
+    let start = [("pod/app/cpu.stat", "usage_usec 0\n"), ("pod/cpu.stat", &cpu_stat(0, 0))];
+    let container = Container::new("0::/pod/app\n", &start);
+    let throttled_after = |own_usage: u64, usage, throttled| {
+        let (own, pod) = (format!("usage_usec {own_usage}\n"), cpu_stat(usage, throttled));
+        container.read_after(&[("pod/app/cpu.stat", &own), ("pod/cpu.stat", &pod)]).0
+    };
+    assert_eq!(throttled_after(0, 1_000, 800), Some(0), "only a sibling ran");
+    assert_eq!(throttled_after(1_000, 2_000, 1_600), Some(800_000), "only the process ran");
+    assert_eq!(throttled_after(1_250, 3_000, 2_400), Some(1_000_000), "it had a quarter");
+    drop(container);
+
+    let version_1 = [
+        ("cpu/pod/app/cpu.stat", "throttled_time 5\n"),
+        ("cpu/pod/app/cpuacct.usage", "100\n"),
+        ("cpu/pod/cpu.stat", "throttled_time 700\n"),
+        ("cpu/pod/cpuacct.usage", "1000\n"),
+    ];
+    assert_eq!(read_cgroup("2:cpu,cpuacct:/pod/app\n", &version_1).0, Some(75));
+}
+
+#[test]
+fn throttling_is_counted_once_if_a_file_is_unreadable_or_the_process_moves() {
+    let (own, pod) = ("pod/app/cpu.stat", "pod/cpu.stat");
+    let start = [(own, &*cpu_stat(10, 1)), (pod, &cpu_stat(10, 100))];
+    let container = Container::new("0::/pod/app\n", &start);
+    let micros_after = |files: Files<'_>| container.read_after(files).0.unwrap() / 1_000;
+    assert_eq!(micros_after(&[]), 101);
+    assert_eq!(micros_after(&[(own, &cpu_stat(20, 2)), (pod, "")]), 102);
+    assert_eq!(micros_after(&[(pod, &cpu_stat(20, 110))]), 112);
+    assert_eq!(micros_after(&[(own, ""), (pod, &cpu_stat(40, 130))]), 112);
+    assert_eq!(micros_after(&[(own, &cpu_stat(30, 3))]), 123);
+
+    fs::write(container.directory.join("cgroup"), "0::/other\n").unwrap();
+    assert_eq!(micros_after(&[("other/cpu.stat", &cpu_stat(50, 9_000))]), 123);
+    assert_eq!(micros_after(&[("other/cpu.stat", &cpu_stat(60, 9_005))]), 128);
 }
 
 #[test]

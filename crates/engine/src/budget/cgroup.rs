@@ -2,7 +2,8 @@
 //! tachometer's default memory limits at a fraction of that limit.
 
 use once_cell::race::OnceBox;
-use std::path::{Component, Path};
+use std::collections::BTreeMap;
+use std::path::{Component, Path, PathBuf};
 
 /// A default limit is at most the control group's limit divided by this number.
 const DIVISOR: u64 = 4;
@@ -45,51 +46,126 @@ impl<'a, R: Fn(&Path) -> Option<String>> Cgroup<'a, R> {
     pub fn memory_limit(&self) -> Option<u64> {
         // Version 1 reports "no limit" as `i64::MAX`, rounded down to a page.
         const UNLIMITED: u64 = 1 << 62;
-        let parse = |text: &String| match text.trim() {
+        let (is_v1, directories) = self.directories("memory");
+        let read = |name| directories.iter().filter_map(move |path| (self.read)(&path.join(name)));
+        let parse = |text: String| match text.trim() {
             "max" => Some(u64::MAX),
-            bytes => {
-                bytes.parse().ok().map(|bytes| if bytes < UNLIMITED { bytes } else { u64::MAX })
-            }
+            bytes => bytes.parse().ok(),
         };
-        self.files("memory", ["memory.limit_in_bytes", "memory.max"]).iter().filter_map(parse).min()
+        let visible = read(if is_v1 { "memory.limit_in_bytes" } else { "memory.max" });
+        // Only version 1 tells a group the limit of the ancestors that are not mounted.
+        let stat = if is_v1 { read("memory.stat").next() } else { None };
+        let inherited = stat.and_then(|stat| number_of(&stat, "hierarchical_memory_limit"));
+        let lowest = visible.filter_map(parse).chain(inherited).min()?;
+        Some(if lowest < UNLIMITED { lowest } else { u64::MAX })
     }
 
-    /// Returns the nanoseconds for which the CPU limits have held the groups back.
-    pub fn throttled_ns(&self) -> Option<u64> {
-        let parse = |line: &str| match line.split_once(' ')? {
-            ("throttled_time", nanos) => nanos.parse().ok(),
-            ("throttled_usec", micros) => Some(micros.parse::<u64>().ok()?.saturating_mul(1_000)),
-            _ => None,
-        };
-        // A group counts only the throttling that its own limit caused.
-        let files = self.files("cpu", ["cpu.stat"; 2]);
-        files.iter().filter_map(|text| text.lines().find_map(parse)).reduce(u64::saturating_add)
+    /// Reads the CPU totals of the group in `directory`.
+    fn cpu_totals(&self, is_v1: bool, directory: &Path) -> Option<CpuTotals> {
+        let stat = (self.read)(&directory.join("cpu.stat"))?;
+        Some(if is_v1 {
+            let usage = (self.read)(&directory.join("cpuacct.usage"));
+            let usage = usage.and_then(|text| text.trim().parse().ok());
+            CpuTotals { throttled_ns: number_of(&stat, "throttled_time"), usage }
+        } else {
+            let throttled_ns =
+                number_of(&stat, "throttled_usec").map(|micros| micros.saturating_mul(1_000));
+            CpuTotals { throttled_ns, usage: number_of(&stat, "usage_usec") }
+        })
     }
 
-    /// Reads a file of `controller` in the process's group and its ancestors. The file has one name
-    /// in each version.
-    fn files(&self, controller: &str, [v1_name, v2_name]: [&str; 2]) -> Vec<String> {
+    /// Returns whether `controller` is in version 1, and the directories that can hold its files for
+    /// the process's group and then for each ancestor.
+    fn directories(&self, controller: &str) -> (bool, Vec<PathBuf>) {
         // A line is `ID:CONTROLLERS:GROUP`. The controllers are empty in version 2, as in
         // `0::/pod/app`, and listed in version 1, as in `4:blkio,memory:/docker/a`.
-        let lines = self.groups.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'));
-        let mut files = Vec::new();
-        for (controllers, group) in lines {
-            let (directory, name) = match controllers {
-                "" => ("", v2_name),
-                _ if controllers.split(',').any(|name| name == controller) => (controller, v1_name),
-                _ => continue,
-            };
-            let group = Path::new(group.trim_start_matches('/'));
-            // The group is outside the reader's namespace, so its files are not mounted.
-            if group.components().any(|part| part == Component::ParentDir) {
-                continue;
-            }
-            // A container may see its own group at the mount point, which is the last ancestor.
-            let mount = Path::new("/sys/fs/cgroup").join(directory);
-            let read = |group| (self.read)(&mount.join::<&Path>(group).join(name));
-            files.extend(group.ancestors().filter_map(read));
+        let lines =
+            || self.groups.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'));
+        let v1 = lines().find(|(names, _)| names.split(',').any(|name| name == controller));
+        let mounts: &[&str] = match v1 {
+            Some(_) => &[controller],
+            // Beside hierarchies of version 1, version 2 may be mounted in hybrid mode.
+            None if lines().any(|(names, _)| !names.is_empty()) => &["unified", ""],
+            None => &[""],
+        };
+        let line = v1.or_else(|| lines().find(|(names, _)| names.is_empty()));
+        let group = line.map(|(_, group)| Path::new(group.trim_start_matches('/')));
+        // A group outside the reader's namespace is not mounted.
+        let group = group.filter(|path| path.components().all(|part| part != Component::ParentDir));
+        // A container may see its own group at the mount point, which is the last ancestor.
+        let under = |mount| {
+            let mount = Path::new("/sys/fs/cgroup").join(mount);
+            group.into_iter().flat_map(Path::ancestors).map(move |group| mount.join(group))
+        };
+        (v1.is_some(), mounts.iter().flat_map(under).collect())
+    }
+}
+
+/// Returns the number in the line `KEY NUMBER` of `text`.
+fn number_of(text: &str, key: &str) -> Option<u64> {
+    text.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix(' ')?.parse().ok())
+}
+
+#[derive(Clone, Copy, Debug)]
+struct CpuTotals {
+    /// The throttling that the group's own limit caused, in all of its descendants.
+    throttled_ns: Option<u64>,
+    /// The CPU time of the group and its descendants. The unit depends on the version.
+    usage: Option<u64>,
+}
+
+/// Adds up the time for which CPU limits have held a process's group back.
+///
+/// An ancestor's limit also throttles other groups. Between two readings, the process's group is
+/// charged with the same share of that throttling as it has of the ancestor's CPU time.
+#[derive(Debug, Default)]
+pub struct Throttling {
+    /// The directory of the process's group, once it has been read.
+    own: Option<PathBuf>,
+    /// For that group and each ancestor, the last complete reading: its throttled nanoseconds, its
+    /// CPU time, and the CPU time of the process's group.
+    last: BTreeMap<PathBuf, [u64; 3]>,
+    total_ns: u64,
+}
+
+impl Throttling {
+    /// Returns the total in nanoseconds, or `None` if no group reports it at present. A group that
+    /// cannot be read is caught up with later.
+    pub fn update(&mut self, cgroup: &Cgroup<'_, impl Fn(&Path) -> Option<String>>) -> Option<u64> {
+        let (is_v1, directories) = cgroup.directories("cpu");
+        let groups = directories.iter().map(|path| (path, cgroup.cpu_totals(is_v1, path)));
+        // The process's group is the first that is mounted, even while it cannot be read.
+        let groups: Vec<_> = groups
+            .skip_while(|(path, totals)| totals.is_none() && self.own.as_ref() != Some(*path))
+            .collect();
+        let &(own, own_totals) = groups.first()?;
+        let own_usage = own_totals?.usage;
+        let previous_own = self.own.replace(own.clone());
+        if previous_own.as_ref() != Some(own) {
+            self.last.clear();
         }
-        files
+
+        let mut is_reported = false;
+        for (path, totals) in groups {
+            let Some(CpuTotals { throttled_ns: Some(throttled_ns), usage }) = totals else {
+                continue;
+            };
+            let now = match usage.zip(own_usage) {
+                Some((usage, own_usage)) => [throttled_ns, usage, own_usage],
+                None if path == own => [throttled_ns, 0, 0],
+                None => continue,
+            };
+            is_reported = true;
+            // The past of a group that appears later, as when the process is moved, does not count.
+            let start = if previous_own.is_none() { [0; 3] } else { now };
+            let before = self.last.insert(path.clone(), now).unwrap_or(start);
+            let [throttled_ns, usage, own_usage] =
+                std::array::from_fn(|index| u128::from(now[index].saturating_sub(before[index])));
+            let share = (throttled_ns * own_usage.min(usage)).checked_div(usage).unwrap_or(0);
+            let charged_ns = if path == own { throttled_ns } else { share };
+            self.total_ns = self.total_ns.saturating_add(charged_ns as u64);
+        }
+        is_reported.then_some(self.total_ns)
     }
 }
 
@@ -122,6 +198,15 @@ mod tests {
     fn version_1_finds_a_group_that_is_mounted_at_the_root() {
         let files = [("/sys/fs/cgroup/memory/memory.limit_in_bytes", "268435456\n")];
         assert_eq!(default_with("5:cpu:/a\n4:blkio,memory:/docker/a\n0::/\n", &files), 64 << 20);
+    }
+
+    #[test]
+    fn version_1_finds_the_limit_of_an_ancestor_that_is_not_mounted() {
+        let files = [
+            ("/sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n"),
+            ("/sys/fs/cgroup/memory/memory.stat", "rss 1\nhierarchical_memory_limit 536870912\n"),
+        ];
+        assert_eq!(default_with("4:memory:/ecs/task/container\n", &files), 128 << 20);
     }
 
     #[test]
