@@ -70,7 +70,13 @@ impl Subscribers {
         for subscriber in subscribers {
             let sender = sender.clone();
             let finish = move || {
-                let _ = sender.send(subscriber.finish(timeout));
+                // Drop the subscriber first, also in a panic. Otherwise it could hold a history's
+                // directory after the caller has returned and dropped its own reference.
+                let has_succeeded = {
+                    let subscriber = subscriber;
+                    subscriber.finish(timeout)
+                };
+                let _ = sender.send(has_succeeded);
             };
             // If the thread panics or cannot be spawned, the subscriber remains unfinished.
             let _ = spawn_thread("tachometer-finish", finish);

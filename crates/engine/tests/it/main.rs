@@ -43,6 +43,7 @@ mod removal;
 mod reserved_memory;
 mod safety;
 mod scopes;
+mod shutdown;
 mod stages;
 mod standalone;
 mod stragglers;
