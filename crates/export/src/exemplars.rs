@@ -12,11 +12,11 @@ pub(crate) const SPAN_ID: &str = "span_id";
 
 /// Returns the latest exemplar in the bucket of `family` at `index`. An `index` past the last bound
 /// selects the `+Inf` bucket.
-pub(crate) fn latest_in_bucket<'a>(
-    exemplars: &'a [Exemplar],
+pub(crate) fn latest_in_bucket(
+    exemplars: &[Exemplar],
     family: &FamilyLayout,
     index: usize,
-) -> Option<&'a Exemplar> {
+) -> Option<Exemplar> {
     // Exemplars are sorted by value.
     let count_up_to = |bucket| {
         exemplars.partition_point(|exemplar| !family.is_above_bucket(exemplar.value, bucket))
@@ -25,6 +25,13 @@ pub(crate) fn latest_in_bucket<'a>(
     exemplars[start..count_up_to(index)]
         .iter()
         .max_by_key(|exemplar| (exemplar.unix_time, exemplar.value))
+        .map(|exemplar| within_bucket(exemplar, family, index))
+}
+
+/// Lowers the value of `exemplar` to the bound of the bucket that counts it, which is at `index`.
+/// OpenMetrics requires an exemplar to be within its bucket.
+pub(crate) fn within_bucket(exemplar: &Exemplar, family: &FamilyLayout, index: usize) -> Exemplar {
+    Exemplar { value: family.limit_to_bucket(exemplar.value, index), ..*exemplar }
 }
 
 /// Returns the trace ID and the span ID in hexadecimal.

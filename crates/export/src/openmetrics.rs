@@ -150,7 +150,7 @@ impl Encoder for OpenMetricsEncoder {
                 && let Some(exemplar) =
                     latest_in_bucket(exemplars, &layout.families[family], bucket)
             {
-                write_exemplar(out, exemplar, snapshot.columns().histograms[index].unit());
+                write_exemplar(out, &exemplar, snapshot.columns().histograms[index].unit());
             }
         })?;
         if let Some(Header { name, kind }) = &self.rejected_header {

@@ -213,21 +213,38 @@ pub struct FamilyLayout {
 }
 
 impl FamilyLayout {
-    /// Returns the index of the exported bucket that contains `value`, in the recorded unit.
+    /// Returns the index of the exported bucket that counts `value`, in the recorded unit.
     pub fn bucket_of(&self, value: u64) -> usize {
         match self.to_float(value) {
             Some(value) => self.definition.bounds().partition_point(|bound| *bound < value),
-            None => self.bounds.partition_point(|bound| *bound < value),
+            None => self.bounds.partition_point(|bound| *bound < self.counted_as(value)),
         }
     }
 
-    /// Returns whether `value`, in the recorded unit, is above the exported bucket at `index`.
+    /// Returns whether `value`, in the recorded unit, is counted above the exported bucket at
+    /// `index`.
     #[inline]
     pub fn is_above_bucket(&self, value: u64, index: usize) -> bool {
         match self.to_float(value) {
             Some(value) => self.definition.bounds().get(index).is_some_and(|bound| *bound < value),
-            None => self.bounds.get(index).is_some_and(|bound| *bound < value),
+            None => self.bounds.get(index).is_some_and(|bound| *bound < self.counted_as(value)),
         }
+    }
+
+    /// Returns `value`, or the bound of the exported bucket at `index` if that is less. That bucket
+    /// must count the value, so the change is within the histogram's precision.
+    #[inline]
+    pub fn limit_to_bucket(&self, value: u64, index: usize) -> u64 {
+        let is_exact = self.definition.kind == Kind::FloatHistogram;
+        self.bounds.get(index).filter(|_| !is_exact).map_or(value, |bound| value.min(*bound))
+    }
+
+    /// Returns the lowest value of the HDR bucket of `value`. An exported bucket counts the whole
+    /// HDR bucket that contains its bound.
+    #[inline]
+    fn counted_as(&self, value: u64) -> u64 {
+        let octave = self.definition.precision.shape().octave(value);
+        value >> octave << octave
     }
 
     /// Converts a float histogram's `value` to the exported unit. Its bounds must be compared in

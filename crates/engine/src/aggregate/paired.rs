@@ -4,10 +4,10 @@
 //! histogram in the process-wide totals. The first holds the integers, in whole units. The second
 //! holds the durations, in billionths of a unit. A snapshot merges the two into one row.
 
-use crate::{Exemplar, HistogramSnapshot, Unit};
+use crate::{HistogramSnapshot, Unit};
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_kernel::cut::{Cutter, magnitude};
+use tachometer_kernel::cut::Cutter;
 use tachometer_kernel::histogram::Extremes;
 use tachometer_model::durations::{saturate, second_of_pair};
 use tachometer_model::layout::FamilyLayout;
@@ -52,19 +52,8 @@ pub(super) fn row(
         extremes.widen(Extremes::new(scale(!unscaled.not_min), scale(unscaled.max)));
     }
 
-    let mut exemplars = cutter.exemplars(durations_slot, now, |value| family.bucket_of(value));
-    if let Some(unscaled) = cutter.exemplars(slot, now, |value| family.bucket_of(scale(value))) {
-        let scaled =
-            unscaled.iter().map(|exemplar| Exemplar { value: scale(exemplar.value), ..*exemplar });
-        let mut combined: Vec<_> =
-            scaled.chain(exemplars.iter().flat_map(|list| list.to_vec())).collect();
-        // Keep the latest exemplar in each power-of-two range.
-        combined.sort_by_key(|exemplar| {
-            (magnitude(exemplar.value), std::cmp::Reverse(exemplar.unix_time))
-        });
-        combined.dedup_by_key(|exemplar| magnitude(exemplar.value));
-        exemplars = Some(combined.into());
-    }
+    cutter.move_exemplars(slot, durations_slot, scale);
+    let exemplars = cutter.exemplars(durations_slot, now, |value| family.bucket_of(value));
 
     HistogramRow { histogram, version: version(cutter, slot), extremes, exemplars }
 }

@@ -67,7 +67,7 @@ impl Writer {
                         out.uint_always(1, count);
                         out.double(2, bound);
                         if let Some(exemplar) = exemplar {
-                            write_exemplar(out, 3, exemplar, histogram.unit());
+                            write_exemplar(out, 3, &exemplar, histogram.unit());
                         }
                     });
                 }

@@ -70,9 +70,9 @@ impl ExemplarTracker {
     }
 
     /// Returns the exemplars of a histogram to send with the current snapshot, sorted by time.
-    pub(super) fn due(&self, histogram: usize) -> impl Iterator<Item = &SentExemplar> {
+    pub(super) fn due(&self, histogram: usize) -> impl Iterator<Item = SentExemplar> {
         let entries = self.series.get(histogram).map(|series| &series.entries[..]);
-        entries.unwrap_or_default().iter().filter(|entry| entry.is_due)
+        entries.unwrap_or_default().iter().filter(|entry| entry.is_due).copied()
     }
 }
 

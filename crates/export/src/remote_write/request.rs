@@ -6,7 +6,7 @@ use super::plan::{Family, Item, ItemKind, SeriesFormat, SeriesPlan};
 use super::symbols::Symbols;
 use super::{Limits, RemoteWriteVersion};
 use crate::cache::HistogramCache;
-use crate::exemplars::{SPAN_ID, TRACE_ID, hex_ids};
+use crate::exemplars::{SPAN_ID, TRACE_ID, hex_ids, within_bucket};
 use crate::native::{FieldNumbers, NativeWriter};
 use crate::number::{exported_value, normalize_nan};
 use crate::wire::{PaddedBuffer, Wire, varint_len};
@@ -183,13 +183,18 @@ impl Request {
         let count = values.count();
         let cumulative = columns.cumulative(item.value_index).iter().take(bounds);
         let family = item.family.map(|family| &columns.layout.families[family]);
-        let bucket_of = |value: u64| family.map_or(0, |family| family.bucket_of(value));
+        let in_bucket = |mut entry: SentExemplar, bucket| {
+            let family =
+                family.filter(|family| family.bucket_of(entry.exemplar.value) == bucket)?;
+            entry.exemplar = within_bucket(&entry.exemplar, family, bucket);
+            Some(entry)
+        };
 
         let mut series = item.first_series;
         for (bucket, &cumulative_count) in cumulative.chain([&count]).enumerate() {
             let value = cumulative_count as f64;
             let due = context.exemplars.due(item.value_index);
-            let mut due = due.filter(|entry| bucket_of(entry.exemplar.value) == bucket).peekable();
+            let mut due = due.filter_map(|entry| in_bucket(entry, bucket)).peekable();
             if due.peek().is_none() {
                 self.write_sample_series(context, item, series, value);
             } else {
@@ -264,11 +269,11 @@ impl Request {
     }
 
     /// Writes the series of the histogram in `self.histogram`.
-    fn write_native_series<'a>(
+    fn write_native_series(
         &mut self,
         context: &Context<'_>,
         item: &Item,
-        exemplars: impl Iterator<Item = &'a SentExemplar>,
+        exemplars: impl Iterator<Item = SentExemplar>,
     ) {
         // Field 15 is the timestamp, and field 17 the start time.
         self.histogram.uint(15, context.time_ms);
@@ -284,13 +289,13 @@ impl Request {
 
     /// Writes a `TimeSeries`. `write` adds its sample or histogram, which takes about `size_hint`
     /// bytes. The second argument of `write` is `self.histogram`.
-    fn write_series<'a>(
+    fn write_series(
         &mut self,
         context: &Context<'_>,
         item: &Item,
         series: usize,
         size_hint: usize,
-        exemplars: impl Iterator<Item = &'a SentExemplar>,
+        exemplars: impl Iterator<Item = SentExemplar>,
         write: impl FnOnce(&mut Vec<u8>, &[u8]),
     ) {
         let Context { plan, format, snapshot, .. } = *context;
@@ -307,7 +312,7 @@ impl Request {
                     write(out, histogram);
                     if !matches!(item.kind, ItemKind::Native { .. }) {
                         for entry in exemplars.by_ref() {
-                            write_v1_exemplar(out, entry, unit());
+                            write_v1_exemplar(out, &entry, unit());
                         }
                     }
                 });
@@ -318,7 +323,7 @@ impl Request {
                     body.message(v1::TIMESERIES, |out| {
                         out.extend_from_slice(labels);
                         for entry in exemplars {
-                            write_v1_exemplar(out, entry, unit());
+                            write_v1_exemplar(out, &entry, unit());
                         }
                     });
                 }
@@ -338,7 +343,7 @@ impl Request {
                                 out.varint(label);
                             }
                         });
-                        write_exemplar_tail(out, entry, unit());
+                        write_exemplar_tail(out, &entry, unit());
                     });
                 }
                 write_series_tail(out, plan, symbols, item);

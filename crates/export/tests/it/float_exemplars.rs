@@ -21,13 +21,13 @@ use test_support::prometheus::server::Prometheus;
 use test_support::{manual_engine, manual_engine_with_clock, protobuf};
 
 const INF: f64 = f64::INFINITY;
-const TRACE: [u8; 16] = [0xAB; 16];
-const SPAN: [u8; 8] = [0xCD; 8];
+pub(crate) const TRACE: [u8; 16] = [0xAB; 16];
+pub(crate) const SPAN: [u8; 8] = [0xCD; 8];
 
 /// The bound of each exemplar's bucket, and the exemplar's value.
-type Placed = Vec<(f64, f64)>;
+pub(crate) type Placed = Vec<(f64, f64)>;
 
-fn in_openmetrics(snapshot: &Snapshot) -> Placed {
+pub(crate) fn in_openmetrics(snapshot: &Snapshot) -> Placed {
     let text = String::from_utf8(OpenMetricsEncoder::new().to_vec(snapshot)).unwrap();
     let labels = format!(r#" # {{trace_id="{}",span_id="{}"}} "#, hex(&TRACE), hex(&SPAN));
     let place = |(sample, exemplar): (&str, &str)| {
@@ -37,21 +37,24 @@ fn in_openmetrics(snapshot: &Snapshot) -> Placed {
     text.lines().filter_map(|line| line.split_once(&labels)).map(place).collect()
 }
 
-fn in_protobuf(snapshot: &Snapshot) -> Placed {
+pub(crate) fn in_protobuf(snapshot: &Snapshot) -> Placed {
     let families = protobuf::families(&ProtobufEncoder::new().to_vec(snapshot)).unwrap();
     let exemplars = &families[0].metrics[0].histogram.as_ref().unwrap().classic_exemplars;
     exemplars.iter().map(|(bound, exemplar)| (*bound, exemplar.value)).collect()
 }
 
-fn in_remote_write(version: RemoteWriteVersion, snapshot: &Snapshot) -> Placed {
+pub(crate) fn in_remote_write(version: RemoteWriteVersion, snapshot: &Snapshot) -> Placed {
     let mut placed = Vec::new();
-    RemoteWriteEncoder::new(version).encode_messages(snapshot, |message| {
-        for series in decode_request(version, message).series {
-            for exemplar in &series.exemplars {
-                placed.push((series.label("le").unwrap().parse().unwrap(), exemplar.value));
+    RemoteWriteEncoder::new(version).classic_histograms(true).encode_messages(
+        snapshot,
+        |message| {
+            for series in decode_request(version, message).series {
+                for exemplar in &series.exemplars {
+                    placed.push((series.label("le").unwrap().parse().unwrap(), exemplar.value));
+                }
             }
-        }
-    });
+        },
+    );
     placed
 }
 

@@ -3,6 +3,7 @@
 mod awkward_metrics;
 mod csv;
 mod encoding_allocations;
+mod exemplar_buckets;
 mod exemplars_sent;
 mod filtered;
 mod float_exemplars;

@@ -9,7 +9,8 @@ use std::time::Duration;
 /// A snapshot has the latest exemplar for each power-of-two range of a histogram's values. If
 /// several threads recorded an exemplar in the same range since the previous snapshot, the one with
 /// the largest value is kept. When an exemplar is replaced by one in another exported bucket, the
-/// older exemplars of its bucket are dropped, so the latest exemplar of a bucket never gets older.
+/// older exemplars of its bucket are dropped, as are the smaller ones of the same time. The latest
+/// exemplar of a bucket therefore never returns to an earlier one.
 /// See `Histogram::record_with_exemplar` and `SeriesView::exemplars`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Exemplar {
@@ -45,6 +46,18 @@ impl Exemplars {
         }
     }
 
+    /// Takes over the exemplars of `other`, with their values converted by `scale`. Its published
+    /// exemplars are kept only if this histogram has published none.
+    pub(super) fn absorb(&mut self, other: Exemplars, scale: impl Fn(u64) -> u64) {
+        for traced in other.pending {
+            self.add(TracedValue { value: scale(traced.value), ..traced });
+        }
+        let scaled = |old: &Exemplar| Exemplar { value: scale(old.value), ..*old };
+        if self.latest.is_none() {
+            self.latest = other.latest.map(|latest| latest.iter().map(scaled).collect());
+        }
+    }
+
     /// Returns the latest exemplar of each power-of-two range, in ascending order. Exemplars added
     /// since the last call get the timestamp `now`. Without new exemplars, the previous list is
     /// returned. `bucket_of` returns the index of a value's exported bucket.
@@ -58,13 +71,15 @@ impl Exemplars {
             let successor = |old: &Exemplar| {
                 self.pending.iter().find(|new| magnitude(new.value) == magnitude(old.value))
             };
-            // The bucket and time of each exemplar whose successor is in another bucket.
+            // Exports show the last exemplar of a bucket in this order.
+            let order = |exemplar: &Exemplar| (exemplar.unix_time, exemplar.value);
+            // The bucket and order of each exemplar whose successor is in another bucket.
             let vacated = Vec::from_iter(previous.iter().filter_map(|old| {
                 let bucket = bucket_of(old.value);
-                (bucket_of(successor(old)?.value) != bucket).then_some((bucket, old.unix_time))
+                (bucket_of(successor(old)?.value) != bucket).then_some((bucket, order(old)))
             }));
             let is_outdated = |old: &Exemplar| {
-                let mut newer = vacated.iter().filter(|(_, time)| *time > old.unix_time);
+                let mut newer = vacated.iter().filter(|(_, other)| *other > order(old));
                 successor(old).is_some() || newer.any(|(bucket, _)| *bucket == bucket_of(old.value))
             };
             let unchanged = previous.iter().filter(|old| !is_outdated(old)).copied();

@@ -232,6 +232,12 @@ impl Histograms {
             .unwrap_or_default()
     }
 
+    pub(super) fn move_exemplars(&mut self, from: usize, to: usize, scale: impl Fn(u64) -> u64) {
+        if let Some(moved) = self.by_slot.get_mut(from).and_then(|source| source.exemplars.take()) {
+            self.get_or_insert(to).exemplars.get_or_insert_default().absorb(*moved, scale);
+        }
+    }
+
     pub(super) fn exemplars(
         &mut self,
         slot: usize,

@@ -48,6 +48,11 @@ impl Cutter {
         self.histograms.take_recent_extremes(slot)
     }
 
+    /// Moves the exemplars of one histogram to another, and converts their values with `scale`.
+    pub fn move_exemplars(&mut self, from: usize, to: usize, scale: impl Fn(u64) -> u64) {
+        self.histograms.move_exemplars(from, to, scale);
+    }
+
     /// The latest exemplars of a histogram. Exemplars added since the last call get the timestamp
     /// `now`. `bucket_of` returns the index of a value's exported bucket.
     pub fn exemplars(
