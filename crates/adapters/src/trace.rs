@@ -11,8 +11,12 @@ use tachometer_engine::adapter::{TraceIds, set_trace_source};
 /// to the packages that replace the `prometheus` crate. It does not affect summaries, the values
 /// that a `LocalHistogram` buffers, or tachometer's own handles.
 ///
-/// `current` is called on the recording thread for each value, so it should be fast and must not
-/// panic. Recording takes no lock and does not allocate unless `current` does.
+/// `current` is called on the recording thread for each value, so it should be fast. After a
+/// thread's first value, recording takes no lock and does not allocate unless `current` does.
+///
+/// If `current` panics, the value is recorded without an exemplar. A thread that ends stops calling
+/// `current` before it destroys the thread-locals that the first call used. If that first call
+/// comes from a thread-local's destructor, it can still panic, and abort with `panic = "abort"`.
 ///
 /// This example reads OpenTelemetry's current span. It also finds the current span of `tracing`,
 /// because `tracing-opentelemetry` activates the context of each span that is entered.

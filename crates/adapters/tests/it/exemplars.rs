@@ -5,6 +5,8 @@ use opentelemetry::metrics::MeterProvider as _;
 use opentelemetry::trace::{TraceContextExt as _, Tracer as _, TracerProvider as _};
 use opentelemetry::{Context, KeyValue};
 use opentelemetry_sdk::trace::{InMemorySpanExporter, Sampler, SdkTracerProvider};
+use std::cell::Cell;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tachometer::facade::metrics::{PrometheusCompat, Recorder};
 use tachometer::facade::opentelemetry::MeterProvider;
@@ -190,5 +192,66 @@ fn a_late_setting_is_refused() {
         record();
         let now = manual_engine(&registry).refresh();
         assert!(now.series().all(|series| series.exemplars().is_empty()));
+    });
+}
+
+/// Runs `work` in a thread, and `at_exit` after the thread-locals that `work` used are destroyed.
+fn run_thread(work: impl FnOnce() + Send + 'static, at_exit: impl FnOnce() + Send + 'static) {
+    struct AtExit(Cell<Option<Box<dyn FnOnce()>>>);
+    impl Drop for AtExit {
+        fn drop(&mut self) {
+            self.0.take().unwrap()();
+        }
+    }
+    thread_local!(static AT_EXIT: AtExit = const { AtExit(Cell::new(None)) });
+    let thread = std::thread::spawn(|| {
+        AT_EXIT.with(|slot| slot.0.set(Some(Box::new(at_exit))));
+        work();
+    });
+    thread.join().unwrap();
+}
+
+#[test]
+fn a_value_from_the_destructor_of_a_thread_local_is_recorded_without_an_exemplar() {
+    run_isolated(|| {
+        static PANICS: AtomicUsize = AtomicUsize::new(0);
+        let report = std::panic::take_hook();
+        std::panic::set_hook(Box::new(move |panic| {
+            PANICS.fetch_add(1, Ordering::Relaxed);
+            report(panic);
+        }));
+        exemplars_from(current_span).unwrap();
+        let registry = Registry::new();
+        let meter = MeterProvider::new(&registry).unwrap().meter("m");
+        let waits = meter.f64_histogram("wait_seconds").build();
+        let record = move || waits.record(0.25, &[]);
+
+        run_thread(record.clone(), record.clone());
+        assert_eq!(PANICS.load(Ordering::Relaxed), 0);
+        // The function's first call in this thread is too late, and panics.
+        run_thread(|| drop(Context::current()), record);
+        assert_eq!(
+            manual_engine(&registry).refresh().histogram("wait_seconds").unwrap().count(),
+            3
+        );
+    });
+}
+
+#[test]
+fn a_panic_of_the_function_costs_only_that_exemplar() {
+    run_isolated(|| {
+        static CALLS: AtomicUsize = AtomicUsize::new(0);
+        exemplars_from(|| {
+            assert!(CALLS.fetch_add(1, Ordering::Relaxed) > 0, "the first call fails");
+            fixed_trace()
+        })
+        .unwrap();
+        let registry = Registry::new();
+        let sizes = MeterProvider::new(&registry).unwrap().meter("m").u64_histogram("size").build();
+        sizes.record(1, &[]);
+        sizes.record(100, &[]);
+        let now = manual_engine(&registry).refresh();
+        assert_eq!(now.histogram("size").unwrap().count(), 2);
+        assert_eq!(exemplar_values(&now, "size").len(), 1);
     });
 }

@@ -8,6 +8,7 @@
 use crate::Error;
 use once_cell::race::OnceBox;
 use std::cell::Cell;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// A trace ID and a span ID.
 pub type TraceIds = ([u8; 16], [u8; 8]);
@@ -38,25 +39,49 @@ pub fn has_trace_source() -> bool {
     SOURCE.get_or_init(|| Box::new(None)).is_some()
 }
 
-thread_local!(static IS_IN_SOURCE: Cell<bool> = const { Cell::new(false) });
+/// Whether a thread may call the function.
+#[derive(Clone, Copy, PartialEq)]
+enum State {
+    /// It may, and has not done so yet.
+    New,
+    Ready,
+    /// It is inside the function, or the function's thread-locals may have been destroyed.
+    Closed,
+}
+
+/// Closes its thread's [`STATE`] when the thread ends.
+struct CloseAtExit;
+
+impl Drop for CloseAtExit {
+    fn drop(&mut self) {
+        STATE.set(State::Closed);
+    }
+}
+
+thread_local! {
+    static STATE: Cell<State> = const { Cell::new(State::New) };
+    static CLOSE_AT_EXIT: CloseAtExit = const { CloseAtExit };
+}
 
 /// Returns the trace that the calling thread is working for. This runs the application's code, so
 /// do not call it inside an update.
 ///
-/// Returns `None` if the function itself records a value, as it does when it allocates with an
-/// instrumented allocator.
+/// Returns `None` if the function panics, if the thread is ending, or if the function itself records
+/// a value, as it does when it allocates with an instrumented allocator.
 pub fn current_trace() -> Option<TraceIds> {
-    struct Leave;
-    impl Drop for Leave {
-        fn drop(&mut self) {
-            IS_IN_SOURCE.set(false);
-        }
-    }
-
     let source = SOURCE.get()?.as_ref()?;
-    if IS_IN_SOURCE.replace(true) {
+    let state = STATE.replace(State::Closed);
+    if state == State::Closed {
         return None;
     }
-    let _leave = Leave;
-    source()
+    // A panic that left the destructor of a thread-local would abort the process.
+    let ids = catch_unwind(AssertUnwindSafe(source)).ok().flatten();
+    if state == State::New {
+        // Thread-locals are destroyed in the reverse order of their first use, so this one goes
+        // before those that the function has just used. The function then has no cause to panic,
+        // which matters with `panic = "abort"` and with a panic hook that exits.
+        let _ = CLOSE_AT_EXIT.try_with(|_| ());
+    }
+    STATE.set(State::Ready);
+    ids
 }

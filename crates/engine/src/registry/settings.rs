@@ -22,7 +22,7 @@ use tachometer_model::{Buckets, Precision};
 ///     .precision_of("raft_*", Precision::One)
 ///     .family_limit(5_000);
 /// registry.configure(settings)?;
-/// registry.histogram("raft_commit_batch_entries", "Entries per commit.")?; // one significant figure
+/// registry.histogram("raft_batch_commands", "Commands per batch.")?; // one significant figure
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 #[derive(Clone, Debug, PartialEq)]
