@@ -29,36 +29,41 @@ pub fn fall_back_to_classic(
 
     let mut out = Vec::with_capacity(v1_request.len() * 2);
     let mut has_native = false;
-    // Field 1 of a request is a series. In a series, field 2 is a sample and field 4 a histogram.
-    for field in Fields::new(&v1_request) {
-        let Some(series) = field.bytes(1) else {
+    // Field 1 of a request is a series. In a series, field 2 is a sample, field 3 an exemplar and
+    // field 4 a histogram.
+    let has_only_exemplars =
+        |series: &[u8]| Fields::new(series).all(|field| matches!(field.number, 1 | 3));
+    let mut fields = Fields::new(&v1_request).peekable();
+    while let Some(field) = fields.next() {
+        let series = field.bytes(1).unwrap_or_default();
+        let mut histograms = Fields::new(series).filter_map(|field| field.bytes(4)).peekable();
+        if histograms.peek().is_none() {
             out.extend_from_slice(field.raw);
             continue;
-        };
-        let mut histograms = Fields::new(series).filter_map(|field| field.bytes(4)).peekable();
-        if histograms.peek().is_some() {
-            has_native = true;
-            let series = Series::parse(series)?;
-            for histogram in histograms {
-                series.write_classic(histogram, layout, &mut out)?;
-            }
-        } else if Fields::new(series).any(|field| field.number == 2) {
-            out.extend_from_slice(field.raw);
         }
-        // Any other series holds only a native histogram's exemplars. It is dropped, because the
-        // classic series have different names.
+        has_native = true;
+        // The exemplars of a native histogram follow it in a separate series.
+        let next = fields.next_if(|next| next.bytes(1).is_some_and(has_only_exemplars));
+        let series =
+            Series::parse(series, next.and_then(|next| next.bytes(1)).unwrap_or_default())?;
+        for histogram in histograms {
+            series.write_classic(histogram, layout, &mut out)?;
+        }
     }
     if has_native { snap::raw::Encoder::new().compress_vec(&out).ok() } else { None }
 }
 
-/// The name and labels of a native histogram's series.
+/// The name, labels and exemplars of a native histogram's series.
 struct Series<'a> {
     name: &'a [u8],
     labels_without_name: Vec<(&'a [u8], &'a [u8])>,
+    /// The value of each exemplar, and its encoded message.
+    exemplars: Vec<(f64, &'a [u8])>,
 }
 
 impl<'a> Series<'a> {
-    fn parse(series: &'a [u8]) -> Option<Series<'a>> {
+    /// `with_exemplars` is the `TimeSeries` that holds the exemplars of `series`.
+    fn parse(series: &'a [u8], with_exemplars: &'a [u8]) -> Option<Series<'a>> {
         // Field 1 of a series is a label, whose fields are a name (1) and a value (2).
         let text =
             |label: &'a [u8], number| Fields::new(label).find_map(|field| field.bytes(number));
@@ -68,7 +73,13 @@ impl<'a> Series<'a> {
         let mut labels_without_name = labels.collect::<Option<Vec<_>>>()?;
         let index = labels_without_name.iter().position(|(name, _)| *name == b"__name__")?;
         let (_, name) = labels_without_name.remove(index);
-        Some(Series { name, labels_without_name })
+        // Field 2 of an exemplar is its value, which is omitted if it is zero.
+        let value =
+            |exemplar| Fields::new(exemplar).find(|field| field.number == 2)?.value.double().ok();
+        let exemplars = Fields::new(with_exemplars).filter_map(|field| field.bytes(3));
+        let exemplars =
+            exemplars.map(|exemplar| (value(exemplar).unwrap_or(0.0), exemplar)).collect();
+        Some(Series { name, labels_without_name, exemplars })
     }
 
     /// Writes a native histogram as classic series, with the bounds that its metric has in
@@ -121,32 +132,36 @@ impl<'a> Series<'a> {
         // Copy that marker to every classic series, so that they all end too.
         let value = |count: u64| if sum.is_nan() { sum } else { count as f64 };
         let definitions = layout.families.iter().map(|family| &family.definition);
+        let mut lower = f64::NEG_INFINITY;
         for definition in definitions.filter(|definition| definition.name.as_bytes() == self.name) {
             for &bound in definition.buckets.bounds(definition.unit) {
                 let end = cumulative.partition_point(|(upper, _)| *upper <= bound);
                 let count = value(cumulative[..end].last().map_or(0, |(_, total)| *total));
-                self.write_sample(out, "_bucket", Some(&canonical_bound(bound)), count, time_ms);
+                self.write_sample(out, "_bucket", Some((lower, bound)), count, time_ms);
+                lower = bound;
             }
         }
-        self.write_sample(out, "_bucket", Some("+Inf"), value(count), time_ms);
+        self.write_sample(out, "_bucket", Some((lower, f64::INFINITY)), value(count), time_ms);
         self.write_sample(out, "_sum", None, sum, time_ms);
         self.write_sample(out, "_count", None, value(count), time_ms);
         Some(())
     }
 
-    /// Writes a 1.0 series with one sample. `suffix` is appended to the name.
+    /// Writes a 1.0 series with one sample. `suffix` is appended to the name. A `bucket` is
+    /// given by its lower and upper bound, and gets the exemplars between them.
     fn write_sample(
         &self,
         out: &mut Vec<u8>,
         suffix: &str,
-        le: Option<&str>,
+        bucket: Option<(f64, f64)>,
         value: f64,
         time_ms: u64,
     ) {
         let name = [self.name, suffix.as_bytes()].concat();
+        let le = bucket.map(|(_, upper)| canonical_bound(upper));
         let mut labels = self.labels_without_name.clone();
         labels.push((b"__name__", &name));
-        labels.extend(le.map(|le| (&b"le"[..], le.as_bytes())));
+        labels.extend(le.as_ref().map(|le| (&b"le"[..], le.as_bytes())));
         labels.sort_unstable();
         // Field 1 of a request is a series, and field 1 of a series is a label.
         out.message(1, |out| {
@@ -154,6 +169,11 @@ impl<'a> Series<'a> {
                 out.pair(1, name, value);
             }
             request::write_sample(out, value, time_ms, 0);
+            for &(value, exemplar) in &self.exemplars {
+                if bucket.is_some_and(|(lower, upper)| lower < value && value <= upper) {
+                    out.bytes(3, exemplar);
+                }
+            }
         });
     }
 }

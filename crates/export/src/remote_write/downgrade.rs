@@ -47,9 +47,16 @@ pub(super) fn convert_message(v2_request: &[u8]) -> Option<Vec<u8>> {
     let mut fields = Fields::new(v2_request);
     for field in &mut fields {
         let Some(series) = field.bytes(5) else { continue };
-        let mut status = Some(());
-        out.message(1, |out| status = converter.write_series(series, out));
-        status?;
+        // As in the encoder's own 1.0 requests, the exemplars of a native histogram (field 3)
+        // follow in a separate series, because Prometheus 2 would not know their series yet.
+        let has = |number| Fields::new(series).any(|field| field.number == number);
+        let parts: &[&[u64]] =
+            if has(3) && has(4) { &[&[1, 2, 3], &[1, 4]] } else { &[&[1, 2, 3, 4]] };
+        for numbers in parts {
+            let mut status = Some(());
+            out.message(1, |out| status = converter.write_series(series, numbers, out));
+            status?;
+        }
     }
     out.extend_from_slice(&converter.metadata);
     fields.end().ok()?;
@@ -65,14 +72,14 @@ struct Converter<'a> {
 }
 
 impl<'a> Converter<'a> {
-    /// Writes a `TimeSeries`. Returns `None` if it is malformed.
-    fn write_series(&mut self, series: &'a [u8], out: &mut Vec<u8>) -> Option<()> {
+    /// Writes the fields `numbers` of a `TimeSeries`. Returns `None` if it is malformed.
+    fn write_series(&mut self, series: &'a [u8], numbers: &[u64], out: &mut Vec<u8>) -> Option<()> {
         let mut fields = Fields::new(series);
         let mut name = None;
         let (mut has_samples, mut is_quantile) = (false, false);
         // The 2.0 fields are labels (1), samples (2), histograms (3), exemplars (4) and metadata
         // (5).
-        for field in &mut fields {
+        for field in (&mut fields).filter(|field| numbers.contains(&field.number)) {
             match field.number {
                 1 => self.write_labels(field.bytes(1)?, out, |label, value| match label {
                     b"__name__" => name = Some(value),

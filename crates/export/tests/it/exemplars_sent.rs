@@ -8,6 +8,7 @@ use tachometer::{
     Encoder as _, Exemplar, Family, Histogram, ManualClock, ProtobufEncoder, Registry,
     RemoteWriteEncoder, RemoteWriteVersion, Snapshot, Unit,
 };
+use tachometer_export::remote_write::{downgrade, fall_back_to_classic};
 use test_support::http::client::Client;
 use test_support::loopback;
 use test_support::manual_engine_with_clock;
@@ -397,4 +398,50 @@ fn prometheus_accepts_every_exemplar_by_remote_write() {
         metrics.contains("prometheus_tsdb_exemplar_exemplars_appended_total 10\n"),
         "{metrics}"
     );
+}
+
+/// Returns the first request of an encoder, which has three exemplars, and those exemplars.
+fn first_request(encoder: &mut RemoteWriteEncoder) -> (Vec<u8>, Vec<(Exemplar, u64)>) {
+    let (registry, clock) = (Registry::new(), ManualClock::at(now() - 60 * SECOND));
+    let engine = manual_engine_with_clock(&registry, &clock);
+    let wait = wait_histogram(&registry);
+    for value in [0, 2_600_000, 20_000_000_000] {
+        record(&wait, value);
+    }
+    let now = engine.refresh();
+    let body = encoder.encode(&now).next().unwrap().to_vec();
+    (body, exemplars(&now).into_iter().zip(0..).collect())
+}
+
+#[test]
+fn a_request_that_is_converted_to_classic_histograms_keeps_its_exemplars() {
+    for version in [V1, V2] {
+        let mut encoder = RemoteWriteEncoder::new(version);
+        let (body, _) = first_request(&mut encoder);
+        let body = fall_back_to_classic(&mut encoder, &body, version).unwrap();
+        let request = decode_request(V1, &snap::raw::Decoder::new().decompress_vec(&body).unwrap());
+        let placed = request.series.iter().flat_map(|series| {
+            let place = |exemplar| (series.label("le").unwrap(), checked_value(exemplar, 1e9));
+            series.exemplars.iter().map(place)
+        });
+        let expected = [("1e-06", 0), ("0.005", 2_600_000), ("+Inf", 20_000_000_000)];
+        assert_eq!(Vec::from_iter(placed), expected);
+    }
+}
+
+/// Prometheus 2 refuses version 2.0, and by default also native histograms.
+#[test]
+#[ignore = "needs Prometheus"]
+fn prometheus_accepts_the_exemplars_of_a_converted_first_request() {
+    let prometheus =
+        Prometheus::with_arguments(None, &["--web.enable-remote-write-receiver", FEATURE_FLAG]);
+    let mut encoder = RemoteWriteEncoder::new(V2);
+    let (body, expected) = first_request(&mut encoder);
+    let native = downgrade::convert_body(&body).unwrap();
+    let classic = fall_back_to_classic(&mut encoder, &body, V2).unwrap();
+    for (body, query) in [(native, "wait_seconds"), (classic, "wait_seconds_bucket")] {
+        post(prometheus.address(), [&*body].into_iter());
+        prometheus.assert_rejected_no_exemplar();
+        wait_for_exemplars(prometheus.address(), query, &expected);
+    }
 }
