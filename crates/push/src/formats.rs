@@ -306,7 +306,8 @@ impl Target {
     }
 
     /// Creates a target that sends DogStatsD or [plain](Target::plain) StatsD datagrams to
-    /// `address`, such as `host:8125`. Counters and histograms are sent as deltas.
+    /// `address`, such as `host:8125` or `udp://host:8125`. Counters and histograms are sent as
+    /// deltas.
     ///
     /// StatsD has no acknowledgments, so a datagram counts as sent once the operating system
     /// accepts it. If sending fails, because the hostname does not resolve or the network is down,

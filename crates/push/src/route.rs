@@ -33,12 +33,18 @@ pub(super) enum Route {
     },
 }
 
+const TCP_FORMS: &str = "host:port or tcp://host:port";
+const DATAGRAM_FORMS: &str =
+    "host:port or udp://host:port, or unix:PATH for a Unix datagram socket";
+
 impl Address {
     /// Validates the address and its connection settings.
     pub(super) fn route(&self, http: &settings::Settings) -> Result<Route, Error> {
         match self {
             Address::Url(url, url_kind) => url_route(url.reveal(), url_kind, http),
-            Address::Lines(text) => Ok(Route::Lines(parse_non_http(text, http)?)),
+            Address::Lines(text) => {
+                Ok(Route::Lines(parse_non_http(text, "tcp://", TCP_FORMS, http)?))
+            }
             Address::Datagrams { max_bytes: 0, .. } => {
                 Err(invalid("datagram_bytes", "the value must be greater than 0"))
             }
@@ -48,7 +54,7 @@ impl Address {
                     unix_datagrams::check_path(path)?;
                     return Ok(Route::UnixDatagrams { path: path.into(), max_bytes: *max_bytes });
                 }
-                let address = parse_non_http(address, http)?;
+                let address = parse_non_http(address, "udp://", DATAGRAM_FORMS, http)?;
                 Ok(Route::Datagrams { address, max_bytes: *max_bytes })
             }
         }
@@ -88,11 +94,23 @@ fn check_non_http(http: &settings::Settings) -> Result<(), Error> {
     }
 }
 
-/// Parses the address of a TCP or UDP target.
-fn parse_non_http(text: &str, http: &settings::Settings) -> Result<Authority, Error> {
+/// Parses the address of a TCP or UDP target, which may start with `scheme`. An error lists `forms`.
+fn parse_non_http(
+    text: &str,
+    scheme: &str,
+    forms: &str,
+    http: &settings::Settings,
+) -> Result<Authority, Error> {
     check_non_http(http)?;
-    Authority::parse(text)
-        .map_err(|reason| invalid("address", format!("bad address {text:?}: {reason}")))
+    let authority = text.strip_prefix(scheme).unwrap_or(text);
+    let parsed = match authority {
+        _ if authority.contains("://") => Err("its scheme is not supported".to_owned()),
+        _ if authority.contains('/') => Err("it has a path".to_owned()),
+        _ => Authority::parse(authority),
+    };
+    parsed.map_err(|reason| {
+        invalid("address", format!("bad address {text:?}: {reason}; this target takes {forms}"))
+    })
 }
 
 /// Validates headers. Values that come from files are not read or checked.

@@ -1,8 +1,10 @@
 //! Tests that invalid settings have actionable errors, and that no message contains a secret.
 
 use crate::node::{Node, SHORT_DELAY, text_target};
+use std::io::Read as _;
 use std::time::Duration;
 use tachometer::{Error, Pusher, Target, TextEncoder};
+use test_support::loopback::WAIT_TIMEOUT;
 use test_support::push::fake::{FakeServer, send_text, wait_until};
 
 #[test]
@@ -19,6 +21,12 @@ fn invalid_settings_have_actionable_errors() {
         (text_target("h:80"), "scheme"),
         (text_target("http://u:hunter2@h/"), "credentials"),
         (Target::lines("h", TextEncoder::new()), "port"),
+        (Target::graphite("udp://h:2003"), "tcp://host:port"),
+        (Target::statsd("tcp://h:8125"), "udp://host:port, or unix:PATH"),
+        (Target::statsd("unixstream:///run/statsd.sock"), "unix:PATH"),
+        (Target::statsd("/run/statsd.sock"), "unix:PATH"),
+        (Target::statsd("statsd.sock"), "unix:PATH"),
+        (Target::statsd("udp://h"), "no port"),
         (Target::victoria_metrics("http://h:x"), "port"),
         (good().every(Duration::ZERO), "every"),
         (good().time_limit(Duration::ZERO), "time_limit"),
@@ -54,6 +62,24 @@ fn invalid_settings_have_actionable_errors() {
     assert!(matches!(many.start(), Err(Error::TooMany { .. })));
     node.engine.stop();
     assert!(matches!(builder().target("a", good()).start(), Err(Error::NotRunning(_))));
+}
+
+#[test]
+fn an_address_may_name_its_transport() {
+    let node = Node::new();
+    let statsd = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
+    statsd.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
+    let carbon = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let (udp, tcp) = (statsd.local_addr().unwrap(), carbon.local_addr().unwrap());
+    let _pusher = Pusher::builder(&node.engine)
+        .target("udp", Target::datagrams(format!("udp://{udp}"), TextEncoder::new()))
+        .target("tcp", Target::lines(format!("tcp://{tcp}"), TextEncoder::new()))
+        .flush_within(SHORT_DELAY)
+        .start()
+        .unwrap();
+    node.engine.refresh();
+    assert!(statsd.recv(&mut [0; 2_048]).unwrap() > 0);
+    assert!(carbon.accept().unwrap().0.read(&mut [0; 64]).unwrap() > 0);
 }
 
 #[test]
