@@ -13,7 +13,7 @@
 //!
 //! static COMMITS: Counter = Counter::new("raft_commits_total", "Log entries committed.");
 //! static LATENCY: Histogram =
-//!     Histogram::new("raft_commit_latency_seconds", "From proposal to commit.").unit(Unit::Nanoseconds);
+//!     Histogram::new("raft_commit_seconds", "From proposal to commit.").unit(Unit::Nanoseconds);
 //!
 //! let engine = Engine::builder().start()?; // one background thread, a snapshot every second
 //! let timer = LATENCY.start();
@@ -22,7 +22,7 @@
 //! COMMITS.inc();
 //! let now = engine.refresh(); // takes a new snapshot
 //! assert_eq!(now.counter("raft_commits_total")?, 1);
-//! println!("p99 {:?}", now.histogram("raft_commit_latency_seconds")?.quantile_duration(0.99));
+//! println!("p99 {:?}", now.histogram("raft_commit_seconds")?.quantile_duration(0.99));
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!

@@ -44,6 +44,20 @@ fn ignored_snippets_are_copied_from_examples() {
     assert!(snippet_lines > 50, "the pages show {snippet_lines} lines");
 }
 
+/// Whoever starts from an example and then adds an adapter would get a conflict of definitions.
+#[test]
+fn no_example_declares_a_metric_of_the_catalogue() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let bundles = tachometer::catalogue::declarations();
+    let names = bundles.iter().flat_map(|bundle| bundle.series()).map(|series| series.full_name());
+    let declarations: Vec<_> = names.map(|name| format!("(\"{name}\", \"")).collect();
+    let front_page = root.join("src/lib.rs");
+    for (page, text) in pages(root).into_iter().chain([(front_page.clone(), read(front_page))]) {
+        let found = declarations.iter().find(|declaration| text.contains(*declaration));
+        assert_eq!(found, None, "in {}", page.display());
+    }
+}
+
 #[test]
 fn relative_links_resolve() {
     let (root, mut link_count) = (Path::new(env!("CARGO_MANIFEST_DIR")), 0);

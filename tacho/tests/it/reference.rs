@@ -1,5 +1,5 @@
 //! Checks that the command and configuration references in `docs/reference` match the code that
-//! they are generated from.
+//! they are generated from, and that the manual's command lines are complete.
 
 mod configuration;
 
@@ -67,4 +67,29 @@ fn the_configuration_reference_is_current() {
         configuration::sections()
     );
     assert_up_to_date("docs/reference/configuration.md", &markdown);
+}
+
+/// A command in running text that gives a flag its value is there to be copied.
+#[test]
+fn commands_with_values_in_the_manual_have_their_required_arguments() {
+    let mut count = 0;
+    for entry in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs")).unwrap() {
+        let page = entry.unwrap().path();
+        if page.extension().is_none_or(|extension| extension != "md") {
+            continue;
+        }
+        let text = std::fs::read_to_string(&page).unwrap();
+        for line in text.split('`').filter(|code| code.starts_with("tacho ")) {
+            let words: Vec<_> = line.split_whitespace().collect();
+            if words.windows(2).any(|pair| pair[0].starts_with("--")) {
+                let result =
+                    <tacho::cli::Cli as CommandFactory>::command().try_get_matches_from(words);
+                let error = result.err().map(|error| error.kind());
+                let missing = Some(clap::error::ErrorKind::MissingRequiredArgument);
+                assert_ne!(error, missing, "`{line}` in {}", page.display());
+                count += 1;
+            }
+        }
+    }
+    assert!(count >= 3, "{count} commands");
 }
