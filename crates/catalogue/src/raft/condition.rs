@@ -10,7 +10,7 @@ use crate::quantile_query;
 use std::time::Duration;
 use tachometer_engine::Combine::{Max, Min, Omit};
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
-use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Unit, bundle};
+use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
 use tachometer_support::labels::{PROCESS_LABELS, REPLICA_LABELS};
 
 /// Returns the labels that tell the replicas of one group apart. If replicas differ in any other label, they
@@ -138,6 +138,26 @@ bundle! {
         /// 3 something else, such as a panic.
         pub failure_cause: Gauge = "failure_cause"
             => asks("Why has the node stopped?"), titled("Cause of failure"), combined(Max), states(FAILURE_CAUSES);
+        /// How long the node's loop has not run, although it has work or should tick. 0 while it runs,
+        /// is idle, or is in an operation that `raft_operations_oldest_age_seconds` shows.
+        pub loop_stalled: Gauge = "loop_stalled_seconds", unit(Unit::Seconds)
+            => asks("Has a node's loop stopped?"), titled("Time since the loop stopped");
+        /// How long the leader has waited for a follower's response, while the leader itself ran. 0 on
+        /// a node that is not the leader.
+        pub follower_silence: Family<Gauge, 1> = "follower_silence_seconds", unit(Unit::Seconds), keys(["follower"])
+            => asks("How long has the leader waited for a follower?"), titled("Follower silence");
+
+        "Reads":
+        /// Linearizable reads, by result. The series of reads begin with the first one.
+        pub reads: Family<Counter, 1> = "reads_total", keys(["result"])
+            => asks("Do linearizable reads succeed, and how many are there?"), titled("Reads per second");
+        /// Time of a linearizable read, from its arrival until it may be served or has failed.
+        pub read_duration: Family<Histogram, 1> = "read_duration_seconds", unit(Unit::Nanoseconds), keys(["result"])
+            => asks("How long does a linearizable read take?"), titled("Read latency");
+        /// Time that successful reads waited for the `quorum` to confirm the leader, and then for the
+        /// state machine to `apply` the committed entries.
+        pub read_stages: Family<Counter, 1> = "read_stage_seconds_total", unit(Unit::Nanoseconds), keys(["stage"])
+            => asks("What do reads wait for?"), titled("Time in each stage of reads, per second");
 
         "Slowness":
         /// Time in each stage, for only the slowest write between two metrics snapshots.
@@ -184,6 +204,13 @@ bundle! {
                    .summary("The Raft log is slow")
                    .description("Appends to this node's log have been slow for 15 s, and take {{ $value | humanizeDuration }}.")
                    .action("Check this node's disk, and what else is using it."));
+        /// Turns of the loop that took over 50 ms to both append and apply, without showing which of
+        /// the two was slow. They are in neither the append duration nor the apply duration.
+        pub append_or_apply: Counter = "append_or_apply_total"
+            => asks("How often is a loop slow in its log or its state machine?"), titled("Slow turns that append and apply, per second");
+        /// Time of the turns that `raft_append_or_apply_total` counts.
+        pub append_or_apply_time: Counter = "append_or_apply_seconds_total", unit(Unit::Nanoseconds)
+            => asks("How much time goes to the log or the state machine, without showing which?"), titled("Time in slow turns, per second");
         /// The fastest recent round trip from the leader to a follower; 0 if there was none.
         pub follower_round_trip: Family<Gauge, 1> = "follower_round_trip_seconds", unit(Unit::Seconds), keys(["follower"])
             => asks("Is the link to a follower slow?"), titled("Fastest round trip"),
