@@ -52,11 +52,12 @@ pub fn declarations() -> Vec<Bundle> {
 
 /// Returns PromQL for a per-series quantile of a histogram over `window`. The left side of the `or`
 /// matches in-process and native histograms, and the right side matches classic histograms that
-/// were scraped as text.
+/// were scraped as text. `histogram` may end with label matchers.
 fn quantile_query(quantile: &str, histogram: &str, window: &str) -> String {
+    let (name, matchers) = histogram.split_at(histogram.find('{').unwrap_or(histogram.len()));
     format!(
         "histogram_quantile({quantile}, rate({histogram}[{window}])) \
-         or histogram_quantile({quantile}, rate({histogram}_bucket[{window}]))"
+         or histogram_quantile({quantile}, rate({name}_bucket{matchers}[{window}]))"
     )
 }
 

@@ -24,6 +24,23 @@ pub(super) fn unless_served(condition: &str) -> String {
     format!("{condition} unless ignoring ({}) raft_serving == 1", node_labels())
 }
 
+/// Returns the condition that over a tenth of the requests in `counter` fail on a leader. Followers
+/// refuse requests in order to redirect their clients, so their errors do not count. A leader that is
+/// not known to serve has NaN for `raft_serving` or has in-sync replicas, and may have been replaced.
+fn failing_on_leader(counter: &str) -> String {
+    format!(
+        "sum without (result) (rate({counter}{{result=\"error\"}}[5s])) \
+         > 0.1 * sum without (result) (rate({counter}[5s])) and (raft_serving == 1 or {})",
+        unless_served("(raft_serving != 0 or raft_isr_size > 0)"),
+    )
+}
+
+/// The time for which a leader has waited for each follower. A node that does not export that age has
+/// only a timestamp, which is compared with the time of its sample rather than with the current time,
+/// so that a long sampling interval does not look like a silent follower.
+pub(super) const FOLLOWER_SILENCE: &str = "(raft_follower_silence_seconds and raft_follower_last_heartbeat_timestamp_seconds > 0 \
+     or timestamp(raft_follower_last_heartbeat_timestamp_seconds) - (raft_follower_last_heartbeat_timestamp_seconds > 0))";
+
 /// Returns the condition of `RaftOftenUnavailable`. The time served is only known in full if the
 /// leaders' series were visible throughout. The alert therefore also requires that most voters were
 /// visible before and early in the minute, that there is a recent sample, and either a leader that
@@ -97,18 +114,16 @@ bundle! {
                    .description("This node has had no quorum for {{ $value | humanizeDuration }}, while another \
                                  node leads its group.")
                    .action("Check this node's network connection."));
-        /// Whether the node is a leader that can commit: 1 if it has a quorum, and no commit, log
-        /// write or apply has been outstanding for 3 s; otherwise 0. NaN if a leader of `raft` has not
-        /// ticked for 3 s.
+        /// Whether the node is a leader that can commit: 1 if it has a quorum and accepts proposals,
+        /// and no commit, log write, apply or turn of its loop has been outstanding for 3 s;
+        /// otherwise 0. NaN while its loop is silent and may be idle.
         pub serving: Gauge = "serving"
             => asks("Which node accepts writes?"), titled("Serving"), combined(Min), states(YES_NO),
-               // Only errors on a leader count, because followers refuse writes in order to redirect
-               // their clients. Only a leader has in-sync replicas.
+               // Only a leader has in-sync replicas.
                alert(Alert::when(
                        "RaftWritesFailing",
                        unless_served("(raft_serving == 0 and raft_isr_size > 0 or raft_failed == 1)")
-                           + " or sum without (result) (rate(raft_proposals_total{result=\"error\"}[5s])) \
-                              > 0.1 * sum without (result) (rate(raft_proposals_total[5s])) and raft_serving == 1",
+                           + " or " + &failing_on_leader("raft_proposals_total"),
                    )
                    .hold(Duration::from_secs(10))
                    .severity(Severity::Critical)
@@ -141,19 +156,43 @@ bundle! {
         /// How long the node's loop has not run, although it has work or should tick. 0 while it runs,
         /// is idle, or is in an operation that `raft_operations_oldest_age_seconds` shows.
         pub loop_stalled: Gauge = "loop_stalled_seconds", unit(Unit::Seconds)
-            => asks("Has a node's loop stopped?"), titled("Time since the loop stopped");
+            => asks("Has a node's loop stopped?"), titled("Time since the loop stopped"), combined(Max),
+               alert(Alert::when_beyond("RaftLoopStalled", "raft_loop_stalled_seconds", Bound::Above(3.0))
+                   .component("consensus")
+                   .summary("The Raft node's loop has stopped")
+                   .description("This node's loop has not run for {{ $value | humanizeDuration }}, although it has work or should tick.")
+                   .action("Take a stack trace of this node's process, and look for a deadlock, a blocked executor or a thread that has ended."));
         /// How long the leader has waited for a follower's response, while the leader itself ran. 0 on
         /// a node that is not the leader.
         pub follower_silence: Family<Gauge, 1> = "follower_silence_seconds", unit(Unit::Seconds), keys(["follower"])
-            => asks("How long has the leader waited for a follower?"), titled("Follower silence");
+            => asks("How long has the leader waited for a follower?"), titled("Follower silence"), combined(Max);
 
         "Reads":
         /// Linearizable reads, by result. The series of reads begin with the first one.
         pub reads: Family<Counter, 1> = "reads_total", keys(["result"])
-            => asks("Do linearizable reads succeed, and how many are there?"), titled("Reads per second");
+            => asks("Do linearizable reads succeed, and how many are there?"), titled("Reads per second"),
+               alert(Alert::when("RaftReadsFailing", failing_on_leader("raft_reads_total"))
+                   .hold(Duration::from_secs(10))
+                   .severity(Severity::Critical)
+                   .component("consensus")
+                   .summary("Raft reads are failing")
+                   .description("For 10 s, over a tenth of this leader's linearizable reads have failed.")
+                   .action("Check the other alerts of this group for a stuck or failed node, and the timeouts of its clients."));
         /// Time of a linearizable read, from its arrival until it may be served or has failed.
         pub read_duration: Family<Histogram, 1> = "read_duration_seconds", unit(Unit::Nanoseconds), keys(["result"])
-            => asks("How long does a linearizable read take?"), titled("Read latency");
+            => asks("How long does a linearizable read take?"), titled("Read latency"),
+               alert(Alert::when_beyond(
+                       "RaftReadsSlow",
+                       quantile_query("0.99", "raft_read_duration_seconds{result=\"ok\"}", "10s"),
+                       Bound::Above(0.25),
+                   )
+                   .hold(Duration::from_secs(20))
+                   .severity(Severity::Critical)
+                   .component("consensus")
+                   .summary("Raft reads are slow")
+                   .description("The 99th percentile of the latency of linearizable reads has been high for 20 s: {{ $value | humanizeDuration }}.")
+                   .action("Check the followers if reads wait for the quorum, and this node's state machine if they wait for the apply.")
+                   .plotted_apart("Read latency, p99", "Do clients wait for their reads?", PanelUnit::Seconds));
         /// Time that successful reads waited for the `quorum` to confirm the leader, and then for the
         /// state machine to `apply` the committed entries.
         pub read_stages: Family<Counter, 1> = "read_stage_seconds_total", unit(Unit::Nanoseconds), keys(["stage"])
@@ -210,7 +249,18 @@ bundle! {
             => asks("How often is a loop slow in its log or its state machine?"), titled("Slow turns that append and apply, per second");
         /// Time of the turns that `raft_append_or_apply_total` counts.
         pub append_or_apply_time: Counter = "append_or_apply_seconds_total", unit(Unit::Nanoseconds)
-            => asks("How much time goes to the log or the state machine, without showing which?"), titled("Time in slow turns, per second");
+            => asks("How much time goes to the log or the state machine, without showing which?"), titled("Time in slow turns, per second"),
+               alert(Alert::when_beyond(
+                       "RaftTurnsSlow",
+                       "rate(raft_append_or_apply_seconds_total[10s]) / rate(raft_append_or_apply_total[10s])",
+                       Bound::Above(0.1),
+                   )
+                   .hold(Duration::from_secs(15))
+                   .component("storage")
+                   .summary("The Raft log or state machine is slow")
+                   .description("Turns of this node's loop that both append and apply have been slow for 15 s, and take {{ $value | humanizeDuration }}.")
+                   .action("Check this node's disk and its state machine. To tell them apart, call ProbedNode::appending and applying in the loop.")
+                   .plotted_apart("Slow turns, mean", "How long do the slow turns of a loop take?", PanelUnit::Seconds));
         /// The fastest recent round trip from the leader to a follower; 0 if there was none.
         pub follower_round_trip: Family<Gauge, 1> = "follower_round_trip_seconds", unit(Unit::Seconds), keys(["follower"])
             => asks("Is the link to a follower slow?"), titled("Fastest round trip"),

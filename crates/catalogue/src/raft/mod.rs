@@ -26,7 +26,7 @@
 //!
 //! [`RaftOperationMetrics`] adds the time that writes spend in each stage, the operations in
 //! progress, and an alert for a stuck node. [`RaftConditionMetrics`] adds the alerts for a lost
-//! quorum and for failing or slow writes. The Raft adapters record all three bundles.
+//! quorum and for failing or slow writes and reads. The Raft adapters record all three bundles.
 //!
 //! With thousands of groups, [`Worst::new("group", 10)`](tachometer_engine::Worst) exports only ten
 //! groups, and combines all other groups into one remainder. `Worst` first selects the groups
@@ -52,7 +52,7 @@ pub use labels::{
 pub use operations::RaftOperationMetrics;
 pub use peer::{PeerMetrics, RequestCounters};
 
-use condition::{slow_writes_description, unless_served};
+use condition::{FOLLOWER_SILENCE, slow_writes_description, unless_served};
 use labels::NODE_STATES;
 use std::time::Duration;
 use tachometer_engine::Combine::{Min, Omit, Sum};
@@ -186,14 +186,10 @@ bundle! {
         pub follower_last_heartbeat: Family<Gauge, 1> =
             "follower_last_heartbeat_timestamp_seconds", unit(Unit::Seconds), keys(["follower"])
             => asks("How long has a follower been silent?"), titled("Time since the last response"),
-               // The time since the response is measured up to the sample's timestamp, not up to
-               // now, so that a long sampling interval does not look like a silent follower. The
-               // `offset` clause excludes a leader that was elected in the last 8 s.
+               // The `offset` clause excludes a leader that was elected in the last 8 s.
                alert(Alert::when_beyond(
                        "RaftFollowerSilent",
-                       "timestamp(raft_follower_last_heartbeat_timestamp_seconds) \
-                        - (raft_follower_last_heartbeat_timestamp_seconds > 0 \
-                        and raft_follower_last_heartbeat_timestamp_seconds offset 8s > 0)",
+                       format!("{FOLLOWER_SILENCE} and raft_follower_last_heartbeat_timestamp_seconds offset 8s > 0"),
                        Bound::Above(8.0),
                    )
                    .component("consensus")
@@ -203,11 +199,14 @@ bundle! {
                // In an idle group, no other alert shows that a leader has lost its quorum. This
                // alert is timed to fire before `RaftFollowerSilent` does, and to resolve after
                // `RaftRpcErrors` does. Otherwise, those two alerts would fire without this one, and
-               // wrongly point to the followers.
+               // wrongly point to the followers. In the remainder of `Worst`, each follower's silence
+               // may come from a different group.
                alert(Alert::when(
                        "RaftLeaderIsolated",
-                       unless_served("min without (follower) (timestamp(raft_follower_last_heartbeat_timestamp_seconds) \
-                                      - (raft_follower_last_heartbeat_timestamp_seconds > 0)) > 5 unless raft_cluster_size == 1"),
+                       unless_served(&format!(
+                           "min without (follower) {FOLLOWER_SILENCE} > 5 unless raft_cluster_size == 1 \
+                            unless ignoring (follower) raft_follower_silence_seconds{{remainder!=\"\"}}"
+                       )),
                    )
                    .hold(Duration::from_secs(2))
                    .keep_firing(Duration::from_secs(5))

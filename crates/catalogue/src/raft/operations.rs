@@ -9,8 +9,8 @@ bundle! {
     /// The writes of one replica of a Raft group by stage, and the operations that it has not finished.
     pub struct RaftOperationMetrics("raft_", "Raft operations") {
         "Writes":
-        /// Time of a successful write on the leader, from its proposal to its response. The adapter
-        /// for `raft` times each batch of proposals until it is applied.
+        /// Time of a successful write on the leader, with one value for each command. It begins at
+        /// the command's arrival if the application reports that, and otherwise at its proposal.
         pub write_duration: Histogram = "write_duration_seconds", unit(Unit::Nanoseconds)
             => asks("How long does a write take, and which were the slowest?"), titled("Write latency"), headline();
         /// Time that writes spent in each stage. The stages add up to the sum of the write latency.

@@ -30,8 +30,14 @@ pub(super) struct Replica {
     pub leader: Option<f64>,
     /// The age of the oldest operation in progress, by kind.
     pub stalled: BTreeMap<String, f64>,
-    /// Whether one loop both appends and applies, so that each can delay the other.
-    pub has_ready_loop: bool,
+    pub loop_stalled: f64,
+    /// Whether its appends and applies may include each other's time. That is so if it has a `Ready`
+    /// loop, and does not count the turns that do both separately.
+    pub mixes_durations: bool,
+    /// The mean of the slow turns that both append and apply, however rare they are.
+    pub slow_turn: f64,
+    /// Whether those turns fill a tenth of the time.
+    pub has_many_slow_turns: bool,
     pub slow_append: f64,
     pub slow_apply: f64,
     /// The longest recent append, however rare such appends are.
@@ -40,6 +46,8 @@ pub(super) struct Replica {
     pub followers: BTreeMap<String, Follower>,
     /// The recent time of the slowest writes, by stage.
     pub slow_stages: BTreeMap<String, f64>,
+    /// The recent time of all successful reads, by stage.
+    pub read_stages: BTreeMap<String, f64>,
 }
 
 /// A leader's view of one follower. Durations are in seconds.
@@ -92,6 +100,10 @@ fn label(labels: &Labels, name: &str) -> String {
 /// Joins the expressions for each of [`WINDOWS`].
 fn recent(expression: impl Fn(&str) -> String) -> String {
     format!("({})", WINDOWS.map(expression).join(" or "))
+}
+
+fn recent_rate(counter: &str) -> String {
+    recent(|window| format!("rate({counter}[{window}])"))
 }
 
 /// Returns a query for a recent quantile of a native or classic histogram.
@@ -199,7 +211,7 @@ impl Evidence {
         read("max_over_time(fleet_target_failure[15s]) == 1", |process, _, _| {
             process.was_down = true
         })?;
-        let paused = recent(|window| format!("rate(process_paused_seconds_total[{window}])"));
+        let paused = recent_rate("process_paused_seconds_total");
         read(&paused, |process, _, value| process.paused = value.min(1.0))
     }
 
@@ -221,9 +233,18 @@ impl Evidence {
             },
         )?;
         read("raft_current_leader >= 0", |replica, _, value| replica.leader = Some(value))?;
-        read("raft_operations_in_progress{operation=\"ready\"}", |replica, _, _| {
-            replica.has_ready_loop = true
+        read("raft_loop_stalled_seconds > 2", |replica, _, value| replica.loop_stalled = value)?;
+        read(
+            "raft_operations_in_progress{operation=\"ready\"} \
+             unless ignoring (operation) raft_append_or_apply_total",
+            |replica, _, _| replica.mixes_durations = true,
+        )?;
+        let turn_time = recent_rate("raft_append_or_apply_seconds_total");
+        let turns = recent_rate("raft_append_or_apply_total");
+        read(&format!("{turn_time} / {turns} > 0.1"), |replica, _, value| {
+            replica.slow_turn = value
         })?;
+        read(&format!("{turn_time} > 0.1"), |replica, _, _| replica.has_many_slow_turns = true)?;
         read("raft_unflushed_age_seconds > 2", |replica, _, value| {
             replica.stalled.insert("log_write".to_owned(), value);
         })?;
@@ -235,10 +256,12 @@ impl Evidence {
         })?;
         let longest_append = quantile(1.0, "raft_log_append_duration_seconds") + " > 0.25";
         read(&longest_append, |replica, _, value| replica.longest_append = value)?;
-        let stages =
-            recent(|window| format!("rate(raft_slowest_write_stage_seconds_total[{window}])"));
+        let stages = recent_rate("raft_slowest_write_stage_seconds_total");
         read(&format!("{stages} > 0"), |replica, labels, value| {
             replica.slow_stages.insert(label(labels, "stage"), value);
+        })?;
+        read(&recent_rate("raft_read_stage_seconds_total"), |replica, labels, value| {
+            replica.read_stages.insert(label(labels, "stage"), value);
         })?;
 
         let appends = slow_operations(&mut query, "raft_log_append_duration_seconds", 0.1)?;
@@ -253,7 +276,10 @@ impl Evidence {
         mut query: impl FnMut(&str) -> Result<Samples, QueryError>,
     ) -> Result<(), QueryError> {
         let heartbeat = "raft_follower_last_heartbeat_timestamp_seconds";
-        let silences = query(&format!("timestamp({heartbeat}) - ({heartbeat} > 0)"))?;
+        let silences = query(&format!(
+            "raft_follower_silence_seconds and {heartbeat} > 0 \
+             or timestamp({heartbeat}) - ({heartbeat} > 0)"
+        ))?;
         self.assign(silences, |leader, labels, silence| {
             let follower = Follower { silence, ..Follower::default() };
             leader.followers.insert(label(labels, "follower"), follower);
@@ -287,7 +313,7 @@ impl Evidence {
         let errors =
             format!("{} > 0.05 or {}", error_ratio("irate", "2m"), error_ratio("rate", "5s"));
         read(&errors, |follower, value| follower.error_ratio = value)?;
-        let waits = recent(|window| format!("rate(raft_quorum_wait_seconds_total[{window}])"));
+        let waits = recent_rate("raft_quorum_wait_seconds_total");
         read(&waits, |follower, value| follower.quorum_wait = value)
     }
 }

@@ -155,6 +155,18 @@ pub(super) fn of_process(evidence: &Evidence, instance: &str, id: Option<&str>) 
     Some(node.finding(cause, strength, &predicate))
 }
 
+/// Returns the finding about a loop that has slow turns in which it both appends and applies.
+pub(super) fn of_slow_turns(evidence: &Evidence, replica: &Replica) -> Option<Finding> {
+    (replica.slow_turn > 0.0).then(|| {
+        let predicate = format!(
+            "takes {} for its slow turns, and the evidence does not show whether its disk or its state machine is slow; \
+             to find out, call ProbedNode::appending and applying in its loop",
+            duration(replica.slow_turn)
+        );
+        Node::of(evidence, replica).finding(FaultCause::Unknown, Strength::Slow, &predicate)
+    })
+}
+
 /// Returns what a replica's own series show to be wrong with it.
 pub(super) fn of_replica(evidence: &Evidence, replica: &Replica) -> Option<Finding> {
     use FaultCause::{Disk, Down, StateMachine, Unknown};
@@ -180,6 +192,16 @@ pub(super) fn of_replica(evidence: &Evidence, replica: &Replica) -> Option<Findi
     {
         // A pause makes the operations that it interrupts look slow or stuck.
         return Some(paused);
+    } else if replica.loop_stalled > 0.0 {
+        // A loop that has stopped cannot report that a log write or an apply is done.
+        let age = duration(replica.loop_stalled);
+        (
+            Unknown,
+            Stuck,
+            format!(
+                "has a stopped loop: it has not run for {age}, although it has work or should tick"
+            ),
+        )
     } else if let Some(age) = stalled("log_write", 0.0) {
         (Disk, Stuck, format!("is stuck on its disk: a log write has been in progress for {age}"))
     } else if let Some(age) = stalled("apply", 0.0).filter(|_| append == 0.0) {
@@ -193,10 +215,10 @@ pub(super) fn of_replica(evidence: &Evidence, replica: &Replica) -> Option<Findi
             Unknown,
             Stuck,
             format!(
-                "has been stuck in its Ready loop for {age}, in neither a log write nor an apply"
+                "has been stuck in its Ready loop for {age}, and the evidence does not show whether on its disk, in its state machine or elsewhere"
             ),
         )
-    } else if replica.has_ready_loop && append > 0.0 && (0.5..2.0).contains(&(apply / append)) {
+    } else if replica.mixes_durations && append > 0.0 && (0.5..2.0).contains(&(apply / append)) {
         let time = duration(append.max(apply));
         (
             Unknown,
@@ -205,7 +227,7 @@ pub(super) fn of_replica(evidence: &Evidence, replica: &Replica) -> Option<Findi
                 "takes up to {time} for a Ready, and the evidence does not show whether its disk or its state machine is slow"
             ),
         )
-    } else if append > 0.0 && !(replica.has_ready_loop && apply > append) {
+    } else if append > 0.0 && !(replica.mixes_durations && apply > append) {
         (Disk, Slow, format!("has a slow disk: log appends take up to {}", duration(append)))
     } else if apply > 0.0 {
         (
@@ -213,6 +235,10 @@ pub(super) fn of_replica(evidence: &Evidence, replica: &Replica) -> Option<Findi
             Slow,
             format!("has a slow state machine: applying a batch takes up to {}", duration(apply)),
         )
+    } else if let Some(finding) =
+        of_slow_turns(evidence, replica).filter(|_| replica.has_many_slow_turns)
+    {
+        return Some(finding);
     } else if let Some(age) = stalled("snapshot_build", 30.0) {
         (
             StateMachine,

@@ -7,7 +7,7 @@
 
 use super::evidence::{Evidence, Follower, Replica};
 use super::findings::{
-    FaultCause, Finding, Node, SILENCE, Strength, duration, of_process, of_replica,
+    FaultCause, Finding, Node, SILENCE, Strength, duration, of_process, of_replica, of_slow_turns,
 };
 use crate::rules::Alert;
 use std::collections::BTreeMap;
@@ -19,6 +19,10 @@ const SLOW_ROUND_TRIP: f64 = 0.15;
 
 fn without_node(cause: FaultCause, text: impl Into<String>) -> Finding {
     Finding { node: None, cause, strength: Strength::Undecided, text: text.into() }
+}
+
+fn unexplained(symptom: &str) -> Finding {
+    without_node(FaultCause::Unknown, format!("{symptom}, and the evidence does not show why."))
 }
 
 /// Returns the key with the largest value, if that is at least half of the sum.
@@ -263,6 +267,19 @@ impl<'a> GroupFindings<'a> {
             ("RaftWritesSlow" | "RaftCommitLatencyHigh", _) => {
                 Some(own.cloned().unwrap_or_else(|| self.explain_slow_writes(origin)))
             }
+            ("RaftReadsSlow", _) => {
+                Some(own.cloned().unwrap_or_else(|| self.explain_slow_reads(origin)))
+            }
+            ("RaftReadsFailing", _) if origin.quorum_absent == 0.0 => Some(
+                own.or_else(|| self.fault_of_quorum(origin))
+                    .cloned()
+                    .unwrap_or_else(|| unexplained(&format!("Reads fail on node {}", origin.id))),
+            ),
+            ("RaftWritesFailing", _) if self.faulty.is_empty() && self.unattributed.is_none() => {
+                let fails = || unexplained(&format!("Writes fail on node {}", origin.id));
+                Some(self.explain_missing_quorum(origin).unwrap_or_else(fails))
+            }
+            ("RaftTurnsSlow", _) => own.cloned().or_else(|| of_slow_turns(self.evidence, origin)),
             ("RaftDiskSlow", _) => {
                 own.cloned().or_else(|| self.occasionally_slow(origin, "log_write"))
             }
@@ -295,13 +312,15 @@ impl<'a> GroupFindings<'a> {
 
     fn explain_slow_writes(&self, leader: &Replica) -> Finding {
         let stage = dominant(leader.slow_stages.iter().map(|(stage, time)| (stage, *time)));
+        let slow_turns = of_slow_turns(self.evidence, leader);
         if let Some(finding) = stage.and_then(|stage| self.occasionally_slow(leader, stage)) {
-            return finding;
+            // A turn that both appends and applies can end up in either stage.
+            return slow_turns.unwrap_or(finding);
         }
-        // A leader that is blocked in an append cannot commit or answer earlier writes either.
-        if leader.longest_append > 0.0
-            && leader.followers.values().all(|follower| follower.quorum_wait < 0.1)
-        {
+        // A leader that is blocked in an append or a turn cannot commit or answer earlier writes either.
+        let are_followers_fast =
+            leader.followers.values().all(|follower| follower.quorum_wait < 0.1);
+        if leader.longest_append > 0.0 && are_followers_fast {
             let predicate = format!(
                 "has a slow disk: some log appends take up to {}",
                 duration(leader.longest_append)
@@ -311,6 +330,9 @@ impl<'a> GroupFindings<'a> {
                 Strength::Slow,
                 &predicate,
             );
+        }
+        if let Some(finding) = slow_turns.filter(|_| are_followers_fast) {
+            return finding;
         }
         let waits = leader.followers.iter().map(|(id, follower)| (id, follower.quorum_wait));
         let reason = match (stage, dominant(waits)) {
@@ -328,11 +350,35 @@ impl<'a> GroupFindings<'a> {
             (Some(stage), _) => format!("spend their time in the stage {stage}"),
             (None, _) => "are slow in no single stage".to_owned(),
         };
-        let text = format!(
-            "The slowest writes of node {} {reason}, and the evidence does not show why.",
-            leader.id
-        );
-        without_node(FaultCause::Unknown, text)
+        unexplained(&format!("The slowest writes of node {} {reason}", leader.id))
+    }
+
+    /// Returns a fault that delays every confirmation of `replica`'s leader: one of that leader, or of
+    /// so many followers that no majority is without one.
+    fn fault_of_quorum(&self, replica: &Replica) -> Option<&Finding> {
+        let is_followed =
+            |other: &&Replica| replica.leader.is_some() && replica.leader == other.id.parse().ok();
+        let leader = self.replicas.values().copied().find(is_followed).unwrap_or(replica);
+        let ids = leader.followers.keys();
+        let faults: Vec<_> = ids.filter_map(|id| self.faulty.get(id.as_str())).collect();
+        let is_unavoidable = 2 * faults.len() > leader.followers.len();
+        // The quorum is completed by the follower with the mildest fault.
+        let mildest = faults.into_iter().min_by_key(|finding| finding.strength);
+        let own = self.faulty.get(&*leader.id);
+        own.or(mildest.filter(|_| is_unavoidable)).or(self.unattributed.as_ref())
+    }
+
+    fn explain_slow_reads(&self, replica: &Replica) -> Finding {
+        let stage = dominant(replica.read_stages.iter().map(|(stage, time)| (stage, *time)));
+        let symptom = match stage {
+            Some("quorum") => match self.fault_of_quorum(replica) {
+                Some(finding) => return finding.clone(),
+                None => "wait mostly for the quorum to confirm the leader",
+            },
+            Some("apply") => "wait mostly for committed entries to be applied",
+            _ => "are slow",
+        };
+        unexplained(&format!("The reads of node {} {symptom}", replica.id))
     }
 
     fn explain_missing_quorum(&self, origin: &Replica) -> Option<Finding> {

@@ -87,6 +87,18 @@ scenarios! {
         {"raft_log_append_duration_seconds_bucket{le=\"+Inf\"}" "0+10x200"}
         / {"raft_log_append_duration_seconds_bucket{le=\"0.05\"}" "0+10x200"}
         {"raft_log_append_duration_seconds_bucket{le=\"+Inf\"}" "0+10x200"};
+    "RaftLoopStalled": {"raft_loop_stalled_seconds" "4x200"} / {"raft_loop_stalled_seconds" "2x200"};
+    "RaftReadsFailing": {"raft_reads_total{result=\"error\"}" "0+5x200"} {"raft_serving" "NaNx200"}
+        / {"raft_reads_total{result=\"error\"}" "0+5x200"} {"raft_serving" "0x200"} {"raft_isr_size" "0x200"};
+    "RaftReadsSlow":
+        {"raft_read_duration_seconds_bucket{result=\"ok\",le=\"0.25\"}" "0x200"}
+        {"raft_read_duration_seconds_bucket{result=\"ok\",le=\"0.5\"}" "0+10x200"}
+        {"raft_read_duration_seconds_bucket{result=\"ok\",le=\"+Inf\"}" "0+10x200"}
+        / {"raft_read_duration_seconds_bucket{result=\"error\",le=\"0.25\"}" "0x200"}
+        {"raft_read_duration_seconds_bucket{result=\"error\",le=\"0.5\"}" "0+10x200"}
+        {"raft_read_duration_seconds_bucket{result=\"error\",le=\"+Inf\"}" "0+10x200"};
+    "RaftTurnsSlow": {"raft_append_or_apply_seconds_total" "0+2x200"} {"raft_append_or_apply_total" "0+10x200"}
+        / {"raft_append_or_apply_seconds_total" "0+3x200"} {"raft_append_or_apply_total" "0+50x200"};
     "RaftFollowerSlow": {"raft_follower_round_trip_seconds{follower=\"2\"}" "0.4x200"}
         / {"raft_follower_round_trip_seconds{follower=\"2\"}" "0.01x200"};
 

@@ -2,6 +2,9 @@
 //! simulation and the cluster drill test it on running clusters. These tests cover the cases that
 //! depend on which series are visible, and on how old they are.
 
+mod loops;
+mod reads;
+
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer::catalogue::raft::{
@@ -119,6 +122,21 @@ impl Fleet {
             format!("{node} {instance} {}", diagnosis.cause)
         });
         lines.collect()
+    }
+
+    fn sentences(&self) -> String {
+        let diagnoses = self.health.report().diagnoses;
+        diagnoses.iter().map(|diagnosis| &*diagnosis.text).collect::<Vec<_>>().join(" ")
+    }
+
+    /// Returns the names of the firing alerts, in alphabetical order.
+    fn firing(&self) -> Vec<String> {
+        let mut names: Vec<_> = self.rules.read(|rules| {
+            let firing = rules.alerts().filter(|(.., alert)| alert.state == AlertState::Firing);
+            firing.map(|(_, name, _)| name.to_owned()).collect()
+        });
+        names.sort();
+        names
     }
 }
 
@@ -278,5 +296,45 @@ fn short_outages_page_if_they_fill_most_of_a_minute() {
             });
         }
         assert_eq!(fleet.health.report().ok, !pages, "{served_seconds} s out of 5");
+    }
+}
+
+#[test]
+fn silence_fires_at_the_same_time_whatever_the_clock_of_a_leader_that_exports_it() {
+    // Returns the firing alerts and the diagnoses of each second. Without a skew, the leader exports
+    // only timestamps.
+    let timeline = |skew: Option<f64>, responds: [bool; 2]| -> Vec<_> {
+        let fleet = Fleet::new(3);
+        let start = fleet.clock.now().unix.as_secs_f64();
+        let second = |second: u8| {
+            fleet.run(1, [false; 2], |nodes| {
+                nodes[0].condition.serving.set(responds[0].into());
+                for (index, id) in ["2", "3"].into_iter().enumerate() {
+                    let silence = f64::from(if responds[index] { 0 } else { second });
+                    let responded_at = start + f64::from(second) - silence;
+                    fleet.followers[index].last_heartbeat.set(responded_at + skew.unwrap_or(0.0));
+                    if skew.is_some() {
+                        nodes[0].condition.follower_silence.at([id]).set(silence);
+                        // Neither a former member nor the peer of a follower is waited for.
+                        nodes[0].condition.follower_silence.at(["4"]).set(0.0);
+                        nodes[1].condition.follower_silence.at(["1"]).set(0.0);
+                        nodes[0].raft.follower_last_heartbeat.at(["4"]).set(0.0);
+                    }
+                }
+            });
+            (fleet.firing(), fleet.diagnoses())
+        };
+        (1..=10).map(second).collect()
+    };
+    for (responds, alerts) in [
+        ([true, true], &[][..]),
+        ([true, false], &["RaftFollowerSilent"]),
+        ([false, false], &["RaftFollowerSilent", "RaftFollowerSilent", "RaftLeaderIsolated"]),
+    ] {
+        let expected = timeline(None, responds);
+        assert_eq!(expected[9].0, alerts);
+        for skew in [-60.0, 0.0, 60.0] {
+            assert_eq!(timeline(Some(skew), responds), expected, "{responds:?}, {skew} s");
+        }
     }
 }
