@@ -86,6 +86,7 @@ pub fn grafana(bundles: &[Bundle]) -> Vec<Dashboard> {
 /// `$window` in a query is a placeholder, which is replaced by Grafana's rate interval.
 fn fleet_dashboard(built_in: &[&Bundle]) -> Dashboard {
     let find = |name: &str| built_in.iter().find(|bundle| bundle.name() == name);
+    let prefix_of = |name: &str| find(name).map(|bundle| bundle.prefix());
     let mut overview = vec![
         Panel::new("Targets", PanelKind::Timeline)
             .asks("Which targets are up?")
@@ -98,40 +99,45 @@ fn fleet_dashboard(built_in: &[&Bundle]) -> Dashboard {
                 "{{alertname}} {{instance}}",
             ),
     ];
-    if find("RaftMetrics").is_some() {
+    if let Some(raft) = prefix_of("RaftMetrics") {
         overview.extend([
             Panel::new("Raft: commits by instance", PanelKind::Lines)
                 .asks("How many entries does each group commit on each instance?")
                 .plots(
                     // Use `max`, because the replicas in one instance commit the same entries.
-                    "max by (instance, group) (rate(raft_entries_committed_total[$window]))",
+                    format!(
+                        "max by (instance, group) (rate({raft}entries_committed_total[$window]))"
+                    ),
                     "{{instance}} {{group}}",
                 )
                 .shown_in(PanelUnit::PerSecond),
             Panel::new("Raft: slowest followers", PanelKind::Lines)
                 .asks("Which followers lag behind the quorum?")
-                .plots("topk(5, raft_follower_lag_seconds)", "{{instance}} {{group}} {{follower}}")
+                .plots(
+                    format!("topk(5, {raft}follower_lag_seconds)"),
+                    "{{instance}} {{group}} {{follower}}",
+                )
                 .shown_in(PanelUnit::Seconds),
         ]);
     }
 
-    if find("ConsensusMetrics").is_some() {
+    if let Some(hotstuff) = prefix_of("ConsensusMetrics") {
         overview.push(
             Panel::new("HotStuff: committed height by instance", PanelKind::Lines)
                 .asks("Is any replica falling behind?")
-                .plots("hotstuff_committed_height", "{{instance}}"),
+                .plots(format!("{hotstuff}committed_height"), "{{instance}}"),
         );
     }
 
-    if find("ProcessMetrics").is_some() {
+    if let Some(process) = prefix_of("ProcessMetrics") {
         overview.extend([
             Panel::new("Memory by instance", PanelKind::Lines)
                 .asks("How much memory does each instance use?")
-                .plots("process_resident_memory_bytes", "{{instance}}")
+                .plots(format!("{process}resident_memory_bytes"), "{{instance}}")
                 .shown_in(PanelUnit::Bytes),
             Panel::new("CPU usage by instance", PanelKind::Lines)
                 .asks("How many CPU cores does each instance use?")
-                .plots("rate(process_cpu_seconds_total[$window])", "{{instance}}"),
+                .plots(format!("rate({process}cpu_seconds_total[$window])"), "{{instance}}"),
         ]);
     }
 

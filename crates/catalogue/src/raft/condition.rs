@@ -5,7 +5,7 @@
 //! [`unless_served`]. They fire where only that node's series are visible, and do not fire where
 //! the series of a serving leader are visible too, as in a fleet.
 
-use super::WriteStage;
+use super::{RaftMetrics, RaftOperationMetrics, WriteStage};
 use crate::quantile_query;
 use std::time::Duration;
 use tachometer_engine::Combine::{Max, Min, Omit};
@@ -83,7 +83,7 @@ const FAILURE_CAUSES: &[(f64, &str)] =
 bundle! {
     /// The identity of one replica of a Raft group, whether it serves clients, and why it is slow.
     #[non_exhaustive]
-    pub struct RaftConditionMetrics("raft_", "Raft condition") {
+    pub struct RaftConditionMetrics("raft_", "Raft condition"; beside RaftMetrics, RaftOperationMetrics) {
         "Availability":
         /// 1, with this node's own Raft ID as a label.
         pub node_info: Family<Gauge, 1> = "node_info", keys(["node"])

@@ -67,7 +67,7 @@ use tachometer_engine::{Buckets, Counter, EnumFamily, Family, Gauge, Histogram, 
 // - An alert's `hold` is how long its condition must be true before the alert fires.
 bundle! {
     /// Metrics of one replica of a Raft group.
-    pub struct RaftMetrics("raft_", "Raft") {
+    pub struct RaftMetrics("raft_", "Raft"; beside RaftConditionMetrics) {
         "Node and cluster":
         /// Role of each node: 0 none, 1 leader, 2 candidate, 3 follower, 4 learner.
         pub node_state: Family<Gauge, 1> = "node_state", keys(["node"])

@@ -7,6 +7,7 @@ mod custom;
 mod declared;
 mod drive;
 mod inventory;
+mod prefixes;
 mod units;
 
 use artefacts::Artefacts;

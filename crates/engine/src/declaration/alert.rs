@@ -138,10 +138,13 @@ impl Alert {
         expression
     }
 
-    /// Applies the bundle's new prefix to the metric names in the expression.
+    /// Applies the bundle's new prefix to the metric names in the expression and the templates.
     pub(super) fn rename(&mut self, rename: &Rename<'_>) {
         let (Condition::Beyond { expression, .. } | Condition::Any { expression }) =
             &mut self.condition;
         *expression = rename.apply(expression);
+        for template in [&mut self.summary, &mut self.description, &mut self.action] {
+            *template = rename.apply_to_template(template);
+        }
     }
 }

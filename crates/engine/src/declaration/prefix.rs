@@ -3,9 +3,15 @@
 //! `rate(store_reads_total[1m])` becomes `rate(s_reads_total[1m])`.
 
 use super::scan::{is_of_name, quoted};
+use std::collections::BTreeSet;
+use tachometer_kernel::sync::fork_lock::ForkLock;
 
 /// Suffixes that the text format adds to a histogram's name.
 const HISTOGRAM_SUFFIXES: [&str; 3] = ["_bucket", "_count", "_sum"];
+
+/// The templates that were rewritten. An alert holds its templates as `&'static str`, so each distinct
+/// one is kept for the life of the process.
+static TEMPLATES: ForkLock<BTreeSet<&'static str>> = ForkLock::new(BTreeSet::new());
 
 /// Replaces the prefix `from` with `to`. `names` are the names of the series to rename, without a
 /// prefix.
@@ -20,6 +26,23 @@ impl Rename<'_> {
     /// Returns `expression` with the new prefix on the bundle's series. Quoted strings are
     /// unchanged.
     pub(super) fn apply(&self, expression: &str) -> String {
+        self.rewrite(expression, /* skips_quoted */ true)
+    }
+
+    /// Returns `template` with the new prefix on the bundle's series, also in quoted strings, which
+    /// hold its queries.
+    pub(super) fn apply_to_template(&self, template: &'static str) -> &'static str {
+        let renamed = self.rewrite(template, /* skips_quoted */ false);
+        if renamed == template {
+            return template;
+        }
+        let mut templates = TEMPLATES.lock();
+        let kept = templates.get(&*renamed).copied().unwrap_or_else(|| renamed.leak());
+        templates.insert(kept);
+        kept
+    }
+
+    fn rewrite(&self, expression: &str, skips_quoted: bool) -> String {
         if self.from == self.to {
             return expression.to_owned();
         }
@@ -27,7 +50,7 @@ impl Rename<'_> {
         let mut rest = expression;
         while let Some(first) = rest.chars().next() {
             let token_len = match first {
-                '"' | '\'' | '`' => quoted(rest),
+                '"' | '\'' | '`' if skips_quoted => quoted(rest),
                 c if is_of_name(c) => rest.find(|c| !is_of_name(c)).unwrap_or(rest.len()),
                 c => c.len_utf8(),
             };

@@ -1,0 +1,56 @@
+//! Under another prefix, the rules and panels of a bundle read no series with the default prefix.
+
+use std::collections::BTreeSet;
+use tachometer::catalogue::{
+    self, deployment, event_store, fleet, hotstuff2, mixnet, node, process, raft, system,
+};
+use tachometer::declare::Bundle;
+use tachometer::generate;
+
+fn declarations_as(prefix: &str) -> Vec<Bundle> {
+    let mut all = vec![
+        raft::RaftMetrics::declaration_as(prefix),
+        raft::RaftOperationMetrics::declaration_as(prefix),
+        raft::RaftConditionMetrics::declaration_as(prefix),
+        event_store::EventStoreMetrics::declaration_as(prefix),
+        event_store::ControlPlaneMetrics::declaration_as(prefix),
+        node::NodeMetrics::declaration_as(prefix),
+        deployment::DeploymentMetrics::declaration_as(prefix),
+        mixnet::MixnetMetrics::declaration_as(prefix),
+        system::SystemMetrics::declaration_as(prefix),
+        process::ProcessMetrics::declaration_as(prefix),
+        process::StarvationMetrics::declaration_as(prefix),
+        fleet::FleetMetrics::declaration_as(prefix),
+    ];
+    all.extend(hotstuff2::HotStuffMetrics::declarations_as(prefix));
+    all
+}
+
+#[test]
+fn no_rule_template_or_panel_keeps_the_default_prefix() {
+    let (shipped, renamed) = (catalogue::declarations(), declarations_as("other_"));
+    assert_eq!(renamed.len(), shipped.len());
+    let rules = generate::rules(&renamed).unwrap().into_iter().map(|file| file.to_yaml());
+    let dashboards = generate::grafana(&renamed);
+    let panels = dashboards.iter().flat_map(|dashboard| dashboard.panels());
+    let queries = panels.flat_map(|panel| &panel.targets).map(|target| target.expression("1m"));
+    let text = rules.chain(queries).collect::<Vec<_>>().join(" ");
+
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !"_:".contains(c));
+    let stems: BTreeSet<_> = words
+        .flat_map(|word| ["", "_bucket", "_count", "_sum"].map(|end| word.strip_suffix(end)))
+        .flatten()
+        .collect();
+    let names = shipped.iter().flat_map(Bundle::series).map(|series| series.full_name());
+    assert_eq!(Vec::from_iter(names.filter(|name| stems.contains(name))), [""; 0]);
+}
+
+#[test]
+fn a_template_is_rewritten_once_for_each_prefix() {
+    let [first, second] = [(); 2].map(|()| {
+        let bundle = raft::RaftConditionMetrics::declaration_as("meta_");
+        bundle.alerts().find(|alert| alert.name == "RaftWritesSlow").unwrap().description
+    });
+    assert!(first.contains("rate(meta_slowest_write_stage_seconds_total{"), "{first}");
+    assert!(std::ptr::eq(first, second));
+}
