@@ -31,6 +31,9 @@
 //!
 //! A value that is missing or unreadable at registration has no series. If a later read fails, the
 //! affected gauges become NaN and the counters keep their values.
+//!
+//! If the application has its own metric with the name of a series in the last two rows, that series
+//! is left out, with a warning in the log.
 
 use crate::pauses::Pauses;
 use crate::usage::usage;
@@ -44,7 +47,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 use tachometer_catalogue::process::{ProcessMetrics, StarvationMetrics};
 use tachometer_engine::adapter::{
-    attached, copied_counter, declare_bundle, had_snapshot, when_running,
+    attached, copied_counter, declare_bundle, giving_way, had_snapshot, when_running,
 };
 use tachometer_engine::resources::{Cgroup, Throttling};
 use tachometer_engine::runtime::is_periodic_snapshot;
@@ -116,7 +119,13 @@ fn add_collector(registry: &Registry, directory: &Path) -> Result<(), Error> {
             handles.push(Handle::Absent);
             continue;
         };
-        let builder = registry.metric(series.full_name(), series.help());
+        // Programs may have their own metrics with the names that were added after `ProcessMetrics`.
+        let view = if ProcessMetrics::NAMES.contains(&name) {
+            registry.clone()
+        } else {
+            giving_way(registry)
+        };
+        let builder = view.metric(series.full_name(), series.help());
         let labels = series.labels().iter().zip(label);
         let builder = labels.fold(builder.unit(series.recorded_unit()), |builder, (key, value)| {
             builder.label(&key.name, value)

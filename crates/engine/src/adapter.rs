@@ -6,6 +6,7 @@
 //!   [idle](IdleState).
 //! - [`Summaries`] records summaries.
 //! - [`current_trace`] returns the IDs for an exemplar.
+//! - [`giving_way`] registers the metrics that a release adds to an existing probe or collector.
 //! - [`attached`] keeps an adapter's state in a registry, so that installing the adapter twice
 //!   finds the same series.
 
@@ -24,6 +25,7 @@ pub use crate::registry::collectors::{
 };
 pub use crate::registry::configure::{configured_buckets, configured_family_limit};
 pub use crate::registry::expiry::{add_sweeper, unbind};
+pub use crate::registry::giving_way::giving_way;
 pub use crate::registry::idle::{ExpiryAction, IdleState, Sweep, SweepContext};
 pub use crate::registry::start_times::{copied_counter, had_snapshot};
 pub use crate::registry::{SlotGuard, declare_bundle, scope_without_overridden};

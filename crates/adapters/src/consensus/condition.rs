@@ -96,7 +96,8 @@ struct State {
 
 impl Condition {
     pub fn register(registry: &Registry, stages: Stages<WriteStage>) -> Result<Condition, Error> {
-        let metrics = RaftConditionMetrics::register(registry)?;
+        let metrics =
+            RaftConditionMetrics::register(&tachometer_engine::adapter::giving_way(registry))?;
         let writes = Arc::new(WriteRecorder::new(stages, &metrics));
         Ok(Condition { metrics, writes, state: Mutex::default() })
     }

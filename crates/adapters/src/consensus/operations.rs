@@ -77,7 +77,8 @@ impl<const N: usize> NodeOperations<N> {
         registry: &Registry,
         names: [&'static str; N],
     ) -> Result<(Self, [Operations; N]), Error> {
-        let metrics = RaftOperationMetrics::register(registry)?;
+        let metrics =
+            RaftOperationMetrics::register(&tachometer_engine::adapter::giving_way(registry))?;
         let new_tracker = || Operations::with_capacity(MAX_TIMED_OPERATIONS);
         let timelines = attached(registry, "", Timelines::default);
         let kinds = Arc::new(names.map(|name| KindMetrics {

@@ -6,6 +6,7 @@ mod artefacts;
 mod custom;
 mod declared;
 mod drive;
+mod giving_way;
 mod inventory;
 mod prefixes;
 mod units;

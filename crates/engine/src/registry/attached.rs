@@ -9,7 +9,7 @@ use std::sync::Arc;
 impl Registry {
     /// Returns a view of the same registry without this view's labels.
     pub(crate) fn without_scope(&self) -> Registry {
-        Registry { inner: self.inner.clone(), scope: Default::default() }
+        self.with_scope(Default::default())
     }
 }
 

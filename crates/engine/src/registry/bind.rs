@@ -27,6 +27,7 @@ impl Registry {
         combinations: &[Vec<(String, String)>],
     ) -> Result<SlotGuard, Error> {
         retry_after_reclaim(|| self.try_bind(definition, combinations))
+            .or_else(|error| self.give_way(definition, error)?.bind(definition, combinations))
     }
 
     fn try_bind(
@@ -51,18 +52,17 @@ impl Registry {
             label_sets.iter().map(|set| tables.interner.intern_pairs(set)).collect();
         // The application's metrics take precedence, so evict any conflicting series that were
         // imported from another library or process.
-        tables.evict_conflicting(definition);
+        tables.claim_names(definition, self.gives_way)?;
         for own_labels in &labels {
             tables.evict(&definition.name, SeriesLabels::new(&self.scope, own_labels));
         }
-        tables.check_conflicts(definition)?;
         if let Some(existing) = tables.find(definition, &self.scope, &labels)? {
             return Ok(existing);
         }
 
         let allocation = Allocation::new(&mut slots, definition, labels.len())?;
         // Create the family only now, so that a failed allocation does not claim the name.
-        let definition = tables.family_unchecked(definition).definition.clone();
+        let definition = tables.define(definition, self.gives_way);
         let contents = self.contents(&mut tables.scopes);
         let guard = SlotGuard::owning(definition, allocation, &contents.scope, &labels);
         contents.add(guard.registration());
@@ -95,6 +95,16 @@ impl Registry {
         own_labels: Vec<(String, String)>,
         source: ValueSource,
     ) -> Result<(), Error> {
+        self.try_bind_without_slot(definition, own_labels, source)
+            .or_else(|error| self.give_way(definition, error).map(drop))
+    }
+
+    fn try_bind_without_slot(
+        &self,
+        definition: &Definition,
+        own_labels: Vec<(String, String)>,
+        source: ValueSource,
+    ) -> Result<(), Error> {
         definition.check()?;
         let own_labels = self.checked_own_labels(own_labels.iter().map(as_strs), definition)?;
 
@@ -102,10 +112,10 @@ impl Registry {
         let mut tables = self.inner.lock();
         let own_labels = tables.interner.intern_pairs(&own_labels);
         let labels = SeriesLabels::new(&self.scope, &own_labels);
-        tables.evict_conflicting(definition);
+        tables.claim_names(definition, self.gives_way)?;
         tables.evict(&definition.name, labels);
-        let family = tables.get_or_create_family(definition)?;
-        if let Some(series) = family.live_series(labels) {
+        let definition = tables.define(definition, self.gives_way);
+        if let Some(series) = tables.families[&definition.name].live_series(labels) {
             return match (&source, series.source()) {
                 (ValueSource::Callback(_), _) => Err(Error::Conflict {
                     existing: format!("{definition} with labels {:?}", labels.to_labels()),
@@ -119,7 +129,6 @@ impl Registry {
             };
         }
 
-        let definition = family.definition.clone();
         let contents = self.contents(&mut tables.scopes);
         let registration = Registration::without_slot(
             definition,

@@ -176,7 +176,7 @@ impl MetricFamily {
     ///
     /// The result never depends on the series' value. For example, a float counter can always join
     /// a counter of integers, and is then exported without its fraction.
-    fn accepts(&self, definition: &Definition) -> bool {
+    pub(super) fn accepts(&self, definition: &Definition) -> bool {
         let current = &*self.definition;
         let has_same_hdr_buckets =
             (current.unit, current.precision) == (definition.unit, definition.precision);
@@ -200,7 +200,7 @@ impl MetricFamily {
     /// Returns why an external series of `definition` conflicts with this family. The cause tells
     /// the series' table whether to split the histogram into plain series (`Bounds`), convert its
     /// buckets (`BucketLayout`), or give up (`Conflict`).
-    fn conflict_cause(&self, definition: &Definition) -> Cause {
+    pub(super) fn conflict_cause(&self, definition: &Definition) -> Cause {
         let current = &*self.definition;
         let are_float_histograms =
             current.kind == Kind::FloatHistogram && definition.kind == Kind::FloatHistogram;
@@ -249,6 +249,9 @@ impl Tables {
             Refusal { name: definition.name.clone(), cause, error }
         };
         self.had_imported_series = true;
+        if !external.store.is_scraped() {
+            self.displace_for_external(&definition, &labels);
+        }
         // A histogram at full resolution replaces the imported `_bucket`, `_sum` and `_count` series
         // of its name. Their tables then join the histogram.
         let replaces_buckets = definition.kind == Kind::Histogram
@@ -321,8 +324,8 @@ impl Tables {
         self.remove_family_if_unused(&handle.registration.definition.name);
     }
 
-    /// Removes an imported family, with all of its series.
-    fn evict_family(&mut self, name: &str) {
+    /// Removes a family that is imported or gives way, with all of its series.
+    pub(super) fn evict_family(&mut self, name: &str) {
         if let Some(family) = self.families.get_mut(name) {
             family.series = Default::default();
             family.waiting = Default::default();

@@ -26,6 +26,7 @@ mod edits;
 pub(crate) mod expiry;
 pub(crate) mod external;
 mod family;
+pub(crate) mod giving_way;
 mod hook;
 pub(crate) mod idle;
 mod interner;
@@ -85,6 +86,8 @@ pub struct Registry {
     pub(crate) inner: Arc<RegistryInner>,
     /// The labels that this view adds to every series.
     scope: Labels,
+    /// Whether the metrics of this view [give way](giving_way) to the application's.
+    gives_way: bool,
 }
 
 impl fmt::Debug for Registry {
@@ -105,7 +108,7 @@ pub struct WeakRegistry {
 impl WeakRegistry {
     /// Returns the registry, or `None` if it has been dropped.
     pub fn upgrade(&self) -> Option<Registry> {
-        Some(Registry { inner: self.inner.upgrade()?, scope: self.scope.clone() })
+        Some(Registry { inner: self.inner.upgrade()?, scope: self.scope.clone(), gives_way: false })
     }
 }
 
@@ -122,7 +125,11 @@ impl Default for Registry {
 impl Registry {
     /// Creates an empty registry.
     pub fn new() -> Self {
-        Registry { inner: Arc::new(RegistryInner::default()), scope: Labels::default() }
+        Registry {
+            inner: Arc::new(RegistryInner::default()),
+            scope: Labels::default(),
+            gives_way: false,
+        }
     }
 
     /// Returns the registry in which `static` handles register on first use.
@@ -149,7 +156,11 @@ impl Registry {
         all.extend(labels.into_iter().map(|(k, v)| (k.as_ref().to_owned(), v.as_ref().to_owned())));
         // Apply the rules for histograms, which reject the label `le`, because histograms may be
         // registered in the scope.
-        Ok(Registry { inner: self.inner.clone(), scope: checked_labels(all, Kind::Histogram)? })
+        Ok(self.with_scope(checked_labels(all, Kind::Histogram)?))
+    }
+
+    fn with_scope(&self, scope: Labels) -> Registry {
+        Registry { inner: self.inner.clone(), scope, gives_way: self.gives_way }
     }
 
     /// Returns a reference to this view that does not keep the registry alive.
@@ -192,7 +203,7 @@ pub fn scope_without_overridden(registry: &Registry, labels: &[(String, String)]
     if inherited.len() == registry.scope.len() {
         return registry.clone();
     }
-    Registry { inner: registry.inner.clone(), scope: inherited.into() }
+    registry.with_scope(inherited.into())
 }
 
 /// Returns `true` if `registry` has a metric of this name, even if that is a family without series.

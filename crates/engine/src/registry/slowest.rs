@@ -105,6 +105,11 @@ impl SlowestTables {
         Ok(slowest)
     }
 
+    /// Stops reporting the operations of the histogram `name`, so that another can take the name.
+    pub(super) fn remove(&mut self, name: &str) {
+        self.0.retain(|table| table.metric.name != name);
+    }
+
     /// Returns all tables, and removes from the list those that no handle refers to any more. The
     /// result includes the removed tables, so that their last operations are still reported.
     pub(crate) fn list_and_prune(&mut self) -> Vec<Arc<SlowestTable>> {

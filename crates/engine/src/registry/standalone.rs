@@ -43,6 +43,7 @@ impl Registry {
         let mut slots = locks::setup();
         let mut tables = self.inner.lock();
         let labels = self.scope.union(&tables.interner.intern_pairs(&own_labels));
+        tables.displace_for(definition);
         if !tables.families.contains_key(&definition.name) {
             let Ok(family) = tables.get_or_create_family(definition) else { return false };
             family.is_imported = true;

@@ -4,6 +4,7 @@ use super::contents::Scopes;
 use super::dynamic::{DynamicFamily, RecentKeys};
 use super::edits::{Edit, EditLog};
 use super::family::MetricFamily;
+use super::giving_way::GivingWay;
 use super::hook::{Hooks, StartCallback};
 use super::idle::Sweep;
 use super::interner::Interner;
@@ -106,6 +107,7 @@ pub(crate) struct Tables {
     /// `Some` from the start of a snapshot's cut until its layout is built.
     pub(super) late_gauges: Option<LateGauges>,
     pub(crate) rejected: Vec<Rejected>,
+    pub(super) giving_way: GivingWay,
     pub(crate) settings: Settings,
     /// The hooks that are called before each snapshot.
     pub(super) collectors: Hooks,

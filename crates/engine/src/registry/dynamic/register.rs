@@ -68,6 +68,12 @@ impl DynamicFamily {
         retry_after_reclaim(|| {
             Self::try_register(registry, &view, definition, label_names, options)
         })
+        .or_else(|error| {
+            let unexported = registry.give_way(definition, error)?;
+            // Once it has ended, the family discards its updates instead of counting them as overflow.
+            Self::register(&unexported, Vec::new(), definition, label_names, options)
+                .inspect(|family| family.unregister())
+        })
     }
 
     /// Makes one attempt at [`DynamicFamily::register`]. `labelled_view` is `registry` with the
@@ -90,8 +96,7 @@ impl DynamicFamily {
 
         let mut slots = locks::setup();
         let mut tables = labelled_view.inner.lock();
-        tables.evict_conflicting(definition);
-        tables.check_conflicts(definition)?;
+        tables.claim_names(definition, registry.gives_way)?;
         if let Some(family) = tables.families.get(&definition.name)
             && let Some(existing) = family.dynamic_families.get((&labelled_view.scope).into())
         {
@@ -106,7 +111,7 @@ impl DynamicFamily {
             options.limit = Some(tables.settings.finalize(&definition.name).family_limit);
         }
         let overflow_labels = tables.interner.intern_pairs(&[("overflow", "true")]);
-        let shared_definition = tables.family_unchecked(definition).definition.clone();
+        let shared_definition = tables.define(definition, registry.gives_way);
         let Tables { families, scopes, interner, .. } = &mut *tables;
         let family = families.get_mut(&definition.name).expect("made above");
         let contents = registry.contents(scopes);

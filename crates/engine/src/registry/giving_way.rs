@@ -1,0 +1,163 @@
+//! Metrics that give way to the application's metrics of the same name.
+//!
+//! When a release adds a metric to an existing probe or collector, a program may already use that
+//! name. The new metric is therefore registered through [`giving_way`]. Whichever of the two is
+//! registered first, the application's is exported, and the handles of the other record nowhere.
+
+use super::external::Cause;
+use super::registration::Flag;
+use super::unregister::RemovedItems;
+use super::{MetricFamily, Registry, Tables};
+use crate::logging::{Level, log_message};
+use crate::{Definition, Error};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+use std::sync::Arc;
+use tachometer_model::definition::DefinitionExt as _;
+use tachometer_model::layout::Labels;
+
+/// Returns a view of `registry` whose metrics give way to the application's. Such a metric is left
+/// out, with one warning in the log, if the application uses its name before or afterwards, or if it
+/// has a label of the registry's scope. Its handles then still work, but record nothing.
+///
+/// If the application registers the identical metric, the two share it as usual.
+pub fn giving_way(registry: &Registry) -> Registry {
+    Registry { gives_way: true, ..registry.clone() }
+}
+
+/// The metrics of a registry that give way.
+#[derive(Debug, Default)]
+pub(super) struct GivingWay {
+    /// The definitions by each name that they use. An entry counts only while its family has that
+    /// very allocation, because another family may take the name of one that was unregistered.
+    metrics: BTreeMap<String, Arc<Definition>>,
+    /// The names of the metrics that were left out.
+    left_out: BTreeSet<String>,
+}
+
+fn names_of(definition: &Definition) -> impl Iterator<Item = String> {
+    definition.sample_names().chain([definition.name.clone()])
+}
+
+impl GivingWay {
+    fn leave_out(&mut self, name: &str, reason: impl Display) {
+        if self.left_out.insert(name.to_owned()) {
+            let message = format!(
+                "the built-in metric {name:?} is not exported, so its panels and alerts do not work: \
+                 {reason}; to get it, rename the application's metric or label"
+            );
+            log_message(Level::Warn, message);
+        }
+    }
+}
+
+impl Registry {
+    /// Handles the `error` of registering `definition`. If the metric gives way, returns a registry
+    /// that nothing exports, to register it in instead.
+    pub(super) fn give_way(&self, definition: &Definition, error: Error) -> Result<Self, Error> {
+        if !self.gives_way || matches!(error, Error::TooMany { .. }) {
+            return Err(error);
+        }
+        self.inner.with_tables(|tables| tables.giving_way.leave_out(&definition.name, error));
+        Ok(Registry::new())
+    }
+}
+
+impl Tables {
+    /// Frees the names of `definition` from the metrics that have a lower precedence, and checks
+    /// that no other metric has them.
+    pub(super) fn claim_names(
+        &mut self,
+        definition: &Definition,
+        gives_way: bool,
+    ) -> Result<(), Error> {
+        if !gives_way {
+            self.displace_for(definition);
+        } else if self.is_imported_from_application(&definition.name) {
+            self.check_conflicts(definition)?;
+        }
+        self.evict_conflicting(definition);
+        self.check_conflicts(definition)
+    }
+
+    /// Whether the metric `name` has standalone series, or has displaced a metric before. Other
+    /// imported series can be evicted, because their table offers them again.
+    fn is_imported_from_application(&self, name: &str) -> bool {
+        let Some(family) = self.families.get(name).filter(|family| family.is_imported) else {
+            return false;
+        };
+        self.giving_way.left_out.contains(name)
+            || family.all_series().any(|series| series.registration.borrowed().is_some())
+    }
+
+    /// Returns the shared definition of a metric that has [claimed](Tables::claim_names) its names.
+    /// Creates its family if necessary.
+    pub(super) fn define(&mut self, definition: &Definition, gives_way: bool) -> Arc<Definition> {
+        let gives_way =
+            gives_way && self.families.get(&definition.name).is_none_or(|other| other.is_imported);
+        let shared = self.family_unchecked(definition).definition.clone();
+        if gives_way {
+            self.giving_way.metrics.extend(names_of(definition).map(|name| (name, shared.clone())));
+        }
+        shared
+    }
+
+    /// Returns a family that gives way, and uses one of the names of `definition`.
+    fn family_giving_way(&self, definition: &Definition) -> Option<&MetricFamily> {
+        if self.giving_way.metrics.is_empty() {
+            return None;
+        }
+        names_of(definition).find_map(|name| {
+            let other = self.giving_way.metrics.get(&name)?;
+            self.families.get(&other.name).filter(|family| Arc::ptr_eq(&family.definition, other))
+        })
+    }
+
+    /// Makes way for the application's metric `definition`.
+    pub(super) fn displace_for(&mut self, definition: &Definition) {
+        while let Some(family) = self.family_giving_way(definition) {
+            let other = family.definition.clone();
+            self.giving_way.metrics.retain(|_, metric| metric.name != other.name);
+            // An identical metric stays, and is the application's from now on.
+            if *other != *definition {
+                self.displace(&other.name, definition);
+            }
+        }
+    }
+
+    /// Makes way for an external series of this process that would otherwise be refused.
+    pub(super) fn displace_for_external(&mut self, definition: &Definition, labels: &Labels) {
+        let is_refused = self.family_giving_way(definition).is_some_and(|family| {
+            if family.definition.name == definition.name && family.accepts(definition) {
+                family.live_series(labels.into()).is_some()
+            } else {
+                family.conflict_cause(definition) == Cause::Conflict
+            }
+        });
+        if is_refused {
+            self.displace_for(definition);
+        }
+    }
+
+    /// Ends the series of the metric `name`, and frees the name at once, without a last snapshot.
+    fn displace(&mut self, name: &str, successor: &Definition) {
+        let family = &self.families[name];
+        let dynamic = Vec::from_iter(family.dynamic_families.iter().map(|one| one.family.clone()));
+        let series = Vec::from_iter(family.all_series().map(|series| series.registration.clone()));
+        for family in dynamic {
+            // No scope is removed here, because each still lists its family.
+            family.end(self, &mut RemovedItems::default());
+        }
+        for registration in &series {
+            if registration.scope.is_some() && !registration.has(Flag::Ended) {
+                self.push_ended(registration);
+                self.scopes.remove_expired(registration);
+            }
+            // This keeps a final value from being added to a series of the successor.
+            registration.set(Flag::Superseded);
+        }
+        self.evict_family(name);
+        self.slowest.remove(name);
+        self.giving_way.leave_out(name, format!("the application has the {successor}"));
+    }
+}
