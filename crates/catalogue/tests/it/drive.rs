@@ -155,7 +155,10 @@ impl<M: Metric + DriveOne, const N: usize> Drive for Family<M, N> {
                 let key: Key = (series.full_name().to_owned(), pairs.iter().cloned().collect());
                 // If the only label has fixed values, `one` and `two` lead to the same series.
                 // Record each such series only once.
-                if N > 1 || !recording.samples.iter().any(|(_, other, _)| *other == key) {
+                let mut samples = recording.samples.iter();
+                if N > 1
+                    || !samples.any(|(name, (_, labels), _)| (name, labels) == (&key.0, &key.1))
+                {
                     self.handle(values).drive_one(series, &pairs, recording);
                 }
             }

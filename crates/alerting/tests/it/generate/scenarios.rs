@@ -88,7 +88,7 @@ scenarios! {
         / {"raft_log_append_duration_seconds_bucket{le=\"0.05\"}" "0+10x200"}
         {"raft_log_append_duration_seconds_bucket{le=\"+Inf\"}" "0+10x200"};
     "RaftLoopStalled": {"raft_loop_stalled_seconds" "4x200"} / {"raft_loop_stalled_seconds" "2x200"};
-    "RaftReadsFailing": {"raft_reads_total{result=\"error\"}" "0+5x200"} {"raft_serving" "NaNx200"}
+    "RaftReadsFailing": {"raft_reads_total{result=\"error\"}" "0+5x200"} {"raft_serving" "NaN+0x200"}
         / {"raft_reads_total{result=\"error\"}" "0+5x200"} {"raft_serving" "0x200"} {"raft_isr_size" "0x200"};
     "RaftReadsSlow":
         {"raft_read_duration_seconds_bucket{result=\"ok\",le=\"0.25\"}" "0x200"}
