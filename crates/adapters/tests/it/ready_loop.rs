@@ -1,4 +1,4 @@
-//! Three nodes of tikv's `raft` on one thread. The benchmark `raft_hooks` uses this file too.
+//! Three nodes of tikv's `raft` on one thread.
 
 /// Creates the nodes, each wrapped by `$wrap`, and elects the first. Returns a function that makes one
 /// write. This is a macro because `RawNode` and its wrapper share no trait.
