@@ -50,7 +50,7 @@ jobs:
       matrix:
         include:
           - { name: lints, steps: lints }
-          - { name: platforms, steps: oldest platforms portable }
+          - { name: platforms, steps: oldest platforms portable prost }
           - { name: servers and browser, steps: examples external }
           - { name: instructions and drill, steps: instructions drill }
     runs-on: ubuntu-24.04
