@@ -28,6 +28,8 @@ pub struct Batch {
     pub cpu_seconds: f64,
     /// The part of `cpu_seconds` that was spent in marked hooks.
     pub hook_seconds: f64,
+    /// The part of `hook_seconds` that was spent in the adapter.
+    pub adapter_seconds: f64,
     /// The part of `cpu_seconds` that was spent on the engine's threads.
     pub engine_seconds: f64,
     /// The number of profiler samples.
@@ -67,6 +69,10 @@ pub struct Cost {
     pub baseline_ns: f64,
     /// The time in hooks, after `calibration_ns` has been subtracted.
     pub hooks_ns: f64,
+    /// The part of `hooks_ns` that is in the adapter. It is zero for a cluster without one.
+    pub adapter_ns: f64,
+    /// The rest of `hooks_ns`, which is in the demo's own hooks.
+    pub demo_ns: f64,
     /// The time in marked sections that is spent even without metrics, according to the control
     /// run.
     pub calibration_ns: f64,
@@ -101,12 +107,20 @@ impl Cost {
         let mean = |field: fn(&Batch) -> f64| instrumented.total(field) / operations;
         let baseline_ns = 1e9 * mean(|batch| batch.cpu_seconds) / factor;
         let calibration_ns = baseline_ns * (1.0 - control_share);
+        let hooks_ns = 1e9 * mean(|batch| batch.hook_seconds) - calibration_ns;
+        // The adapter's sections are calibrated by the same sections of the control run.
+        let control_adapter_share =
+            control.total(|batch| batch.adapter_seconds) / control.total(|batch| batch.cpu_seconds);
+        let adapter_ns =
+            1e9 * mean(|batch| batch.adapter_seconds) - baseline_ns * control_adapter_share;
         let per_second = 1.0 / mean(|batch| batch.elapsed_seconds);
         let clock_reads = mean(|batch| batch.clock_reads);
         Self {
             per_second,
             baseline_ns,
-            hooks_ns: 1e9 * mean(|batch| batch.hook_seconds) - calibration_ns,
+            hooks_ns,
+            adapter_ns,
+            demo_ns: hooks_ns - adapter_ns,
             calibration_ns,
             engine_ns: 1e9 * mean(|batch| batch.engine_seconds),
             overhead,
@@ -124,20 +138,27 @@ impl Cost {
 pub(super) mod tests {
     use super::*;
 
-    /// An operation takes 10,000 ns, of which 50 are marked. Metrics add 80 ns in hooks and 20 ns
-    /// in the engine. The machine is half as fast during the control run.
+    /// An operation takes 10,000 ns, of which 40 are marked as the adapter's and 10 as the demo's.
+    /// Metrics add 55 ns in the adapter, 25 ns in the demo's hooks and 20 ns in the engine. The
+    /// machine is half as fast during the control run.
     pub fn known_cost() -> Cost {
         let instrumented = Batch {
             operations: 1e5,
             elapsed_seconds: 2.0,
             cpu_seconds: 1.01,
             hook_seconds: 0.013,
+            adapter_seconds: 0.0095,
             engine_seconds: 0.002,
             samples: 250.0,
             clock_reads: 2e5,
         };
-        let control =
-            Batch { cpu_seconds: 2.0, hook_seconds: 0.01, engine_seconds: 0.0, ..instrumented };
+        let control = Batch {
+            cpu_seconds: 2.0,
+            hook_seconds: 0.01,
+            adapter_seconds: 0.008,
+            engine_seconds: 0.0,
+            ..instrumented
+        };
         Cost::new(&Run([instrumented; BATCHES]), &Run([control; BATCHES]), 15.0)
     }
 
@@ -147,6 +168,8 @@ pub(super) mod tests {
         for (actual, expected) in [
             (cost.baseline_ns, 10_000.0),
             (cost.hooks_ns, 80.0),
+            (cost.adapter_ns, 55.0),
+            (cost.demo_ns, 25.0),
             (cost.calibration_ns, 50.0),
             (cost.engine_ns, 20.0),
             (cost.overhead, 0.01),

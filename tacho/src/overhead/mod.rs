@@ -59,15 +59,18 @@ impl fmt::Display for Overhead {
         writeln!(f, "{setup}\n{build}")?;
         writeln!(f, "{} {operations}/s with metrics\n", format_integer(cost.per_second as u64))?;
         writeln!(f, "{:<40}{:>12}{:>12}", format!("CPU time per {operation}"), "ns", "share")?;
-        for (name, ns) in [
-            ("the process without metrics", cost.baseline_ns),
-            ("hooks", cost.hooks_ns),
-            ("engine threads", cost.engine_ns),
-            (format!("floor: {:.2} clock reads", cost.clock_reads).as_str(), cost.floor_ns),
-            ("calibration, subtracted from hooks", cost.calibration_ns),
-        ] {
-            writeln!(f, "  {name:<38}{ns:>12.1}{:>10.2} %", 100.0 * ns / cost.baseline_ns)?;
+        let mut row = |name: &str, ns: f64| {
+            writeln!(f, "  {name:<38}{ns:>12.1}{:>10.2} %", 100.0 * ns / cost.baseline_ns)
+        };
+        row("the process without metrics", cost.baseline_ns)?;
+        row("hooks", cost.hooks_ns)?;
+        if cost.adapter_ns != 0.0 {
+            row("  the adapter", cost.adapter_ns)?;
+            row("  the demo's own timing", cost.demo_ns)?;
         }
+        row("engine threads", cost.engine_ns)?;
+        row(&format!("floor: {:.2} clock reads", cost.clock_reads), cost.floor_ns)?;
+        row("calibration, subtracted from hooks", cost.calibration_ns)?;
         let [overhead, from, to, core] =
             [cost.overhead, cost.interval.0, cost.interval.1, cost.core_share].map(|x| 100.0 * x);
         writeln!(
@@ -156,14 +159,15 @@ impl<S: System> Session<'_, S> {
             let counts = profiler.counts().since(counts_before);
             let engine = if has_engine { cpu.engine } else { Some(Duration::ZERO) };
             let engine = engine.context("the system reports no CPU time of threads")?;
-            let hook_share = counts.hook_samples as f64 / counts.samples.max(1) as f64;
+            // The profiler also samples busy polling, so samples are shares of the process's total
+            // CPU time.
+            let seconds_per_sample = cpu.process.as_secs_f64() / counts.samples.max(1) as f64;
             *batch = Batch {
                 operations: (load.totals().acknowledged - operations_before) as f64,
                 elapsed_seconds: start.elapsed().as_secs_f64(),
                 cpu_seconds: cpu.without_polling().as_secs_f64(),
-                // The profiler also samples busy polling, so `hook_share` is a share of the
-                // process's total CPU time.
-                hook_seconds: hook_share * cpu.process.as_secs_f64(),
+                hook_seconds: counts.hook_samples as f64 * seconds_per_sample,
+                adapter_seconds: counts.adapter_samples as f64 * seconds_per_sample,
                 engine_seconds: engine.as_secs_f64(),
                 samples: counts.samples as f64,
                 clock_reads: counts.clock_reads as f64,
@@ -204,6 +208,8 @@ mod tests {
 CPU time per write                                ns       share
   the process without metrics                10000.0    100.00 %
   hooks                                         80.0      0.80 %
+    the adapter                                 55.0      0.55 %
+    the demo's own timing                       25.0      0.25 %
   engine threads                                20.0      0.20 %
   floor: 2.00 clock reads                       30.0      0.30 %
   calibration, subtracted from hooks            50.0      0.50 %

@@ -18,6 +18,8 @@ fn measure(line: &str) -> Value {
     // the process would need without metrics.
     let added = (number("hooks_ns") + number("engine_ns")) / number("baseline_ns");
     assert!((number("overhead") - added).abs() < 1e-9, "{out}");
+    let parts = number("adapter_ns") + number("demo_ns");
+    assert!((number("hooks_ns") - parts).abs() < 1e-6, "{out}");
     let [from, to] = [0, 1].map(|end| json["interval"][end].as_f64().unwrap());
     assert!(from <= number("overhead") && number("overhead") <= to, "{out}");
     json
@@ -34,11 +36,14 @@ fn raft_reads_the_clock_twice_per_write() {
     let uncalibrated_ns =
         json["hooks_ns"].as_f64().unwrap() + json["calibration_ns"].as_f64().unwrap();
     assert!(uncalibrated_ns > 0.0, "{json}");
+    // A short run is too noisy to show more than that the adapter was sampled.
+    assert_ne!(json["adapter_ns"], 0.0, "{json}");
 }
 
 #[test]
 fn hotstuff_reports_consistent_overhead_figures() {
-    measure("hotstuff --overhead --clients 8 --for 6s --json");
+    let json = measure("hotstuff --overhead --clients 8 --for 6s --json");
+    assert_eq!(json["adapter_ns"], 0.0, "HotStuff has no adapter: {json}");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 //! The adapter records metrics by wrapping a node's log, state machine and network. The profiler
 //! splits CPU time between the hooks (the code that records metrics) and the application. Each
 //! component is therefore nested as `hook(adapter(application(component)))`, so that only the
-//! adapter's own time is attributed to the hooks.
+//! adapter's own time is attributed to it.
 //!
 //! Operations that occur only at startup, elections or snapshots are not marked.
 
@@ -28,12 +28,12 @@ use super::types::{
 };
 use crate::profiler::{Section, attribute};
 
-/// Attributes the time spent in `T` to the hooks if `HOOK` is set, and otherwise to the
+/// Attributes the time spent in `T` to the adapter if `HOOK` is set, and otherwise to the
 /// application.
 #[derive(Debug)]
 pub struct Boundary<T, const HOOK: bool>(T);
 
-/// Attributes the time spent in `inner` to the hooks.
+/// Attributes the time spent in `inner` to the adapter.
 pub fn hook<T>(inner: T) -> Boundary<T, true> {
     Boundary(inner)
 }
@@ -214,17 +214,17 @@ mod tests {
     use openraft::{CommittedLeaderId, EntryPayload};
 
     use super::*;
-    use crate::profiler::tests::is_in_hook;
+    use crate::profiler::tests::is_in_adapter;
     use crate::raft::log::OpenLog;
     use crate::raft::probe::NodeProbe;
     use crate::raft::router::Router;
     use crate::raft::state_machine::StateMachine;
 
     /// Returns an iterator over one entry. When it produces the entry, it asserts that the
-    /// profiler's flag equals `in_hook`.
+    /// thread is marked as in the adapter exactly if `in_hook` is set.
     fn entries(in_hook: bool) -> impl Iterator<Item = Entry> {
         std::iter::once_with(move || {
-            assert_eq!(is_in_hook(), in_hook);
+            assert_eq!(is_in_adapter(), in_hook);
             let log_id = LogId::new(CommittedLeaderId::new(1, 1), 0);
             Entry { log_id, payload: EntryPayload::Blank }
         })

@@ -30,7 +30,7 @@ use self::writer::Writer;
 use super::router::Router;
 use super::stalls::{NextStall, Stall};
 use super::types::{Entry, LogId, StorageError, Types, Vote};
-use crate::profiler::profile_as_hook;
+use crate::profiler::profile_as_adapter;
 
 /// An open log that is not yet attached to a node.
 #[derive(Debug)]
@@ -183,7 +183,7 @@ impl RaftLogStorage<Types> for LogStore {
                 callback.log_io_completed(Ok(()));
             }
             Some(writer) => {
-                let appending = profile_as_hook(|| self.timer.start());
+                let appending = profile_as_adapter(|| self.timer.start());
                 self.next_stall.wait_if_set(Stall::Disk).await;
                 self.reader.entries.lock().append(entries.clone());
                 writer.append(entries, appending, callback);

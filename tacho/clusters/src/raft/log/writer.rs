@@ -15,7 +15,7 @@ use tachometer::facade::openraft::Appending;
 use tokio::sync::oneshot;
 
 use super::journal::Journal;
-use crate::profiler::profile_as_hook;
+use crate::profiler::profile_as_adapter;
 use crate::raft::types::{Entry, LogId, Types, Vote};
 
 /// The maximum number of jobs in one commit. openraft never has more than a few pending.
@@ -44,7 +44,7 @@ impl Waiter {
         match self {
             Self::Append(appending, callback) => {
                 if result.is_ok() {
-                    profile_as_hook(|| appending.durable());
+                    profile_as_adapter(|| appending.durable());
                 }
                 callback.log_io_completed(result);
             }
