@@ -98,6 +98,14 @@ impl BufferUsage {
         cut - self.thread_last_cut >= IDLE_CUTS
     }
 
+    /// Whether most of the buffer's memory held the buckets of an overflow, which a cut has
+    /// discarded. The next burst begins in the journal again, so they are not worth keeping.
+    fn is_mostly_discarded(&self) -> bool {
+        self.resident.pool > JOURNAL_BYTES
+            && self.buffer.pool().used_bytes() == 0
+            && self.buffer.shard.bucket_allowance() == 0
+    }
+
     /// The memory that the buffer keeps whatever the limits, as long as it has an owner.
     fn needed(&self, cut: u64) -> Extent {
         let journal = self.buffer.shard.prefaulted_journal_bytes().max(KEPT_JOURNAL_BYTES);
@@ -264,9 +272,9 @@ impl Residency {
         }
     }
 
-    /// Releases the spare and idle memory that is too old or exceeds its limit. If a buffer's
-    /// thread has exited, all of the buffer's memory is released once it is idle. Otherwise only
-    /// histogram storage is released.
+    /// Releases the spare and idle memory that is too old, exceeds its limit or is left from an
+    /// overflow. If a buffer's thread has exited, all of the buffer's memory is released once it is
+    /// idle. Otherwise only histogram storage is released.
     pub(super) fn trim(&mut self, cut: u64, now: Duration) {
         let (mut spare_budget, mut idle_budget) = (MAX_SPARE_BYTES, MAX_IDLE_BYTES);
         self.buffers.retain(|_, usage| {
@@ -278,7 +286,9 @@ impl Residency {
             let since =
                 usage.spare_since.max(if is_idle { usage.last_read } else { Duration::ZERO });
             let budget = if is_thread_idle { &mut idle_budget } else { &mut spare_budget };
-            let may_stay = now.saturating_sub(since) < RETENTION && unused <= *budget;
+            let may_stay = now.saturating_sub(since) < RETENTION
+                && unused <= *budget
+                && !(is_idle && usage.is_mostly_discarded());
             if !has_exited && (unused == 0 || may_stay) {
                 *budget -= unused;
                 return true;

@@ -209,6 +209,31 @@ fn an_idle_buffer_releases_its_histogram_storage() {
 }
 
 #[test]
+fn an_idle_buffer_does_not_keep_a_large_overflow_that_was_discarded() {
+    in_new_process(|| {
+        let first = allocate(Class::Histogram(2), 1_000);
+        // Each histogram takes about 1.5 KiB of buckets. The cut discards those of the first two
+        // cases, replaces those of the third with a larger journal, and keeps those of the last.
+        for (histograms, n, is_kept) in
+            [(1_000, 500, false), (200, 300, true), (1_000, 100, true), (1_000, 5_000, true)]
+        {
+            let record = |slot| _ = update(Update::Record { slot, value: 1_000, n });
+            with_full_journal(|| (first..first + histograms).for_each(record));
+            let buffer = local_buffer();
+            cut();
+            // A buffer's journal is released together with its pool.
+            let marked = JOURNAL + JOURNAL_BYTES / 2;
+            buffer.store(marked, 1);
+            for (seconds, expected) in [(1, true), (1, is_kept), (90, false)] {
+                cut_after(Duration::from_secs(seconds));
+                assert_eq!(buffer.load(marked) == 1, expected, "{histograms} times {n}");
+            }
+        }
+        assert_eq!(count_and_sum(first).0, 500 + 300 + 100 + 5_000);
+    });
+}
+
+#[test]
 fn a_prepared_thread_has_its_histogram_storage_resident_and_keeps_it() {
     in_new_process(|| {
         let first = allocate(Class::Histogram(2), 40);
