@@ -33,3 +33,4 @@ pub use crate::summary::family::Summaries;
 pub use crate::summary::has_expired;
 pub use crate::time::timer_clock::{TimerInstant, wall_time};
 pub use tachometer_kernel::ring::Ring;
+pub use tachometer_kernel::running::RunningClock;

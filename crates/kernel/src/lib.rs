@@ -123,6 +123,7 @@ pub mod publish;
 pub mod record;
 mod retired;
 pub mod ring;
+pub mod running;
 mod shard;
 mod shared;
 #[cfg(not(tachometer_loom))]

@@ -16,6 +16,7 @@ mod messages;
 mod operations;
 mod publish;
 mod ring;
+mod running;
 mod shards;
 mod slowest;
 mod totals;

@@ -91,6 +91,8 @@ pub enum Site {
     RingPublish,
     /// The fence before a ring's writer reuses a slot.
     RingReuse,
+    /// The release store that raises the limit of a running clock.
+    RunningLimit,
     /// The compare-and-swap by which an operation claims its slot.
     OperationClaim,
     /// The fence before a reader checks that a table of operations is idle.
