@@ -50,7 +50,8 @@
 //! | [`SLOWEST_OPERATIONS`] per metric and snapshot | Faster operations are only recorded in the metrics. | – |
 //! | 56 concurrent insertions into a metric's slowest operations | Further operations are only recorded in the metrics. | The log |
 //! | 131,072 requests to one peer without a response (`raft` feature) | The oldest request counts as timed out. | `raft_rpc_errors_total` |
-//! | 4,096 uncommitted or unapplied batches on a Raft leader, or 63 pending requests in a stream | Further batches share the times of an earlier one, and further requests are not timed. | `raft_dropped_timings_total` |
+//! | 131,072 calls of `read_index` in progress (`raft` feature) | The oldest read counts as failed. | `raft_reads_total` |
+//! | 4,096 uncommitted or unapplied batches on a Raft leader, 16,384 proposals, appends or applies in progress, or 63 pending requests in a stream | Further batches share the times of an earlier one, and further requests are not timed. | `raft_dropped_timings_total` |
 //! | [`MAX_OPENRAFT_MARKS`] ranges of consecutive entries tracked per log (the Raft adapters) | Old ranges are merged, so the ages and sizes of old entries are less exact. | – |
 //!
 //! # Budgets and configuration

@@ -13,6 +13,7 @@
 //! | `openraft`, `openraft-base` | The network, log, state machine and metrics of an `openraft` 0.9 node |
 //! | `openraft-0-10` | The same for `openraft` 0.10 |
 //! | `raft`, `raft-base` | The `Ready` loop of a node of tikv's `raft` |
+//! | `consensus` | The loop of any other consensus library, which calls the probe itself |
 //! | `tokio` | The workers and tasks of a tokio runtime |
 //!
 //! [`exemplars_from`] links the values of existing histograms to traces. It needs no feature.
@@ -22,8 +23,8 @@
 
 #[cfg(any(feature = "metrics", feature = "opentelemetry", feature = "tracing"))]
 mod cache;
-#[cfg(any(feature = "openraft-base", feature = "openraft-0-10", feature = "raft-base"))]
-mod consensus;
+#[cfg(feature = "consensus")]
+pub mod consensus;
 pub mod limits;
 #[cfg(feature = "metrics")]
 pub mod metrics;

@@ -30,7 +30,7 @@ static RECENT: LazyLock<Ring<2>> = LazyLock::new(|| Ring::new(16));
 
 /// Returns how many of the last `ns` nanoseconds the recent pauses may have taken, including one that
 /// the thread has not noticed yet. Returns 0 if pauses are not measured.
-#[cfg(any(feature = "openraft-base", feature = "openraft-0-10", feature = "raft-base"))]
+#[cfg(feature = "consensus")]
 pub(crate) fn within_last(ns: u64) -> u64 {
     // Acquire: a check initializes `RECENT`, and publishes the pause that it has found.
     let checked_at = CHECKED_AT.load(Ordering::Acquire);

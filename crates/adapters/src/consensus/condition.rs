@@ -1,17 +1,15 @@
 //! Decides whether a node has a quorum and can serve clients, and exports the evidence for a
 //! diagnosis: the node's ID, the cause of its failure, and what its slowest writes waited for.
 
-use super::member::Peer;
-use super::members::Members;
-use super::stages::WriteRecorder;
+use super::presence::Silence;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
-use tachometer_catalogue::raft::{RaftConditionMetrics, WriteStage};
-use tachometer_engine::{Error, Gauge, Registry, Stages, Stamp, Unregister as _};
+use tachometer_catalogue::raft::RaftConditionMetrics;
+use tachometer_engine::adapter::giving_way;
+use tachometer_engine::{Error, Gauge, Registry, Stamp, Unregister as _};
 use tachometer_support::sync::Mutex;
 
-/// A leader does not serve while a commit or a storage operation has been outstanding for longer.
+/// A leader does not serve while a commit, an operation or its loop has been outstanding for longer.
 const STALL_LIMIT: Duration = Duration::from_secs(3);
 
 /// What made a node stop. The values are those of `raft_failure_cause`.
@@ -38,8 +36,25 @@ pub(crate) struct Standing<'a, Id> {
 pub(crate) struct Leading<'a, Id> {
     /// Returns how long the leader has waited for a follower, or `None` if the follower responds.
     pub silence: &'a dyn Fn(&Id) -> Option<Duration>,
-    pub last_index: u64,
-    pub quorum_acked_index: u64,
+    /// If entries wait for their commit, the index that the quorum has.
+    pub waiting_at: Option<u64>,
+    pub accepts_proposals: bool,
+    /// The last applied index, and the last one in the log.
+    pub indexes: (u64, u64),
+}
+
+/// What a node is doing.
+#[derive(Default)]
+pub(crate) struct Activity {
+    /// The age of the oldest log write in progress, and that of the oldest apply or turn.
+    pub log_write: Duration,
+    pub other_operation: Duration,
+    /// How long the node's loop has not run, if that is known.
+    pub silence: Option<Silence>,
+    /// Whether the loop is in an operation, whose age then shows a stall.
+    pub is_blocked: bool,
+    /// If clients wait for writes, a number that changes when a write succeeds.
+    pub open_writes: Option<u32>,
 }
 
 impl<Id: Ord> Standing<'_, Id> {
@@ -74,8 +89,7 @@ impl<Id: Ord> Standing<'_, Id> {
 
 /// The condition of one node.
 pub(crate) struct Condition {
-    metrics: RaftConditionMetrics,
-    pub writes: Arc<WriteRecorder>,
+    pub metrics: RaftConditionMetrics,
     state: Mutex<State>,
 }
 
@@ -83,23 +97,26 @@ pub(crate) struct Condition {
 struct State {
     /// Keeps the series with the node's ID registered.
     identity: Option<Gauge>,
-    leads_quorum: bool,
+    /// Whether the node is a leader with a quorum that accepts proposals.
+    can_commit: bool,
     /// When the node was first seen without a quorum, and for how long it had had none by then.
     quorum_lost: Option<(Stamp, Duration)>,
     /// On a leader with uncommitted entries, the index that its quorum has, and since when.
     commit_wait: Option<(u64, Stamp)>,
-    /// The last tick of a node that the application drives.
-    ticked_at: Option<Stamp>,
+    /// A leader's [`Leading::indexes`].
+    indexes: (u64, u64),
+    /// The time of the first snapshot during the oldest log write, and the last index at that time.
+    log_wait: Option<(Stamp, u64)>,
+    /// Since when work has waited for a silent loop, and [`Activity::open_writes`] at that time.
+    work_wait: Option<(Option<u32>, Stamp)>,
     /// When the series were last set.
     published_at: Option<Stamp>,
 }
 
 impl Condition {
-    pub fn register(registry: &Registry, stages: Stages<WriteStage>) -> Result<Condition, Error> {
-        let metrics =
-            RaftConditionMetrics::register(&tachometer_engine::adapter::giving_way(registry))?;
-        let writes = Arc::new(WriteRecorder::new(stages, &metrics));
-        Ok(Condition { metrics, writes, state: Mutex::default() })
+    pub fn register(registry: &Registry) -> Result<Condition, Error> {
+        let metrics = RaftConditionMetrics::register(&giving_way(registry))?;
+        Ok(Condition { metrics, state: Mutex::default() })
     }
 
     /// Exports the node's Raft ID.
@@ -114,62 +131,64 @@ impl Condition {
         self.metrics.member.set(standing.is_member().into());
         let (absence, now) = (standing.quorum_absence(), Stamp::now());
         let mut state = self.state.lock();
-        state.leads_quorum = standing.leading.is_some() && absence.is_none();
-        state.quorum_lost = absence.map(|absence| state.quorum_lost.unwrap_or((now, absence)));
         let leading = standing.leading.as_ref();
-        let waiting = leading.filter(|leading| leading.last_index > leading.quorum_acked_index);
-        state.commit_wait = waiting.map(|Leading { quorum_acked_index, .. }| {
-            let unchanged = state.commit_wait.filter(|(index, _)| index == quorum_acked_index);
-            unchanged.unwrap_or((*quorum_acked_index, now))
-        });
-    }
-
-    /// Called at each tick of a node that the application drives, and that stands still otherwise.
-    pub fn on_tick(&self, now: Stamp) {
-        self.state.lock().ticked_at = Some(now);
+        state.can_commit = absence.is_none() && leading.is_some_and(|it| it.accepts_proposals);
+        state.quorum_lost = absence.map(|absence| state.quorum_lost.unwrap_or((now, absence)));
+        state.indexes = leading.map(|leading| leading.indexes).unwrap_or_default();
+        let waiting_at = leading.and_then(|leading| leading.waiting_at);
+        state.commit_wait = waiting_at.map(|index| unchanged_since(state.commit_wait, index, now));
     }
 
     pub fn set_failure(&self, failure: Option<Failure>) {
         self.metrics.failure_cause.set(failure.map_or(0, |failure| failure as u8).into());
     }
 
-    pub fn set_unflushed_age(&self, age: Duration) {
-        self.metrics.unflushed_age.set(age.as_secs_f64());
-    }
-
-    /// Sets the series that depend on time. Called before each metrics snapshot. `longest_operation`
-    /// is the age of the oldest operation in progress that writes wait for.
-    pub fn publish<Id: Clone + PartialEq + ToString>(
-        &self,
-        members: &Members<Id>,
-        longest_operation: Duration,
-    ) {
-        let mut state = self.state.lock();
-        let elapsed = |since: Stamp| Duration::from_nanos(since.elapsed_ns());
+    /// Sets the series that depend on time. Called before each metrics snapshot.
+    pub fn publish(&self, activity: &Activity) {
+        let (mut state, now) = (self.state.lock(), Stamp::now());
+        let elapsed = |since: Stamp| Duration::from_nanos(now.ns_since(since));
         let absence = state.quorum_lost.map(|(since, before)| before + elapsed(since));
         self.metrics.quorum_absent.set(absence.unwrap_or_default().as_secs_f64());
+
+        let silence = activity.silence.filter(|silence| silence.duration > STALL_LIMIT);
+        let has_work = state.commit_wait.is_some()
+            || activity.open_writes.is_some()
+            || !activity.log_write.max(activity.other_operation).is_zero();
+        state.work_wait = (has_work && activity.silence.is_some())
+            .then(|| unchanged_since(state.work_wait, activity.open_writes, now));
+        let stopped_for = silence.map_or(Duration::ZERO, |silence| match state.work_wait {
+            _ if silence.should_tick => silence.duration,
+            Some((_, since)) => elapsed(since).min(silence.duration),
+            None => Duration::ZERO,
+        });
+        let is_stopped = stopped_for > STALL_LIMIT && !activity.is_blocked;
+        self.metrics.loop_stalled.set(if is_stopped { stopped_for.as_secs_f64() } else { 0.0 });
+
         let commit_wait = state.commit_wait.map(|(_, since)| elapsed(since)).unwrap_or_default();
-        let is_stalled = commit_wait.max(longest_operation) > STALL_LIMIT;
-        let (is_serving, now) = (state.leads_quorum && !is_stalled, Stamp::now());
-        // A leader that does not tick may be idle, or its loop may have stopped. It must neither
-        // fire an alert nor suppress those of its followers.
-        let is_unknown = is_serving && state.ticked_at.is_some_and(|at| elapsed(at) > STALL_LIMIT);
+        // Followers can form a quorum without the leader's log. That shows when a later entry is applied.
+        let ((applied, last), age) = (state.indexes, activity.log_write);
+        let (seen_at, last) =
+            state.log_wait.filter(|(at, _)| elapsed(*at) < age).unwrap_or((now, last));
+        state.log_wait = Some((seen_at, last));
+        let log_wait = if applied > last { Duration::ZERO } else { age };
+        let longest_wait = commit_wait.max(log_wait).max(activity.other_operation).max(stopped_for);
+        let is_serving = state.can_commit && longest_wait <= STALL_LIMIT;
+        // A silent leader may be idle, or its loop may have stopped. It must neither fire an alert
+        // nor suppress those of its followers.
+        let is_unknown = is_serving && silence.is_some();
         self.metrics.serving.set(if is_unknown { f64::NAN } else { is_serving.into() });
         if let Some(previous) = state.published_at.replace(now).filter(|_| is_serving) {
             self.metrics.serving_time.add(now.ns_since(previous));
         }
-        drop(state);
-        members.for_each_peer(|peer: &Peer| peer.publish_link(&self.metrics));
-        self.writes.publish_slowest();
     }
 
     /// Called when the node stops. It keeps its ID and its membership.
     pub fn on_stopped(&self) {
         let mut state = self.state.lock();
         *state = State { identity: state.identity.take(), ..State::default() };
-        for gauge in
-            [&self.metrics.quorum_absent, &self.metrics.serving, &self.metrics.unflushed_age]
-        {
+        let RaftConditionMetrics { quorum_absent, serving, unflushed_age, loop_stalled, .. } =
+            &self.metrics;
+        for gauge in [quorum_absent, serving, unflushed_age, loop_stalled] {
             gauge.set(0.0);
         }
     }
@@ -179,6 +198,11 @@ impl Condition {
         self.set_failure(None);
         self.metrics.unregister();
     }
+}
+
+/// Returns `value` with the time since which it has been the same, given the `previous` result.
+fn unchanged_since<T: PartialEq>(previous: Option<(T, Stamp)>, value: T, now: Stamp) -> (T, Stamp) {
+    previous.filter(|(previous, _)| *previous == value).unwrap_or((value, now))
 }
 
 #[cfg(test)]
@@ -205,7 +229,12 @@ mod tests {
             (&[&[1, 2, 4], &[2, 4]], Some(4)),
         ];
         for (voters, expected) in cases {
-            let leading = Some(Leading { silence: &silence, last_index: 0, quorum_acked_index: 0 });
+            let leading = Some(Leading {
+                silence: &silence,
+                waiting_at: None,
+                indexes: (0, 0),
+                accepts_proposals: true,
+            });
             let voter_sets = &sets(voters);
             let standing =
                 Standing { id: &1, is_listed: true, voter_sets, has_leader: true, leading };

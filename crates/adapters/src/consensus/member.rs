@@ -5,7 +5,8 @@ use super::link::Link;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tachometer_catalogue::raft::{NodeState, PeerMetrics, RaftConditionMetrics, RaftMetrics};
+use tachometer_catalogue::raft::{NodeState, PeerMetrics, RaftConditionMetrics, RaftMetrics, Rpc};
+use tachometer_engine::adapter::wall_time;
 use tachometer_engine::{Gauge, Stamp};
 use tachometer_support::sync::Mutex;
 
@@ -28,9 +29,9 @@ pub(crate) struct Peer {
     /// Whether this node is the peer's leader. Accesses are relaxed, because the flag only decides
     /// what is exported.
     is_our_follower: AtomicBool,
-    /// Whether the peer votes, as its leader last saw. Relaxed, like `is_our_follower`.
-    is_voter: AtomicBool,
     progress: Mutex<Progress>,
+    /// The link's traffic that has been added to the counters.
+    counted: Mutex<[u64; 4]>,
 }
 
 /// The progress of a follower when the gauges were last set.
@@ -54,16 +55,22 @@ impl Member {
     }
 
     /// Returns the member's [`Peer`]. On first use, registers the peer's series with `name` as
-    /// their label value.
-    pub fn peer(&self, metrics: &RaftMetrics, name: &impl ToString) -> &Peer {
+    /// their label value. `running` is the node's running time.
+    pub fn peer(&self, metrics: &RaftMetrics, name: &impl ToString, running: u64) -> &Peer {
         self.peer.get_or_init(|| Peer {
             name: name.to_string(),
             metrics: metrics.peer(&name.to_string()),
-            link: Arc::new(Link::new()),
-            is_voter: AtomicBool::new(false),
+            link: Arc::new(Link::new(running)),
             is_our_follower: AtomicBool::new(false),
             progress: Mutex::default(),
+            counted: Mutex::default(),
         })
+    }
+
+    /// Returns the [`Peer`] of a member that came from `Replica::peer`.
+    #[inline]
+    pub fn as_peer(&self) -> &Peer {
+        self.peer.get().expect("`Replica::peer` registers the peer")
     }
 
     /// Sets the gauges of the member's state.
@@ -76,8 +83,8 @@ impl Member {
 
 impl Peer {
     /// Called when this node becomes the leader.
-    pub fn reset_for_new_leader(&self) {
-        self.link.restart();
+    pub fn reset_for_new_leader(&self, running: u64) {
+        self.link.restart(running);
         // Discard the saved append time, because another leader may have replaced that entry.
         self.progress.lock().oldest_missing = None;
     }
@@ -106,17 +113,35 @@ impl Peer {
         self.publish(true, matched.unwrap_or(0), lag, age);
     }
 
-    pub fn is_voter(&self) -> bool {
-        self.is_voter.load(Ordering::Relaxed)
+    /// Adds the link's new traffic to the counters.
+    pub fn publish_traffic(&self) {
+        let metrics = &self.metrics;
+        let succeeded = &metrics.requests(Rpc::AppendEntries).ok;
+        let counters = [
+            &metrics.append_entries_sent,
+            &metrics.append_entries_sent_bytes,
+            succeeded,
+            &metrics.append_entries_received,
+        ];
+        let mut counted = self.counted.lock();
+        for ((counter, counted), total) in
+            counters.iter().zip(&mut *counted).zip(&self.link.traffic)
+        {
+            let total = total.load(Ordering::Relaxed);
+            // A node that is still used after its successor has started can set a total back.
+            counter.add(total.saturating_sub(std::mem::replace(counted, total)));
+        }
     }
 
-    pub fn set_voter(&self, is_voter: bool) {
-        self.is_voter.store(is_voter, Ordering::Relaxed);
-    }
-
-    /// Sets the series of the link to the peer. Called before each metrics snapshot.
-    pub fn publish_link(&self, metrics: &RaftConditionMetrics) {
-        self.link.publish(metrics, &self.name, self.is_our_follower.load(Ordering::Relaxed));
+    /// Sets the series that depend on time. Called before each metrics snapshot.
+    pub fn publish_link(&self, metrics: &RaftConditionMetrics, running: u64) {
+        let is_our_follower = self.is_our_follower.load(Ordering::Relaxed);
+        let silence = is_our_follower.then(|| self.link.silence(running));
+        // An idle leader sends no requests and so is not waiting. This time therefore advances even
+        // without new responses.
+        let responded_at = silence.map(|silence| wall_time().saturating_sub(silence));
+        self.metrics.last_heartbeat.set(responded_at.unwrap_or_default().as_secs_f64());
+        self.link.publish(metrics, &self.name, silence);
     }
 
     /// Resets the gauges of [`Peer::publish_progress`] when this node is not the peer's leader.
@@ -130,17 +155,5 @@ impl Peer {
         self.metrics.matched_index.set(matched as f64);
         self.metrics.lag_entries.set(lag as f64);
         self.metrics.lag_seconds.set(age.as_secs_f64());
-    }
-
-    /// Sets the gauge for the time of the peer's last response, or sets it to 0 if this node is not
-    /// the peer's leader. `now` is the current time since the Unix epoch. Called before each
-    /// metrics snapshot.
-    pub fn publish_last_response(&self, now: Duration) {
-        let responded_at = if self.is_our_follower.load(Ordering::Relaxed) {
-            now.saturating_sub(self.link.timer.duration())
-        } else {
-            Duration::ZERO
-        };
-        self.metrics.last_heartbeat.set(responded_at.as_secs_f64());
     }
 }

@@ -1,59 +1,100 @@
-//! The logic that the adapters for Raft libraries share. Each adapter translates its library's
-//! calls into these types.
+//! A probe for any consensus loop with a leader and a replicated log. It knows no library.
+//!
+//! The loop tells a [`Node`] what happens, and the probe records the same metrics as the Raft
+//! adapters, with the same panels, alerts and diagnosis:
+//!
+//! ```
+//! use tachometer::Registry;
+//! use tachometer::catalogue::raft::Rpc;
+//! use tachometer::facade::consensus::{Probe, Role};
+//!
+//! let probe = Probe::register(&Registry::new())?.always_ticks();
+//! let (mut node, writes) = (probe.start(1), probe.writes());
+//! node.set_members(&[&[1, 2, 3]], &[]);
+//! node.set_role(7, Role::Leader);
+//! node.tick();
+//!
+//! let write = writes.start(); // A request has arrived, on any thread.
+//! let request = node.sent(2, Rpc::AppendEntries, 100);
+//! node.append_began(1..2, 100);
+//! node.append_ended();
+//! node.answered(2, Some(request));
+//! node.matched(2, 1);
+//! node.committed(1);
+//! node.apply_began(1..2);
+//! node.apply_ended(1);
+//! write.succeeded(1);
+//! # Ok::<(), tachometer::Error>(())
+//! ```
+//!
+//! Every call is optional. Leaving one out leaves its series empty and its cause unknown, and fires
+//! no alert. A call that begins something needs the call that ends it.
+//!
+//! # Cost
+//!
+//! The calls that a write passes take no lock. They store plain words, from which a collector sets the
+//! gauges before each snapshot, and they allocate only while a backlog is longer than ever before.
+//! Changes of the role or the membership, truncations, purges and snapshots lock and allocate. So
+//! does a tick after a peer has come or gone, and two ticks a second while the log grows.
 
 #![cfg_attr(
-    not(all(feature = "openraft-base", feature = "openraft-0-10", feature = "raft-base")),
-    allow(dead_code, reason = "each adapter uses a part")
+    not(all(feature = "openraft-base", feature = "openraft-0-10")),
+    allow(dead_code, reason = "the adapters for openraft use more")
 )]
 
 pub(crate) mod activity;
 pub(crate) mod append_history;
+pub(crate) mod clients;
 pub(crate) mod condition;
-pub(crate) mod leader;
 pub(crate) mod link;
 pub(crate) mod member;
 pub(crate) mod members;
+mod node;
 pub(crate) mod operations;
-pub(crate) mod response_timer;
+pub(crate) mod presence;
+mod probe;
+pub(crate) mod queue;
+pub(crate) mod replica;
 pub(crate) mod stages;
 pub(crate) mod timeline;
 
-use tachometer_catalogue::raft::{ElectionResult, RaftMetrics};
+pub use clients::{PendingRead, PendingWrite, Reads, Writes};
+pub use node::{Node, Request, Role};
+pub use probe::Probe;
+
 use tachometer_engine::Stamp;
 
 /// The value of the `current_leader` gauge on a node without a leader.
 pub(crate) const NO_LEADER: f64 = -1.0;
 
-/// Returns `true` if a pause of the process that is long enough to be measured fits into `ns`.
-#[inline]
-fn may_include_pause(ns: u64) -> bool {
-    ns >= 100_000_000
+/// The nanoseconds of a millisecond.
+pub(crate) const MS: u64 = 1_000_000;
+
+/// Work that blocks a node for this long is slow on any storage.
+pub(crate) const STALL_NS: u64 = 50 * MS;
+
+/// Returns the current time in ticks, which are the bits of a [`Stamp`].
+#[inline(always)]
+pub(crate) fn now() -> u64 {
+    Stamp::now().to_bits()
 }
 
-/// Returns for how many of the last `ns` nanoseconds this process did not run. Only the collector of
-/// process metrics measures that.
-#[inline]
-fn paused_ns(ns: u64) -> u64 {
-    #[cfg(not(all(feature = "process", unix)))]
-    let within_last = |_| 0;
-    #[cfg(all(feature = "process", unix))]
-    let within_last = crate::pauses::within_last;
-    if may_include_pause(ns) { within_last(ns) } else { 0 }
+#[inline(always)]
+pub(crate) fn to_ns(ticks: u64) -> u64 {
+    Stamp::from_bits(ticks).ns_since(Stamp::from_bits(0))
 }
 
-/// Returns the nanoseconds from `start` until `now` in which this process ran. A peer is only
-/// charged for those.
-#[inline]
-pub(crate) fn running_ns(start: Stamp, now: Stamp) -> u64 {
-    let ns = now.ns_since(start);
-    ns - paused_ns(ns)
+/// The inverse of [`to_ns`], once the clock has been read.
+pub(crate) fn to_ticks(ns: u64) -> u64 {
+    let ticks = (u128::from(ns) << 32) / u128::from(to_ns(1 << 32).max(1));
+    ticks.try_into().unwrap_or(u64::MAX)
 }
 
-/// Records the result and the duration of an election in which this node was a candidate.
-pub(crate) fn record_election(metrics: &RaftMetrics, started: Stamp, is_won: bool) {
-    let result = if is_won { ElectionResult::Won } else { ElectionResult::Lost };
-    // A group of updates appears in a metrics snapshot either completely or not at all.
-    let group = tachometer_engine::group();
-    group.add(metrics.elections.at(result), 1);
-    group.record(&metrics.election_duration, started.elapsed_ns());
+/// Returns the time `waited` before `at`.
+#[inline]
+pub(crate) fn before(at: u64, waited: std::time::Duration) -> u64 {
+    if waited.is_zero() {
+        return at;
+    }
+    at.saturating_sub(to_ticks(waited.as_nanos().try_into().unwrap_or(u64::MAX)))
 }

@@ -4,14 +4,12 @@
 //! The node's own tasks report their operations in its [`Timeline`]. An operation that can end on any
 //! thread is tracked by [`Operations`].
 
-use super::activity::InProgress;
-use super::stages::WriteRecorder;
 use super::timeline::Timeline;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
-use tachometer_catalogue::raft::{RaftOperationMetrics, WriteStage};
-use tachometer_engine::adapter::{add_weak_collector, attached};
-use tachometer_engine::{Collector, Error, Gauge, Operations, Registry, Stages, Unregister as _};
+use tachometer_catalogue::raft::RaftOperationMetrics;
+use tachometer_engine::adapter::{add_weak_collector, attached, giving_way};
+use tachometer_engine::{Collector, Error, Gauge, Operations, Registry, Unregister as _};
 use tachometer_support::sync::Mutex;
 
 /// The maximum number of simultaneous operations of one kind whose age is tracked. Further
@@ -24,13 +22,13 @@ pub(crate) const LOG_WRITE: &str = "log_write";
 pub(crate) const APPLY: &str = "apply";
 pub(crate) const SNAPSHOT_INSTALL: &str = "snapshot_install";
 pub(crate) const SNAPSHOT_BUILD: &str = "snapshot_build";
-/// The handling of a `Ready`, which is a batch of work from tikv's `raft`.
+/// A turn of a node's loop, such as the handling of a `Ready` of tikv's `raft`.
 pub(crate) const READY: &str = "ready";
 
-/// The metrics of a node's operations in progress, for `N` kinds of operation.
-pub(crate) struct NodeOperations<const N: usize> {
-    metrics: RaftOperationMetrics,
-    kinds: Arc<[KindMetrics; N]>,
+/// The metrics of a node's operations in progress.
+pub(crate) struct NodeOperations {
+    pub metrics: RaftOperationMetrics,
+    kinds: Arc<[KindMetrics; 4]>,
     timelines: Arc<Timelines>,
     /// The callback that sets the gauges of `kinds` before each metrics snapshot.
     collector: Collector,
@@ -50,38 +48,28 @@ struct KindMetrics {
 }
 
 impl KindMetrics {
-    /// Returns the part of `timeline` that holds this kind of operation.
-    fn part_of<'a>(&self, timeline: &'a Timeline) -> Option<&'a InProgress> {
-        match self.name {
-            LOG_WRITE => Some(&timeline.log_writes),
-            APPLY => Some(&timeline.applies),
-            READY => Some(&timeline.readies),
-            _ => None,
-        }
-    }
-
     /// Returns the number of operations in progress, and the age of the oldest.
     fn read(&self) -> (usize, Duration) {
+        let read_part = |timeline: Arc<Timeline>| match self.name {
+            LOG_WRITE => Some(timeline.log_writes.read()),
+            APPLY => Some(timeline.applies.read()),
+            READY => Some(timeline.read_turn()),
+            _ => None,
+        };
         let timelines = self.timelines.0.lock();
-        let parts =
-            timelines.iter().filter_map(|weak| Some(self.part_of(&*weak.upgrade()?)?.read()));
+        let parts = timelines.iter().filter_map(|weak| read_part(weak.upgrade()?));
         let tracked = (self.operations.count(), self.operations.oldest_age());
         parts.fold(tracked, |(count, age), (more, other)| (count + more, age.max(other)))
     }
 }
 
-impl<const N: usize> NodeOperations<N> {
-    /// Registers the series for each kind of operation in `names`. Also returns a tracker for each
-    /// kind, in the same order. All callers that use the same registry scope share the trackers.
-    pub fn register(
-        registry: &Registry,
-        names: [&'static str; N],
-    ) -> Result<(Self, [Operations; N]), Error> {
-        let metrics =
-            RaftOperationMetrics::register(&tachometer_engine::adapter::giving_way(registry))?;
+impl NodeOperations {
+    /// Registers the series for the kinds of operation that every node has, and for the kind `other`.
+    pub fn register(registry: &Registry, other: &'static str) -> Result<Self, Error> {
+        let metrics = RaftOperationMetrics::register(&giving_way(registry))?;
         let new_tracker = || Operations::with_capacity(MAX_TIMED_OPERATIONS);
         let timelines = attached(registry, "", Timelines::default);
-        let kinds = Arc::new(names.map(|name| KindMetrics {
+        let kinds = Arc::new([LOG_WRITE, APPLY, SNAPSHOT_INSTALL, other].map(|name| KindMetrics {
             name,
             timelines: timelines.clone(),
             operations: Operations::clone(&attached(registry, name, new_tracker)),
@@ -95,28 +83,29 @@ impl<const N: usize> NodeOperations<N> {
                 kind.oldest_age.set(age.as_secs_f64());
             }
         });
-        let trackers = kinds.each_ref().map(|kind| kind.operations.clone());
-        Ok((NodeOperations { metrics, kinds, timelines, collector }, trackers))
+        Ok(NodeOperations { metrics, kinds, timelines, collector })
     }
 
-    /// Returns a recorder for the stages of the node's writes.
-    pub fn write_stages(&self) -> Result<Stages<WriteStage>, Error> {
-        Stages::new(&self.metrics.write_duration, &self.metrics.write_stages)
+    /// Returns the tracker of a registered kind. All nodes in one registry scope share it.
+    pub fn tracker(&self, name: &str) -> &Operations {
+        &self.kinds.iter().find(|kind| kind.name == name).expect("a registered kind").operations
     }
 
-    /// Returns a timeline whose operations are reported for as long as it exists.
-    pub fn new_timeline(&self, recorder: Arc<WriteRecorder>) -> Arc<Timeline> {
-        let timeline = Arc::new(Timeline::new(recorder));
+    /// Reports the operations of `timeline` for as long as it exists.
+    pub fn watch(&self, timeline: &Arc<Timeline>) {
         let mut timelines = self.timelines.0.lock();
         timelines.retain(|timeline| timeline.strong_count() > 0);
-        timelines.push(Arc::downgrade(&timeline));
-        timeline
+        timelines.push(Arc::downgrade(timeline));
     }
 
-    /// Returns the age of the oldest operation in progress that a leader's writes wait for.
-    pub fn longest_delay(&self) -> Duration {
-        let kinds = self.kinds.iter().filter(|kind| [LOG_WRITE, APPLY, READY].contains(&kind.name));
+    /// Returns the age of the oldest operation in progress whose kind is among `names`.
+    pub fn oldest_age(&self, names: &[&str]) -> Duration {
+        let kinds = self.kinds.iter().filter(|kind| names.contains(&kind.name));
         kinds.map(|kind| kind.read().1).max().unwrap_or_default()
+    }
+
+    pub fn is_any_in_progress(&self) -> bool {
+        self.kinds.iter().any(|kind| kind.read().0 > 0)
     }
 
     /// Sets the gauge that reports whether an error has stopped the node.
@@ -133,23 +122,5 @@ impl<const N: usize> NodeOperations<N> {
         }
         self.set_failed(false);
         self.metrics.unregister();
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use tachometer_catalogue::raft::RaftConditionMetrics;
-
-    #[test]
-    fn the_timelines_of_stopped_nodes_do_not_accumulate() {
-        let registry = Registry::new();
-        let (operations, _) = NodeOperations::register(&registry, [APPLY]).unwrap();
-        let condition = RaftConditionMetrics::register(&registry).unwrap();
-        let recorder = Arc::new(WriteRecorder::new(operations.write_stages().unwrap(), &condition));
-        for _ in 0..10 {
-            operations.new_timeline(recorder.clone());
-        }
-        assert_eq!(operations.timelines.0.lock().len(), 1);
     }
 }

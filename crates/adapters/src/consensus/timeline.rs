@@ -1,83 +1,82 @@
-//! When a leader appended, committed and applied its recent batches of entries.
+//! What a node is doing, and when it appended, committed and applied its recent batches as the leader.
 //!
-//! The task that calls the log writes the rings of appends and commits, and the task that calls the
-//! state machine writes the ring of applies. A client's task reads them when its write ends. None
-//! of them locks or waits, and none needs an engine.
+//! The task that calls the log marks appends and commits through a [`LogWriter`], and the task that
+//! calls the state machine marks applies. Both can be the same task. Whoever ends a write reads the
+//! marks. None of them locks or waits, and none needs an engine.
 //!
-//! The rings of appends and commits grow with the backlog, which is the only allocation, and happens
-//! at most three times. At the largest size, the marks of the oldest batches, and so of the slowest,
-//! are the ones that stay. A further batch takes the times of the one before it, and is counted as a
-//! dropped timing. At most half of a ring is pending, so that a mark outlasts the apply until its
-//! clients have run.
+//! The rings of appends and commits grow with the backlog, at most four times. At the largest size,
+//! the marks of the oldest batches, and so of the slowest, are the ones that stay. A further batch takes
+//! the times of the one before it, and is counted as a dropped timing. At most half of a ring is
+//! pending, so that a mark outlasts the apply until its clients have run. If a client is later still,
+//! the rings grow too.
 //!
-//! The rings order their own records. All other accesses are relaxed: each field has one writer,
-//! and a stale value can only misplace the time of a write.
+//! The rings order their own records. All other accesses are relaxed, because a stale value can only
+//! misplace the time of a write.
 
+mod log_writer;
 mod marks;
 
-use super::activity::{BusyClock, InProgress};
-use super::stages::{Moment, Write, WriteRecorder, to_ns};
-use marks::{Batch, Marks};
+pub(crate) use log_writer::LogWriter;
+
+use super::activity::{BusyClock, Calls, InProgress};
+use super::presence::Presence;
+use super::stages::{Moment, Timing, Write, WriteRecorder};
+use super::{MS, to_ns};
+use marks::{Commit, Marks};
 use std::ops::Range;
-use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
-use std::sync::atomic::{AtomicU64, AtomicUsize};
-use std::sync::{Arc, OnceLock};
-use tachometer_catalogue::raft::WriteStage;
-use tachometer_engine::Stamp;
+use std::sync::OnceLock;
+use std::sync::atomic::Ordering::{Acquire, Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
+use std::time::Duration;
 use tachometer_engine::adapter::Ring;
 
-/// The number of batches that can wait for their commit, and that can wait to be applied, for each
-/// size of the rings.
-const MAX_PENDING: [u64; 4] = [64, 256, 1_024, 4_096];
+/// The number of batches that can wait for their commit or their apply, for each size of the rings.
+const MAX_PENDING: [u64; 5] = [16, 64, 256, 1_024, 4_096];
 
 /// The number of recent applies that are remembered.
 const APPLY_SLOTS: usize = 128;
 
 /// Shorter waits for a quorum are not charged to a follower, which keeps that work off the path of
 /// ordinary commits.
-pub(super) const MIN_QUORUM_WAIT_NS: u64 = 5_000_000;
+pub(super) const MIN_QUORUM_WAIT_NS: u64 = 5 * MS;
+
+/// A write that fails sooner, such as one that a follower refuses, is not listed as slow.
+const MIN_LISTED_FAILURE_NS: u64 = MS;
 
 /// The value of a field that holds no number or time.
 const NONE: u64 = u64::MAX;
 
 /// The timeline of one node.
 #[derive(Debug)]
-#[repr(C)]
+#[repr(C, align(64))]
 pub(crate) struct Timeline {
+    pub log_writes: InProgress,
+    pub applies: InProgress,
+    /// The turn of the loop that is in progress.
+    pub turn: InProgress,
     /// Runs while the node is blocked in its log. It need only run on a leader.
     pub log: BusyClock,
     /// Runs while the state machine has entries to apply. It need only run on a leader.
     pub machine: BusyClock,
-    /// Has the time for which the node's own loop applied entries, and so did nothing else.
-    pub inline_apply: BusyClock,
-    pub log_writes: InProgress,
-    pub applies: InProgress,
-    /// The index after the last entry that this node appended as the leader, and still has.
-    appended_end: AtomicU64,
-    /// The index after the last of those entries that is committed.
-    committed_end: AtomicU64,
-    /// The index after the last applied entry, as of the last apply that was marked.
-    applied_end: AtomicU64,
-    /// The index at which an append would continue the marked ones, or [`NONE`].
-    next_index: AtomicU64,
-    /// The number of the oldest append that is not fully committed.
-    next_to_commit: AtomicU64,
+    pub calls: Calls,
+    pub presence: Presence,
     /// The number of the oldest commit that is not fully applied. [`NONE`] until the first apply,
     /// because the state machine may not be observed at all.
     next_to_apply: AtomicU64,
     /// The numbers of the first append and commit from which on the indexes only rise.
     first_append: AtomicU64,
     first_commit: AtomicU64,
-    /// The commit latency of the last entry that had a mark of its own.
-    last_latency_ns: AtomicU64,
     /// The position in `sizes` of the rings in use.
     size: AtomicUsize,
-    pub recorder: Arc<WriteRecorder>,
-    pub readies: InProgress,
-    /// The index after the last applied entry, followed by the moment. This and the first of `sizes`
-    /// are allocated when the node first leads.
-    applied: OnceLock<Ring<4>>,
-    /// The smaller rings stay, because a reader may still be using them.
+    /// Set by a client whose marks were overwritten before it ran.
+    is_too_small: AtomicBool,
+    /// Whether clients end their own writes.
+    has_clients: AtomicBool,
+    /// The range of indexes of each apply, followed by its moment. Only clients read it.
+    applied: OnceLock<Ring<6>>,
+    pub recorder: WriteRecorder,
+    /// The first is allocated when the node first leads. The smaller rings stay, because a reader may
+    /// still be using them.
     sizes: [OnceLock<Marks>; MAX_PENDING.len()],
 }
 
@@ -85,76 +84,56 @@ pub(crate) struct Timeline {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AppendNumber(pub u64);
 
-/// The time for which a commit waited for followers alone.
+/// The time for which the commit of `index` waited for followers alone.
 pub(crate) struct QuorumWait {
-    pub since: Stamp,
+    pub index: u64,
+    pub since: u64,
     pub duration_ns: u64,
 }
 
 impl Timeline {
-    pub fn new(recorder: Arc<WriteRecorder>) -> Timeline {
+    pub fn new(recorder: WriteRecorder) -> Timeline {
         Timeline {
-            log: BusyClock::default(),
-            machine: BusyClock::default(),
-            inline_apply: BusyClock::default(),
             log_writes: InProgress::default(),
             applies: InProgress::default(),
-            appended_end: AtomicU64::new(0),
-            committed_end: AtomicU64::new(0),
-            applied_end: AtomicU64::new(0),
-            next_index: AtomicU64::new(NONE),
-            next_to_commit: AtomicU64::new(0),
+            turn: InProgress::default(),
+            log: BusyClock::default(),
+            machine: BusyClock::default(),
+            calls: Calls::default(),
+            presence: Presence::default(),
             next_to_apply: AtomicU64::new(NONE),
             first_append: AtomicU64::new(0),
             first_commit: AtomicU64::new(0),
-            last_latency_ns: AtomicU64::new(0),
             size: AtomicUsize::new(0),
-            recorder,
-            readies: InProgress::default(),
+            is_too_small: AtomicBool::new(false),
+            has_clients: AtomicBool::new(false),
             applied: OnceLock::new(),
+            recorder,
             sizes: Default::default(),
         }
     }
 
-    /// Called when the node becomes the leader. Returns `true` if its log ends with marked entries.
-    pub fn prepare_to_lead(&self) -> bool {
-        self.applied.get_or_init(|| Ring::new(APPLY_SLOTS));
+    /// Returns 1 if the loop is in a turn or a call, and for how long it has been.
+    pub fn read_turn(&self) -> (usize, Duration) {
+        match (self.turn.read(), self.calls.read()) {
+            ((0, _), Some(age)) => (1, age),
+            (turn, _) => turn,
+        }
+    }
+
+    /// Called before a client first ends its own write.
+    pub fn expect_clients(&self) {
+        self.has_clients.store(true, Relaxed);
+    }
+
+    #[inline]
+    pub fn has_clients(&self) -> bool {
+        self.has_clients.load(Relaxed)
+    }
+
+    /// Called when the node becomes the leader.
+    pub fn prepare_to_lead(&self) {
         self.sizes[0].get_or_init(|| Marks::new(MAX_PENDING[0]));
-        self.next_index.load(Relaxed) != NONE
-    }
-
-    #[inline]
-    fn marks(&self) -> Option<&Marks> {
-        // Acquire: growing publishes the larger rings.
-        self.sizes[self.size.load(Acquire)].get()
-    }
-
-    /// Returns rings in which another record can join the `pending` ones, unless the largest are full.
-    #[inline]
-    fn marks_with_room(&self, pending: impl FnOnce(&Marks) -> u64) -> Option<&Marks> {
-        let marks = self.marks()?;
-        if pending(marks) < marks.max_pending { Some(marks) } else { self.grow(marks) }
-    }
-
-    #[cold]
-    fn grow(&self, marks: &Marks) -> Option<&Marks> {
-        let size = self.size.load(Relaxed) + 1;
-        let grown = self.sizes.get(size)?.get_or_init(|| marks.grown(MAX_PENDING[size]));
-        self.size.store(size, Release);
-        Some(grown)
-    }
-
-    #[inline]
-    fn marks_for_append(&self) -> Option<&Marks> {
-        let next = self.next_to_commit.load(Relaxed);
-        self.marks_with_room(|marks| marks.appends.next_number().saturating_sub(next))
-    }
-
-    #[inline]
-    pub fn moment(&self, now: Stamp) -> Moment {
-        let [log, machine, inline_apply] =
-            [&self.log, &self.machine, &self.inline_apply].map(|clock| clock.read(now));
-        Moment { at: now.to_bits(), log, machine, inline_apply }
     }
 
     /// Returns `true` if this node has ever been the leader.
@@ -163,246 +142,227 @@ impl Timeline {
         self.sizes[0].get().is_some()
     }
 
-    /// Returns `true` if entries that this node appended as the leader are not applied yet.
-    #[inline]
-    fn has_pending_entries(&self) -> bool {
-        self.applied_end.load(Relaxed) < self.appended_end.load(Relaxed)
+    #[inline(always)]
+    fn marks(&self) -> Option<&Marks> {
+        // Acquire: `LogWriter::grow` releases the larger rings.
+        self.sizes.get(self.size.load(Acquire))?.get()
     }
 
-    /// Returns the number that the next append will have, if it will be marked.
-    #[inline]
-    pub fn next_append(&self) -> Option<AppendNumber> {
-        Some(AppendNumber(self.marks_for_append()?.appends.next_number()))
+    #[inline(always)]
+    pub fn moment(&self, now: u64) -> Moment {
+        let (log, machine) = (self.log.read(now), self.machine.read(now));
+        Moment { at: now, log, machine, held: self.presence.held(now) }
     }
 
-    /// Called when a leader has passed the entries at `indexes` to its log. `proposed` is the moment
-    /// of their first proposal, if a client waits for them.
-    #[inline]
-    pub fn on_appended(
-        &self,
-        indexes: Range<u64>,
-        proposed: Option<Moment>,
-        appended: Moment,
-    ) -> Option<AppendNumber> {
+    /// Returns the slot in which an append becomes durable, unless a later append has that slot.
+    #[inline(always)]
+    fn durable(&self, AppendNumber(number): AppendNumber) -> Option<&[AtomicU64; 4]> {
         let marks = self.marks()?;
-        if indexes.start != self.next_index.load(Relaxed) {
-            // The earlier marks are from another term, or from before a pause in recording.
-            self.next_to_commit.store(marks.appends.next_number(), Relaxed);
-            self.first_append.store(marks.appends.next_number(), Relaxed);
-            self.first_commit.store(marks.commits.next_number(), Relaxed);
-            self.committed_end.store(indexes.start, Relaxed);
-            self.applied_end.fetch_min(indexes.start, Relaxed);
-        }
-        self.appended_end.store(indexes.end, Relaxed);
-        self.next_index.store(indexes.end, Relaxed);
-        let Some(Marks { appends, .. }) = self.marks_for_append() else {
-            self.recorder.dropped_timings.inc();
-            return None;
-        };
-        let proposed = proposed.unwrap_or(Moment { at: NONE, ..appended });
-        let number = appends.next_number();
-        appends.push(Batch { indexes, number, proposed, appended }.to_words());
-        Some(AppendNumber(number))
-    }
-
-    /// Called when the log goes on with entries that are not marked.
-    #[inline]
-    pub fn on_following(&self) {
-        self.next_index.store(NONE, Relaxed);
-    }
-
-    /// Stops timing the entries from `index` on.
-    pub fn forget_from(&self, index: u64) {
-        self.on_following();
-        self.appended_end.fetch_min(index, Relaxed);
+        (marks.appends.next_number() < number + 2 * marks.max_pending)
+            .then(|| marks.durable(number))
     }
 
     /// Called when the log begins to write an append in the background.
     #[inline]
-    pub fn on_flush_started(&self, AppendNumber(number): AppendNumber) {
+    pub fn on_flush_started(&self, number: AppendNumber) {
         // With this time, no reader uses the other words.
-        if let Some([at, ..]) = self.marks().and_then(|marks| marks.durable(number)) {
+        if let Some([at, ..]) = self.durable(number) {
             at.store(NONE, Relaxed);
         }
     }
 
-    /// Called when an append is durable. Any thread may call this, also before `on_appended`.
+    /// Called when an append is durable. Any thread may call this, also before the append is marked.
     #[inline]
-    pub fn on_durable(&self, AppendNumber(number): AppendNumber, now: Stamp) {
-        if let Some(words) = self.marks().and_then(|marks| marks.durable(number)) {
-            for (word, value) in words.iter().zip(self.moment(now).to_words()).rev() {
-                word.store(value, Relaxed);
+    pub fn on_durable(&self, number: AppendNumber, now: u64) {
+        if let Some(words) = self.durable(number) {
+            let moment = self.moment(now).to_words();
+            // The time comes last, because it makes readers use the other words.
+            for word in [3, 2, 1, 0] {
+                words[word].store(moment[word], Relaxed);
             }
         }
     }
 
-    /// Called when the entries up to `index` are committed. Calls `record` with each commit latency
-    /// in nanoseconds, and the number of entries that had it. Returns the wait of the last entry,
-    /// unless that is shorter than [`MIN_QUORUM_WAIT_NS`].
-    #[inline]
-    pub fn on_committed(
-        &self,
-        index: u64,
-        now: Stamp,
-        record: impl Fn(u64, u64),
-    ) -> Option<QuorumWait> {
-        let end = self.appended_end.load(Relaxed).min(index.saturating_add(1));
-        let mut first = self.committed_end.load(Relaxed);
-        if first >= end {
+    /// Called when the entries at `indexes` are applied. Returns the marked ones that were not fully
+    /// applied before, or `None` if there are none.
+    #[inline(always)]
+    pub fn on_applied(&self, indexes: Range<u64>, now: u64) -> Option<Applied<'_>> {
+        let marks = self.marks()?;
+        let Range { start, end } = marks.commits.numbers();
+        let next = Some(self.next_to_apply.load(Relaxed)).filter(|next| *next != NONE);
+        // The clients of earlier commits were given up on.
+        let next = next.unwrap_or(0).max(start).max(self.first_commit.load(Relaxed));
+        if next == end {
             return None;
         }
-        // If the rings grow in the loop, these still have all appends.
-        let marks = self.marks()?;
-        let committed = self.moment(now);
-        let mut last = None;
-        while first < end {
-            // Entries without a mark belong to the mark before them.
-            let number = self.next_to_commit.load(Relaxed);
-            let next = marks.appends.get(number).map(Batch::from_words);
-            let next_first = next.as_ref().map_or(end, |batch| batch.indexes.start);
-            let (batch, part_end) = match next.filter(|_| next_first <= first) {
-                Some(batch) => {
-                    let began_at = batch.proposed.at.min(batch.appended.at);
-                    let latency_ns = now.ns_since(Stamp::from_bits(began_at));
-                    self.last_latency_ns.store(latency_ns, Relaxed);
-                    let part_end = batch.indexes.end.min(end);
-                    if part_end == batch.indexes.end {
-                        self.next_to_commit.store(number + 1, Relaxed);
-                    }
-                    (batch, part_end.max(first))
-                }
-                None => {
-                    let Some(words) = marks.appends.get(number.wrapping_sub(1)) else { break };
-                    let batch = Batch::from_words(words);
-                    let proposed = Moment { at: NONE, ..batch.proposed };
-                    (Batch { proposed, ..batch }, next_first.min(end))
-                }
-            };
-            record(self.last_latency_ns.load(Relaxed), part_end - first);
-            let part = Batch { indexes: first..part_end, ..batch };
-            let applied = self.next_to_apply.load(Relaxed);
-            match self.marks_with_room(|marks| marks.commits.next_number().saturating_sub(applied))
-            {
-                Some(marks) => marks.commits.push(part.to_commit(committed)),
-                None => self.recorder.dropped_timings.inc(),
-            }
-            (first, last) = (part_end, Some(part));
+        let (end, moment) = (indexes.end, self.moment(now));
+        if self.has_clients() {
+            let applies = self.applied.get_or_init(|| Ring::new(APPLY_SLOTS));
+            applies.push([indexes.start, end, moment.at, moment.log, moment.machine, moment.held]);
         }
-        self.committed_end.store(end, Relaxed);
-
-        let is_late =
-            |last: &Batch| now.ns_since(Stamp::from_bits(last.appended.at)) >= MIN_QUORUM_WAIT_NS;
-        let last = last.filter(is_late)?;
-        let write = marks.write(&last, last.appended, committed, committed, committed);
-        let durable_at = if write.durable.at == NONE { 0 } else { write.durable.at };
-        let since = Stamp::from_bits(durable_at.max(last.appended.at));
-        let duration_ns = to_ns(write.stages_without_pauses()[WriteStage::Replication as usize]);
-        (duration_ns >= MIN_QUORUM_WAIT_NS).then_some(QuorumWait { since, duration_ns })
+        Some(Applied { timeline: self, marks, next, end, moment })
     }
 
-    /// Called when the entries up to `index` are applied. If `ends_writes` is set, each applied
-    /// batch is recorded as one write, for adapters that cannot tell when a client's write ends.
+    /// Returns the timing of the successful write at `index` that ends `now`. It begins when the write
+    /// was `proposed`, or else at its append, but not before its request `arrived`.
     #[inline]
-    pub fn on_applied(&self, index: u64, now: Stamp, ends_writes: bool) {
-        if !self.has_pending_entries() {
-            return;
-        }
-        let (Some(marks), Some(applies)) = (self.marks(), self.applied.get()) else { return };
-        let (end, applied) = (index.saturating_add(1), self.moment(now));
-        self.applied_end.store(end, Relaxed);
-        applies.push([end, applied.at, applied.log, applied.machine]);
-        let next = Some(self.next_to_apply.load(Relaxed)).filter(|next| *next != NONE);
-        let mut next = next.unwrap_or(0).max(marks.commits.numbers().start);
-        // The clients of earlier commits were given up on.
-        next = next.max(self.first_commit.load(Relaxed));
-        while let Some((batch, committed)) = marks.commits.get(next).map(Batch::from_commit)
-            && batch.indexes.end <= end
-        {
-            if ends_writes && batch.proposed.at != NONE {
-                let write = marks.write(&batch, batch.proposed, committed, applied, applied);
-                self.recorder.record(&write, batch.indexes.end - 1);
-            }
-            next += 1;
-        }
-        self.next_to_apply.store(next, Relaxed);
+    pub fn time_write(
+        &self,
+        index: u64,
+        proposed: Option<Moment>,
+        arrived: u64,
+        now: u64,
+    ) -> Timing {
+        let timing = self.time_latest(index, now).and_then(|timing| match proposed {
+            Some(Moment { at, log, .. }) => timing.proposed(at, log),
+            None => Some(timing).filter(|timing| timing.start >= arrived),
+        });
+        timing.unwrap_or_else(|| self.time_any(index, proposed, arrived, now))
     }
 
-    /// Records a client's write that has just ended. `index` is its log index if it succeeded.
-    #[inline]
-    pub fn on_write_ended(&self, proposed: Moment, index: Option<u64>, now: Stamp) {
-        if index.is_none()
-            && !WriteRecorder::lists_failure(now.to_bits().saturating_sub(proposed.at))
+    /// Returns the timing of the write at `index` from its append on, if it is in the latest commit and
+    /// that has been applied at once.
+    #[inline(always)]
+    fn time_latest(&self, index: u64, now: u64) -> Option<Timing> {
+        let (marks, applies) = (self.marks()?, self.applied.get()?);
+        let commit = marks.commits.get(marks.commits.next_number().wrapping_sub(1));
+        let commit = commit.map(Commit::from_words).filter(|it| it.indexes.contains(&index))?;
+        let [first, end, applied @ ..] = applies.get(applies.next_number().wrapping_sub(1))?;
+        let write =
+            marks.write(commit.append, commit.moment).filter(|_| (first..end).contains(&index))?;
+        let (applied, log) = (Moment::from_words(applied), self.log.read(now));
+        Some(Timing::of(&Write { applied, ended: Moment { at: now, log, ..applied }, ..write }))
+    }
+
+    #[inline(never)]
+    fn time_any(&self, index: u64, proposed: Option<Moment>, arrived: u64, now: u64) -> Timing {
+        let ended = self.moment(now);
+        // Nothing is known about an entry that another leader appended.
+        let start = proposed.unwrap_or(Moment { at: arrived, ..ended });
+        Timing::of(&match self.find_write(index, ended).filter(|write| write.applied.at >= arrived)
         {
+            Some(write) if proposed.is_none() && write.appended.at >= arrived => write,
+            Some(write) => Write { proposed: start, ..write },
+            None => Write::at_once(start, start, ended),
+        })
+    }
+
+    /// Lists a write that has failed or was cancelled, with the stage that it had reached. It is taken
+    /// to be in the first append after its arrival, unless that was applied without it.
+    #[cold]
+    pub fn list_failure(&self, proposed: Option<Moment>, arrived: u64, now: u64) {
+        if to_ns(now.saturating_sub(arrived)) < MIN_LISTED_FAILURE_NS {
             return;
         }
         let ended = self.moment(now);
-        let write = self.find_write(proposed, index, ended).unwrap_or(Write {
-            proposed,
-            appended: ended,
-            durable: proposed,
-            committed: ended,
-            applied: ended,
-            ended,
-        });
-        match index {
-            Some(index) => self.recorder.record(&write, index),
+        let write = self.marks().and_then(|marks| {
+            let first = self.first_append.load(Relaxed);
+            let append = marks.appends.partition_point(first, |[_, at, ..]| at < arrived);
+            let [index, ..] = marks.appends.get(append)?;
+            let write = self.find_write(index, ended).or_else(|| marks.write(append, ended))?;
             // The write has waited for a flush that is still in progress.
-            None if write.durable.at == NONE => {
-                self.recorder.list_failure(&Write { durable: ended, ..write });
-            }
-            None => self.recorder.list_failure(&write),
-        }
+            let durable = if write.durable.at == NONE { ended } else { write.durable };
+            let is_applied = self.find_apply(index, write.committed).is_some();
+            (!is_applied).then_some(Write { durable, ..write })
+        });
+        let write = write.unwrap_or(Write::at_once(ended, ended, ended));
+        let timing = Timing::of(&Write { proposed: proposed.unwrap_or(write.appended), ..write });
+        self.recorder.list(&self.recorder.since(arrived, timing), 0);
     }
 
-    /// Returns `None` if the write was not appended. A write without an index is taken to be in the
-    /// first append that began after its proposal.
-    fn find_write(&self, proposed: Moment, index: Option<u64>, ended: Moment) -> Option<Write> {
-        let marks = self.marks()?;
-        let first_append = self.first_append.load(Relaxed);
-        let append = |number| marks.appends.get(number).map(Batch::from_words);
-        let index = index.or_else(|| {
-            let is_earlier = |words| Batch::from_words(words).appended.at < proposed.at;
-            Some(append(marks.appends.partition_point(first_append, is_earlier))?.indexes.start)
-        })?;
-        if index >= self.committed_end.load(Relaxed) {
-            let after = marks.appends.partition_point(first_append, |[first, ..]| first <= index);
-            let batch = append(after.checked_sub(1)?)?;
-            return Some(marks.write(&batch, proposed, ended, ended, ended));
+    /// Returns the write at `index`, as if it was proposed at its append, if its commit is marked.
+    #[inline(always)]
+    fn find_write(&self, index: u64, ended: Moment) -> Option<Write> {
+        let (marks, first) = (self.marks()?, self.first_commit.load(Relaxed));
+        let after = marks.commits.partition_point(first, |[first, ..]| first <= index);
+        if after <= first {
+            return None;
         }
-        let first_commit = self.first_commit.load(Relaxed);
-        let after = marks.commits.partition_point(first_commit, |[first, ..]| first <= index);
-        let commit = marks.commits.get(after.wrapping_sub(1)).map(Batch::from_commit);
-        let Some((batch, committed)) = commit.filter(|(batch, _)| batch.indexes.start <= index)
-        else {
-            // So many batches have followed the apply that the client must have been late.
+        let commit = marks.commits.get(after - 1).map(Commit::from_words);
+        let found = commit.and_then(|commit| {
+            Some((commit.indexes.end, marks.write(commit.append, commit.moment)?))
+        });
+        let Some((end, write)) = found else {
             self.recorder.dropped_timings.inc();
-            let [appended, committed, applied] = [proposed; 3];
-            return Some(Write {
-                proposed,
-                appended,
-                durable: proposed,
-                committed,
-                applied,
-                ended,
-            });
+            self.is_too_small.store(true, Relaxed);
+            return None;
         };
-        // A state machine can respond to a client before it has applied the whole batch.
-        let applied = self.find_apply(index, committed).unwrap_or(ended);
-        Some(marks.write(&batch, proposed, committed, applied, ended))
+        // An entry beyond the commit has no mark if the rings were full, and otherwise is not committed.
+        if index >= end && marks.max_pending < MAX_PENDING[MAX_PENDING.len() - 1] {
+            return None;
+        }
+        let applied = match self.find_apply(index, write.committed) {
+            Some(applied) => applied,
+            // A state machine can respond to a client before it has applied the whole batch.
+            None if write.committed.machine != ended.machine => ended,
+            None if self.next_to_apply.load(Relaxed) != NONE => ended,
+            None => write.committed,
+        };
+        Some(Write { applied, ended, ..write })
     }
 
+    #[inline(always)]
     fn find_apply(&self, index: u64, committed: Moment) -> Option<Moment> {
-        let applies = self.applied.get()?;
-        let (count, [_, at, log, machine]) =
-            applies.newest().take_while(|[end, ..]| index < *end).enumerate().last()?;
-        let applied = Moment { at, log, machine, ..committed };
+        let is_later = |[_, end, at, ..]: &[u64; 6]| index < *end && committed.at <= *at;
+        let (count, [_, _, applied @ ..]) =
+            self.applied.get()?.newest().take_while(is_later).enumerate().last()?;
+        let applied = Moment::from_words(applied);
         if count + 2 < APPLY_SLOTS {
             return Some(applied);
         }
         // The apply may be older than all that are remembered. It took at most the state machine's time.
         self.recorder.dropped_timings.inc();
         let [_, _, busy, _] = committed.until(applied);
-        Some(Moment { at: committed.at + busy, machine, ..committed })
+        Some(Moment { at: committed.at + busy, machine: applied.machine, ..committed })
+    }
+}
+
+/// Iterates over entries that were just applied. Each item has the indexes of entries that were
+/// committed together, and their timing from their append on.
+pub(crate) struct Applied<'a> {
+    timeline: &'a Timeline,
+    marks: &'a Marks,
+    /// The number of the next commit.
+    next: u64,
+    /// The index after the last applied entry, or 0 once that is reached.
+    end: u64,
+    moment: Moment,
+}
+
+impl Iterator for Applied<'_> {
+    type Item = (Range<u64>, Timing);
+
+    #[inline(always)]
+    fn next(&mut self) -> Option<Self::Item> {
+        if self.end == 0 {
+            return None;
+        }
+        let Commit { mut indexes, append, moment } =
+            Commit::from_words(self.marks.commits.get(self.next)?);
+        if indexes.start >= self.end {
+            return None;
+        }
+        self.next += u64::from(indexes.end <= self.end);
+        if indexes.end >= self.end {
+            indexes.end = std::mem::take(&mut self.end);
+        }
+        let Some(write) = self.marks.write(append, moment) else {
+            return Some((indexes, Timing::unknown(moment.at, self.moment.at)));
+        };
+        Some((indexes, Timing::of(&Write { applied: self.moment, ended: self.moment, ..write })))
+    }
+}
+
+impl Drop for Applied<'_> {
+    #[inline(always)]
+    fn drop(&mut self) {
+        while self.end > 0
+            && let Some([_, end, ..]) = self.marks.commits.get(self.next)
+            && end <= self.end
+        {
+            self.next += 1;
+        }
+        self.timeline.next_to_apply.store(self.next, Relaxed);
     }
 }
 

@@ -16,7 +16,6 @@ use openraft::{OptionalSend, RaftLogId as _, RaftTypeConfig, Snapshot, Vote};
 use std::error::Error;
 use std::sync::Arc;
 use tachometer_catalogue::raft::{Rpc, RpcError};
-use tachometer_engine::Stamp;
 
 type CallError<C, E> =
     RPCError<<C as RaftTypeConfig>::NodeId, <C as RaftTypeConfig>::Node, RaftErrorOf<C, E>>;
@@ -82,7 +81,7 @@ where
         let response = self.link.append_entries(request, option).await;
         let now = finish_call::<C, K, _, _>(call, &response);
         if let (Ok(AppendEntriesResponse::Success), Some(index)) = (&response, last_index) {
-            connection.link.on_acknowledged(index, now);
+            connection.link.on_acknowledged(index, || now);
         }
         response
     }
@@ -155,7 +154,7 @@ where
 fn finish_call<C: RaftTypeConfig, K: Contents<C>, T, E: Error>(
     call: Call<'_, C::NodeId, K>,
     response: &Result<T, RPCError<C::NodeId, C::Node, E>>,
-) -> Stamp {
+) -> u64 {
     let contents = call.contents();
     call.finish(response.as_ref().map(drop).map_err(|error| match error {
         RPCError::Timeout(_) => RpcError::Timeout,

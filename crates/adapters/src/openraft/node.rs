@@ -1,13 +1,15 @@
 //! Wraps `Raft`: records requests from peers and clients.
 
 use super::contents::Contents;
+use super::translate::index_of;
+use crate::consensus::Reads;
 use crate::openraft_common::{ClientWrite, ProbeState, state_if_recording};
-use openraft::error::{ClientWriteError, Fatal, RaftError};
+use openraft::error::{CheckIsLeaderError, ClientWriteError, Fatal, RaftError};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, ClientWriteResponse, ClientWriteResult,
     responder::Responder,
 };
-use openraft::{AsyncRuntime, OptionalSend, Raft, RaftTypeConfig};
+use openraft::{AsyncRuntime, LogId, OptionalSend, Raft, RaftTypeConfig};
 use std::error::Error;
 use std::fmt;
 use std::ops::Deref;
@@ -50,7 +52,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
             Ok(AppendEntriesResponse::Success | AppendEntriesResponse::PartialSuccess(_))
             | Err(_) => return response,
         };
-        shared.metrics.append_entries_rejected.at(rejection).inc();
+        shared.replica.metrics.append_entries_rejected.at(rejection).inc();
         response
     }
 
@@ -70,7 +72,8 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
         Receiver<C>: Future<Output = Result<ClientWriteResult<C>, E>>,
         E: Error + OptionalSend,
     {
-        let Some(shared) = state_if_recording(&self.shared) else {
+        let recording = state_if_recording(&self.shared);
+        let Some(shared) = recording.filter(|shared| shared.replica.writes.get().is_none()) else {
             return self.raft.client_write(data).await;
         };
         let write = ClientWrite::start(shared, shared.contents.proposed(&data));
@@ -80,6 +83,33 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
             Err(_) => write.refused(),
         }
         result
+    }
+
+    /// Does what [`Raft::ensure_linearizable`] does, counts the read by outcome, and times its waits for
+    /// the quorum and for the apply. If the future is dropped before it completes, the read counts as an
+    /// error.
+    ///
+    /// # Errors
+    /// Returns the error of that method.
+    pub async fn ensure_linearizable(
+        &self,
+    ) -> Result<
+        Option<LogId<C::NodeId>>,
+        RaftError<C::NodeId, CheckIsLeaderError<C::NodeId, C::Node>>,
+    > {
+        let mut read =
+            self.shared.as_ref().map_or(Reads::off(), |shared| shared.wrapped_reads()).start();
+        let (needed, applied) = self.raft.get_read_log_id().await?;
+        read.confirmed();
+        if index_of(&applied) < index_of(&needed) {
+            let wait = self.raft.wait(None);
+            // Without a timeout, only a shutdown ends the wait early.
+            wait.applied_index_at_least(index_of(&needed), "a read")
+                .await
+                .or(Err(Fatal::Stopped))?;
+        }
+        read.succeeded();
+        Ok(needed)
     }
 
     /// Requests a Raft snapshot like `trigger().snapshot()`, and records `trigger` as its reason.

@@ -3,8 +3,9 @@
 use super::contents::Contents;
 use super::probe::{node_state, update_gauges_from};
 use crate::consensus::members::Roles;
+use crate::consensus::replica::Status;
 use crate::openraft_common::{
-    Append, Apply, MachineHooks, ProbeState, Report, Status, Vote, classify_failure,
+    Append, Apply, MachineHooks, ProbeState, Report, Vote, classify_failure,
 };
 use openraft::entry::{RaftEntry as _, RaftPayload};
 use openraft::error::Fatal;
@@ -82,12 +83,13 @@ fn status<Id: NodeId, N: Node>(metrics: &RaftMetrics<Id, N>) -> Option<Status<Id
         state: node_state(metrics.state),
         term: metrics.current_term,
         leader: metrics.current_leader.clone(),
-        last_log_index: metrics.last_log_index.unwrap_or(0),
+        last_index: metrics.last_log_index.unwrap_or(0),
+        durable: u64::MAX,
+        knows_progress: true,
+        accepts_proposals: true,
         // openraft 0.9 does not report the commit index in its metrics.
-        committed: 0,
-        flushed: None,
+        committed: None,
         last_applied: index_of(&metrics.last_applied).unwrap_or(0),
-        snapshot_index: index_of(&metrics.snapshot).unwrap_or(0),
         purged_index: index_of(&metrics.purged).unwrap_or(0),
         roles: roles(membership),
         voter_sets: membership.get_joint_config().clone(),
@@ -114,7 +116,13 @@ pub(super) fn start_gauge_updates<C: RaftTypeConfig, K: Contents<C>>(
             Ok(()) | Err(Fatal::Stopped) => None,
             Err(error) => Some(classify_failure(&error.to_string())),
         };
-        Report { failure, status: if is_closed { None } else { status(&metrics) } }
+        let status = if is_closed { None } else { status(&metrics) };
+        Report {
+            failure,
+            status,
+            flushed: None,
+            snapshot_index: index_of(&metrics.snapshot).unwrap_or(0),
+        }
     };
     update_gauges_from::<C, K>(state, raft.config(), identity, read);
 }

@@ -60,8 +60,9 @@ where
     }
 
     async fn save_vote(&mut self, vote: &C::Vote) -> io::Result<()> {
-        let _call = self.hooks.start_call();
+        let call = self.hooks.start_call();
         self.log.save_vote(vote).await?;
+        drop(call);
         self.hooks.on_vote_saved(translate::vote::<C>(vote));
         Ok(())
     }

@@ -5,10 +5,12 @@ use super::contents::Contents;
 use super::releases::IntoStreamResult as _;
 use super::releases::{Response, StreamResponse, rejection};
 use super::state_machine::ProbedStateMachine;
+use crate::consensus::Reads;
 use crate::openraft_common::{ClientWrite, ProbeState, state_if_recording};
 use futures_util::{Stream, StreamExt as _};
 use openraft_0_10::base::BoxStream;
-use openraft_0_10::errors::{ClientWriteError, Fatal, RaftError};
+use openraft_0_10::errors::{ClientWriteError, Fatal, LinearizableReadError, RaftError};
+use openraft_0_10::raft::linearizable_read::{LinearizerOption, ReadLogId};
 use openraft_0_10::raft::{AppendEntriesRequest, ClientWriteResponse};
 use openraft_0_10::storage::RaftStateMachine;
 use openraft_0_10::type_config::alias::JoinErrorOf;
@@ -86,7 +88,8 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
         &self,
         data: C::D,
     ) -> Result<ClientWriteResponse<C>, RaftError<C, ClientWriteError<C>>> {
-        let Some(shared) = state_if_recording(&self.shared) else {
+        let recording = state_if_recording(&self.shared);
+        let Some(shared) = recording.filter(|shared| shared.replica.writes.get().is_none()) else {
             return self.raft.client_write(data).await;
         };
         let write = ClientWrite::start(shared, shared.contents.proposed(&data));
@@ -96,6 +99,25 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
             Err(_) => write.refused(),
         }
         result
+    }
+
+    /// Does what [`Raft::ensure_linearizable`] does, counts the read by outcome, and times its waits for
+    /// the quorum and for the apply. If the future is dropped before it completes, the read counts as an
+    /// error.
+    ///
+    /// # Errors
+    /// Returns the error of that method.
+    pub async fn ensure_linearizable(
+        &self,
+        option: impl Into<LinearizerOption>,
+    ) -> Result<ReadLogId<C>, RaftError<C, LinearizableReadError<C>>> {
+        let mut read =
+            self.shared.as_ref().map_or(Reads::off(), |shared| shared.wrapped_reads()).start();
+        let linearizer = self.raft.get_read_linearizer(option).await?;
+        read.confirmed();
+        let ready = linearizer.await_ready(&self.raft).await?;
+        read.succeeded();
+        Ok(ready.read_log_id().clone())
     }
 
     /// Requests a Raft snapshot like `trigger().snapshot()`, and records `trigger` as its reason.
@@ -130,7 +152,7 @@ fn count_rejection<C: RaftTypeConfig, K>(
     response: &StreamResponse<C>,
 ) {
     if let Some(rejection) = rejection::<C>(response) {
-        shared.metrics.append_entries_rejected.at(rejection).inc();
+        shared.replica.metrics.append_entries_rejected.at(rejection).inc();
     }
 }
 

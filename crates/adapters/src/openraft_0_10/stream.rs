@@ -6,12 +6,12 @@
 //! The transport may read requests and responses on different tasks, which share a ring of the
 //! pending requests. While the ring is full, further requests are counted but not timed.
 
+use crate::consensus::now;
 use crate::openraft_common::{Connection, Request};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_catalogue::raft::{Rpc, RpcError};
-use tachometer_engine::Stamp;
 use tachometer_engine::adapter::Ring;
 
 /// The number of pending requests that are timed.
@@ -24,8 +24,8 @@ pub(super) fn open<Id, K>(
 ) -> (Requests<Id, K>, Responses<Id, K>) {
     let (sent, newest, next_record, is_closed) = Default::default();
     let records = Ring::new(MAX_TIMED as usize + 1);
+    let opening = Some(connection.start_request(Rpc::AppendEntries, timeout));
     let shared = Arc::new(Shared { connection, sent, newest, next_record, is_closed, records });
-    let opening = Some(Request::start(Rpc::AppendEntries, timeout));
     let responses = Responses { shared: shared.clone(), timeout, opening, counted: 0, complete: 0 };
     (Requests(shared), responses)
 }
@@ -35,7 +35,7 @@ struct Shared<Id, K> {
     connection: Arc<Connection<Id, K>>,
     /// The number of requests so far. Storing it releases `newest`.
     sent: AtomicU64,
-    /// The index after the last entry of the newest request, and when that was sent.
+    /// The index after the last entry of the newest request, and the running time when that was sent.
     newest: [AtomicU64; 2],
     /// The oldest record whose request is not complete. Relaxed: a stale value only makes the ring
     /// seem fuller, and the ring detects a record that is overwritten while it is read.
@@ -67,14 +67,15 @@ impl<Id, K> Requests<Id, K> {
         if is_closed.load(Ordering::Relaxed) {
             return;
         }
-        let (number, end, now) = (sent.load(Ordering::Relaxed), end_of(last_index), Stamp::now());
+        let (number, end, now) =
+            (sent.load(Ordering::Relaxed), end_of(last_index), connection.running(now()));
         connection.count_append_sent(bytes);
-        connection.link.timer.on_request_sent(now);
+        connection.link.on_request(now);
         if records.next_number() < next_record.load(Ordering::Relaxed) + MAX_TIMED {
-            records.push([number, end, now.to_bits()]);
+            records.push([number, end, now]);
         }
         newest[0].store(end, Ordering::Relaxed);
-        newest[1].store(now.to_bits(), Ordering::Relaxed);
+        newest[1].store(now, Ordering::Relaxed);
         sent.store(number + 1, Ordering::Release);
     }
 }
@@ -115,7 +116,7 @@ impl<Id, K> Responses<Id, K> {
             later.find(|record| record[0] >= number).unwrap_or_else(|| {
                 [u64::MAX, newest[0].load(Ordering::Relaxed), newest[1].load(Ordering::Relaxed)]
             });
-        let (started, is_timed) = (Stamp::from_bits(sent_at), recorded == number);
+        let (started, is_timed) = (sent_at, recorded == number);
         Some((Request { rpc: Rpc::AppendEntries, timeout: self.timeout, started, is_timed }, end))
     }
 
@@ -130,8 +131,8 @@ impl<Id, K> Responses<Id, K> {
     /// Called for each successful response, with the index of the last entry that it acknowledges.
     #[inline]
     pub fn on_acknowledged(&mut self, index: Option<u64>) {
-        let (acknowledged_end, now) = (end_of(index), Stamp::now());
-        self.connection().link.on_acknowledged(index.unwrap_or(0), now);
+        let (acknowledged_end, now) = (end_of(index), now());
+        self.connection().link.on_acknowledged(index.unwrap_or(0), || now);
         // A request that is sent from now on cannot be part of this response.
         let sent = self.shared.sent.load(Ordering::Acquire);
         while let Some((request, end)) = self.pending(self.complete) {
@@ -149,9 +150,9 @@ impl<Id, K> Responses<Id, K> {
                 break;
             }
         }
-        // `finish` has reset the response timer. Resume it if later requests have no response yet.
+        // `finish` has ended the silence. Resume it if later requests have no response yet.
         if let Some((request, _)) = self.pending(self.counted) {
-            self.connection().link.timer.on_request_sent(request.started);
+            self.connection().link.on_request(request.started);
         }
     }
 
@@ -160,9 +161,13 @@ impl<Id, K> Responses<Id, K> {
     pub fn on_ended(&mut self, result: Result<(), RpcError>) {
         let oldest = self.pending(self.counted).map(|(request, _)| request);
         // A transport error counts as one failed RPC even if no request is pending.
-        let failure = || result.is_err().then(|| Request::start(Rpc::AppendEntries, self.timeout));
+        let failure = || {
+            result
+                .is_err()
+                .then(|| self.connection().start_request(Rpc::AppendEntries, self.timeout))
+        };
         if let Some(request) = oldest.or_else(failure) {
-            self.connection().finish(request, result, Stamp::now());
+            self.connection().finish(request, result, now());
         }
         while let Some((request, _)) = self.pending(self.complete) {
             self.complete_oldest(request.is_timed);
@@ -178,7 +183,7 @@ impl<Id, K> Drop for Responses<Id, K> {
         let pending = (self.counted..).map_while(|number| Some(self.pending(number)?.0));
         for request in pending.chain(opening) {
             self.connection().abandon(request);
-            self.connection().link.timer.close_request();
+            self.connection().link.on_cancelled(self.connection().running(now()));
         }
     }
 }
@@ -230,7 +235,7 @@ mod tests {
         (1_001..=1_100).for_each(|index| requests.on_sent(Some(index), 1));
         responses.on_acknowledged(Some(1_010));
         assert_eq!(results(&connection), [1_010, 0]);
-        let dropped = connection.state.timeline.recorder.dropped_timings.value();
+        let dropped = connection.state.replica.timeline.recorder.dropped_timings.value();
         assert_eq!(dropped, 1_000 - MAX_TIMED);
         drop(responses);
         assert_eq!(results(&connection), [1_010, 90]);
@@ -292,14 +297,14 @@ mod tests {
                     open(connection.clone(), Duration::from_millis(50));
                 let seconds_waited_after = |seconds| {
                     clock.advance(Duration::from_secs(seconds));
-                    connection.link.timer.duration().as_secs()
+                    connection.link.silence(now()).as_secs()
                 };
                 // Without an open request, at most one second of waiting is counted.
                 assert_eq!(seconds_waited_after(100), 1, "an idle group does not wait");
                 requests.on_sent(Some(1), 0);
-                assert_eq!(seconds_waited_after(20), 20);
+                assert_eq!(seconds_waited_after(20), 21);
                 responses.on_ended(Err(RpcError::Network));
-                assert_eq!(seconds_waited_after(0), 20);
+                assert_eq!(seconds_waited_after(0), 21);
                 requests.on_sent(Some(1), 0);
                 responses.on_acknowledged(Some(1));
                 assert_eq!(seconds_waited_after(100), 1);

@@ -3,7 +3,8 @@
 use super::contents::Contents;
 use super::probe::{node_state, update_gauges_from};
 use crate::consensus::members::Roles;
-use crate::openraft_common::{ProbeState, Report, Status, Vote, classify_failure};
+use crate::consensus::replica::Status;
+use crate::openraft_common::{ProbeState, Report, Vote, classify_failure};
 use futures_util::FutureExt as _;
 use openraft_0_10::async_runtime::WatchReceiver as _;
 use openraft_0_10::entry::RaftEntry as _;
@@ -65,7 +66,7 @@ pub(super) fn classify_error<C: RaftTypeConfig>(
 }
 
 /// Converts openraft's metrics. Returns `None` if the node has stopped.
-fn status<C: RaftTypeConfig>(metrics: &RaftMetrics<C>, flushed: u64) -> Option<Status<C::NodeId>> {
+fn status<C: RaftTypeConfig>(metrics: &RaftMetrics<C>) -> Option<Status<C::NodeId>> {
     let stored = &*metrics.membership_config;
     let index = |id| index_of::<C>(id).unwrap_or(0);
     let mut roles = roles::<C>(stored);
@@ -79,11 +80,12 @@ fn status<C: RaftTypeConfig>(metrics: &RaftMetrics<C>, flushed: u64) -> Option<S
         state: node_state(metrics.state),
         term: metrics.current_term.as_u64().unwrap_or(0),
         leader: metrics.current_leader.clone(),
-        last_log_index: metrics.last_log_index.unwrap_or(0),
-        committed: index(&metrics.local_committed),
-        flushed: Some(flushed),
+        last_index: metrics.last_log_index.unwrap_or(0),
+        durable: u64::MAX,
+        knows_progress: true,
+        accepts_proposals: true,
+        committed: index_of::<C>(&metrics.local_committed),
         last_applied: index(&metrics.last_applied),
-        snapshot_index: index(&metrics.snapshot),
         purged_index: index(&metrics.purged),
         roles,
         voter_sets: match standard_membership::<C>(stored) {
@@ -121,7 +123,9 @@ pub(super) fn start_gauge_updates<C: RaftTypeConfig, M: RaftStateMachine<C>, K: 
             Ok(()) | Err(Fatal::Stopped) => None,
             Err(error) => Some(classify_failure(&error.to_string())),
         };
-        Report { failure, status: if is_closed { None } else { status::<C>(&metrics, flushed) } }
+        let status = if is_closed { None } else { status::<C>(&metrics) };
+        let snapshot_index = index_of::<C>(&metrics.snapshot).unwrap_or(0);
+        Report { failure, status, flushed: Some(flushed), snapshot_index }
     };
     update_gauges_from::<C, K>(state, raft.config(), identity, read);
 }

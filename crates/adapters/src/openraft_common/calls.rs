@@ -4,11 +4,12 @@ use super::NodeId;
 use super::state::ProbeState;
 use crate::consensus::link::Link;
 use crate::consensus::member::{Member, Peer};
-use crate::consensus::running_ns;
+use crate::consensus::timeline::Timeline;
+use crate::consensus::{now, to_ns};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_catalogue::raft::{Direction, Outcome, Rpc, RpcError};
-use tachometer_engine::{Counter, Histogram, Stamp};
+use tachometer_engine::{Counter, Histogram};
 
 /// The metrics of a connection to one peer. The peer's series stay registered while this exists.
 ///
@@ -20,6 +21,7 @@ pub(crate) struct Connection<Id, K> {
     // A successful append-entries request updates the handles below. They are copied from `member`,
     // where they are spread over several cache lines.
     pub link: Arc<Link>,
+    timeline: Arc<Timeline>,
     appends_sent: Counter,
     append_bytes_sent: Counter,
     appends_succeeded: Counter,
@@ -30,29 +32,24 @@ pub(crate) struct Connection<Id, K> {
 pub(crate) struct Request {
     pub rpc: Rpc,
     pub timeout: Duration,
-    pub started: Stamp,
+    /// The node's running time at the start.
+    pub started: u64,
     /// If this is `false`, the request started at `started` or earlier.
     pub is_timed: bool,
 }
 
-impl Request {
-    #[inline]
-    pub fn start(rpc: Rpc, timeout: Duration) -> Request {
-        Request { rpc, timeout, started: Stamp::now(), is_timed: true }
-    }
-}
-
 impl<Id: NodeId, K> Connection<Id, K> {
     pub fn new(state: &Arc<ProbeState<Id, K>>, target: &Id) -> Self {
-        let member = state.members.get_or_register(&state.metrics, target);
-        let Peer { metrics, link, .. } = member.peer(&state.metrics, target);
+        let member = state.replica.peer(target);
+        let Peer { metrics, link, .. } = member.as_peer();
         Connection {
             state: state.clone(),
             link: link.clone(),
+            timeline: state.replica.timeline.clone(),
             appends_sent: metrics.append_entries_sent.clone(),
             append_bytes_sent: metrics.append_entries_sent_bytes.clone(),
             appends_succeeded: metrics.requests(Rpc::AppendEntries).ok.clone(),
-            append_durations: state.metrics.rpc_duration.handle(Rpc::AppendEntries),
+            append_durations: state.replica.metrics.rpc_duration.handle(Rpc::AppendEntries),
             member,
         }
     }
@@ -61,7 +58,18 @@ impl<Id: NodeId, K> Connection<Id, K> {
 impl<Id, K> Connection<Id, K> {
     #[inline]
     pub fn peer(&self) -> &Peer {
-        self.member.peer.get().expect("`Connection::new` registers the peer")
+        self.member.as_peer()
+    }
+
+    /// Returns the node's running time at `now`.
+    #[inline]
+    pub fn running(&self, now: u64) -> u64 {
+        self.timeline.presence.running(now)
+    }
+
+    #[inline]
+    pub fn start_request(&self, rpc: Rpc, timeout: Duration) -> Request {
+        Request { rpc, timeout, started: self.running(now()), is_timed: true }
     }
 
     /// Counts an append-entries request with `bytes` of entries.
@@ -79,7 +87,7 @@ impl<Id, K> Connection<Id, K> {
     /// Starts a request, and returns a guard for recording its result.
     #[inline]
     pub fn start_call(&self, rpc: Rpc, timeout: Duration) -> Call<'_, Id, K> {
-        Call { connection: self, request: Some(Request::start(rpc, timeout)) }
+        Call { connection: self, request: Some(self.start_request(rpc, timeout)) }
     }
 
     /// Starts the transfer of a whole Raft snapshot. The transport enforces the timeout.
@@ -89,44 +97,44 @@ impl<Id, K> Connection<Id, K> {
 
     /// Records the result of `request`. A duration is recorded only if the request succeeded.
     #[inline]
-    pub fn finish(&self, request: Request, result: Result<(), RpcError>, now: Stamp) {
+    pub fn finish(&self, request: Request, result: Result<(), RpcError>, now: u64) {
+        let running = self.running(now);
+        let duration_ns = to_ns(running.saturating_sub(request.started));
         if request.rpc == Rpc::AppendEntries && request.is_timed && result.is_ok() {
-            let duration_ns = running_ns(request.started, now);
             self.appends_succeeded.inc();
             self.append_durations.record(duration_ns);
-            self.link.timer.on_response(now);
+            self.link.on_response(running);
             self.link.on_round_trip(duration_ns);
         } else {
-            self.finish_slow(request, result, now);
+            self.finish_slow(request, result.map(|()| duration_ns), running);
         }
     }
 
     /// The slow path of `finish`, for errors, untimed requests, and RPCs other than append-entries.
     #[cold]
-    fn finish_slow(&self, request: Request, result: Result<(), RpcError>, now: Stamp) {
+    fn finish_slow(&self, request: Request, result: Result<u64, RpcError>, running: u64) {
         let counters = self.peer().metrics.requests(request.rpc);
-        if let Err(error) = result {
-            counters.failed(error);
-            return self.link.timer.on_call_failed();
+        match result {
+            Err(error) => {
+                counters.failed(error);
+                return self.link.on_failure(running);
+            }
+            Ok(ns) if request.is_timed => {
+                self.state.replica.metrics.rpc_duration.at(request.rpc).record(ns)
+            }
+            Ok(_) => self.timeline.recorder.dropped_timings.inc(),
         }
         counters.ok.inc();
-        self.link.timer.on_response(now);
-        if request.is_timed {
-            self.state
-                .metrics
-                .rpc_duration
-                .at(request.rpc)
-                .record(running_ns(request.started, now));
-        } else {
-            self.state.timeline.recorder.dropped_timings.inc();
-        }
+        self.link.on_response(running);
     }
 
     /// Called when openraft drops a request without a result. openraft enforces timeouts this way,
     /// so the request counts as timed out if its timeout has passed. Otherwise it is not counted.
     pub fn abandon(&self, request: Request) {
-        let now = Stamp::now();
-        if Duration::from_nanos(running_ns(request.started, now)) >= request.timeout {
+        let now = now();
+        if Duration::from_nanos(to_ns(self.running(now).saturating_sub(request.started)))
+            >= request.timeout
+        {
             self.finish(request, Err(RpcError::Timeout), now);
         }
     }
@@ -146,8 +154,8 @@ impl<'a, Id, K> Call<'a, Id, K> {
 
     /// Records the result, and returns the current time.
     #[inline]
-    pub fn finish(mut self, result: Result<(), RpcError>) -> Stamp {
-        let now = Stamp::now();
+    pub fn finish(mut self, result: Result<(), RpcError>) -> u64 {
+        let now = now();
         if let Some(request) = self.request.take() {
             self.connection.finish(request, result, now);
         }
@@ -158,7 +166,13 @@ impl<'a, Id, K> Call<'a, Id, K> {
     /// against the peer.
     pub fn finish_snapshot(self, result: Result<(), Option<RpcError>>) {
         let outcome = if result.is_ok() { Outcome::Ok } else { Outcome::Error };
-        self.connection.state.metrics.snapshot_transfers.at((Direction::Send, outcome)).inc();
+        self.connection
+            .state
+            .replica
+            .metrics
+            .snapshot_transfers
+            .at((Direction::Send, outcome))
+            .inc();
         match result {
             Ok(()) => self.finish(Ok(())),
             Err(Some(reason)) => self.finish(Err(reason)),

@@ -6,9 +6,8 @@
 //! now committed. Any other vote means that the node has lost.
 
 use super::NodeId;
-use super::state::{ProbeState, id_as_gauge_value};
-use crate::consensus::member::Peer;
-use crate::consensus::record_election;
+use super::state::ProbeState;
+use crate::consensus::replica::id_as_gauge_value;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_engine::Stamp;
@@ -140,14 +139,14 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let term = vote.term;
         if let Some(campaign) = progress.campaign.take() {
             let is_won = is_for_this_node && vote.is_committed && campaign.term == term;
-            record_election(&self.metrics, campaign.started, is_won);
+            self.replica.record_election(campaign.started, is_won);
             if is_won {
                 self.direct_writes.on_elected();
             }
         }
         if vote.is_committed {
             if progress.leader_vote.as_ref() != Some(&vote) {
-                self.metrics.leader_changes.inc();
+                self.replica.metrics.leader_changes.inc();
             }
             return self.set_leader(&mut progress, vote);
         }
@@ -155,7 +154,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         if is_for_this_node {
             // A candidate starts with its own vote.
             progress.campaign = Some(Campaign { term, votes: 1, started: Stamp::now() });
-            self.metrics.votes_received.set(1.0);
+            self.replica.metrics.votes_received.set(1.0);
         }
     }
 
@@ -166,7 +165,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             && campaign.term == term
         {
             campaign.votes += 1;
-            self.metrics.votes_received.set(campaign.votes as f64);
+            self.replica.metrics.votes_received.set(campaign.votes as f64);
         }
     }
 
@@ -177,13 +176,12 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     fn set_leader(&self, progress: &mut Progress<Id>, vote: Vote<Id>) {
         self.elections.is_leader.store(self.is_for_this_node(&vote), Ordering::Relaxed);
         if self.is_for_this_node(&vote) {
-            self.prepare_to_lead();
-            self.members.for_each_peer(Peer::reset_for_new_leader);
+            self.replica.on_elected();
         }
         if progress.leader_vote.as_ref() != Some(&vote) {
-            self.metrics.current_term.set(vote.term as f64);
+            self.replica.metrics.current_term.set(vote.term as f64);
             if let Some(id) = &vote.candidate {
-                self.metrics.current_leader.set(id_as_gauge_value(id));
+                self.replica.metrics.current_leader.set(id_as_gauge_value(id));
             }
             progress.leader_vote = Some(vote);
         }

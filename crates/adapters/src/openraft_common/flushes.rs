@@ -1,12 +1,13 @@
 //! Times the appends of a log that makes entries durable in the background.
 
 use super::state::ProbeState;
+use crate::consensus::now;
 use crate::consensus::timeline::{AppendNumber, Timeline};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tachometer_engine::adapter::started_at;
-use tachometer_engine::{Histogram, Operation, Operations, Stamp};
+use tachometer_engine::{Histogram, Operation, Operations};
 
 /// The value of `Flushes::marked_append` if the append has no mark.
 const UNMARKED: u64 = u64::MAX;
@@ -19,7 +20,7 @@ const UNMARKED: u64 = u64::MAX;
 pub(crate) struct Flushes {
     /// The number of the latest append in the timeline.
     marked_append: AtomicU64,
-    /// The start of the flush that the node is waiting for, as the bits of a [`Stamp`] plus one, or
+    /// The start of the flush that the node is waiting for, in ticks plus one, or
     /// 0 if there is none. The log's busy clock then runs until that flush ends.
     awaited: AtomicU64,
     /// Whether the node does nothing else until an append is durable, as openraft 0.9 does.
@@ -80,13 +81,13 @@ impl AppendTimer {
     pub fn start(&mut self) -> Appending {
         let Some(flushes) = &self.flushes else { return Appending(None) };
         let write = flushes.in_progress.start().into_owned();
-        let started = started_at(&write);
+        let started = started_at(&write).to_bits();
         let number = Some(flushes.marked_append.load(Relaxed)).filter(|number| *number != UNMARKED);
         let number = number.map(AppendNumber);
         if let Some(number) = number {
             flushes.timeline.on_flush_started(number);
             if flushes.blocks_node {
-                flushes.awaited.store(started.to_bits().wrapping_add(1), Relaxed);
+                flushes.awaited.store(started.wrapping_add(1), Relaxed);
                 flushes.timeline.log.start(started);
             }
         }
@@ -111,18 +112,19 @@ impl Appending {
     #[inline]
     pub fn durable(self) {
         let Some(flush) = self.0 else { return };
-        let now = Stamp::now();
+        let now = now();
         if let Some(number) = flush.number {
             flush.flushes.timeline.on_durable(number, now);
         }
         flush.release_node(|| now);
-        flush.flushes.durations.record(now.ns_since(started_at(&flush.write)));
+        let Flushes { timeline, durations, .. } = &*flush.flushes;
+        durations.record(timeline.recorder.on_durable(started_at(&flush.write).to_bits(), now));
     }
 }
 
 impl Flush {
     #[inline]
-    fn release_node(&self, now: impl FnOnce() -> Stamp) {
+    fn release_node(&self, now: impl FnOnce() -> u64) {
         let Flushes { awaited, timeline, .. } = &*self.flushes;
         if awaited.load(Relaxed) == started_at(&self.write).to_bits().wrapping_add(1) {
             awaited.store(0, Relaxed);
@@ -134,6 +136,6 @@ impl Flush {
 impl Drop for Flush {
     #[inline]
     fn drop(&mut self) {
-        self.release_node(Stamp::now);
+        self.release_node(now);
     }
 }

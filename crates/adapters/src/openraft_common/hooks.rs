@@ -7,10 +7,14 @@ use super::NodeId;
 use super::contents::Commit;
 use super::elections::Vote;
 use super::state::{ProbeState, state_if_recording};
+use super::ticker::Ticker;
 use crate::consensus::members::Roles;
+use crate::consensus::operations::{SNAPSHOT_BUILD, SNAPSHOT_INSTALL};
 use crate::consensus::stages::Moment;
-use crate::consensus::timeline::Timeline;
+use crate::consensus::timeline::{Applied, LogWriter, Timeline};
+use crate::consensus::{now, to_ns};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use tachometer_catalogue::raft::{Direction, Outcome, SnapshotTrigger};
 use tachometer_engine::{Operation, Stamp};
 
@@ -22,11 +26,20 @@ pub(crate) struct LogHooks<Id, K> {
     pub times_itself: bool,
     /// Whether `on_state_read` has been called.
     is_state_read: bool,
+    writer: LogWriter,
+    /// The flag of the node's [`Ticker`], once that runs.
+    is_busy: Option<Arc<AtomicBool>>,
 }
 
 impl<Id: NodeId, K> LogHooks<Id, K> {
     pub fn new(shared: Option<Arc<ProbeState<Id, K>>>) -> Self {
-        Self { shared, times_itself: false, is_state_read: false }
+        Self {
+            shared,
+            times_itself: false,
+            is_state_read: false,
+            writer: LogWriter::default(),
+            is_busy: None,
+        }
     }
 
     /// Called at startup with the indexes of the last purged entry and the last entry. Later calls
@@ -39,12 +52,27 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         let Some(shared) = &self.shared else { return };
         shared.exclude_existing_entries(last);
         let [start, end] = [purged, last].map(|index| index.map_or(0, |index| index + 1));
-        shared.append_history.lock().start_with_entries(start..end, Stamp::now());
-        shared.timeline.forget_from(0);
+        shared.replica.append_history.lock().start_with_entries(start..end, Stamp::now());
         shared.direct_writes.on_appended(start, false);
         // A former leader can resume leading without an election.
-        if shared.elections.is_leader() {
-            shared.prepare_to_lead();
+        self.prepare_to_lead();
+    }
+
+    /// A leader will also commit the entries that it has inherited.
+    fn prepare_to_lead(&mut self) {
+        let Some(shared) = self.shared.as_ref().filter(|shared| shared.elections.is_leader())
+        else {
+            return;
+        };
+        let timeline = &shared.replica.timeline;
+        timeline.prepare_to_lead();
+        if self.writer.is_marking() {
+            return;
+        }
+        let (first, moment) = (shared.highest_commit_index() + 1, timeline.moment(now()));
+        for (indexes, at) in shared.replica.append_history.lock().appends_from(first) {
+            let at = at.to_bits();
+            self.writer.on_appended(timeline, indexes, at, Moment { at, ..moment });
         }
     }
 
@@ -53,18 +81,20 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         self.shared.is_some() && !self.is_state_read
     }
 
-    pub fn on_vote_saved(&self, vote: Vote<Id>) {
+    pub fn on_vote_saved(&mut self, vote: Vote<Id>) {
         if let Some(shared) = &self.shared {
             // A log completes its writes in order, so the earlier appends are durable too.
-            shared.append_history.lock().mark_durable();
+            shared.replica.append_history.lock().mark_durable();
             shared.on_vote_saved(vote);
         }
+        self.prepare_to_lead();
     }
 
-    pub fn on_vote_read(&self, vote: Vote<Id>) {
+    pub fn on_vote_read(&mut self, vote: Vote<Id>) {
         if let Some(shared) = &self.shared {
             shared.on_vote_restored(vote);
         }
+        self.prepare_to_lead();
     }
 
     /// Called at startup with the commit index that the log has saved.
@@ -76,17 +106,24 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
 
     /// Called when the commit index advances. Also starts the call that saves it.
     #[inline]
-    pub fn on_committed(&self, index: u64) -> Option<LogCall<'_, Id, K>> {
-        self.shared.as_ref()?.set_commit_index(index);
-        let (shared, now) = (state_if_recording(&self.shared)?, Stamp::now());
+    pub fn on_committed(&mut self, index: u64) -> Option<LogCall<'_, Id, K>> {
+        let shared = self.shared.as_deref()?;
+        shared.set_commit_index(index);
+        if shared.is_paused() {
+            self.writer.forget_from(0);
+            return None;
+        }
+        let (replica, now) = (&shared.replica, now());
         // If the entries carry no proposal time, the leader records the time from append to commit.
         let record = |latency_ns, entries| {
             if !shared.has_proposal_times && shared.elections.is_leader() {
-                shared.metrics.commit_latency.record_n(latency_ns, entries);
+                replica.metrics.commit_latency.record_n(latency_ns, entries);
             }
         };
-        if let Some(wait) = shared.timeline.on_committed(index, now, record) {
-            shared.members.charge_quorum_wait(index, wait);
+        if self.writer.awaits(index)
+            && let Some(wait) = self.writer.on_committed(&replica.timeline, index, now, record)
+        {
+            replica.members.charge_quorum_wait(wait);
         }
         Some(LogCall::start(shared, now))
     }
@@ -94,7 +131,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     /// Starts a call of the log other than an append.
     #[inline]
     pub fn start_call(&self) -> Option<LogCall<'_, Id, K>> {
-        Some(LogCall::start(state_if_recording(&self.shared)?, Stamp::now()))
+        Some(LogCall::start(state_if_recording(&self.shared)?, now()))
     }
 
     /// Starts an append. Returns `None` if nothing is being recorded.
@@ -107,13 +144,26 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         }
         // Only a leader sends entries, so a node that appends has one.
         shared.elections.end_pre_vote();
-        let (is_leader, now) = (shared.elections.is_leader(), Stamp::now());
-        if self.times_itself {
-            shared.flushes.on_append(shared.timeline.next_append().filter(|_| is_leader));
+        let (timeline, is_leader) = (&shared.replica.timeline, shared.elections.is_leader());
+        match &self.is_busy {
+            Some(is_busy) if is_leader => is_busy.store(true, Relaxed),
+            Some(_) => {}
+            None => self.is_busy = start_ticker(shared),
         }
+        if self.times_itself {
+            shared
+                .flushes
+                .on_append(is_leader.then(|| self.writer.next_append(timeline)).flatten());
+        }
+        let now = now();
         Some(Append {
             call: LogCall::start(shared, now),
-            started: shared.timeline.moment(now),
+            writer: &mut self.writer,
+            started: if is_leader {
+                timeline.moment(now)
+            } else {
+                Moment { at: now, ..Moment::default() }
+            },
             is_leader,
             is_durable_on_return: !self.times_itself,
             first_index: None,
@@ -122,19 +172,27 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         })
     }
 
-    pub fn on_truncated(&self, from: u64) {
+    pub fn on_truncated(&mut self, from: u64) {
         if let Some(shared) = &self.shared {
-            shared.append_history.lock().truncate(from);
-            shared.timeline.forget_from(from);
+            shared.replica.append_history.lock().truncate(from);
+            self.writer.forget_from(from);
         }
     }
 
     pub fn on_purged(&self, upto: u64) {
         if let Some(shared) = &self.shared {
-            shared.append_history.lock().purge(upto);
-            shared.metrics.log_compactions.inc();
+            shared.replica.append_history.lock().purge(upto);
+            shared.replica.metrics.log_compactions.inc();
         }
     }
+}
+
+/// Spawns the node's ticker if the probe follows a node, whose task is then the caller.
+#[cold]
+fn start_ticker<Id, K>(shared: &ProbeState<Id, K>) -> Option<Arc<AtomicBool>> {
+    let (spawn, is_busy) = (shared.spawn_ticker.get()?, Arc::default());
+    spawn(Ticker { timeline: shared.replica.timeline.clone(), is_busy: Arc::downgrade(&is_busy) });
+    Some(is_busy)
 }
 
 /// A call of the log in progress. The node is blocked in its log until this is dropped.
@@ -142,12 +200,12 @@ pub(crate) struct LogCall<'a, Id, K>(&'a ProbeState<Id, K>);
 
 impl<'a, Id, K> LogCall<'a, Id, K> {
     #[inline]
-    fn start(shared: &'a ProbeState<Id, K>, now: Stamp) -> Self {
-        shared.timeline.log_writes.set(1, Some(now));
+    fn start(shared: &'a ProbeState<Id, K>, now: u64) -> Self {
+        shared.replica.timeline.log_writes.set(1, Some(now));
         // The writes of a deposed leader can still be waiting.
-        if shared.timeline.has_led() {
+        if shared.replica.timeline.has_led() {
             shared.flushes.stop_waiting();
-            shared.timeline.log.start(now);
+            shared.replica.timeline.log.start(now);
         }
         LogCall(shared)
     }
@@ -156,9 +214,9 @@ impl<'a, Id, K> LogCall<'a, Id, K> {
 impl<Id, K> Drop for LogCall<'_, Id, K> {
     #[inline]
     fn drop(&mut self) {
-        self.0.timeline.log_writes.set(0, None);
+        self.0.replica.timeline.log_writes.set(0, None);
         if !self.0.flushes.is_awaited() {
-            self.0.timeline.log.stop(Stamp::now);
+            self.0.replica.timeline.log.stop(now);
         }
     }
 }
@@ -166,6 +224,7 @@ impl<Id, K> Drop for LogCall<'_, Id, K> {
 /// An append in progress.
 pub(crate) struct Append<'a, Id, K> {
     call: LogCall<'a, Id, K>,
+    writer: &'a mut LogWriter,
     started: Moment,
     is_leader: bool,
     /// Whether the entries are durable when the log's `append` returns.
@@ -187,20 +246,23 @@ impl<Id: NodeId, K> Append<'_, Id, K> {
     #[inline]
     pub fn finish(self) {
         let Append { call: LogCall(shared), started, entry_count, is_leader, .. } = self;
-        let (timeline, started_at) = (&shared.timeline, Stamp::from_bits(started.at));
-        let durable_at = self.is_durable_on_return.then(Stamp::now);
+        let (replica, timeline) = (&shared.replica, &shared.replica.timeline);
+        let durable_at = self.is_durable_on_return.then(now);
         if let Some(durable_at) = durable_at {
             timeline.log.stop(|| durable_at);
-            shared.metrics.log_append_duration.record(durable_at.ns_since(started_at));
+            replica
+                .metrics
+                .log_append_duration
+                .record(timeline.recorder.on_durable(started.at, durable_at));
         }
         let Some(first) = self.first_index else { return };
-        shared.append_history.append(first, entry_count, self.bytes, started_at);
+        replica.append_history.append(first, entry_count, self.bytes, Stamp::from_bits(started.at));
         shared.direct_writes.on_appended(first, is_leader);
         if !is_leader {
-            return timeline.on_following();
+            return self.writer.on_following();
         }
-        // Each `ClientWrite` knows when it was proposed, and a direct write begins with its append.
-        let number = timeline.on_appended(first..first + entry_count, Some(started), started);
+        let number =
+            self.writer.on_appended(timeline, first..first + entry_count, started.at, started);
         if let Some((number, durable_at)) = number.zip(durable_at) {
             timeline.on_durable(number, durable_at);
         }
@@ -235,28 +297,30 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
     #[inline]
     pub fn start_apply(&mut self) -> Option<Apply<'_, Id, K>> {
         let shared = state_if_recording(&self.shared)?;
-        let (is_leader, started) = (shared.elections.is_leader(), Stamp::now());
-        shared.timeline.applies.set(1, Some(started));
-        shared.timeline.machine.start(started);
+        let (is_leader, started) = (shared.elections.is_leader(), now());
+        shared.replica.timeline.applies.set(1, Some(started));
+        if shared.replica.timeline.has_led() {
+            shared.replica.timeline.machine.start(started);
+        }
         Some(Apply {
             shared,
-            _in_progress: Applying(&shared.timeline),
+            _in_progress: Applying(&shared.replica.timeline),
             started,
             is_leader,
             commands: 0,
             own_commands: 0,
-            last_index: None,
+            indexes: 0..0,
         })
     }
 
     /// Starts the installation of a Raft snapshot. Pass the result to `on_install_ended`.
     pub fn start_install(&self) -> Option<Operation<'_>> {
-        Some(self.shared.as_ref()?.snapshot_installs.start())
+        Some(self.shared.as_ref()?.replica.operations.tracker(SNAPSHOT_INSTALL).start())
     }
 
     /// Starts the creation of a Raft snapshot, before its builder is requested.
     pub fn start_build(&self) -> Option<Operation<'static>> {
-        Some(self.shared.as_ref()?.snapshot_builds.start().into_owned())
+        Some(self.shared.as_ref()?.replica.operations.tracker(SNAPSHOT_BUILD).start().into_owned())
     }
 
     /// Called with the result of `start_build` once the snapshot is going to be built.
@@ -284,9 +348,12 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
         }
         let outcome = if is_ok { Outcome::Ok } else { Outcome::Error };
         let group = tachometer_engine::group();
-        group.add(shared.metrics.snapshot_transfers.at((Direction::Receive, outcome)), 1);
+        group.add(shared.replica.metrics.snapshot_transfers.at((Direction::Receive, outcome)), 1);
         if is_ok {
-            group.record(&shared.metrics.snapshot_apply_duration, install.stop().as_nanos() as u64);
+            group.record(
+                &shared.replica.metrics.snapshot_apply_duration,
+                install.stop().as_nanos() as u64,
+            );
             drop(group);
             shared.on_membership_applied(membership_index, roles);
         }
@@ -300,7 +367,7 @@ impl Drop for Applying<'_> {
     #[inline]
     fn drop(&mut self) {
         self.0.applies.set(0, None);
-        self.0.machine.stop(Stamp::now);
+        self.0.machine.stop(now);
     }
 }
 
@@ -308,13 +375,13 @@ impl Drop for Applying<'_> {
 pub(crate) struct Apply<'a, Id, K> {
     shared: &'a ProbeState<Id, K>,
     _in_progress: Applying<'a>,
-    started: Stamp,
+    started: u64,
     /// Only the leader records commits, so that each commit is counted once in the cluster.
     is_leader: bool,
     commands: u64,
     /// The commands that this node has appended for clients.
     own_commands: u64,
-    last_index: Option<u64>,
+    indexes: std::ops::Range<u64>,
 }
 
 impl<Id: NodeId, K> Apply<'_, Id, K> {
@@ -328,7 +395,7 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
         proposed_at: impl FnOnce(&K, &Commit<'_>),
     ) {
         let shared = self.shared;
-        self.last_index = Some(index);
+        self.indexes = if self.indexes.is_empty() { index } else { self.indexes.start }..index + 1;
         if self.is_leader {
             let commands = commands(&shared.contents);
             self.commands += commands;
@@ -339,7 +406,10 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
                 self.own_commands += commands;
             }
             if shared.has_proposal_times {
-                let commit = Commit::new(&shared.metrics.commit_latency, self.started);
+                let commit = Commit::new(
+                    &shared.replica.metrics.commit_latency,
+                    Stamp::from_bits(self.started),
+                );
                 proposed_at(&shared.contents, &commit);
             }
         }
@@ -352,19 +422,41 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
 
     #[inline]
     pub fn finish(self) {
-        let Apply { shared, started, commands, own_commands, last_index, .. } = self;
-        let now = Stamp::now();
-        shared.timeline.machine.stop(|| now);
-        if let Some(last_index) = last_index {
+        let Apply { shared, started, commands, own_commands, .. } = self;
+        let (replica, timeline, now) = (&shared.replica, &shared.replica.timeline, now());
+        timeline.machine.stop(|| now);
+        if !self.indexes.is_empty() {
+            let last_index = self.indexes.end - 1;
             // Entries without commands, such as a new leader's first entry, are not writes.
-            let ends_writes = own_commands > 0 && shared.direct_writes.times_batches();
-            shared.timeline.on_applied(last_index, now, ends_writes);
-            shared.direct_writes.on_applied(last_index, own_commands, &shared.metrics);
+            if let Some(parts) = timeline.on_applied(self.indexes.clone(), now)
+                && own_commands > 0
+                && !timeline.has_clients()
+            {
+                self.time_direct_writes(parts);
+            }
+            shared.direct_writes.on_applied(last_index, own_commands, &replica.metrics);
         }
         if commands > 0 {
-            shared.metrics.commit_batch.record(commands);
+            replica.metrics.commit_batch.record(commands);
         }
-        shared.metrics.apply_duration.record(now.ns_since(started));
+        replica.metrics.apply_duration.record(to_ns(now.saturating_sub(started)));
+    }
+
+    /// The commands of the batch are taken to be spread evenly over its entries.
+    #[inline(never)]
+    fn time_direct_writes(&self, parts: Applied<'_>) {
+        let (direct_writes, recorder) =
+            (&self.shared.direct_writes, &self.shared.replica.timeline.recorder);
+        let all = direct_writes.count_in(self.indexes.clone()).max(1);
+        let (mut recording, mut recorded) = (recorder.record(), 0);
+        for (indexes, timing) in parts {
+            let so_far =
+                self.own_commands * direct_writes.count_in(self.indexes.start..indexes.end) / all;
+            if so_far > recorded {
+                recording.add(&timing, so_far - std::mem::replace(&mut recorded, so_far));
+                recorder.list(&timing, indexes.end - 1);
+            }
+        }
     }
 }
 
@@ -382,10 +474,13 @@ impl<Id, K> SnapshotBuild<Id, K> {
         let (Some(shared), Some(build)) = (&self.shared, self.build.take()) else { return };
         let bytes = bytes(&shared.contents);
         let group = tachometer_engine::group();
-        group.add(shared.metrics.snapshots_created.at(self.trigger), 1);
-        group.record(&shared.metrics.snapshot_create_duration, build.stop().as_nanos() as u64);
+        group.add(shared.replica.metrics.snapshots_created.at(self.trigger), 1);
+        group.record(
+            &shared.replica.metrics.snapshot_create_duration,
+            build.stop().as_nanos() as u64,
+        );
         if let Some(bytes) = bytes {
-            group.record(&shared.metrics.snapshot_size, bytes);
+            group.record(&shared.replica.metrics.snapshot_size, bytes);
         }
     }
 }

@@ -16,6 +16,7 @@ mod hooks;
 mod state;
 #[cfg(test)]
 mod tests;
+mod ticker;
 mod updater;
 mod writes;
 
@@ -25,7 +26,7 @@ pub use flushes::{AppendTimer, Appending};
 pub(crate) use calls::{Call, Connection, Request};
 pub(crate) use contents::{knows_sizes, unknown_size};
 pub(crate) use elections::Vote;
-pub(crate) use gauges::{Report, Status, classify_failure};
+pub(crate) use gauges::{Report, classify_failure};
 pub(crate) use hooks::{Append, Apply, LogHooks, MachineHooks, SnapshotBuild};
 pub(crate) use state::{ProbeState, state_if_recording};
 pub(crate) use updater::{MaybeSend, ThreadBound};

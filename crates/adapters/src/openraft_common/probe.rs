@@ -8,11 +8,13 @@ use super::api::{
 };
 use super::translate::blank_entry;
 use super::{AppendTimer, Contents, FLUSH_BLOCKS_NODE, Plain, ProbedNetwork};
+use crate::consensus::{Reads, Writes};
 #[allow(unused_imports, reason = "only used in a single-threaded build of openraft")]
 use crate::openraft_common::ThreadBound as _;
 use crate::openraft_common::{MaybeSend, ProbeState, Report, knows_sizes, state_if_recording};
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tachometer_catalogue::raft::{NodeState, RaftMetrics};
 use tachometer_engine::{Error, Registry};
@@ -51,12 +53,13 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     pub fn with_contents(registry: &Registry, node: C::NodeId, contents: K) -> Result<Self, Error> {
         let mut state =
             ProbeState::register(registry, node, contents, K::STAMPED, FLUSH_BLOCKS_NODE)?;
-        state.has_sizes = knows_sizes::<K>(|| state.contents.bytes(&blank_entry::<C>(&state.node)));
-        if !state.has_sizes {
+        state.replica.has_sizes =
+            knows_sizes::<K>(|| state.contents.bytes(&blank_entry::<C>(&state.node)));
+        if !state.replica.has_sizes {
             // The next snapshot has the final value of an unregistered series.
-            state.metrics.log_bytes.set(f64::NAN);
-            state.metrics.log_bytes.unregister();
-            state.metrics.append_entries_sent_bytes.unregister();
+            state.replica.metrics.log_bytes.set(f64::NAN);
+            state.replica.metrics.log_bytes.unregister();
+            state.replica.metrics.append_entries_sent_bytes.unregister();
         }
         Ok(Self { shared: Some(Arc::new(state)) })
     }
@@ -103,7 +106,24 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     pub fn metrics(&self) -> Option<&RaftMetrics> {
         let shared = self.shared.as_ref()?;
         shared.direct_writes.leave_counting_to_the_application();
-        Some(&shared.metrics)
+        Some(&shared.replica.metrics)
+    }
+
+    /// Returns a handle that reports when the writes of clients arrive, and how they end. From this call
+    /// on, only those are counted and timed, also during a [pause](Self::pause).
+    pub fn writes(&self) -> Writes {
+        let Some(shared) = &self.shared else { return Writes(None) };
+        shared.direct_writes.leave_counting_to_the_application();
+        shared.replica.writes()
+    }
+
+    /// Returns a handle that reports linearizable reads. From this call on, only those are counted and
+    /// timed, and calls of [`ProbedRaft::ensure_linearizable`](super::ProbedRaft::ensure_linearizable)
+    /// are not.
+    pub fn reads(&self) -> Reads {
+        let Some(shared) = &self.shared else { return Reads(None) };
+        shared.has_reads.store(true, Relaxed);
+        shared.replica.reads().clone()
     }
 
     /// Wraps a network to record its RPCs.
@@ -168,5 +188,8 @@ pub(super) fn update_gauges_from<C: RaftTypeConfig, K: Contents<C>>(
             drop(C::AsyncRuntime::spawn(task));
         }
     }
-    state.metrics.running.set(1.0);
+    state
+        .spawn_ticker
+        .get_or_init(|| |ticker| drop(C::AsyncRuntime::spawn(ticker.run(C::AsyncRuntime::sleep))));
+    state.replica.metrics.running.set(1.0);
 }

@@ -4,23 +4,19 @@
 use super::NodeId;
 use super::elections::Elections;
 use super::flushes::Flushes;
+use super::ticker::Ticker;
 use super::updater::GaugeUpdates;
 use super::writes::DirectWrites;
-use crate::consensus::NO_LEADER;
-use crate::consensus::append_history::SharedHistory;
-use crate::consensus::condition::Condition;
-use crate::consensus::members::{Members, Roles, count_changes};
-use crate::consensus::operations::{
-    APPLY, LOG_WRITE, NodeOperations, SNAPSHOT_BUILD, SNAPSHOT_INSTALL,
-};
-use crate::consensus::stages::Moment;
-use crate::consensus::timeline::Timeline;
+use crate::consensus::Reads;
+use crate::consensus::members::{Roles, count_changes};
+use crate::consensus::operations::{LOG_WRITE, SNAPSHOT_BUILD};
+use crate::consensus::replica::Replica;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
-use tachometer_catalogue::raft::{RaftMetrics, SnapshotTrigger};
+use std::sync::{Arc, OnceLock, Weak};
+use tachometer_catalogue::raft::SnapshotTrigger;
 use tachometer_engine::adapter::{add_weak_collector, attached};
-use tachometer_engine::{Collector, Error, Operations, Registry, Stamp, Unregister as _};
+use tachometer_engine::{Collector, Error, Registry};
 use tachometer_support::sync::Mutex;
 
 /// The state of one probe. `K` is the application's implementation of `Contents`.
@@ -34,28 +30,23 @@ pub(crate) struct ProbeState<Id, K> {
     is_paused: AtomicBool,
     /// Whether `contents` reports when entries were proposed.
     pub has_proposal_times: bool,
-    /// Whether `contents` can know the sizes of entries.
-    pub has_sizes: bool,
-    pub timeline: Arc<Timeline>,
+    /// Whether the application reports its reads. Relaxed, like `is_paused`.
+    pub has_reads: AtomicBool,
     pub flushes: Arc<Flushes>,
     pub node: Id,
     pub contents: K,
     pub elections: Elections<Id>,
 
     pub direct_writes: DirectWrites,
-    pub members: Members<Id>,
 
     // Written for each entry.
     commit_index: AtomicU64,
     /// The highest `commit_index` so far, which does not fall when the node restarts.
     highest_commit_index: AtomicU64,
-    pub append_history: SharedHistory,
+    pub replica: Replica<Id>,
 
-    pub metrics: RaftMetrics,
-    pub operations: NodeOperations<4>,
-    pub condition: Condition,
-    pub snapshot_installs: Operations,
-    pub snapshot_builds: Operations,
+    /// Spawns a task on the node's executor. Set once the probe follows a node.
+    pub spawn_ticker: OnceLock<fn(Ticker)>,
     /// The roles in the last applied membership, and the log index of the latest membership whose
     /// changes were counted.
     applied_members: Mutex<(Roles<Id>, Option<u64>)>,
@@ -68,8 +59,6 @@ pub(crate) struct ProbeState<Id, K> {
     counted_commits: Arc<CountedCommits>,
     /// The reason that the application has given for the next Raft snapshot.
     pub next_snapshot_trigger: Mutex<Option<SnapshotTrigger>>,
-    /// The last term in which the node was the leader.
-    leadership: Mutex<Option<Leadership>>,
     /// Copies the metrics that the node reports into the gauges.
     pub gauge_updates: Arc<GaugeUpdates>,
     /// Runs `gauge_updates` before each metrics snapshot.
@@ -85,37 +74,22 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         has_proposal_times: bool,
         flush_blocks_node: bool,
     ) -> Result<Self, Error> {
-        let metrics = RaftMetrics::register(registry)?;
-        let (operations, [log_writes, _, snapshot_installs, snapshot_builds]) =
-            NodeOperations::register(
-                registry,
-                [LOG_WRITE, APPLY, SNAPSHOT_INSTALL, SNAPSHOT_BUILD],
-            )?;
-        let condition = Condition::register(registry, operations.write_stages()?)?;
-        condition.identify(&node);
-        let timeline = operations.new_timeline(condition.writes.clone());
-        let durations = metrics.log_append_duration.clone();
-        let flushes = Flushes::new(flush_blocks_node, timeline.clone(), log_writes, durations);
-        metrics.current_leader.set(NO_LEADER);
-        let members = Members::default();
-        // Register the series of this node itself.
-        members.get_or_register(&metrics, &node);
+        let replica = Replica::register(registry, SNAPSHOT_BUILD)?;
+        replica.condition.identify(&node);
+        replica.members.get_or_register(&replica.metrics, &node);
+        let (timeline, durations) =
+            (replica.timeline.clone(), replica.metrics.log_append_duration.clone());
+        let log_writes = replica.operations.tracker(LOG_WRITE).clone();
         let gauge_updates = Arc::<GaugeUpdates>::default();
         Ok(Self {
-            metrics,
-            operations,
-            timeline,
-            flushes: Arc::new(flushes),
-            condition,
-            snapshot_installs,
-            snapshot_builds,
+            replica,
+            flushes: Arc::new(Flushes::new(flush_blocks_node, timeline, log_writes, durations)),
+            spawn_ticker: OnceLock::new(),
             node,
             contents,
             has_proposal_times,
-            has_sizes: true,
+            has_reads: AtomicBool::new(false),
             elections: Elections::default(),
-            members,
-            append_history: SharedHistory::default(),
             direct_writes: DirectWrites::default(),
             has_started: AtomicBool::new(false),
             applied_members: Mutex::default(),
@@ -126,7 +100,6 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             counted_commits: attached(registry, "", CountedCommits::default),
             next_snapshot_trigger: Mutex::default(),
             is_paused: AtomicBool::new(false),
-            leadership: Mutex::default(),
             collector: add_weak_collector(registry, &gauge_updates, GaugeUpdates::update),
             gauge_updates,
         })
@@ -135,16 +108,14 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// Updates the gauges a last time, and unregisters all series.
     pub fn unregister(&self) {
         self.gauge_updates.update();
-        self.gauge_updates.stop(|| self.metrics.unregister());
+        self.gauge_updates.stop(|| self.replica.unregister());
         self.collector.unregister();
-        self.operations.unregister();
-        self.condition.unregister();
     }
 
     /// Returns the size that `bytes` computes, or 0 without calling it if sizes are unknown.
     #[inline]
     pub fn size(&self, bytes: impl FnOnce(&K) -> u64) -> u64 {
-        if self.has_sizes { bytes(&self.contents) } else { 0 }
+        if self.replica.has_sizes { bytes(&self.contents) } else { 0 }
     }
 
     #[inline]
@@ -157,10 +128,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         if is_paused == self.is_paused() {
             return;
         }
-        // Responses and commits are not timed during a pause. Restart both measurements, so that
-        // the pause counts neither as waiting for a peer nor as commit latency.
-        self.members.for_each_peer(|peer| peer.link.timer.on_response(Stamp::now()));
-        self.timeline.forget_from(0);
+        // Responses are not seen during a pause, which must not count as waiting for a peer.
+        self.replica.members.for_each_peer(|peer| peer.link.on_response(self.replica.running()));
         // Relaxed: see `is_paused`.
         self.is_paused.store(is_paused, Ordering::Relaxed);
     }
@@ -178,16 +147,16 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         self.highest_commit_index.store(highest.max(index), Ordering::Relaxed);
     }
 
-    /// Called when the node becomes the leader. It will also commit the entries that it has inherited.
-    pub fn prepare_to_lead(&self) {
-        if self.timeline.prepare_to_lead() {
-            return;
-        }
-        let first = self.highest_commit_index.load(Ordering::Relaxed) + 1;
-        let now = self.timeline.moment(Stamp::now());
-        for (indexes, at) in self.append_history.lock().appends_from(first) {
-            self.timeline.on_appended(indexes, None, Moment { at: at.to_bits(), ..now });
-        }
+    /// Returns the highest commit index so far.
+    pub fn highest_commit_index(&self) -> u64 {
+        // Relaxed: see `commit_index`.
+        self.highest_commit_index.load(Ordering::Relaxed)
+    }
+
+    /// Returns the handle for the reads that pass through the wrapper, if those are recorded.
+    pub fn wrapped_reads(&self) -> &Reads {
+        let is_off = self.is_paused() || self.has_reads.load(Ordering::Relaxed);
+        if is_off { Reads::off() } else { self.replica.reads() }
     }
 
     /// Counts an append-entries request from `leader`.
@@ -195,7 +164,9 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     pub fn on_append_received(&self, leader: &Id) {
         if *leader != self.node {
             self.elections.end_pre_vote();
-            self.members.count_append_from(&self.metrics, leader);
+            if !self.replica.members.count_append_from(leader) {
+                self.replica.peer(leader).as_peer().metrics.append_entries_received.inc();
+            }
         }
     }
 
@@ -231,17 +202,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let counted_by_this_probe = self.last_counted_commit.fetch_max(index, Ordering::Relaxed);
         let counted_by_any_probe = shared_index.fetch_max(index, Ordering::Relaxed);
         let already_counted = counted_by_this_probe.max(counted_by_any_probe);
-        self.metrics.entries_committed.add(index.saturating_sub(already_counted));
-    }
-
-    /// Returns when and at which log index the node became the leader of `term`. The first call in
-    /// a term records the current time and `last_index`, the last index of the log.
-    pub fn get_or_start_leadership(&self, term: u64, last_index: u64) -> Leadership {
-        let mut leadership = self.leadership.lock();
-        leadership.take_if(|leadership| leadership.term != term);
-        let start =
-            || Leadership { term, last_index_at_election: last_index, elected_at: Stamp::now() };
-        *leadership.get_or_insert_with(start)
+        self.replica.metrics.entries_committed.add(index.saturating_sub(already_counted));
     }
 
     /// Sets the membership with which the state machine started.
@@ -254,7 +215,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     pub fn on_membership_applied(&self, index: Option<u64>, roles: Roles<Id>) {
         let (applied_roles, counted_index) = &mut *self.applied_members.lock();
         if index > *counted_index {
-            count_changes(&self.metrics, applied_roles, &roles);
+            count_changes(&self.replica.metrics, applied_roles, &roles);
             *counted_index = index;
         }
         *applied_roles = roles;
@@ -274,20 +235,6 @@ pub(crate) fn state_if_recording<Id: NodeId, K>(
     state.as_ref().filter(|state| !state.is_paused())
 }
 
-/// A term in which the node leads.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Leadership {
-    term: u64,
-    /// The last index of the node's log when it was first observed as the leader.
-    pub last_index_at_election: u64,
-    pub elected_at: Stamp,
-}
-
-/// Converts a node's ID to the value of a gauge. An ID that is not a number becomes 0.
-pub(crate) fn id_as_gauge_value(id: &impl ToString) -> f64 {
-    id.to_string().parse().unwrap_or(0.0)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -296,9 +243,8 @@ mod tests {
     fn resuming_a_probe_that_is_not_paused_changes_nothing() {
         let registry = Registry::new();
         let state = ProbeState::<u64, ()>::register(&registry, 1, (), false, false).unwrap();
-        let member = state.members.get_or_register(&state.metrics, &2);
-        let peer = member.peer(&state.metrics, &2_u64);
+        let member = state.replica.peer(&2);
         state.set_paused(false);
-        assert!(!peer.link.timer.has_responded());
+        assert!(!member.as_peer().link.has_responded());
     }
 }

@@ -1,5 +1,7 @@
 use super::*;
+use crate::consensus::now;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tachometer_catalogue::raft::Rpc;
 use tachometer_engine::{Engine, ManualClock, Registry};
@@ -38,12 +40,24 @@ impl Node {
         flush
     }
 
+    fn win_election(&mut self, term: u64) {
+        for is_committed in [false, true] {
+            self.log.on_vote_saved(Vote { term, candidate: Some(1), is_committed });
+        }
+    }
+
     fn commit_and_apply(&mut self, index: u64) {
         drop(self.log.on_committed(index));
         let mut apply = self.machine.start_apply().unwrap();
         apply.add_entry(index, |()| 1, |(), _| ());
         apply.finish();
     }
+}
+
+/// Returns the successful writes of node 1.
+fn writes(engine: &Engine) -> u64 {
+    let labels = [("replica", "1"), ("result", "ok")];
+    engine.refresh().counter_with("raft_proposals_total", &labels).unwrap()
 }
 
 fn with_clock(test: fn(&Registry, &ManualClock, &Engine)) {
@@ -57,15 +71,12 @@ fn a_leader_that_is_elected_again_counts_its_earlier_writes_and_no_blank_entry()
     with_clock(|registry, _, engine| {
         let mut leader = Node::start(registry, 1);
         drop(leader.append(1));
-        for is_committed in [false, true] {
-            leader.log.on_vote_saved(Vote { term: 2, candidate: Some(1), is_committed });
-        }
+        leader.win_election(2);
         for index in 2..=3 {
             drop(leader.append(index));
         }
         (1..=3).for_each(|index| leader.commit_and_apply(index));
-        let labels = [("replica", "1"), ("result", "ok")];
-        assert_eq!(engine.refresh().counter_with("raft_proposals_total", &labels), Ok(2));
+        assert_eq!(writes(engine), 2);
     });
 }
 
@@ -79,16 +90,13 @@ fn entries_that_another_leader_sent_during_a_pause_are_not_counted() {
         node.log.on_vote_saved(Vote { term: 2, candidate: Some(2), is_committed: true });
         assert!(node.log.start_append().is_none());
         node.state.set_paused(false);
-        for is_committed in [false, true] {
-            node.log.on_vote_saved(Vote { term: 3, candidate: Some(1), is_committed });
-        }
+        node.win_election(3);
         // Entry 2 is the other leader's, and entry 3 is blank.
         for index in 3..=4 {
             drop(node.append(index));
         }
         (2..=4).for_each(|index| node.commit_and_apply(index));
-        let labels = [("replica", "1"), ("result", "ok")];
-        assert_eq!(engine.refresh().counter_with("raft_proposals_total", &labels), Ok(2));
+        assert_eq!(writes(engine), 2);
     });
 }
 
@@ -97,8 +105,6 @@ fn a_wrapped_write_that_ends_under_another_leader_or_in_a_pause_hides_no_direct_
     with_clock(|registry, _, engine| {
         let mut node = Node::start(registry, 1);
         let state = node.state.clone();
-        let labels = [("replica", "1"), ("result", "ok")];
-        let writes = || engine.refresh().counter_with("raft_proposals_total", &labels).unwrap();
 
         let write = ClientWrite::start(&state, 1);
         drop(node.append(1));
@@ -107,15 +113,13 @@ fn a_wrapped_write_that_ends_under_another_leader_or_in_a_pause_hides_no_direct_
         write.succeeded(1);
         drop(node.append(2));
         node.commit_and_apply(2);
-        for is_committed in [false, true] {
-            node.log.on_vote_saved(Vote { term: 3, candidate: Some(1), is_committed });
-        }
+        node.win_election(3);
         // Entry 3 is blank, and entry 4 is a direct write.
         for index in 3..=4 {
             drop(node.append(index));
             node.commit_and_apply(index);
         }
-        assert_eq!(writes(), 2);
+        assert_eq!(writes(engine), 2);
 
         // As in a pause, the hooks do not see that entry 5 is applied.
         let write = ClientWrite::start(&state, 1);
@@ -123,7 +127,7 @@ fn a_wrapped_write_that_ends_under_another_leader_or_in_a_pause_hides_no_direct_
         write.succeeded(5);
         drop(node.append(6));
         node.commit_and_apply(6);
-        assert_eq!(writes(), 4);
+        assert_eq!(writes(engine), 4);
 
         // A write that is answered before its batch ends counts once, even if a pause begins.
         let write = ClientWrite::start(&state, 1);
@@ -133,7 +137,7 @@ fn a_wrapped_write_that_ends_under_another_leader_or_in_a_pause_hides_no_direct_
         state.set_paused(true);
         write.succeeded(7);
         apply.finish();
-        assert_eq!(writes(), 5);
+        assert_eq!(writes(engine), 5);
     });
 }
 
@@ -145,7 +149,7 @@ fn the_hooks_of_a_write_neither_lock_nor_allocate() {
             let [mut leader, mut follower] = [1, 2].map(|id| Node::start(registry, id));
             let state = leader.state.clone();
             let connection = Connection::new(&state, &2);
-            connection.peer().set_voter(true);
+            connection.link.is_voter.store(true, Relaxed);
             let mut locks = 0;
             // Each write is the slowest so far, and waits long enough to be charged to the follower.
             let mut write = |index: u64| {
@@ -159,7 +163,8 @@ fn the_hooks_of_a_write_neither_lock_nor_allocate() {
                 locks += locks_taken() - locks_before;
                 clock.advance(Duration::from_millis(5 + index));
                 let locks_before = locks_taken();
-                connection.link.on_acknowledged(index, call.finish(Ok(())));
+                let answered_at = call.finish(Ok(()));
+                connection.link.on_acknowledged(index, || answered_at);
                 leader.commit_and_apply(index);
                 follower.commit_and_apply(index);
                 if index.is_multiple_of(2) {
@@ -252,53 +257,65 @@ fn a_failed_write_is_listed_unless_it_is_refused_at_once() {
 }
 
 #[test]
-#[cfg(all(feature = "process", target_os = "linux"))]
-fn a_pause_of_the_leader_is_not_charged_to_its_followers() {
+fn a_blocked_executor_is_not_charged_to_the_followers() {
     test_support::run_isolated(|| {
-        let registry = Registry::new();
-        crate::process::register(&registry).unwrap();
-        let engine = Engine::builder().registry(&registry).start().unwrap();
-        // The first snapshot starts watching for pauses, and the second makes a check.
-        engine.refresh();
-        engine.refresh();
-        let scope = registry.scope([("replica", "1")]).unwrap();
-        let mut leader = Node::start(&registry, 1);
-        let state = leader.state.clone();
-        let connection = Connection::new(&state, &2);
-        connection.peer().set_voter(true);
+        with_clock(|registry, clock, engine| {
+            let mut leader = Node::start(registry, 1);
+            let (state, is_busy) = (leader.state.clone(), Arc::default());
+            let timeline = state.replica.timeline.clone();
+            let ticker = ticker::Ticker { timeline, is_busy: Arc::downgrade(&is_busy) };
+            // The task runs once, and its timer never fires.
+            let mut task = std::pin::pin!(ticker.run(|_| std::future::pending::<()>()));
+            assert!(
+                task.as_mut()
+                    .poll(&mut std::task::Context::from_waker(std::task::Waker::noop()))
+                    .is_pending()
+            );
+            let connection = Connection::new(&state, &2);
+            connection.link.is_voter.store(true, Relaxed);
 
-        let started = tachometer_engine::Stamp::now();
-        let write = ClientWrite::start(&state, 1);
-        leader.append(1).durable();
-        let call = connection.start_call(Rpc::AppendEntries, Duration::MAX);
-        connection.link.timer.on_request_sent(started);
-        let script = "kill -STOP $PPID; sleep 2; kill -CONT $PPID";
-        assert!(std::process::Command::new("sh").args(["-c", script]).status().unwrap().success());
-        let silence_ns = connection.link.timer.duration().as_nanos() as u64;
-        connection.link.on_acknowledged(1, call.finish(Ok(())));
-        leader.commit_and_apply(1);
-        write.succeeded(1);
-        let condition = tachometer_catalogue::raft::RaftConditionMetrics::register(&scope).unwrap();
-        connection.link.publish(&condition, "2", true);
-        let running_ns = started.elapsed_ns() - 1_500_000_000;
+            let write = ClientWrite::start(&state, 1);
+            leader.append(1).durable();
+            let call = connection.start_call(Rpc::AppendEntries, Duration::MAX);
+            connection.link.on_request(connection.running(now()));
+            clock.advance(Duration::from_secs(13));
+            assert_eq!(connection.link.silence(connection.running(now())).as_millis(), 120);
+            let answered_at = call.finish(Ok(()));
+            connection.link.on_acknowledged(1, || answered_at);
+            leader.commit_and_apply(1);
+            write.succeeded(1);
 
-        let snapshot = engine.refresh();
-        let sum = |name, labels: &[_]| snapshot.histogram_with(name, labels).unwrap().sum() as u64;
-        let charged_ns = [
-            silence_ns,
-            sum("raft_rpc_duration_seconds", &[("rpc", "append_entries")]),
-            snapshot.counter("raft_quorum_wait_seconds_total").unwrap(),
-            snapshot
-                .counter_with("raft_write_stage_seconds_total", &[("stage", "replication")])
-                .unwrap(),
-        ];
-        assert!(charged_ns.iter().all(|ns| *ns < running_ns), "{charged_ns:?} of {running_ns}");
-        assert!(sum("raft_write_duration_seconds", &[]) > 1_900_000_000, "the client did wait");
-        let waiting =
-            snapshot.counter_with("raft_write_stage_seconds_total", &[("stage", "waiting")]);
-        assert!(
-            (1_500_000_000..started.elapsed_ns()).contains(&waiting.unwrap()),
-            "the pause is waiting"
-        );
+            let snapshot = engine.refresh();
+            let round_trips =
+                snapshot.histogram_with("raft_rpc_duration_seconds", &[("rpc", "append_entries")]);
+            assert_eq!(round_trips.unwrap().sum(), 120_000_000);
+            let stages = snapshot.slowest()[0].stages().map(|(_, time)| time.as_millis());
+            assert_eq!(Vec::from_iter(stages), [12_880, 0, 120, 0, 0]);
+        });
+    });
+}
+
+#[test]
+fn each_command_of_a_batch_is_a_write() {
+    test_support::run_isolated(|| {
+        with_clock(|registry, clock, engine| {
+            let mut leader = Node::start(registry, 1);
+            let state = leader.state.clone();
+            // The first batch is direct, and the second passes through the wrapper.
+            for (index, commands) in [(1, 7), (2, 30)] {
+                let write = (index == 2).then(|| ClientWrite::start(&state, commands));
+                leader.append(index).durable();
+                clock.advance(Duration::from_millis(index));
+                drop(leader.log.on_committed(index));
+                let mut apply = leader.machine.start_apply().unwrap();
+                apply.add_entry(index, |()| commands, |(), _| ());
+                apply.finish();
+                write.into_iter().for_each(|write| write.succeeded(index));
+            }
+            let snapshot = engine.refresh();
+            let durations = snapshot.histogram("raft_write_duration_seconds").unwrap();
+            assert_eq!((durations.count(), durations.sum()), (37, 67_000_000));
+            assert_eq!(writes(engine), 37);
+        });
     });
 }

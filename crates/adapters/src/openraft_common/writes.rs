@@ -2,14 +2,16 @@
 //!
 //! A write that does not pass through the wrapper of `Raft` is called direct. A leader counts the
 //! commands that it applies beyond those that the wrapper has proposed. Until the wrapper is first
-//! used, it also times each batch from its append until it is applied.
+//! used, it also times them from their append until they are applied. If the application reports its
+//! writes itself, neither kind is counted or timed.
 
 use super::state::ProbeState;
+use crate::consensus::now;
 use crate::consensus::stages::Moment;
 use crate::consensus::timeline::Timeline;
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use tachometer_catalogue::raft::{Outcome, RaftMetrics};
-use tachometer_engine::Stamp;
 
 /// The value of `DirectWrites::first_index` while the node does not append as the leader.
 const NOT_LEADING: u64 = u64::MAX;
@@ -26,14 +28,11 @@ pub(crate) struct DirectWrites {
     /// `first_index`.
     blank_index: AtomicU64,
     /// The commands that the wrapper has proposed, and that this node may still apply as the
-    /// leader. Relaxed, like `is_wrapped`.
+    /// leader. Relaxed: a write reaches the hooks through openraft's channel.
     wrapped_commands: AtomicU64,
     /// The end of the last batch in which this node applied its clients' commands as the leader, or
     /// `u64::MAX` during such a batch. Relaxed: a response reaches the wrapper through a channel.
     own_batch_end: AtomicU64,
-    /// Whether a write has ever passed through the wrapper. Relaxed: a write reaches the hooks
-    /// through openraft's channel, which makes the store visible to them.
-    is_wrapped: AtomicBool,
     /// Whether the application may count direct writes itself. Relaxed: it is set at startup.
     is_counted_by_application: AtomicBool,
 }
@@ -45,7 +44,6 @@ impl Default for DirectWrites {
             blank_index: AtomicU64::new(NOT_LEADING),
             wrapped_commands: AtomicU64::new(0),
             own_batch_end: AtomicU64::new(0),
-            is_wrapped: AtomicBool::new(false),
             is_counted_by_application: AtomicBool::new(false),
         }
     }
@@ -53,7 +51,7 @@ impl Default for DirectWrites {
 
 impl DirectWrites {
     pub fn leave_counting_to_the_application(&self) {
-        set(&self.is_counted_by_application);
+        self.is_counted_by_application.store(true, Ordering::Relaxed);
     }
 
     /// Returns `true` if this node appended the entry at `index` for a client.
@@ -87,10 +85,11 @@ impl DirectWrites {
         self.on_appended(NOT_LEADING, false);
     }
 
-    /// Whether applied batches are timed as writes.
-    #[inline]
-    pub fn times_batches(&self) -> bool {
-        !self.is_wrapped.load(Ordering::Relaxed)
+    /// Returns how many of the entries at `indexes` this node appended for clients.
+    pub fn count_in(&self, indexes: Range<u64>) -> u64 {
+        let own = indexes.start.max(self.first_index.load(Ordering::Relaxed))..indexes.end;
+        let has_blank = own.contains(&self.blank_index.load(Ordering::Relaxed));
+        own.end.saturating_sub(own.start) - u64::from(has_blank)
     }
 
     /// Called before the first command of a batch that this node has appended for a client is
@@ -122,14 +121,6 @@ impl DirectWrites {
     }
 }
 
-/// Sets `flag`, without writing to its cache line if it is already set.
-#[inline]
-fn set(flag: &AtomicBool) {
-    if !flag.load(Ordering::Relaxed) {
-        flag.store(true, Ordering::Relaxed);
-    }
-}
-
 /// A client's write in progress. It is counted when it is dropped, so that a cancelled write counts
 /// as an error.
 pub(crate) struct ClientWrite<'a> {
@@ -147,11 +138,19 @@ impl<'a> ClientWrite<'a> {
     #[inline]
     pub fn start<Id, K>(state: &'a ProbeState<Id, K>, commands: u64) -> Self {
         let direct_writes = &state.direct_writes;
-        set(&direct_writes.is_wrapped);
         direct_writes.wrapped_commands.fetch_add(commands, Ordering::Relaxed);
-        let timeline = &*state.timeline;
-        let proposed = timeline.moment(Stamp::now());
-        Self { metrics: &state.metrics, timeline, direct_writes, commands, proposed, index: None }
+        let (metrics, timeline) = (&state.replica.metrics, &*state.replica.timeline);
+        if !timeline.has_clients() {
+            timeline.expect_clients();
+        }
+        Self {
+            metrics,
+            timeline,
+            direct_writes,
+            commands,
+            proposed: timeline.moment(now()),
+            index: None,
+        }
     }
 
     #[inline]
@@ -175,6 +174,12 @@ impl Drop for ClientWrite<'_> {
     fn drop(&mut self) {
         let outcome = if self.index.is_some() { Outcome::Ok } else { Outcome::Error };
         self.metrics.proposals.at(outcome).add(self.commands);
-        self.timeline.on_write_ended(self.proposed, self.index, Stamp::now());
+        let ClientWrite { timeline, proposed, .. } = *self;
+        let Some(index) = self.index else {
+            return timeline.list_failure(Some(proposed), proposed.at, now());
+        };
+        let timing = timeline.time_write(index, Some(proposed), proposed.at, now());
+        timeline.recorder.record().add(&timing, self.commands);
+        timeline.recorder.list(&timing, index);
     }
 }

@@ -17,21 +17,20 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! `examples/raft` runs three nodes. Each method records the following:
+//! `examples/raft` runs three nodes. The adapter is built on the [probe for any
+//! loop](crate::consensus), and costs what that does. These calls are optional, and tell it what a
+//! wrapper cannot see:
 //!
-//! | Method of [`ProbedNode`] | Records |
+//! | Call | Says |
 //! |---|---|
-//! | `tick` | All gauges, and requests and proposals that have timed out |
-//! | `step`, `campaign` | Elections, leader changes, responses with their round-trip times, and requests received and rejected |
-//! | `propose`, [`propose_bytes`](ProbedNode::propose_bytes), `propose_conf_change` | Proposals |
-//! | `ready` | Requests and bytes sent, the size of the log, commits with their latency, Raft snapshots received, and the last, committed and applied indexes |
-//! | `advance`, `advance_*`, `on_persist_ready` | The time until entries are persisted, and the time until they are applied |
-//! | `apply_conf_change` | Membership changes |
-//! | `report_unreachable`, `report_snapshot` | Failed requests, and Raft snapshots sent |
-//! | [`snapshot_created`](ProbedNode::snapshot_created), which `RawNode` does not have | Raft snapshots taken |
+//! | [`ProbedNode::propose_after`] | How long a request has waited before its proposal |
+//! | [`Probe::writes`], [`Probe::reads`] | When each request arrived, and how it ended |
+//! | [`ProbedNode::appending`], [`ProbedNode::applying`] | Where the loop does which |
+//! | [`Probe::always_ticks`], [`ProbedNode::idle`] | Whether a loop that stops ticking is stuck |
+//! | [`ProbedNode::snapshot_created`] | That the application has taken a snapshot |
 //!
 //! A call bypasses the wrapper if it uses the `raft` field, as in `node.raft.step(message)`, or a
-//! `&mut RawNode`. Such a call is not recorded, but the gauges still show its effects.
+//! `&mut RawNode`. Such a call is not recorded, but the gauges show its effects after the next tick.
 //!
 //! # Outcomes
 //!
@@ -44,54 +43,40 @@
 //!   It succeeds when it is committed. It fails if another entry replaces it, if it is not
 //!   committed within the [proposal timeout](Probe::proposal_timeout), or if the node is dropped. A
 //!   proposal that `raft` refuses fails on the node that refused it.
+//! - A read begins with `read_index`, and succeeds when its index is applied. It fails after the
+//!   proposal timeout.
 //!
-//! The log append and apply durations run from `ready` until the application reports the work as
-//! done. If the loop reports the append and the apply with one call of `advance`, each duration
-//! includes the time of both steps.
+//! The leader times each proposal by [stage](tachometer_catalogue::raft::WriteStage), until its entry
+//! is applied.
 //!
-//! The leader also times the proposals of each `Ready` by
-//! [stage](tachometer_catalogue::raft::WriteStage), from the first
-//! proposal until the entries are applied. The adapter cannot see the response to a client.
+//! # Appends and applies
 //!
-//! # Stalls and idle groups
+//! An append or an apply is in progress until the application reports it as done, and
+//! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics) shows if it hangs. Call
+//! `advance_apply` or `advance_apply_to` after applying the entries of a `LightReady`. Otherwise, those
+//! entries count as a stalled apply. If a method of the wrapper hangs, for example while `raft` reads
+//! the storage, the call counts as a stalled `ready` operation.
 //!
-//! An append or an apply counts as in progress until the application reports it as done.
-//! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics) tracks these
-//! operations, and its alert fires if the loop hangs. Call `advance_apply` or `advance_apply_to`
-//! after applying the entries of a `LightReady`. Otherwise, those entries count as a stalled apply.
-//! If a method of the wrapper hangs, for example while `raft` reads the storage, the call counts as
-//! a stalled `ready` operation.
-//!
-//! A group may stop ticking while it is idle. Time without ticks does not count as waiting for a
-//! follower's response, so an idle group fires no alert. A leader whose loop has stopped makes the
-//! same calls as an idle one, namely none. After 3 s without a tick, `raft_serving` is therefore
-//! NaN, and the leader no longer suppresses the alerts of followers that have lost their quorum.
-//!
-//! # Cost
-//!
-//! The methods that a write passes take no lock. They allocate only while the backlog of requests or
-//! `Ready`s is longer than ever before. `tick`, elections and membership changes lock and allocate.
+//! For a `Ready` with both new and committed entries, `advance_append` and `advance_append_async` end
+//! the append and begin the apply. `advance` ends both at once. Unless the loop marks where it does
+//! which, that time counts for both, or for neither if it is over 50 ms.
 
 mod node;
 mod observer;
 mod proposals;
+mod reads;
 mod requests;
+mod work;
 
 pub use node::ProbedNode;
 
-use crate::consensus::append_history::SharedHistory;
-use crate::consensus::condition::Condition;
-use crate::consensus::members::Members;
-use crate::consensus::operations::{APPLY, LOG_WRITE, NodeOperations, READY, SNAPSHOT_INSTALL};
-use observer::{Observer, RetainedState};
+use crate::consensus::{self, Reads, Writes};
+use observer::Observer;
 use raft::{RawNode, Storage};
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use tachometer_catalogue::raft::RaftMetrics;
-use tachometer_engine::Unregister as _;
-use tachometer_engine::adapter::add_weak_collector;
-use tachometer_engine::{Collector, Error, Operations, Registry};
-use tachometer_support::sync::Mutex;
+use tachometer_engine::{Error, Registry};
 
 /// The metrics of one node. See the [module documentation](self).
 ///
@@ -99,32 +84,20 @@ use tachometer_support::sync::Mutex;
 #[derive(Clone)]
 #[must_use = "the probe records nothing until it follows a node"]
 pub struct Probe {
-    metrics: RaftMetrics,
+    probe: consensus::Probe,
+    shared: Arc<Shared>,
     /// The proposal timeout in Raft ticks, or `None` for the default.
     proposal_timeout: Option<u64>,
-    shared: Arc<Shared>,
-    /// The callback that runs [`Shared::publish`] before each metrics snapshot.
-    collector: Collector,
 }
 
-/// The state of a probe that outlives a restart of its node.
+/// The state that outlives a restart of the node. All accesses are relaxed, because the values only
+/// decide what is counted.
 struct Shared {
-    retained: Mutex<RetainedState>,
-    /// The index of the last entry that was counted as committed. Relaxed: it guards no other data.
-    last_counted_commit: AtomicU64,
-    append_history: SharedHistory,
-    members: Members<u64>,
-    condition: Condition,
-    operations: NodeOperations<4>,
-    snapshot_installs: Operations,
-}
-
-impl Shared {
-    /// Sets the series that depend on time, which passes even if the node does not tick.
-    fn publish(&self) {
-        self.members.publish_last_responses();
-        self.condition.publish(&self.members, self.operations.longest_delay());
-    }
+    /// Whether the application reports its writes, and its reads.
+    has_writes: AtomicBool,
+    has_reads: AtomicBool,
+    /// The membership changes up to this index have been applied before. `u64::MAX` until a node starts.
+    replayed_index: AtomicU64,
 }
 
 tachometer_engine::debug! { Probe { proposal_timeout } }
@@ -138,21 +111,10 @@ impl Probe {
     /// # Errors
     /// See [`RaftMetrics::register`].
     pub fn register(registry: &Registry) -> Result<Probe, Error> {
-        let metrics = RaftMetrics::register(registry)?;
-        metrics.current_leader.set(crate::consensus::NO_LEADER);
-        let (operations, [.., snapshot_installs]) =
-            NodeOperations::register(registry, [READY, LOG_WRITE, APPLY, SNAPSHOT_INSTALL])?;
-        let shared = Arc::new(Shared {
-            condition: Condition::register(registry, operations.write_stages()?)?,
-            last_counted_commit: AtomicU64::new(0),
-            append_history: SharedHistory::default(),
-            retained: Mutex::default(),
-            members: Members::default(),
-            operations,
-            snapshot_installs,
-        });
-        let collector = add_weak_collector(registry, &shared, Shared::publish);
-        Ok(Probe { metrics, proposal_timeout: None, shared, collector })
+        let (has_writes, has_reads) = Default::default();
+        let shared =
+            Arc::new(Shared { has_writes, has_reads, replayed_index: AtomicU64::new(u64::MAX) });
+        Ok(Probe { probe: consensus::Probe::register(registry)?, shared, proposal_timeout: None })
     }
 
     tachometer_engine::setters! {
@@ -162,26 +124,45 @@ impl Probe {
         proposal_timeout(ticks: u64) => proposal_timeout;
     }
 
+    /// Declares that the loop ticks at least every two seconds, unless it has called
+    /// [`ProbedNode::idle`]. A loop that stops for 3 s is then stuck. Otherwise, it may be idle, and is
+    /// stuck only if work waits for it.
+    pub fn always_ticks(self) -> Probe {
+        Probe { probe: self.probe.always_ticks(), ..self }
+    }
+
+    /// Returns a handle that reports when the writes of clients arrive, and how they end. From this call
+    /// on, only those are counted and timed, and proposals are not.
+    pub fn writes(&self) -> Writes {
+        self.shared.has_writes.store(true, Relaxed);
+        self.probe.writes()
+    }
+
+    /// Returns a handle that reports linearizable reads. From this call on, only those are counted and
+    /// timed, and calls of `read_index` are not.
+    pub fn reads(&self) -> Reads {
+        self.shared.has_reads.store(true, Relaxed);
+        self.probe.reads()
+    }
+
     /// Returns the metric handles, so that the application can record events that the adapter
     /// cannot see.
+    #[inline]
     pub fn metrics(&self) -> &RaftMetrics {
-        &self.metrics
+        self.probe.metrics()
     }
 
     /// Unregisters the probe's series, for example when its group moves to another node. The series
     /// end as described for [`Registry::unregister`]. Register a new probe if the group returns.
     pub fn unregister(&self) {
-        self.collector.unregister();
-        self.shared.publish();
-        self.shared.condition.unregister();
-        self.shared.operations.unregister();
-        self.metrics.unregister();
+        self.probe.unregister();
     }
 
     /// Returns a wrapper to use in place of `node`. The node counts as running until the wrapper is
     /// dropped, or the probe follows another node.
-    pub fn follow<T: Storage>(&self, mut node: RawNode<T>) -> ProbedNode<T> {
-        let observer = Observer::new(self.clone(), &mut node.raft);
-        ProbedNode { node, observer }
+    pub fn follow<T: Storage>(&self, node: RawNode<T>) -> ProbedNode<T> {
+        let mut probe = self.probe.start(node.raft.id);
+        let observer = Observer::new(self.clone(), &mut probe, &node.raft);
+        ProbedNode { node, probe, observer }
     }
 }

@@ -1,15 +1,23 @@
 //! Wraps `RawNode`, and reports each call to the observer that records the metrics.
 
-use super::observer::Observer;
+use super::observer::{Observer, log_end};
+use crate::consensus::Node;
 use bytes::Bytes;
 use raft::eraftpb::{ConfState, Entry, Message, MessageType};
-use raft::{LightReady, RawNode, Ready, Result, SnapshotStatus, Storage};
+use raft::{LightReady, RawNode, Ready, Result, SnapshotStatus, StateRole, Storage};
 use raft_proto::ConfChangeI;
 use std::fmt;
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 use tachometer_catalogue::raft::SnapshotTrigger;
-use tachometer_engine::Stamp;
+
+/// Reports `$call` to the probe. This is a macro, because a closure would copy a `Message` or a `Ready`.
+macro_rules! call {
+    ($probe:expr, $may_read_log:expr, $call:expr) => {{
+        let _call = $probe.call($may_read_log);
+        $call
+    }};
+}
 
 /// A wrapper around `RawNode` that records its metrics. Created by
 /// [`Probe::follow`](super::Probe::follow).
@@ -18,40 +26,69 @@ use tachometer_engine::Stamp;
 /// other methods and the `raft` field are available through `Deref`.
 pub struct ProbedNode<T: Storage> {
     pub(super) node: RawNode<T>,
+    pub(super) probe: Node,
     pub(super) observer: Observer,
 }
 
 impl<T: Storage> ProbedNode<T> {
-    /// Advances the logical clock by one tick, and updates the gauges.
+    /// Advances the logical clock by one tick.
     pub fn tick(&mut self) -> bool {
-        let (has_ready, now) = self.observer.run_tracked(Stamp::now(), || self.node.tick());
-        self.observer.on_tick(&mut self.node.raft, now);
+        let has_ready = call!(self.probe, false, self.node.tick());
+        self.observer.on_tick(&mut self.probe.together(), &self.node.raft);
         has_ready
+    }
+
+    /// Reports that the group is idle, and stops ticking until it has work. `RawNode` does not have
+    /// this method. Once it has been called, a loop that stops otherwise is stuck, as with
+    /// [`Probe::always_ticks`](super::Probe::always_ticks).
+    pub fn idle(&mut self) {
+        self.probe.idle();
     }
 
     /// Starts an election.
     pub fn campaign(&mut self) -> Result<()> {
-        let (result, now) = self.observer.run_tracked(Stamp::now(), || self.node.campaign());
-        self.observer.record_changes(&mut self.node.raft, now);
+        let result = call!(self.probe, false, self.node.campaign());
+        self.observer.report_changes(&mut self.probe, &self.node.raft);
         result
     }
 
     /// Handles a message from a peer.
+    #[inline(always)]
     pub fn step(&mut self, message: Message) -> Result<()> {
         if message.get_msg_type() == MessageType::MsgPropose {
-            let entry_count = message.get_entries().len() as u64;
-            return self.track_proposal(entry_count, |node| node.step(message));
+            let entries = message.entries.len() as u64;
+            let end = log_end(&self.node.raft);
+            let result = call!(self.probe, false, self.node.step(message));
+            self.on_forwarded(end, entries, result.is_ok());
+            return result;
         }
-        let now = Stamp::now();
-        self.observer.on_message_received(&self.node.raft, &message, now);
-        let (result, now) = self.observer.run_tracked(now, || self.node.step(message));
-        self.observer.record_changes(&mut self.node.raft, now);
+        let mut probe = self.probe.together();
+        let may_read_log = self.observer.on_message(&mut probe, &self.node.raft, &message);
+        let result = call!(probe, may_read_log, self.node.step(message));
+        self.observer.report_changes(&mut probe, &self.node.raft);
         result
+    }
+
+    #[inline(never)]
+    fn on_forwarded(&mut self, end: u64, entries: u64, is_accepted: bool) {
+        let proposal = (end, entries, Duration::ZERO);
+        self.observer.on_proposal(&mut self.probe, &self.node.raft, proposal, is_accepted);
     }
 
     /// Proposes an entry.
     pub fn propose(&mut self, context: Vec<u8>, data: Vec<u8>) -> Result<()> {
-        self.track_proposal(1, |node| node.propose(context, data))
+        self.track_proposal(1, Duration::ZERO, |node| node.propose(context, data))
+    }
+
+    /// Like [`propose`](Self::propose), for a request that has already `waited` in a queue. That time
+    /// counts towards its write latency. `RawNode` does not have this method.
+    pub fn propose_after(
+        &mut self,
+        waited: Duration,
+        context: Vec<u8>,
+        data: Vec<u8>,
+    ) -> Result<()> {
+        self.track_proposal(1, waited, |node| node.propose(context, data))
     }
 
     /// Like [`propose`](Self::propose), but accepts any `Into<Bytes>`, as `RawNode::propose` does
@@ -67,7 +104,7 @@ impl<T: Storage> ProbedNode<T> {
         let mut message = Message { from: self.node.raft.id, ..Message::default() };
         message.set_msg_type(MessageType::MsgPropose);
         message.mut_entries().push(entry);
-        self.step(message)
+        self.track_proposal(1, Duration::ZERO, |node| node.step(message))
     }
 
     /// Proposes a change of the membership.
@@ -76,97 +113,119 @@ impl<T: Storage> ProbedNode<T> {
         context: Vec<u8>,
         change: impl ConfChangeI,
     ) -> Result<()> {
-        self.track_proposal(1, |node| node.propose_conf_change(context, change))
+        self.track_proposal(1, Duration::ZERO, |node| node.propose_conf_change(context, change))
     }
 
     /// Runs `propose`, and records whether `raft` accepted the proposal.
+    #[inline(always)]
     fn track_proposal(
         &mut self,
-        entry_count: u64,
+        entries: u64,
+        waited: Duration,
         propose: impl FnOnce(&mut RawNode<T>) -> Result<()>,
     ) -> Result<()> {
-        let previous_last_index = self.node.raft.raft_log.last_index();
-        let now = Stamp::now();
-        let (result, _) = self.observer.run_tracked(now, || propose(&mut self.node));
-        match result {
-            Ok(()) => self.observer.on_proposal_accepted(&self.node.raft, previous_last_index, now),
-            Err(_) => self.observer.on_proposal_refused(entry_count),
-        }
+        let end = log_end(&self.node.raft);
+        let result = call!(self.probe, false, propose(&mut self.node));
+        let proposal = (end, entries, waited);
+        self.observer.on_proposal(&mut self.probe, &self.node.raft, proposal, result.is_ok());
         result
+    }
+
+    /// Requests the index for a linearizable read, which is timed until that index is applied.
+    pub fn read_index(&mut self, context: Vec<u8>) {
+        self.observer.on_read_requested(&context);
+        call!(self.probe, false, self.node.read_index(context));
     }
 
     /// Applies a committed change of the membership.
     pub fn apply_conf_change(&mut self, change: &impl ConfChangeI) -> Result<ConfState> {
-        let (result, _) =
-            self.observer.run_tracked(Stamp::now(), || self.node.apply_conf_change(change));
-        self.observer.on_change_applied(&mut self.node.raft);
+        let result = call!(self.probe, false, self.node.apply_conf_change(change));
+        self.observer.on_change_applied(&mut self.probe, &self.node.raft);
         result
     }
 
     /// Returns the work that the application has to do.
+    #[inline(always)]
     pub fn ready(&mut self) -> Ready {
-        let (ready, now) = self.observer.run_tracked(Stamp::now(), || self.node.ready());
-        self.observer.on_ready(&mut self.node.raft, &ready, now);
+        let (mut probe, raft) = (self.probe.together(), &self.node.raft);
+        let may_read_log =
+            raft.state == StateRole::Leader && self.observer.has_entries_to_read(raft);
+        let ready = call!(probe, may_read_log, self.node.ready());
+        self.observer.on_ready(&mut probe, &self.node.raft, &ready);
         ready
     }
 
+    /// Marks that the loop now writes the entries and the state of its `Ready` to the log, until it
+    /// calls [`applying`](Self::applying) or an `advance` method. `RawNode` has neither of the two. They
+    /// take effect once both have been called.
+    pub fn appending(&mut self) {
+        self.observer.work.mark_append(&mut self.probe.together());
+    }
+
+    /// Marks that the loop now applies the committed entries that it has received, until it calls
+    /// [`appending`](Self::appending) or an `advance` method.
+    pub fn applying(&mut self) {
+        self.observer.work.mark_apply(&mut self.probe.together());
+    }
+
     /// Reports that `ready` is persisted and its committed entries are applied.
+    #[inline(always)]
     pub fn advance(&mut self, ready: Ready) -> LightReady {
-        let now = Stamp::now();
-        self.observer.on_advanced(|| now);
-        self.observer.on_persisted(ready.number(), now);
-        let (light_ready, now) = self.observer.run_tracked(now, || self.node.advance(ready));
-        self.observer.on_applied(&self.node.raft, || now);
-        self.observer.on_light_ready(&self.node.raft, &light_ready, now);
+        let mut probe = self.probe.together();
+        let may_read_log = self.observer.on_advance(&mut probe, &self.node.raft, false);
+        let light_ready = call!(probe, may_read_log, self.node.advance(ready));
+        self.observer.on_light_ready(&mut probe, &self.node.raft, &light_ready);
         light_ready
     }
 
     /// Reports that `ready` is persisted.
+    #[inline(always)]
     pub fn advance_append(&mut self, ready: Ready) -> LightReady {
-        let now = Stamp::now();
-        self.observer.on_advanced(|| now);
-        self.observer.on_persisted(ready.number(), now);
-        let (light_ready, now) = self.observer.run_tracked(now, || self.node.advance_append(ready));
-        self.observer.on_light_ready(&self.node.raft, &light_ready, now);
+        let mut probe = self.probe.together();
+        let may_read_log = self.observer.on_advance(&mut probe, &self.node.raft, true);
+        let light_ready = call!(probe, may_read_log, self.node.advance_append(ready));
+        self.observer.on_light_ready(&mut probe, &self.node.raft, &light_ready);
         light_ready
     }
 
     /// Reports that the updates in `ready` can be read from the storage, and are being persisted in
     /// the background.
     pub fn advance_append_async(&mut self, ready: Ready) {
-        self.observer.on_advanced(Stamp::now);
+        self.observer.work.on_advance(&mut self.probe.together(), true, Some(ready.number()));
         self.node.advance_append_async(ready);
     }
 
     /// Reports that the `Ready`s up to `number` are persisted, after `advance_append_async`.
     pub fn on_persist_ready(&mut self, number: u64) {
-        let now = Stamp::now();
-        self.observer.on_persisted(number, now);
-        let ((), now) = self.observer.run_tracked(now, || self.node.on_persist_ready(number));
-        self.observer.record_changes(&mut self.node.raft, now);
+        let mut probe = self.probe.together();
+        probe.appends_ended(number);
+        call!(probe, false, self.node.on_persist_ready(number));
+        self.observer.report_changes(&mut probe, &self.node.raft);
     }
 
     /// Reports that the application has applied all committed entries that it has received.
+    #[inline]
     pub fn advance_apply(&mut self) {
         self.node.advance_apply();
-        self.observer.on_applied(&self.node.raft, Stamp::now);
+        self.observer.on_applied(&mut self.probe, self.node.raft.raft_log.applied, false);
     }
 
     /// Reports that the entries up to the index `applied` are applied.
+    #[inline]
     pub fn advance_apply_to(&mut self, applied: u64) {
         self.node.advance_apply_to(applied);
-        self.observer.on_applied(&self.node.raft, Stamp::now);
+        self.observer.on_applied(&mut self.probe, self.node.raft.raft_log.applied, true);
     }
 
     /// Reports that the last message to the peer `id` could not be sent.
     pub fn report_unreachable(&mut self, id: u64) {
-        self.observer.on_unreachable(id);
+        self.observer.on_unreachable(&mut self.probe, id);
         self.node.report_unreachable(id);
     }
 
     /// Reports the result of sending a Raft snapshot to the peer `id`.
     pub fn report_snapshot(&mut self, id: u64, status: SnapshotStatus) {
-        self.observer.on_snapshot_sent(id, status);
+        self.observer.on_snapshot_sent(&mut self.probe, id, status);
         self.node.report_snapshot(id, status);
     }
 

@@ -1,17 +1,12 @@
 //! Determines the outcome of the proposals that this node appended as the leader.
 
-use std::collections::VecDeque;
+use crate::consensus::queue::Queue;
 use std::ops::Range;
 use tachometer_catalogue::raft::{Outcome, RaftMetrics};
 
 /// The proposals without an outcome, oldest first.
-pub(super) struct Proposals(VecDeque<Batch>);
-
-impl Default for Proposals {
-    fn default() -> Self {
-        Proposals(VecDeque::with_capacity(4))
-    }
-}
+#[derive(Default)]
+pub(super) struct Proposals(Queue<Batch>);
 
 /// Consecutive entries that were proposed in one term, during one tick of the node's logical clock.
 struct Batch {
@@ -21,6 +16,12 @@ struct Batch {
 }
 
 impl Proposals {
+    #[inline(always)]
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    #[inline(always)]
     pub(super) fn add(&mut self, indexes: Range<u64>, term: u64, tick: u64) {
         match self.0.back_mut() {
             Some(last)
@@ -32,13 +33,36 @@ impl Proposals {
         }
     }
 
-    /// Counts the outcomes of the proposals up to the commit index. `term_of` returns the term of
-    /// the entry at an index, or `None` if that entry is not in the log.
+    /// Counts the outcomes of the proposals up to the commit index. `term` is the node's current term,
+    /// and `term_of` returns that of the entry at an index, or `None` if that entry is not in the log.
+    #[inline(always)]
     pub(super) fn count_outcomes(
         &mut self,
         metrics: &RaftMetrics,
-        commit: u64,
+        (commit, term): (u64, u64),
         term_of: impl Fn(u64) -> Option<u64>,
+    ) {
+        while let Some(Batch { indexes, term: proposed_in, .. }) = self.0.front_mut() {
+            // Only a leader of a later term can replace an entry.
+            if *proposed_in != term {
+                return self.check_outcomes(metrics, commit, &term_of);
+            }
+            let end = indexes.end.min(commit + 1).max(indexes.start);
+            metrics.proposals.at(Outcome::Ok).add(end - indexes.start);
+            indexes.start = end;
+            if !indexes.is_empty() {
+                return;
+            }
+            self.0.remove_front();
+        }
+    }
+
+    #[cold]
+    fn check_outcomes(
+        &mut self,
+        metrics: &RaftMetrics,
+        commit: u64,
+        term_of: &dyn Fn(u64) -> Option<u64>,
     ) {
         self.0.retain_mut(|Batch { indexes, term, .. }| {
             let committed = indexes.start..indexes.end.min(commit + 1).max(indexes.start);
@@ -55,9 +79,11 @@ impl Proposals {
     }
 
     /// Counts the proposals that were made before `tick` as errors.
+    #[inline]
     pub(super) fn expire(&mut self, metrics: &RaftMetrics, tick: u64) {
-        let expired = self.0.partition_point(|batch| batch.tick < tick);
-        let entries = self.0.drain(..expired).map(|batch| batch.indexes.end - batch.indexes.start);
-        metrics.proposals.at(Outcome::Error).add(entries.sum());
+        while let Some(Batch { indexes, .. }) = self.0.front().filter(|batch| batch.tick < tick) {
+            metrics.proposals.at(Outcome::Error).add(indexes.end - indexes.start);
+            self.0.remove_front();
+        }
     }
 }

@@ -2,6 +2,7 @@
 
 mod allocations;
 mod bodies;
+mod consensus;
 mod exemplars;
 mod grpc;
 mod metrics;
@@ -16,6 +17,7 @@ mod process;
 mod raft;
 mod raft_hooks;
 mod raft_interrupted;
+mod raft_loops;
 mod raft_stages;
 mod ready_loop;
 mod repeated;

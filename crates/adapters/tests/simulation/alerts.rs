@@ -37,7 +37,8 @@ pub fn explains(episode: Episode, name: &str) -> bool {
     // of one node, so none of these alerts pages.
     const UNRESPONSIVE: &[&str] = &["RaftFollowerSilent", "RaftFollowerLag", "RaftRpcErrors"];
     // What a group reports if it cannot commit.
-    const STUCK: &[&str] = &["RaftCommitsStalled", "RaftWritesFailing", "RaftOftenUnavailable"];
+    const STUCK: &[&str] =
+        &["RaftCommitsStalled", "RaftWritesFailing", "RaftReadsFailing", "RaftOftenUnavailable"];
     let alerts: &[&[&str]] = match episode {
         FollowerDown | LeaderDown | MemberNeverStarts => &[UNRESPONSIVE],
         FollowerFarBehind => &[UNRESPONSIVE, &["RaftFollowerLagEntries"]],
@@ -57,6 +58,11 @@ pub fn explains(episode: Episode, name: &str) -> bool {
         SlowApply => &[&["RaftApplySlow", "RaftWritesSlow"]],
         HungDisk => &[UNRESPONSIVE, STUCK, &["RaftOperationStalled", "RaftDiskSlow"]],
         HungApply => &[&["RaftOperationStalled", "RaftWritesFailing"]],
+        StoppedLoop => &[UNRESPONSIVE, &["RaftLoopStalled"]],
+        SlowReads => {
+            &[&["RaftReadsSlow", "RaftFollowerSlow", "RaftWritesSlow", "RaftCommitLatencyHigh"]]
+        }
+        RemoveLeader => &[STUCK],
         UnlabeledGroup => &[&["RaftGroupsMixed"]],
         EngineStops => &[&["RaftDataStale", "RaftDataAbsent"]],
         // Each election can delay writes. `RaftLeaderFlapping` is justified by the number of leader

@@ -40,17 +40,27 @@ pub struct Condition<'a> {
     /// `None` during a joint membership change.
     pub is_member: Option<bool>,
     pub leads: bool,
+    pub accepts_proposals: bool,
     pub quorum: &'a QuorumHistory,
     /// The age of the oldest log write or apply in progress.
     pub longest_operation: Duration,
+    /// The same without a log write that followers can make up for.
+    pub blocking_operation: Duration,
     /// When the oldest uncommitted entry was appended.
     pub uncommitted_since: Option<Duration>,
 }
 
 impl Check<'_> {
     pub fn condition(&mut self, condition: Condition<'_>) {
-        let Condition { is_member, leads, quorum, longest_operation, uncommitted_since } =
-            condition;
+        let Condition {
+            is_member,
+            leads,
+            accepts_proposals,
+            quorum,
+            longest_operation,
+            blocking_operation,
+            uncommitted_since,
+        } = condition;
         let now = self.now;
         self.equals("node_info", self.id, 1);
         if let Some(is_member) = is_member {
@@ -60,9 +70,12 @@ impl Check<'_> {
         let longest = if quorum.has_quorum == Some(true) { 0.0 } else { age(quorum.present_at) };
         self.within("quorum_absent_seconds", "", quorum.absent_since.map_or(0.0, age), longest);
 
-        let may_serve =
-            leads && quorum.has_quorum != Some(false) && longest_operation <= STALL_LIMIT;
+        let may_serve = leads
+            && accepts_proposals
+            && quorum.has_quorum != Some(false)
+            && blocking_operation <= STALL_LIMIT;
         let must_serve = may_serve
+            && longest_operation <= STALL_LIMIT
             && quorum.has_quorum == Some(true)
             && uncommitted_since.is_none_or(|since| now - since <= STALL_LIMIT);
         self.within("serving", "", must_serve.into(), may_serve.into());

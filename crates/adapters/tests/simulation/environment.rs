@@ -84,6 +84,8 @@ pub enum NodeFault {
     HungDisk,
     /// The state machine does not finish a batch until the fault ends.
     HungApply,
+    /// The node's loop does nothing until the fault ends.
+    StoppedLoop,
     /// Appends fail.
     BrokenDisk,
     /// Applies fail.

@@ -43,6 +43,12 @@ pub enum Episode {
     HungDisk,
     HungApply,
     /// An error of its log stops a follower. Only openraft nodes stop themselves.
+    /// The loop of a follower of `raft` stops. The seed must be odd.
+    StoppedLoop,
+    /// All followers are distant, while clients read.
+    SlowReads,
+    /// The leader removes itself from the group. One of `raft` then refuses writes, but still leads.
+    RemoveLeader,
     BrokenDisk,
     /// Like `BrokenDisk`, for the state machine.
     BrokenApply,

@@ -25,6 +25,7 @@ mod links;
 mod monitor;
 mod open;
 mod play;
+mod reads;
 mod run;
 mod stages;
 mod tally;
@@ -124,7 +125,9 @@ mod random_runs_have_accurate_metrics_and_alerts {
 fn every_alert_must_fire_in_some_run() {
     let bundles = monitor::bundles();
     let alerts = bundles.iter().flat_map(|bundle| bundle.alerts()).map(|alert| alert.name);
-    assert_eq!(BTreeSet::from_iter(alerts), BTreeSet::from_iter(REQUIRED_ALERTS.iter().copied()));
+    // The simulated loops report appends and applies apart. `tests/it/raft_loops.rs` has one that does not.
+    let required = REQUIRED_ALERTS.iter().copied().chain(["RaftTurnsSlow"]);
+    assert_eq!(BTreeSet::from_iter(alerts), BTreeSet::from_iter(required));
 }
 
 const DEFAULT_SETUP: Setup = Setup {
@@ -175,6 +178,13 @@ runs! {
     a_follower_that_misses_a_burst_is_not_in_sync: DEFAULT_SETUP, [Burst];
     a_distant_follower_is_reported_as_slow: DEFAULT_SETUP, [DistantFollower] => "RaftFollowerSlow";
     a_slow_state_machine_is_named: DEFAULT_SETUP, [SlowApply] => "RaftApplySlow";
+    slow_reads_page: DEFAULT_SETUP, [SlowReads] => "RaftReadsSlow";
+    a_leader_can_remove_itself on openraft_v0_9, openraft_v0_10: DEFAULT_SETUP, [RemoveLeader];
+    a_removed_leader_that_stays_pages on raft: DEFAULT_SETUP, [RemoveLeader] => "RaftWritesFailing";
+    a_stopped_loop_is_named on raft: DEFAULT_SETUP, [StoppedLoop] => "RaftLoopStalled";
+    failing_reads_page on raft:
+        Setup { load: Load::Reads, checks_quorum: false, ..DEFAULT_SETUP },
+        [LongOutage] => "RaftReadsFailing";
     // openraft 0.9 has no pre-votes, so a follower that receives nothing keeps starting elections,
     // which depose the leader.
     a_follower_that_cannot_receive_is_reported_as_silent on raft, openraft_v0_10:
@@ -192,6 +202,9 @@ runs! {
     the_first_entry_of_a_new_leader_can_be_unflushed on openraft_v0_10:
         Setup { seed: 891, voters: 5, load: Load::None, compacts: false, writes_in_background: true, ..DEFAULT_SETUP },
         [RestartFollower, TransferLeadership, LeaderDown];
+    a_leader_serves_without_its_own_log on openraft_v0_10:
+        Setup { seed: 29, compacts: false, writes_in_background: true, ..DEFAULT_SETUP },
+        [RestartLeader, ShortOutage, HungDisk];
     // Only a leader of `raft` steps down without a quorum.
     a_leader_that_steps_down_reports_its_waiting_entries on raft:
         DEFAULT_SETUP,

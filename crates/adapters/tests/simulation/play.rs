@@ -215,6 +215,25 @@ impl<C: Cluster> Run<C> {
                 }
                 self.await_alerts(Some((any_node, cause)), expected);
             }
+            StoppedLoop => {
+                self.inject(follower, NodeFault::StoppedLoop);
+                let stalled = expect("RaftLoopStalled", "replica", follower, 4);
+                self.await_alerts(Some((follower, "unknown")), vec![stalled, silent(follower, 10)]);
+            }
+            SlowReads => {
+                self.set_load(Load::Reads);
+                for id in followers {
+                    self.inject(id, NodeFault::DistantLink);
+                }
+                self.inject(leader, NodeFault::SlowLink);
+                self.await_alerts(None, vec![expect("RaftReadsSlow", "replica", leader, 25)]);
+            }
+            RemoveLeader => {
+                self.is_faulty = true;
+                self.reconfigure(&mut { members }, &[(leader, None)]);
+                self.run_seconds(13);
+                self.cluster.retire(leader);
+            }
             Flapping => self.flap(),
         }
         self.recover();

@@ -104,6 +104,8 @@ impl Check<'_> {
     /// Checks the metrics whose events the simulation can count exactly with every Raft library.
     pub fn events(&mut self, tally: &mut Tally) {
         self.grew("dropped_timings_total", "", 0.0, 0.0);
+        self.matches_tally(tally, "append_or_apply_total", &[""]);
+        self.matches_tally(tally, "append_or_apply_seconds_total", &[""]);
         for name in [
             "apply_duration_seconds",
             "commit_batch_entries",
@@ -206,6 +208,9 @@ impl Check<'_> {
     pub fn last_response(&mut self, follower: Id, earliest: Duration, latest: Duration) {
         let [low, high] = [earliest, latest].map(|time| (self.epoch + time).as_secs_f64());
         self.within("follower_last_heartbeat_timestamp_seconds", follower, low, high);
+        let [least, most] =
+            [latest, earliest].map(|time| self.now.saturating_sub(time).as_secs_f64());
+        self.within("follower_silence_seconds", follower, least, most);
     }
 
     /// Checks that the gauges that only a leader sets are 0.
@@ -217,6 +222,7 @@ impl Check<'_> {
             self.equals("follower_lag_entries", member, 0);
             self.equals("follower_lag_seconds", member, 0);
             self.equals("follower_round_trip_seconds", member, 0);
+            self.equals("follower_silence_seconds", member, 0);
             self.equals("follower_last_heartbeat_timestamp_seconds", member, 0);
         }
     }

@@ -5,7 +5,7 @@ use crate::environment::SECOND;
 use crate::histograms::Samples;
 use crate::stages::{EntryTimes, STAGES, StageTimes, Timeline};
 use crate::truth::Check;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 use tachometer::SlowOperation;
@@ -18,8 +18,8 @@ struct Write {
     start: Duration,
     duration: Duration,
     stages: StageTimes,
-    /// Whether the adapter must time it. Otherwise, it may be timed as a part of another write.
-    is_required: bool,
+    /// Whether it must be listed if it is slow. Otherwise, a later write with the same times stands for it.
+    is_listed: bool,
 }
 
 impl Write {
@@ -38,9 +38,12 @@ pub struct Writes {
     succeeded: Vec<Write>,
     /// The start and the duration of the writes that failed since the last snapshot.
     failed: Vec<(Duration, Duration)>,
-    /// The starts of the writes for which no client waits, and that an adapter may give up on at
-    /// any time.
-    pub abandoned: BTreeSet<Duration>,
+    /// Whether a client has sent the node a write since the last snapshot.
+    pub is_wanted: bool,
+    /// For how many intervals in a row the node was sent writes and completed none.
+    fruitless_intervals: u32,
+    /// Whether a write both began and succeeded in the last interval.
+    has_served: bool,
 }
 
 impl Writes {
@@ -69,9 +72,9 @@ impl Writes {
         self.entries.range(index + 1..).next().map(|(_, entry)| entry.appended)
     }
 
-    pub fn succeeded(&mut self, index: u64, start: Duration, now: Duration, is_required: bool) {
+    pub fn succeeded(&mut self, index: u64, start: Duration, now: Duration, is_listed: bool) {
         let stages = self.timeline.stages(start, self.entries[&index], now);
-        self.succeeded.push(Write { index, start, duration: now - start, stages, is_required });
+        self.succeeded.push(Write { index, start, duration: now - start, stages, is_listed });
     }
 
     pub fn failed(&mut self, start: Duration, now: Duration) {
@@ -83,26 +86,42 @@ impl Writes {
         self.check_totals(check);
         self.check_slowest_stages(check);
         self.check_list(check);
+        self.check_serving(check);
         self.succeeded.clear();
         self.failed.clear();
     }
 
-    fn required(&self) -> impl Iterator<Item = &Write> {
-        self.succeeded.iter().filter(|write| write.is_required)
+    /// Checks `raft_serving` against nothing but the fate of the writes.
+    fn check_serving(&mut self, check: &mut Check<'_>) {
+        let is_fruitless = std::mem::take(&mut self.is_wanted) && self.succeeded.is_empty();
+        self.fruitless_intervals = if is_fruitless { self.fruitless_intervals + 1 } else { 0 };
+        if self.fruitless_intervals >= 5 && check.exported.get("serving", "") == 1.0 {
+            check.fail("serving", || "no write has succeeded for 5 s".to_owned());
+        }
+        let has_served = self.succeeded.iter().any(|write| write.start > check.previous_at);
+        let has_led =
+            check.previous.get("current_term", "") == check.exported.get("current_term", "");
+        if self.has_served && has_served && has_led && check.previous.get("serving", "") != 1.0 {
+            check.fail("serving", || {
+                "writes succeeded before and after the last snapshot".to_owned()
+            });
+        }
+        self.has_served = has_served;
+    }
+
+    fn listed(&self) -> impl Iterator<Item = &Write> {
+        self.succeeded.iter().filter(|write| write.is_listed)
     }
 
     fn check_totals(&self, check: &mut Check<'_>) {
         let mut durations = Samples::default();
-        for Write { duration, is_required, .. } in &self.succeeded {
-            match is_required {
-                true => durations.require(duration.as_nanos() as u64),
-                false => durations.allow(*duration..=*duration, 1),
-            }
+        for write in &self.succeeded {
+            durations.require(write.duration.as_nanos() as u64);
         }
         check.histogram("write_duration_seconds", "", durations);
         let name = "write_stage_seconds_total";
         for (nth, stage) in STAGES.into_iter().enumerate() {
-            let low: u64 = self.required().map(|write| write.stages[nth].start()).sum();
+            let low: u64 = self.succeeded.iter().map(|write| write.stages[nth].start()).sum();
             let high: u64 = self.succeeded.iter().map(|write| write.stages[nth].end()).sum();
             check.grew(name, stage, low as f64, high as f64);
         }
@@ -119,14 +138,10 @@ impl Writes {
         check.compared.insert(name);
         let nanos = STAGES.map(|stage| check.increase(name, stage) as u64);
         let duration = Duration::from_nanos(nanos.iter().sum());
-        let slowest = self.required().max_by_key(|write| write.duration);
+        let slowest = self.listed().max_by_key(|write| write.duration);
         let is_true = duration.is_zero()
             || self.succeeded.iter().any(|write| write.has_stages(nanos))
-            || self.failed.iter().any(|(_, took)| *took == duration)
-            || self
-                .abandoned
-                .iter()
-                .any(|start| (check.previous_at..=check.now).contains(&(*start + duration)));
+            || self.failed.iter().any(|(_, took)| *took == duration);
         if !is_true || slowest.is_some_and(|write| duration < write.duration) {
             check.fail(name, || format!("grew by {nanos:?}, but the slowest is {slowest:?}"));
         }
@@ -145,8 +160,7 @@ impl Writes {
             let write = self.succeeded.iter().find(|write| write.index == listed.id());
             let is_true = write
                 .is_some_and(|write| write.start == start && write.has_stages(nanos))
-                || self.failed.contains(&(start, duration))
-                || self.abandoned.contains(&start);
+                || self.failed.contains(&(start, duration));
             if !is_true || listed.metric() != "raft_write_duration_seconds" {
                 let index = listed.id();
                 check.fail("a wrong slowest write", || {
@@ -156,7 +170,7 @@ impl Writes {
         }
         // The list is sorted, and all nodes share it.
         let cutoff = all.get(SLOWEST_OPERATIONS - 1).map_or(Duration::ZERO, |last| last.duration());
-        for write in self.required().filter(|write| write.duration > cutoff) {
+        for write in self.listed().filter(|write| write.duration > cutoff) {
             let times = own.iter().filter(|listed| listed.id() == write.index).count();
             if times != 1 {
                 check.fail("a missing slowest write", || format!("{times} times: {write:?}"));

@@ -141,12 +141,19 @@ impl<S: LabelEnum> Stages<S> {
     }
 }
 
-/// Like [`Stages::finish`], but only the slowest operations include the operation. The histogram
-/// and the stages' series do not.
-pub fn list_if_slow<S: LabelEnum>(stages: &Stages<S>, timer: StageTimer<S>, id: u64) {
-    let nanos = &timer.nanos[..S::VALUES.len()];
-    let sum = nanos.iter().fold(0u64, |sum, nanos| sum.wrapping_add(*nanos));
-    stages.offer(id, timer.start, sum, nanos);
+/// Offers an operation to the list of the slowest, without recording it in the histogram. `nanos`
+/// returns the time of each stage, and `sum` is their sum.
+#[inline(always)]
+pub fn list_if_slow<S: LabelEnum, const N: usize>(
+    stages: &Stages<S>,
+    id: u64,
+    start: Stamp,
+    sum: u64,
+    nanos: impl FnOnce() -> [u64; N],
+) {
+    if stages.slowest.admits(sum) {
+        stages.offer(id, start, sum, &nanos());
+    }
 }
 
 impl<S: LabelEnum> fmt::Debug for Stages<S> {

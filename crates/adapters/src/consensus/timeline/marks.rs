@@ -1,4 +1,4 @@
-//! The records of a timeline's appends and commits, and the rings that hold them.
+//! The rings that hold a timeline's appends and commits.
 
 use crate::consensus::stages::{Moment, Write};
 use std::ops::Range;
@@ -9,57 +9,39 @@ use tachometer_engine::adapter::Ring;
 #[derive(Debug)]
 pub(super) struct Marks {
     pub max_pending: u64,
-    pub appends: Ring<8>,
+    /// The first index of each append, followed by its moment.
+    pub appends: Ring<5>,
     /// The moment at which each append became durable, in the same slots. An earlier one is that of an
     /// older append. The time is [`NONE`](super::NONE) while the append is known to be in progress.
     durable: Box<[[AtomicU64; 4]]>,
-    /// The committed part of an append, followed by the moment of the commit.
-    pub commits: Ring<12>,
+    /// The words of each [`Commit`].
+    pub commits: Ring<7>,
 }
 
-/// Consecutive entries that were appended together.
-#[derive(Clone, Debug)]
-pub(super) struct Batch {
+/// Entries of one append that were committed together.
+pub(super) struct Commit {
     pub indexes: Range<u64>,
     /// The number of the append.
-    pub number: u64,
-    /// The time is [`NONE`](super::NONE) if no client waits for the entries.
-    pub proposed: Moment,
-    pub appended: Moment,
+    pub append: u64,
+    pub moment: Moment,
 }
 
-impl Batch {
-    #[inline]
-    pub fn to_words(&self) -> [u64; 8] {
-        let Batch { indexes, number, proposed, appended } = self;
-        let Moment { at, log, inline_apply, .. } = *appended;
-        [indexes.start, indexes.end, *number, proposed.at, proposed.log, at, log, inline_apply]
+impl Commit {
+    #[inline(always)]
+    pub fn to_words(&self) -> [u64; 7] {
+        let Moment { at, log, machine, held } = self.moment;
+        [self.indexes.start, self.indexes.end, self.append, at, log, machine, held]
     }
 
-    #[inline]
-    pub fn from_words(words: [u64; 8]) -> Batch {
-        let [first, end, number, proposed_at, proposed_log, at, log, inline_apply] = words;
-        // No stage depends on the other clocks at these moments.
-        let appended = Moment { at, log, machine: 0, inline_apply };
-        let proposed = Moment { at: proposed_at, log: proposed_log, ..appended };
-        Batch { indexes: first..end, number, proposed, appended }
-    }
-
-    #[inline]
-    pub fn to_commit(&self, committed: Moment) -> [u64; 12] {
-        let ([a, b, c, d, e, f, g, h], [i, j, k, l]) = (self.to_words(), committed.to_words());
-        [a, b, c, d, e, f, g, h, i, j, k, l]
-    }
-
-    #[inline]
-    pub fn from_commit([batch @ .., i, j, k, l]: [u64; 12]) -> (Batch, Moment) {
-        (Batch::from_words(batch), Moment::from_words([i, j, k, l]))
+    #[inline(always)]
+    pub fn from_words([first, end, append, moment @ ..]: [u64; 7]) -> Commit {
+        Commit { indexes: first..end, append, moment: Moment::from_words(moment) }
     }
 }
 
-#[inline]
+#[inline(always)]
 fn load(words: &[AtomicU64; 4]) -> [u64; 4] {
-    words.each_ref().map(|word| word.load(Relaxed))
+    std::array::from_fn(|word| words[word].load(Relaxed))
 }
 
 impl Marks {
@@ -78,23 +60,25 @@ impl Marks {
         Marks { max_pending, appends, durable, commits }
     }
 
-    /// Returns the moment at which an append became durable, unless a later append has its slot.
-    #[inline]
-    pub fn durable(&self, number: u64) -> Option<&[AtomicU64; 4]> {
-        let slot = number as usize & (self.durable.len() - 1);
-        (number >= self.appends.numbers().start).then(|| &self.durable[slot])
+    /// Returns the slot for the moment at which an append became durable.
+    #[inline(always)]
+    pub fn durable(&self, append: u64) -> &[AtomicU64; 4] {
+        &self.durable[append as usize & (self.durable.len() - 1)]
     }
 
-    #[inline]
-    pub fn write(
-        &self,
-        batch: &Batch,
-        proposed: Moment,
-        committed: Moment,
-        applied: Moment,
-        ended: Moment,
-    ) -> Write {
-        let durable = Moment::from_words(self.durable(batch.number).map_or([0; 4], load));
-        Write { proposed, appended: batch.appended, durable, committed, applied, ended }
+    /// Returns the moment from which `append` has waited for nothing but its replication.
+    #[inline(always)]
+    pub fn replicated_from(&self, append: u64) -> Option<Moment> {
+        let Write { appended, durable, .. } = self.write(append, Moment::default())?;
+        Some(if (appended.at..super::NONE).contains(&durable.at) { durable } else { appended })
+    }
+
+    /// Returns a write that was proposed when `append` began, and committed and applied at `step`.
+    #[inline(always)]
+    pub fn write(&self, append: u64, step: Moment) -> Option<Write> {
+        let durable = Moment::from_words(load(self.durable(append)));
+        let [_, appended @ ..] = self.appends.get(append)?;
+        let appended = Moment::from_words(appended);
+        Some(Write { appended, durable, ..Write::at_once(appended, step, step) })
     }
 }

@@ -1,13 +1,17 @@
 use super::*;
-use crate::consensus::condition::Condition;
-use crate::consensus::operations::NodeOperations;
+use crate::consensus::now;
+use crate::consensus::operations::READY;
+use crate::consensus::replica::Replica;
 use std::cell::RefCell;
-use std::time::Duration;
+use std::sync::Arc;
 use tachometer_engine::{Engine, ManualClock, Registry};
 
 /// A leader on a manual clock.
 struct Leader {
+    replica: Replica<u64>,
     timeline: Arc<Timeline>,
+    log: RefCell<LogWriter>,
+    applied: RefCell<u64>,
     clock: ManualClock,
     engine: Engine,
     /// The commit latency of each entry, in milliseconds.
@@ -17,46 +21,61 @@ struct Leader {
 fn with_leader(test: fn(&Leader)) {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_000)));
     let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
-    let (operations, []) = NodeOperations::register(&registry, []).unwrap();
-    let condition = Condition::register(&registry, operations.write_stages().unwrap()).unwrap();
-    let timeline = operations.new_timeline(condition.writes.clone());
+    let replica = Replica::register(&registry, READY).unwrap();
+    let (timeline, log, latencies) =
+        (replica.timeline.clone(), RefCell::default(), RefCell::default());
     timeline.prepare_to_lead();
-    let leader = Leader { timeline, clock: clock.clone(), engine, latencies: RefCell::default() };
+    timeline.expect_clients();
+    let leader = Leader {
+        replica,
+        timeline,
+        log,
+        applied: RefCell::new(0),
+        clock: clock.clone(),
+        engine,
+        latencies,
+    };
     clock.drive_timers(|| test(&leader));
 }
 
 impl Leader {
     fn wait(&self, millis: u64) -> Moment {
         self.clock.advance(Duration::from_millis(millis));
-        self.timeline.moment(Stamp::now())
+        self.timeline.moment(now())
     }
 
     fn append(&self, indexes: Range<u64>, millis: u64) {
-        self.timeline.log.start(Stamp::now());
+        self.timeline.log.start(now());
         let appended = self.wait(0);
         self.wait(millis);
-        self.timeline.log.stop(Stamp::now);
-        self.timeline.on_appended(indexes, Some(appended), appended);
+        self.timeline.log.stop(now);
+        self.log.borrow_mut().on_appended(&self.timeline, indexes, appended.at, appended);
     }
 
     fn commit(&self, index: u64) -> Option<u64> {
         let record = |ns: u64, entries| {
             self.latencies.borrow_mut().extend((0..entries).map(|_| ns / 1_000_000));
         };
-        let wait = self.timeline.on_committed(index, Stamp::now(), record)?;
+        let wait = self.log.borrow_mut().on_committed(&self.timeline, index, now(), record)?;
         Some(wait.duration_ns / 1_000_000)
     }
 
     fn apply(&self, index: u64, millis: u64) {
-        self.timeline.machine.start(Stamp::now());
+        self.timeline.machine.start(now());
         self.wait(millis);
-        self.timeline.machine.stop(Stamp::now);
-        self.timeline.on_applied(index, Stamp::now(), false);
+        self.timeline.machine.stop(now);
+        self.timeline.on_applied(self.applied.replace(index) + 1..index + 1, now());
     }
 
     /// Ends a write, and returns its ID and the milliseconds of its stages, if it is listed.
     fn end(&self, proposed: Moment, index: Option<u64>) -> Option<(u64, Vec<u128>)> {
-        self.timeline.on_write_ended(proposed, index, Stamp::now());
+        let timeline = &self.timeline;
+        match index {
+            Some(index) => timeline
+                .recorder
+                .list(&timeline.time_write(index, Some(proposed), proposed.at, now()), index),
+            None => timeline.list_failure(Some(proposed), proposed.at, now()),
+        }
         let snapshot = self.engine.refresh();
         let write = snapshot.slowest().first()?;
         Some((write.id(), write.stages().map(|(_, time)| time.as_millis()).collect()))
@@ -95,8 +114,10 @@ fn a_failed_write_is_listed_with_the_stage_that_it_reached() {
         with_leader(|leader| {
             assert_eq!(leader.end(leader.wait(0), None), None, "a refusal is not slow");
             leader.append(1..2, 0);
+            leader.commit(1);
+            leader.apply(1, 0);
             let proposed = leader.wait(1);
-            leader.timeline.log.start(Stamp::now());
+            leader.timeline.log.start(now());
             leader.wait(50);
             assert_eq!(leader.end(proposed, None), Some((0, vec![0, 50, 0, 0, 0])));
             leader.append(2..3, 0);
@@ -105,8 +126,13 @@ fn a_failed_write_is_listed_with_the_stage_that_it_reached() {
             leader.commit(2);
             leader.wait(400);
             assert_eq!(leader.end(proposed, None), Some((0, vec![0, 50, 200, 400, 0])));
-            let snapshot = leader.engine.refresh();
-            assert_eq!(snapshot.histogram("raft_write_duration_seconds").unwrap().count(), 0);
+            leader.apply(2, 0);
+            leader.wait(1);
+            assert_eq!(
+                leader.end(proposed, None),
+                Some((0, vec![601, 50, 0, 0, 0])),
+                "still queued"
+            );
         });
     });
 }
@@ -133,7 +159,7 @@ fn a_backlog_of_commits_is_exact_up_to_the_limit_and_every_entry_is_counted() {
             );
             let latencies = leader.latencies.borrow();
             assert_eq!(latencies[..4_096], Vec::from_iter((905..=5_000).rev()));
-            assert_eq!((latencies.len(), latencies[5_000]), (5_001, 0));
+            assert_eq!((latencies.len(), latencies[4_999]), (5_001, 905));
         });
     });
 }
@@ -150,9 +176,10 @@ fn a_backlog_of_applies_is_charged_to_the_state_machine() {
             };
             replicate(1);
             leader.apply(1, 0);
-            leader.timeline.machine.start(Stamp::now());
+            leader.timeline.machine.start(now());
             let proposals = Vec::from_iter((2..=5_001).map(replicate));
             leader.apply(5_001, 0);
+            assert_eq!(leader.dropped(), 5_000 - 4_096);
             // More batches are committed before the clients of the first ones run.
             for index in 5_002..9_000 {
                 leader.append(index..index + 1, 0);
@@ -163,7 +190,6 @@ fn a_backlog_of_applies_is_charged_to_the_state_machine() {
                 leader.end(proposals[4_900], Some(4_902)),
                 Some((4_902, vec![0, 0, 0, 100, 0]))
             );
-            assert_eq!(leader.dropped(), 5_000 - 4_096);
         });
     });
 }
@@ -173,7 +199,7 @@ fn entries_of_an_earlier_leadership_are_not_timed() {
     test_support::run_isolated(|| {
         with_leader(|leader| {
             leader.append(1..4, 1);
-            leader.timeline.forget_from(0);
+            leader.log.borrow_mut().forget_from(0);
             assert_eq!(leader.commit(2), None);
             leader.wait(100);
             leader.append(4..5, 7);
@@ -187,7 +213,7 @@ fn entries_of_an_earlier_leadership_are_not_timed() {
 fn racing_threads_leave_all_stages_of_the_slowest_write() {
     test_support::run_isolated(|| {
         with_leader(|leader| {
-            let recorder = &*leader.timeline.recorder;
+            let recorder = &leader.timeline.recorder;
             let at = |at| Moment { at, ..Moment::default() };
             for round in 1..=200 {
                 // Each thread's writes spend all their time in another stage, and get slower.
@@ -204,13 +230,13 @@ fn racing_threads_leave_all_stages_of_the_slowest_write() {
                             applied,
                             ended,
                         };
-                        recorder.record(&write, 1);
+                        recorder.list(&Timing::of(&write), 1);
                     }
                 };
                 std::thread::scope(|scope| {
                     (0..4).for_each(|stage| drop(scope.spawn(move || record(stage))))
                 });
-                recorder.publish_slowest();
+                recorder.publish_slowest(&leader.replica.condition.metrics);
             }
             // Each thread had the slowest write, of 2,000 ticks, in a quarter of the rounds.
             let snapshot = leader.engine.refresh();
@@ -229,20 +255,18 @@ fn a_batch_that_was_given_up_on_is_not_a_write_and_a_shorter_log_is_timed() {
             let write = |index, millis| {
                 leader.append(index..index + 1, millis);
                 leader.commit(index);
-                leader.timeline.on_applied(index, Stamp::now(), true);
+                let parts = leader.timeline.on_applied(index..index + 1, now()).unwrap();
+                Vec::from_iter(parts.map(|(indexes, timing)| (indexes.start, timing.total())))
             };
-            write(100, 1);
+            assert_eq!(write(100, 1), [(100, 1_000_000)]);
             leader.append(101..102, 2);
             leader.commit(101);
-            leader.timeline.forget_from(0);
+            leader.log.borrow_mut().forget_from(0);
             leader.wait(3_600_000);
-            write(102, 4);
+            assert_eq!(write(102, 4), [(102, 4_000_000)]);
             // The node restarts with an empty log.
-            leader.timeline.forget_from(0);
-            write(1, 8);
-            let snapshot = leader.engine.refresh();
-            let durations = snapshot.histogram("raft_write_duration_seconds").unwrap();
-            assert_eq!((durations.count(), durations.sum()), (3, 13_000_000));
+            leader.log.borrow_mut().forget_from(0);
+            assert_eq!(write(1, 8), [(1, 8_000_000)]);
         });
     });
 }
@@ -252,7 +276,9 @@ fn a_write_that_fails_during_its_own_flush_waited_for_the_log() {
     test_support::run_isolated(|| {
         with_leader(|leader| {
             let proposed = leader.wait(0);
-            leader.timeline.on_flush_started(leader.timeline.next_append().unwrap());
+            leader
+                .timeline
+                .on_flush_started(leader.log.borrow().next_append(&leader.timeline).unwrap());
             leader.append(1..2, 0);
             leader.wait(500);
             assert_eq!(leader.end(proposed, None), Some((0, vec![0, 500, 0, 0, 0])));
@@ -274,6 +300,25 @@ fn a_late_client_is_not_charged_to_the_state_machine() {
             }
             assert_eq!(leader.end(proposed, Some(1)), Some((1, vec![0, 0, 0, 7, 199])));
             assert_eq!(leader.dropped(), 1);
+        });
+    });
+}
+
+#[test]
+fn the_rings_grow_for_a_client_that_came_too_late() {
+    test_support::run_isolated(|| {
+        with_leader(|leader| {
+            let dropped = [1, 101].map(|first| {
+                let proposed = leader.wait(0);
+                for index in first..first + 100 {
+                    leader.append(index..index + 1, 0);
+                    leader.commit(index);
+                    leader.apply(index, 0);
+                }
+                leader.end(proposed, Some(first));
+                leader.dropped()
+            });
+            assert_eq!(dropped, [1, 1]);
         });
     });
 }

@@ -133,12 +133,25 @@ impl<V: Version> Handle<V> {
         self.spawn(|node| V::execute(node, command));
     }
 
+    fn read(&self) {
+        let handle = self.clone();
+        self.spawn(|node| async move {
+            let started_at = runtime::now();
+            handle.with(|node| node.truth.open_reads += 1);
+            let is_ok = V::execute(node, Command::Read).await;
+            handle.with(|node| node.truth.read_ended(started_at, is_ok));
+        });
+    }
+
     /// Starts a client's write, which is abandoned after five seconds.
     fn write(&self) {
         let handle = self.clone();
         self.spawn(|node| async move {
             let started_at = runtime::now();
-            handle.with(|node| node.truth.open_writes.push_back(started_at));
+            handle.with(|node| {
+                node.truth.open_writes.push_back(started_at);
+                node.truth.writes.is_wanted = true;
+            });
             let index = timeout(5 * SECOND, V::write(node)).await.ok().flatten();
             handle.with(|node| node.truth.write_ended(started_at, index));
         });
@@ -198,7 +211,7 @@ impl<V: Version> Cluster for Nodes<V> {
                 leader.write();
             }
             for _ in 0..reads {
-                leader.execute(Command::Read);
+                leader.read();
             }
         }
         runtime::run_until(start + SECOND);

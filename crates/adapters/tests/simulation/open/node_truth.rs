@@ -65,6 +65,7 @@ pub struct NodeTruth {
     operations: Vec<Operation>,
     /// When each client write in progress began, oldest first.
     pub open_writes: VecDeque<Duration>,
+    pub open_reads: u64,
     /// The fault whose error has stopped the node.
     pub failure: Option<NodeFault>,
     /// Whether the next snapshot was requested explicitly, rather than caused by the log's size.
@@ -98,6 +99,7 @@ impl NodeTruth {
         while let Some(started_at) = self.open_writes.front() {
             self.write_ended(*started_at, None);
         }
+        self.tally.add("reads_total", "error", std::mem::take(&mut self.open_reads));
         while let Some(operation) = self.operations.first() {
             self.end(*operation);
         }
@@ -128,6 +130,15 @@ impl NodeTruth {
         match index {
             Some(index) => self.writes.succeeded(index, started_at, now(), true),
             None => self.writes.failed(started_at, now()),
+        }
+    }
+
+    pub fn read_ended(&mut self, started_at: Duration, is_ok: bool) {
+        self.open_reads -= 1;
+        self.tally.add("reads_total", if is_ok { "ok" } else { "error" }, 1);
+        if is_ok {
+            self.tally.time("reads", now() - started_at);
+            self.tally.add("time of reads", "", (now() - started_at).as_nanos() as u64);
         }
     }
 

@@ -40,6 +40,13 @@ pub fn start_sole_voter(registry: &Registry) -> (Probe, ProbedNode<MemStorage>) 
     (probe, node)
 }
 
+impl Setup {
+    /// Whether the application says that its loop ticks, and when its group is idle.
+    fn declares_ticks(&self) -> bool {
+        self.seed % 2 == 1
+    }
+}
+
 pub struct Nodes {
     setup: Setup,
     registry: Registry,
@@ -60,11 +67,14 @@ impl Nodes {
     /// Adds a stopped node, and registers its metrics.
     fn add(&mut self, id: Id, disk: Disk) {
         let probe = Probe::register(&self.registry.scope([("replica", id.to_string())]).unwrap());
+        let probe =
+            if self.setup.declares_ticks() { probe.map(Probe::always_ticks) } else { probe };
         self.nodes.insert(id, Node::new(id, self.setup, probe.unwrap(), disk));
     }
 
     fn enqueue(&mut self, id: Id, input: Input) {
         if let Some(node) = self.nodes.get_mut(&id) {
+            node.truth.writes.is_wanted |= matches!(input, Input::Write);
             node.inbox.push_back(input);
         }
     }
@@ -259,5 +269,8 @@ impl Cluster for Nodes {
 
     fn set_idle(&mut self, is_idle: bool) {
         self.is_idle = is_idle;
+        if is_idle && self.setup.declares_ticks() {
+            self.nodes.values_mut().for_each(Node::declare_idle);
+        }
     }
 }

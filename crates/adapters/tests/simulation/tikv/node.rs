@@ -1,10 +1,10 @@
 //! The `Ready` loop of one simulated node of tikv's `raft`. Writing to its disk and applying
 //! entries take simulated time.
 
-use super::ELECTION_TICKS;
 use super::record::NodeTruth;
 use super::requests::{Envelope, is_response};
 use super::storage::{Disk, Store};
+use super::{ELECTION_TICKS, TICK};
 use crate::environment::{Environment, Id, NodeFault, Setup, ms};
 use crate::stages::Activity;
 use crate::truth::Check;
@@ -51,6 +51,8 @@ struct Write {
     messages: Vec<Envelope>,
     /// The `Ready` itself, if the loop waits for the write.
     awaited: Option<Ready>,
+    /// The committed entries that are applied only after the write.
+    committed: Vec<Entry>,
 }
 
 /// Committed entries that are being applied.
@@ -75,7 +77,9 @@ pub struct Node {
     /// The number of reads so far, which gives each read a unique context.
     reads: u64,
     /// What really happened to the node, for comparison with its metrics.
-    truth: NodeTruth,
+    pub truth: NodeTruth,
+    /// When the loop last ran, while it is stopped.
+    stopped_at: Option<Duration>,
 }
 
 impl Node {
@@ -83,7 +87,19 @@ impl Node {
         let truth = NodeTruth::new(&disk);
         let store = Store(Rc::new(RefCell::new(disk)));
         let (inbox, writes, batches) = (VecDeque::new(), VecDeque::new(), VecDeque::new());
-        Node { id, setup, probe, store, raw: None, inbox, writes, batches, reads: 0, truth }
+        Node {
+            id,
+            setup,
+            probe,
+            store,
+            raw: None,
+            inbox,
+            writes,
+            batches,
+            reads: 0,
+            truth,
+            stopped_at: None,
+        }
     }
 
     pub fn raw(&self) -> Option<&ProbedNode<Store>> {
@@ -110,7 +126,13 @@ impl Node {
             ..Config::new(self.id)
         };
         let logger = slog::Logger::root(slog::Discard, slog::o!());
-        let raw = self.probe.follow(RawNode::new(&config, self.store.clone(), &logger).unwrap());
+        let mut raw =
+            self.probe.follow(RawNode::new(&config, self.store.clone(), &logger).unwrap());
+        // The adapter learns from the first `Ready` that this loop reports appends and applies apart.
+        if !raw.has_ready() {
+            let ready = raw.ready();
+            let _ = raw.advance_append(ready);
+        }
         self.truth.started(&raw.raft, environment.now());
         self.raw = Some(raw);
     }
@@ -127,6 +149,10 @@ impl Node {
         self.truth.stopped();
     }
 
+    pub fn declare_idle(&mut self) {
+        self.raw.iter_mut().for_each(ProbedNode::idle);
+    }
+
     /// Whether the loop is waiting for a write, and so handles nothing else.
     fn is_blocked(&self) -> bool {
         self.writes.front().is_some_and(|write| write.awaited.is_some())
@@ -135,7 +161,7 @@ impl Node {
     /// Ticks the node. If the loop is blocked, at most one tick is queued for later, like a timer
     /// that skips missed ticks.
     pub fn tick(&mut self, environment: &mut Environment) {
-        if self.raw.is_some() && !self.is_blocked() {
+        if self.raw.is_some() && !self.is_blocked() && self.stopped_at.is_none() {
             self.handle(Input::Tick, environment);
         } else if !self.inbox.iter().any(|input| matches!(input, Input::Tick)) {
             self.inbox.push_back(Input::Tick);
@@ -156,7 +182,7 @@ impl Node {
 
     /// Returns the next time at which [`Node::work`] has something to do.
     pub fn next_work(&self, environment: &Environment) -> Option<Duration> {
-        self.raw.as_ref()?;
+        self.raw.as_ref().filter(|_| self.stopped_at.is_none())?;
         let input = (!self.inbox.is_empty() && !self.is_blocked()).then(|| environment.now());
         [input, self.write_due(environment), self.batch_due(environment)]
             .into_iter()
@@ -170,6 +196,13 @@ impl Node {
             return self.inbox.clear();
         }
         let now = environment.now();
+        if environment.has(self.id, NodeFault::StoppedLoop) {
+            self.stopped_at.get_or_insert(now);
+            return;
+        }
+        if let Some(stopped_at) = self.stopped_at.take() {
+            self.truth.requests.blocked(stopped_at + 2 * TICK..now);
+        }
         while self.write_due(environment).is_some_and(|due| due <= now) {
             self.finish_write(environment, outbox);
         }
@@ -214,6 +247,7 @@ impl Node {
             Input::Read => {
                 self.reads += 1;
                 raw.read_index(self.reads.to_le_bytes().into());
+                truth.read_requested(self.reads, now);
             }
             Input::Transfer(to) => raw.transfer_leader(to),
             Input::RequestSnapshot => drop(raw.request_snapshot()),
@@ -250,7 +284,7 @@ impl Node {
                 batch.entries.clear();
             }
         }
-        let committed = ready.take_committed_entries();
+        let mut committed = ready.take_committed_entries();
         let messages = self.truth.send(ready.take_persisted_messages(), now);
         let needs_disk = ready.must_sync();
         let due = if needs_disk { now + environment.write_time(self.id) } else { now };
@@ -263,6 +297,7 @@ impl Node {
             self.truth.writes.timeline.begin(Activity::AwaitingLog, now);
             Some(ready)
         };
+        let is_blocked = awaited.is_some() && needs_disk;
         self.writes.push_back(Write {
             number,
             started_at: now,
@@ -271,6 +306,7 @@ impl Node {
             snapshot,
             messages,
             awaited,
+            committed: if is_blocked { std::mem::take(&mut committed) } else { Vec::new() },
         });
         self.begin_batch(committed, environment);
         if !needs_disk && self.writes.len() == 1 {
@@ -298,6 +334,7 @@ impl Node {
             self.store.0.borrow_mut().write(&ready);
             let mut light = raw.advance_append(ready);
             self.truth.writes.timeline.end(Activity::AwaitingLog, now);
+            self.truth.requests.blocked(write.started_at..now);
             self.truth.record_batch(&raw.raft, light.committed_entries());
             outbox.extend(self.truth.send(light.take_messages(), now));
             committed = light.take_committed_entries();
@@ -306,11 +343,13 @@ impl Node {
         }
         if let Some(index) = write.snapshot {
             raw.advance_apply_to(index);
+            self.truth.reads.applied(index, now);
             for batch in self.batches.drain(..) {
                 self.truth.tally.time("apply_duration_seconds", now - batch.started_at);
             }
         }
         self.truth.record_state(&raw.raft, environment);
+        self.begin_batch(write.committed, environment);
         self.begin_batch(committed, environment);
     }
 
@@ -376,6 +415,12 @@ impl Node {
         let batches = self.batches.iter().map(|batch| batch.started_at);
         let apply = check.operations("apply", &batches.collect::<Vec<_>>());
         check.within("unflushed_age_seconds", "", 0.0, log_write.as_secs_f64());
+        // A loop shows its presence every 20 ms, and has stalled after 3 s.
+        let stalled = [ms(0), ms(20)].map(|slack| {
+            let silence = self.stopped_at.map(|at| (check.now - at + slack).as_secs_f64());
+            silence.filter(|seconds| *seconds > 3.0).unwrap_or(0.0)
+        });
+        check.within("loop_stalled_seconds", "", stalled[0], stalled[1]);
         let raft = self.raw.as_ref().map(|raw| &raw.raft);
         self.truth.check(raft, ready.max(log_write).max(apply), self.setup, environment, check);
     }

@@ -6,8 +6,9 @@ use super::requests::{Envelope, Requests, is_response};
 use super::storage::{Disk, Store};
 use super::{ELECTION_TICKS, TICK};
 use crate::condition::QuorumHistory;
-use crate::environment::{Environment, Id, SECOND};
+use crate::environment::{Environment, Id};
 use crate::links::Links;
+use crate::reads::Reads;
 use crate::tally::Tally;
 use crate::truth::Membership;
 use crate::writes::Writes;
@@ -15,7 +16,6 @@ use raft::eraftpb::{Entry, Message, MessageType::*};
 use raft::util::entry_approximate_size;
 use raft::{Ready, StateRole};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::ops::Range;
 use std::time::Duration;
 
 /// The adapter fails a proposal after five election timeouts. It counts them in ticks, which a
@@ -47,16 +47,15 @@ pub struct NodeTruth {
     pub tally: Tally,
     pub requests: Requests,
     pub writes: Writes,
+    pub reads: Reads,
     links: Links,
     quorum: QuorumHistory,
     /// The commit index when the state was last recorded.
     committed: u64,
-    /// The time of the first proposal that is not in a `Ready` yet.
-    proposed_at: Option<Duration>,
-    /// The unapplied entries of each `Ready` with proposals, and the time of its first proposal.
-    batches: VecDeque<(Range<u64>, Duration)>,
+    /// The index and the time of each proposal that is not applied yet.
+    unapplied: VecDeque<(u64, Duration)>,
     last_tick: Time,
-    /// The time of the first tick after the last pause. A pause is over a second without ticks.
+    /// The time of the first tick after the last pause. A pause is over two ticks' time without one.
     awake_since: Duration,
     /// The commit index when the node first started.
     initial_committed: u64,
@@ -116,22 +115,22 @@ impl NodeTruth {
         (self.campaign, self.leadership) = (None, None);
         self.last_responses.clear();
         self.requests.stopped();
-        self.abandon_batches();
+        self.reads.fail_before(u64::MAX);
+        self.unapplied.clear();
     }
 
-    fn abandon_batches(&mut self) {
-        self.writes.abandoned.extend(self.batches.drain(..).map(|(_, proposed_at)| proposed_at));
+    pub fn read_requested(&mut self, id: u64, now: Duration) {
+        self.reads.requested(id, self.last_tick.tick, now);
     }
 
     pub fn ticked(&mut self, now: Duration) {
-        if now - self.last_tick.at > SECOND {
+        if now - self.last_tick.at > 2 * TICK {
             self.awake_since = now;
         }
         self.last_tick = Time { at: now, tick: self.last_tick.tick + 1 };
         self.ticks_after_purge += u64::from(std::mem::take(&mut self.is_purged_since_tick));
         self.requests.ticked();
-        let overdue = self.batches.iter().filter(|(_, at)| now - *at >= PROPOSAL_TIMEOUT);
-        self.writes.abandoned.extend(overdue.map(|(_, proposed_at)| *proposed_at));
+        self.reads.fail_before(self.last_tick.tick.saturating_sub(5 * ELECTION_TICKS));
     }
 
     /// Records a message, before the node handles it.
@@ -168,7 +167,7 @@ impl NodeTruth {
             self.tally.add("proposals_total", "error", 1);
         } else if raft.state == StateRole::Leader {
             self.proposals.push_back((raft.raft_log.last_index(), raft.term, now));
-            self.proposed_at.get_or_insert(now);
+            self.unapplied.push_back((raft.raft_log.last_index(), now));
         }
     }
 
@@ -205,14 +204,14 @@ impl NodeTruth {
         }
         self.leadership = self.leadership.filter(|_| is_leader);
         if is_new_leadership || !is_leader {
-            self.abandon_batches();
+            self.unapplied.clear();
         }
         if is_new_leadership || !is_leader && raft.leader_id != 0 {
             self.quorum.record((!is_leader).then_some(true), now, now);
         }
         if log.committed > self.committed {
             if is_leader {
-                let is_write = self.batches.iter().any(|(all, _)| all.contains(&log.committed));
+                let is_write = self.unapplied.iter().any(|(index, _)| *index == log.committed);
                 self.links.committed(&self.writes, (self.committed, log.committed), is_write, now);
             }
             self.writes.reached(log.committed, |entry| &mut entry.committed, now);
@@ -261,20 +260,15 @@ impl NodeTruth {
         self.quorum.record(Some(has_quorum), confirmed_at, now);
     }
 
-    /// Records that the entries up to `index` are applied. The proposals of one `Ready` are one
-    /// write, but an adapter may also time each part that is committed separately.
+    /// Records that the entries up to `index` are applied. Each proposal is a write, but of those that
+    /// were made together, only the last must be listed.
     pub fn applied(&mut self, index: u64, now: Duration) {
         self.writes.reached(index, |entry| &mut entry.applied, now);
-        self.batches.retain_mut(|(indexes, proposed_at)| {
-            while indexes.start <= index
-                && let Some(index) = indexes.next()
-            {
-                let is_required =
-                    indexes.start == indexes.end && now - *proposed_at < PROPOSAL_TIMEOUT;
-                self.writes.succeeded(index, *proposed_at, now, is_required);
-            }
-            indexes.start < indexes.end
-        });
+        self.reads.applied(index, now);
+        while let Some(&(own, at)) = self.unapplied.front().filter(|(own, _)| *own <= index) {
+            self.unapplied.pop_front();
+            self.writes.succeeded(own, at, now, self.unapplied.front() != Some(&(own + 1, at)));
+        }
     }
 
     fn end_campaign(&mut self, result: &str, now: Duration) {
@@ -301,12 +295,15 @@ impl NodeTruth {
             self.snapshot_index = ready.snapshot().get_metadata().index;
             self.reconfigured(raft, now);
         }
-        let proposed_at = self.proposed_at.take().filter(|_| self.leadership.is_some());
+        for state in ready.read_states() {
+            let id = u64::from_le_bytes(state.request_ctx[..].try_into().unwrap());
+            self.reads.confirmed(id, state.index, now);
+            self.reads.applied(raft.raft_log.applied, now);
+        }
         if let Some(first) = ready.entries().first() {
             self.log.split_off(&first.index);
             let indexes = first.index..first.index + ready.entries().len() as u64;
-            self.writes.appended(indexes.clone(), now);
-            self.batches.extend(proposed_at.map(|at| (indexes, at)));
+            self.writes.appended(indexes, now);
         }
         for entry in ready.entries() {
             self.log.insert(entry.index, (now, entry_approximate_size(entry) as u64));

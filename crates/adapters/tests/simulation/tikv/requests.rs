@@ -5,7 +5,7 @@
 //! only while there is no such doubt.
 
 use super::ELECTION_TICKS;
-use crate::environment::{Environment, Id};
+use crate::environment::{Environment, Id, ms};
 use crate::links::Links;
 use crate::tally::Tally;
 use crate::truth::Check;
@@ -13,6 +13,7 @@ use raft::SnapshotStatus;
 use raft::eraftpb::Message;
 use raft::eraftpb::MessageType::{self, *};
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 use std::time::Duration;
 
 /// A message in transit.
@@ -71,6 +72,8 @@ pub struct Requests {
     peers: BTreeMap<Id, Peer>,
     sent: u64,
     tick: u64,
+    /// The last time for which the loop was blocked for 50 ms or longer.
+    stall: Range<Duration>,
     /// For each response that the node has not sent yet, its request.
     pub answered: VecDeque<Option<Request>>,
 }
@@ -108,6 +111,13 @@ impl Requests {
                 self.tally.add("settled", format_args!("{id},{}", request.rpc()), 1);
                 peer.recent.pop_front();
             }
+        }
+    }
+
+    /// Records a time in which the loop could not see responses.
+    pub fn blocked(&mut self, time: Range<Duration>) {
+        if time.end - time.start >= ms(50) {
+            self.stall = time;
         }
     }
 
@@ -155,16 +165,28 @@ impl Requests {
         if !(is_in_order && is_recognizable && is_member) {
             peer.doubtful_until = Some(self.tick + ELECTION_TICKS);
         }
+        // The last stall must not be charged to the peer, and earlier ones need not be.
+        let round_trip = |sent_at: Duration| {
+            let after = now - self.stall.end.max(sent_at);
+            after..=after + self.stall.start.saturating_sub(sent_at)
+        };
         let samples = self.tally.samples(rpc);
         match request.filter(|_| peer.doubtful_until.is_none_or(|tick| tick < self.tick)) {
             Some(request) => {
-                let took = now - request.sent_at;
+                let took = round_trip(request.sent_at);
                 // Heartbeats are all alike, so an adapter need not time them.
                 match request.kind {
-                    MsgHeartbeat => samples.allow(took..=took, 1),
-                    _ => samples.require(took.as_nanos() as u64),
+                    kind if kind == MsgHeartbeat || took.start() < took.end() => {
+                        samples.allow(took.clone(), 1)
+                    }
+                    _ => samples.require(took.end().as_nanos() as u64),
                 }
-                links.responded(from, now, took..=took, request.kind == MsgAppend);
+                links.responded(
+                    from,
+                    now,
+                    took,
+                    request.kind == MsgAppend && self.stall.end <= request.sent_at,
+                );
                 // If heartbeats overlap, a slow one cannot be told from a lost one.
                 let is_certain = request.kind != MsgHeartbeat || is_only;
                 self.tally.add(
@@ -175,8 +197,13 @@ impl Requests {
             }
             None => {
                 let newest = peer.recent.back().map_or(now, |(request, _)| request.sent_at);
-                samples.allow(now - newest..=now - oldest, 1);
-                links.responded(from, now, now - newest..=now - oldest, false);
+                samples.allow(*round_trip(newest).start()..=*round_trip(oldest).end(), 1);
+                links.responded(
+                    from,
+                    now,
+                    *round_trip(newest).start()..=*round_trip(oldest).end(),
+                    false,
+                );
             }
         }
     }

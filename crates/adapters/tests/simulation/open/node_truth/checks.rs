@@ -28,9 +28,10 @@ impl NodeTruth {
         let cause =
             self.failure.map_or(0, |fault| if fault == NodeFault::BrokenDisk { 1 } else { 2 });
         check.equals("failure_cause", "", cause);
-        let longest_operation = self.check_operations::<V>(setup, check);
+        check.equals("loop_stalled_seconds", "", 0);
+        let operations = self.check_operations::<V>(setup, check);
         let leadership = match status {
-            Some(status) => self.check_running(status, disk, setup, longest_operation, check),
+            Some(status) => self.check_running(status, disk, setup, operations, check),
             None => {
                 check.leader_gauges_are_reset(&disk.members);
                 None
@@ -45,7 +46,7 @@ impl NodeTruth {
         mut status: Status,
         disk: &Disk<V>,
         setup: Setup,
-        longest_operation: Duration,
+        (longest_operation, blocking_operation): (Duration, Duration),
         check: &mut Check<'_>,
     ) -> Option<(u64, Vec<Id>)> {
         // openraft reports a pre-voting node as a follower, but the adapter exports it as a
@@ -105,8 +106,10 @@ impl NodeTruth {
         check.condition(Condition {
             is_member: (status.configs.len() < 2).then(|| members.contains_key(&status.id)),
             leads: status.replication.is_some(),
+            accepts_proposals: true,
             quorum: &self.quorum,
             longest_operation,
+            blocking_operation,
             uncommitted_since: self.writes.appended_after(self.current_committed),
         });
         if status.replication.is_none() {
@@ -151,8 +154,12 @@ impl NodeTruth {
         );
     }
 
-    /// Returns the age of the oldest operation that writes wait for.
-    fn check_operations<V: Version>(&self, setup: Setup, check: &mut Check<'_>) -> Duration {
+    /// Returns the age of the oldest operation that writes may wait for, and that they must wait for.
+    fn check_operations<V: Version>(
+        &self,
+        setup: Setup,
+        check: &mut Check<'_>,
+    ) -> (Duration, Duration) {
         let [log_write, apply, ..] = ["log_write", "apply", "snapshot_install", "snapshot_build"]
             .map(|operation| {
                 let open = self.operations.iter().filter(|(name, ..)| *name == operation);
@@ -167,7 +174,7 @@ impl NodeTruth {
         let age = unflushed.last().map_or(Duration::ZERO, |oldest| check.now - oldest.appended);
         let age = age.min(log_write).as_secs_f64();
         check.within("unflushed_age_seconds", "", if is_known { age } else { 0.0 }, age);
-        log_write.max(apply)
+        (log_write.max(apply), if is_known { apply } else { log_write.max(apply) })
     }
 
     fn check_events(&mut self, check: &mut Check<'_>) {
@@ -177,7 +184,12 @@ impl NodeTruth {
         for rpc in ["append_entries", "vote", "install_snapshot"] {
             check.histogram(name, rpc, self.tally.take(rpc));
         }
+        check.histogram("read_duration_seconds", "ok", self.tally.take("reads"));
         let tally = &self.tally;
+        check.matches_tally(tally, "reads_total", &["ok", "error"]);
+        let name = "read_stage_seconds_total";
+        let rest = tally.get("time of reads", "") - check.exported.get(name, "quorum");
+        check.within(name, "apply", rest, rest);
         check.matches_tally(tally, "proposals_total", &["ok", "error"]);
         check.matches_tally(tally, "log_compactions_total", &[""]);
         check.equals("votes_received", "", self.votes);

@@ -69,15 +69,18 @@ impl NodeTruth {
             "",
             self.members.values().filter(|is_voter| **is_voter).count() as u64,
         );
-        // The adapter sets the other gauges on ticks, so they are exact only right after a tick.
+        // The adapter sees purges and silent peers on ticks, so the other gauges are exact only right after a tick.
         if self.last_tick.at == check.now {
             self.check_log(raft, check);
             self.check_members(raft, check);
             check.condition(Condition {
                 is_member: (!is_joint(raft)).then(|| self.members.contains_key(&raft.id)),
                 leads: self.leadership.is_some(),
+                accepts_proposals: raft.lead_transferee.is_none()
+                    && self.members.contains_key(&raft.id),
                 quorum: &self.quorum,
                 longest_operation,
+                blocking_operation: longest_operation,
                 uncommitted_since: self.writes.appended_after(log.committed),
             });
         }
@@ -90,6 +93,7 @@ impl NodeTruth {
     fn check_events(&mut self, check: &mut Check<'_>) {
         check.events(&mut self.tally);
         self.writes.check(check);
+        self.reads.check(check);
         self.requests.check_durations(check);
         let tally = &self.tally;
         let entries_committed = self.highest_committed - self.initial_committed;

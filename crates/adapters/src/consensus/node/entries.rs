@@ -1,0 +1,250 @@
+//! The way of entries through a node: they are proposed, committed and applied.
+
+use super::{Hold, MIN_INLINE_APPLY_NS, Node};
+use crate::consensus::link::charge_quorum_wait;
+use crate::consensus::probe::UNKNOWN;
+use crate::consensus::queue::Queue;
+use crate::consensus::stages::Timing;
+use crate::consensus::timeline::LogWriter;
+use crate::consensus::{before, to_ns};
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+/// The length of each queue at which further work is no longer timed on its own. It bounds memory even
+/// if the application never reports that work as done.
+pub(super) const MAX_QUEUED: usize = 16_384;
+
+/// Proposals that are this close together are timed as one.
+const PROPOSAL_RESOLUTION_NS: u64 = 10_000;
+
+#[derive(Default)]
+#[repr(C)]
+pub(super) struct Entries {
+    /// The commit index plus one, or 0 before it is reported.
+    committed_end: u64,
+    applied: u64,
+    /// The last index and the start of each apply in progress.
+    applies: Queue<(u64, u64)>,
+    /// The proposals that are not applied yet.
+    proposals: VecDeque<Proposal>,
+    /// The time of the first proposal that is not in an append yet.
+    pub unappended_since: Option<u64>,
+    pub log: LogWriter,
+}
+
+struct Proposal {
+    indexes: Range<u64>,
+    arrived: u64,
+    /// The time of the proposal, and the reading of the log's clock.
+    at: u64,
+    log: u64,
+}
+
+impl Entries {
+    pub fn abandon_writes(&mut self) {
+        self.log.forget_from(0);
+        (self.proposals, self.unappended_since) = Default::default();
+    }
+}
+
+impl Node {
+    /// On the probe's first start, leaves the entries up to `index` out of the count of commits.
+    #[cold]
+    pub(super) fn count_commits_after(&self, index: u64) {
+        self.with_state(|state| _ = state.counted_commit.get_or_insert(index));
+    }
+
+    /// Reports that the leader has accepted a proposal for each of `indexes`, whose requests had already
+    /// `waited`. Each is timed as a write until it is applied, but not counted. To count writes, and to
+    /// see those that fail, use [`Probe::writes`](crate::consensus::Probe::writes).
+    #[inline(always)]
+    pub fn proposed(&mut self, indexes: Range<u64>, waited: Duration) {
+        let at = self.now();
+        self.on_event();
+        // If the loop stops, no append will show that a write is waiting.
+        self.shared.words.log_end.store(indexes.end, Relaxed);
+        self.entries.unappended_since.get_or_insert(at);
+        if self.timeline.has_clients() || indexes.is_empty() {
+            return;
+        }
+        let (arrived, proposals) = (before(at, waited), &mut self.entries.proposals);
+        let is_full = proposals.len() == MAX_QUEUED;
+        let is_close = |last: &Proposal| {
+            last.indexes.end == indexes.start
+                && to_ns(arrived.abs_diff(last.arrived)) < PROPOSAL_RESOLUTION_NS
+        };
+        match proposals.back_mut() {
+            Some(last) if is_close(last) => last.indexes.end = indexes.end,
+            Some(last) if is_full => {
+                last.indexes.end = indexes.end;
+                self.timeline.recorder.dropped_timings.inc();
+            }
+            _ => proposals.push_back(Proposal {
+                indexes,
+                arrived,
+                at,
+                log: self.timeline.log.read(at),
+            }),
+        }
+    }
+
+    /// Reports the commit index. This is cheap if it has not risen.
+    #[inline(always)]
+    pub fn committed(&mut self, index: u64) {
+        if index >= self.entries.committed_end && index != UNKNOWN {
+            if std::mem::replace(&mut self.entries.committed_end, index + 1) == 0 {
+                self.count_commits_after(index);
+            }
+            self.shared.words.committed.store(index, Relaxed);
+            if self.entries.log.awaits(index) {
+                self.time_commit(index);
+            }
+        }
+    }
+
+    #[inline(never)]
+    fn time_commit(&mut self, index: u64) {
+        let now = self.now();
+        let latencies = &self.shared.replica.metrics.commit_latency;
+        let record = |latency_ns, entries| latencies.record_n(latency_ns, entries);
+        if let Some(wait) = self.entries.log.on_committed(&self.timeline, index, now, record) {
+            charge_quorum_wait(self.peers.iter().map(|peer| &*peer.link), wait);
+        }
+    }
+
+    /// Reports that the loop begins to apply the entries at `indexes`, or passes them to another thread
+    /// that does.
+    #[inline]
+    pub fn apply_began(&mut self, indexes: Range<u64>) {
+        if indexes.is_empty() {
+            return;
+        }
+        if matches!(self.hold, Hold::Log | Hold::LogOrApply) {
+            self.resume();
+        }
+        let now = self.now();
+        self.count_batch(&indexes);
+        self.push_apply(indexes.end - 1, now, now);
+        if self.hold == Hold::None {
+            self.block(Hold::Apply, now);
+        }
+    }
+
+    /// Only the leader records batch sizes, so that each commit is counted once in the cluster.
+    #[inline(always)]
+    pub(super) fn count_batch(&self, indexes: &Range<u64>) {
+        if self.is_leader {
+            self.shared.replica.metrics.commit_batch.record(indexes.end - indexes.start);
+        }
+    }
+
+    #[inline(always)]
+    pub(super) fn push_apply(&mut self, last_index: u64, started: u64, now: u64) {
+        if self.entries.applies.len() < MAX_QUEUED {
+            self.entries.applies.push_back((last_index, started));
+            self.publish_applies(now);
+        } else {
+            self.timeline.recorder.dropped_timings.inc();
+        }
+    }
+
+    #[inline(always)]
+    fn publish_applies(&self, now: u64) {
+        let oldest = self.entries.applies.front().map(|(_, started)| *started);
+        self.timeline.applies.set(self.entries.applies.len(), oldest);
+        match oldest {
+            Some(_) if self.is_leader => self.timeline.machine.start(now),
+            Some(_) => {}
+            None => self.timeline.machine.stop(|| now),
+        }
+    }
+
+    /// Reports that the entries up to `index` are applied. This is cheap if that is not new.
+    #[inline(always)]
+    pub fn apply_ended(&mut self, index: u64) {
+        if index != self.entries.applied {
+            self.end_applies(index, true);
+        }
+    }
+
+    /// Reports the last applied index without timing anything, as at the start. Applies and writes up
+    /// to it that are still in progress end.
+    #[inline(always)]
+    pub fn set_applied(&mut self, index: u64) {
+        if index != self.entries.applied {
+            self.end_applies(index, false);
+        }
+    }
+
+    #[inline(never)]
+    fn end_applies(&mut self, index: u64, is_timed: bool) {
+        if self.hold == Hold::LogOrApply {
+            self.leave_log_or_apply();
+        }
+        let now = self.now();
+        let first = std::mem::replace(&mut self.entries.applied, index).saturating_add(1);
+        self.shared.words.applied.store(index, Relaxed);
+        while let Some(&(last_index, started)) = self.entries.applies.front()
+            && last_index <= index
+        {
+            self.entries.applies.remove_front();
+            if is_timed {
+                self.shared
+                    .replica
+                    .metrics
+                    .apply_duration
+                    .record(to_ns(now.saturating_sub(started)));
+            }
+        }
+        self.publish_applies(now);
+        if self.hold == Hold::Apply {
+            if to_ns(now.saturating_sub(self.hold_since)) >= MIN_INLINE_APPLY_NS {
+                self.count_hold(now);
+            }
+            if self.entries.applies.is_empty() {
+                self.unblock()
+            } else {
+                self.block(Hold::Apply, now)
+            }
+        }
+        if self.timeline.has_led() {
+            self.end_writes(first..index.saturating_add(1), now, is_timed);
+        }
+    }
+
+    /// Ends the proposals up to the end of `indexes`, which have just been applied.
+    #[inline(never)]
+    fn end_writes(&mut self, indexes: Range<u64>, now: u64, is_timed: bool) {
+        let (timeline, proposals, applied_end) =
+            (&*self.timeline, &mut self.entries.proposals, indexes.end);
+        let mut parts = timeline.on_applied(indexes, now);
+        if proposals.front().is_none_or(|proposal| proposal.indexes.start >= applied_end) {
+            return;
+        }
+        let (recorder, mut part_end, mut part) = (&timeline.recorder, 0, Timing::unknown(0, 0));
+        let mut recording = recorder.record();
+        while let Some(Proposal { indexes, arrived, at, log }) = proposals.front_mut()
+            && indexes.start < applied_end
+        {
+            while part_end <= indexes.start {
+                let next = parts.as_mut().and_then(Iterator::next);
+                (part_end, part) =
+                    next.map_or((applied_end, Timing::unknown(0, 0)), |(it, part)| (it.end, part));
+            }
+            let end = indexes.end.min(part_end);
+            if is_timed {
+                // An entry has no times of its own if the marks were full.
+                let timing = part.proposed(*at, *log).unwrap_or_else(|| Timing::unknown(*at, now));
+                let timing = recorder.since(*arrived, timing);
+                recording.add(&timing, end - indexes.start);
+                recorder.list(&timing, end - 1);
+            }
+            indexes.start = end;
+            if indexes.is_empty() {
+                proposals.pop_front();
+            }
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! A node's requests to its peers, and their responses.
+
+use super::Node;
+use crate::consensus::link::{Link, Traffic};
+use crate::consensus::member::Member;
+use crate::consensus::replica::Replica;
+use crate::consensus::to_ns;
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use tachometer_catalogue::raft::{Rpc, RpcError};
+
+/// A request that was sent to a peer. Created by [`Node::sent`].
+#[derive(Clone, Copy, Debug)]
+pub struct Request {
+    rpc: Rpc,
+    /// 0 if the request is not timed.
+    sent_at: u64,
+}
+
+impl Request {
+    /// Returns a request that is counted but not timed, such as one that a response may not belong to.
+    #[inline]
+    pub fn untimed(rpc: Rpc) -> Request {
+        Request { rpc, sent_at: 0 }
+    }
+}
+
+pub(super) struct PeerState {
+    pub id: u64,
+    pub link: Arc<Link>,
+    /// The tick of the last response.
+    answered_tick: u64,
+    /// Keeps the series registered.
+    member: Arc<Member>,
+}
+
+impl PeerState {
+    pub fn new(replica: &Replica<u64>, id: u64) -> PeerState {
+        let member = replica.peer(&id);
+        let link = member.as_peer().link.clone();
+        link.is_late.store(true, Relaxed);
+        PeerState { id, link, answered_tick: 0, member }
+    }
+}
+
+impl Node {
+    #[inline(always)]
+    fn peer(&self, id: u64) -> Option<&PeerState> {
+        self.peers.iter().find(|peer| peer.id == id)
+    }
+
+    /// Reports a request that `peer` must answer, with `bytes` of entries. A heartbeat is an
+    /// [`Rpc::AppendEntries`]. The peer is silent from now until it answers. Peers that are not
+    /// [members](Self::set_members) are ignored, here and in the other calls.
+    #[inline(always)]
+    pub fn sent(&mut self, peer: u64, rpc: Rpc, bytes: u64) -> Request {
+        let sent_at = self.now();
+        if let Some(peer) = self.peer(peer) {
+            if rpc == Rpc::AppendEntries {
+                peer.link.count(Traffic::Sent, 1);
+                peer.link.count(Traffic::SentBytes, bytes);
+            }
+            // An application that never reports a response must not make its peers look silent.
+            if self.knows_responses {
+                peer.link.on_request(sent_at.wrapping_sub(self.away));
+            }
+        }
+        Request { rpc, sent_at }
+    }
+
+    /// Reports a response of `peer`, which shows that it is up. With the `request` that it belongs to,
+    /// that request is also counted as successful, and timed.
+    #[inline(always)]
+    pub fn answered(&mut self, peer: u64, request: Option<Request>) {
+        self.on_response(peer, request, 0);
+    }
+
+    /// Like [`answered`](Self::answered) and [`matched`](Self::matched) together.
+    #[inline(always)]
+    pub fn accepted(&mut self, peer: u64, request: Option<Request>, index: u64) {
+        self.shared.words.knows_progress.store(true, Relaxed);
+        self.on_response(peer, request, index);
+    }
+
+    #[inline(always)]
+    fn on_response(&mut self, peer: u64, request: Option<Request>, index: u64) {
+        let now = self.now();
+        self.on_event();
+        self.knows_responses = true;
+        let Some(peer) = self.peers.iter_mut().find(|it| it.id == peer) else { return };
+        peer.link.on_acknowledged(index, || now);
+        peer.link.on_response(now.wrapping_sub(self.away));
+        if peer.link.is_late.load(Relaxed) {
+            peer.link.is_late.store(false, Relaxed);
+            self.standing.is_stale = true;
+        }
+        peer.answered_tick = self.ticks;
+        let Some(Request { rpc, sent_at }) = request else { return };
+        if rpc != Rpc::AppendEntries || sent_at < self.excused.end {
+            return count_rare_response(
+                &self.shared.replica,
+                peer,
+                Request { rpc, sent_at },
+                now,
+                &self.excused,
+            );
+        }
+        let duration_ns = to_ns(now.saturating_sub(sent_at));
+        peer.link.count(Traffic::Succeeded, 1);
+        peer.link.on_round_trip(duration_ns);
+        self.round_trips.record(duration_ns);
+    }
+
+    /// Reports that a request to `peer` has failed.
+    pub fn failed(&mut self, peer: u64, rpc: Rpc, error: RpcError) {
+        self.knows_responses = true;
+        if let Some(peer) = self.peer(peer) {
+            peer.member.as_peer().metrics.requests(rpc).failed(error);
+        }
+    }
+
+    /// Reports that `peer` has confirmed the leader's entries up to `index`.
+    pub fn matched(&mut self, peer: u64, index: u64) {
+        self.shared.words.knows_progress.store(true, Relaxed);
+        if let Some(position) = self.peers.iter().position(|it| it.id == peer)
+            && index > self.peers[position].link.acknowledged()
+        {
+            let now = self.now();
+            self.peers[position].link.on_acknowledged(index, || now);
+        }
+    }
+
+    /// Reports entries or a heartbeat from `leader`, which need not be a known member yet.
+    #[inline(always)]
+    pub fn received(&mut self, leader: u64) {
+        self.on_event();
+        match self.peer(leader) {
+            Some(peer) => peer.link.count(Traffic::Received, 1),
+            None => self.add_sender(leader),
+        }
+    }
+
+    #[cold]
+    fn add_sender(&mut self, id: u64) {
+        if id != self.standing.id {
+            let peer = PeerState::new(&self.shared.replica, id);
+            peer.link.count(Traffic::Received, 1);
+            self.peers.push(peer);
+            self.standing.is_stale = true;
+        }
+    }
+
+    /// Marks the peers that have not answered for too many ticks. Returns `true` if there are new ones.
+    pub(super) fn find_late_peers(&self) -> bool {
+        let Some(timeout) = self.standing.peer_timeout else { return false };
+        let late = self.peers.iter().filter(|peer| {
+            self.ticks - peer.answered_tick > timeout && !peer.link.is_late.load(Relaxed)
+        });
+        late.map(|peer| peer.link.is_late.store(true, Relaxed)).count() > 0
+    }
+}
+
+/// Counts the response to a vote, to an untimed request, or to one that was open while the loop was
+/// `excused`. What remains of such a round trip says nothing about the link.
+#[inline(never)]
+fn count_rare_response(
+    replica: &Replica<u64>,
+    peer: &PeerState,
+    Request { rpc, sent_at }: Request,
+    now: u64,
+    excused: &Range<u64>,
+) {
+    match rpc {
+        Rpc::AppendEntries => peer.link.count(Traffic::Succeeded, 1),
+        _ => peer.member.as_peer().metrics.requests(rpc).ok.inc(),
+    }
+    if sent_at != 0 {
+        let excused = excused.end.saturating_sub(excused.start.max(sent_at));
+        let duration_ns = to_ns(now.saturating_sub(sent_at).saturating_sub(excused));
+        replica.metrics.rpc_duration.at(rpc).record(duration_ns);
+    }
+}

@@ -1,0 +1,343 @@
+//! The series of one replica, and the collector that sets its gauges from its [`Status`].
+
+use super::append_history::SharedHistory;
+use super::clients::{ReadSeries, Reads, WriteState, Writes};
+use super::condition::{Activity, Condition, Leading, Standing};
+use super::link::Link;
+use super::member::{Member, Peer};
+use super::members::{Members, Roles};
+use super::operations::{APPLY, LOG_WRITE, NodeOperations, READY};
+use super::stages::WriteRecorder;
+use super::timeline::Timeline;
+use super::{NO_LEADER, now};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use tachometer_catalogue::raft::{ElectionResult, NodeState, RaftMetrics};
+use tachometer_engine::{Error, Registry, Stamp, Unregister as _};
+use tachometer_support::sync::Mutex;
+
+/// A follower that is missing more entries than this is not in sync.
+const MAX_IN_SYNC_LAG: u64 = 1_000;
+
+/// The state of a running node. An index is 0 if there is no such entry.
+pub(crate) struct Status<Id> {
+    pub state: NodeState,
+    pub term: u64,
+    pub leader: Option<Id>,
+    pub last_index: u64,
+    /// The last index that counts towards a quorum on this node itself.
+    pub durable: u64,
+    /// `None` if commits are not reported.
+    pub committed: Option<u64>,
+    pub last_applied: u64,
+    pub purged_index: u64,
+    pub roles: Roles<Id>,
+    /// The sets of voters. There are two during a joint membership change, the outgoing one first, and
+    /// a quorum then needs a majority of each.
+    pub voter_sets: Vec<BTreeSet<Id>>,
+    /// On a leader, the index of the last entry that each member has confirmed.
+    pub replication: Option<BTreeMap<Id, Option<u64>>>,
+    /// Whether the confirmed indexes are reported at all.
+    pub knows_progress: bool,
+    pub accepts_proposals: bool,
+}
+
+/// Decides whether a leader considers a follower to be up.
+#[derive(Clone, Copy)]
+pub(crate) struct Liveness<'a> {
+    /// How long after an election the followers have to report their progress.
+    pub timeout: Duration,
+    /// Gets the follower's link and its silence.
+    pub is_responsive: &'a dyn Fn(&Link, Duration) -> bool,
+}
+
+/// A term in which the node leads.
+#[derive(Clone, Copy)]
+struct Leadership {
+    term: u64,
+    /// The last index of the node's log when it was first observed as the leader.
+    last_index_at_election: u64,
+    elected_at: Stamp,
+}
+
+/// The series of one replica, which outlive a restart of its node.
+#[repr(C)]
+pub(crate) struct Replica<Id> {
+    pub timeline: Arc<Timeline>,
+    /// Set once the application reports its writes.
+    pub writes: OnceLock<Arc<WriteState>>,
+    pub append_history: SharedHistory,
+    pub members: Members<Id>,
+    pub metrics: RaftMetrics,
+    pub operations: NodeOperations,
+    pub condition: Condition,
+    /// Whether the sizes of entries can be known.
+    pub has_sizes: bool,
+    reads: OnceLock<Reads>,
+    leadership: Mutex<Option<Leadership>>,
+}
+
+impl<Id: Clone + Ord + ToString> Replica<Id> {
+    /// `operation` is the kind of operation that only this kind of node has.
+    pub fn register(registry: &Registry, operation: &'static str) -> Result<Self, Error> {
+        let metrics = RaftMetrics::register(registry)?;
+        let operations = NodeOperations::register(registry, operation)?;
+        let condition = Condition::register(registry)?;
+        let recorder = WriteRecorder::new(&operations.metrics, &condition.metrics)?;
+        let timeline = Arc::new(Timeline::new(recorder));
+        operations.watch(&timeline);
+        metrics.current_leader.set(NO_LEADER);
+        Ok(Replica {
+            timeline,
+            writes: OnceLock::new(),
+            append_history: SharedHistory::default(),
+            members: Members::default(),
+            metrics,
+            operations,
+            condition,
+            has_sizes: true,
+            reads: OnceLock::new(),
+            leadership: Mutex::default(),
+        })
+    }
+
+    pub fn unregister(&self) {
+        self.metrics.unregister();
+        self.operations.unregister();
+        self.condition.unregister();
+    }
+
+    pub fn writes(&self) -> Writes {
+        let new = || Arc::new(WriteState::new(&self.timeline, &self.metrics));
+        Writes(Some(self.writes.get_or_init(new).clone()))
+    }
+
+    pub fn reads(&self) -> &Reads {
+        self.reads.get_or_init(|| Reads(Some(Arc::new(ReadSeries::new(&self.condition.metrics)))))
+    }
+
+    /// Returns the node's [running time](super::presence).
+    pub fn running(&self) -> u64 {
+        self.timeline.presence.running(now())
+    }
+
+    /// Returns the member `id` with its peer, and registers their series if they are new.
+    pub fn peer(&self, id: &Id) -> Arc<Member> {
+        let member = self.members.get_or_register(&self.metrics, id);
+        member.peer(&self.metrics, id, self.running());
+        member
+    }
+
+    /// Called when the node becomes the leader.
+    pub fn on_elected(&self) {
+        self.members.for_each_peer(|peer| peer.reset_for_new_leader(self.running()));
+    }
+
+    /// Records the result and the duration of an election in which this node was a candidate.
+    pub fn record_election(&self, started: Stamp, is_won: bool) {
+        let result = if is_won { ElectionResult::Won } else { ElectionResult::Lost };
+        let group = tachometer_engine::group();
+        group.add(self.metrics.elections.at(result), 1);
+        group.record(&self.metrics.election_duration, started.elapsed_ns());
+    }
+
+    /// Sets the gauges that follow from the `status` of the node `id`.
+    pub fn update(&self, id: &Id, status: &Status<Id>, liveness: Liveness<'_>) {
+        let metrics = &self.metrics;
+        metrics.current_term.set(status.term as f64);
+        metrics.current_leader.set(status.leader.as_ref().map_or(NO_LEADER, id_as_gauge_value));
+        metrics.last_log_index.set(status.last_index as f64);
+        metrics.commit_index.set(status.committed.map_or(f64::NAN, |index| index as f64));
+        metrics.last_applied.set(status.last_applied as f64);
+        metrics.purged_index.set(status.purged_index as f64);
+        let (_, log_bytes) = self.append_history.lock().entries_and_bytes();
+        if self.has_sizes {
+            metrics.log_bytes.set(log_bytes.map_or(f64::NAN, |bytes| bytes as f64));
+        }
+        let roles = &status.roles;
+        metrics.cluster_size.set(roles.values().filter(|is_voter| **is_voter).count() as f64);
+
+        for member in roles.keys() {
+            self.members.get_or_register(metrics, member);
+        }
+        // Keep all nodes while the membership is empty, because a new node receives requests from its
+        // leader before it learns the membership.
+        self.members
+            .retain(|member| roles.is_empty() || member == id || roles.contains_key(member));
+        let (members, running) = (self.members.all(), self.running());
+        // Returns how long the leader has waited for a member that is down.
+        let silence = |member: &Id| {
+            let peer =
+                members.iter().find(|(it, _)| it == member).and_then(|(_, it)| it.peer.get());
+            let Some(Peer { link, .. }) = peer else { return Some(Duration::ZERO) };
+            Some(link.silence(running)).filter(|silence| !(liveness.is_responsive)(link, *silence))
+        };
+        for (member, series) in &members {
+            series.publish(match roles.get(member) {
+                None => NodeState::None,
+                _ if member == id => status.state,
+                _ if status.state == NodeState::Leader && silence(member).is_some() => {
+                    NodeState::None
+                }
+                _ if Some(member) == status.leader.as_ref() => NodeState::Leader,
+                Some(true) => NodeState::Follower,
+                Some(false) => NodeState::Learner,
+            });
+        }
+        let peers = members.iter().filter(|(member, _)| member != id);
+        let peers = peers.filter_map(|(member, series)| Some((member, series.peer.get()?)));
+        let acked = self.publish_followers(id, status, liveness.timeout, peers, &silence);
+        self.condition.update(&Standing {
+            id,
+            is_listed: roles.contains_key(id),
+            voter_sets: &status.voter_sets,
+            has_leader: status.leader.is_some(),
+            leading: acked.map(|acked| Leading {
+                silence: &silence,
+                waiting_at: (status.committed.map(|committed| committed.max(acked)))
+                    .filter(|index| *index < status.last_index),
+                accepts_proposals: status.accepts_proposals,
+                indexes: (status.last_applied, status.last_index),
+            }),
+        });
+    }
+
+    /// Sets the replication gauges of each follower, or resets them if this node is not the leader.
+    /// On a leader, returns the highest index that a quorum has.
+    fn publish_followers<'a>(
+        &self,
+        id: &Id,
+        status: &Status<Id>,
+        timeout: Duration,
+        peers: impl Iterator<Item = (&'a Id, &'a Peer)>,
+        silence: &dyn Fn(&Id) -> Option<Duration>,
+    ) -> Option<u64>
+    where
+        Id: 'a,
+    {
+        let Some(replication) = &status.replication else {
+            self.publish_no_followers();
+            return None;
+        };
+        let Status { term, last_index, knows_progress, .. } = *status;
+        let leadership = {
+            let mut leadership = self.leadership.lock();
+            leadership.take_if(|leadership| leadership.term != term);
+            let elected_at = Stamp::now();
+            *leadership.get_or_insert(Leadership {
+                term,
+                last_index_at_election: last_index,
+                elected_at,
+            })
+        };
+        let is_newly_elected = Duration::from_nanos(leadership.elected_at.elapsed_ns()) <= timeout;
+        let is_voter = |member: &Id| status.roles.get(member) == Some(&true);
+        let (mut largest_lag, mut in_sync) = (0, u32::from(is_voter(id)));
+        let history = self.append_history.lock();
+        for (member, peer) in peers {
+            let Some(&matched) = replication.get(member) else {
+                peer.publish_no_progress();
+                continue;
+            };
+            // Right after the election, or before its first response, a follower is assumed to be
+            // missing only the entries appended since the election. One that then confirms no entry is
+            // assumed to have an empty log, as a new member does.
+            let replicated = matched.unwrap_or(match () {
+                _ if !knows_progress => last_index,
+                _ if is_newly_elected || !peer.link.has_responded() => {
+                    leadership.last_index_at_election
+                }
+                _ => 0,
+            });
+            let lag = last_index.saturating_sub(replicated);
+            peer.publish_progress(matched, replicated.saturating_add(1), lag, &history);
+            peer.link.is_voter.store(is_voter(member), Relaxed);
+            largest_lag = largest_lag.max(lag);
+            let keeps_up = (matched.is_some() || !knows_progress) && lag <= MAX_IN_SYNC_LAG;
+            in_sync += u32::from(is_voter(member) && keeps_up && silence(member).is_none());
+        }
+        let acked = quorum_index(&status.voter_sets, |member| match member == id {
+            true => status.durable,
+            false => replication.get(member).copied().flatten().unwrap_or(0),
+        });
+        let acked = acked.min(last_index);
+        self.metrics.max_follower_lag_entries.set(largest_lag as f64);
+        self.metrics.isr_size.set(in_sync.into());
+        self.metrics.last_quorum_acked_index.set(acked as f64);
+        Some(acked)
+    }
+
+    fn publish_no_followers(&self) {
+        self.members.for_each_peer(Peer::publish_no_progress);
+        self.metrics.max_follower_lag_entries.set(0.0);
+        self.metrics.isr_size.set(0.0);
+        self.metrics.last_quorum_acked_index.set(0.0);
+    }
+
+    /// Sets the series that depend on time. Called before each metrics snapshot, after `update`.
+    /// `is_blocked` says whether the node's loop is in one of its operations.
+    pub fn publish(&self, is_blocked: bool) {
+        self.condition.publish(&Activity {
+            log_write: self.operations.oldest_age(&[LOG_WRITE]),
+            other_operation: self.operations.oldest_age(&[APPLY, READY]),
+            silence: self.timeline.presence.silence(now()),
+            is_blocked,
+            open_writes: self.writes.get().and_then(|writes| writes.open()),
+        });
+        self.publish_links_and_writes();
+    }
+
+    pub fn publish_links_and_writes(&self) {
+        let (metrics, running) = (&self.condition.metrics, self.running());
+        self.members.for_each_peer(|peer| peer.publish_link(metrics, running));
+        self.timeline.recorder.publish_slowest(metrics);
+    }
+
+    /// Sets the gauges of a node that is not running.
+    pub fn publish_stopped(&self) {
+        self.metrics.running.set(0.0);
+        self.metrics.current_leader.set(NO_LEADER);
+        for (_, member) in self.members.all() {
+            member.publish(NodeState::None);
+        }
+        self.publish_no_followers();
+        self.condition.on_stopped();
+        // The collector stops if the probe is dropped before the next snapshot.
+        self.publish_links_and_writes();
+    }
+}
+
+/// Converts a node's ID to the value of a gauge. An ID that is not a number becomes 0.
+pub(crate) fn id_as_gauge_value(id: &impl ToString) -> f64 {
+    id.to_string().parse().unwrap_or(0.0)
+}
+
+/// Returns the highest index that is replicated to a majority of every set in `voter_sets`.
+fn quorum_index<N>(voter_sets: &[BTreeSet<N>], matched: impl Fn(&N) -> u64) -> u64 {
+    let majority_index = |voters: &BTreeSet<N>| {
+        let mut indexes: Vec<u64> = voters.iter().map(&matched).collect();
+        indexes.sort_unstable_by(|a, b| b.cmp(a));
+        // In descending order, a majority of the voters has reached the middle index.
+        indexes.get(indexes.len() / 2).copied().unwrap_or(0)
+    };
+    voter_sets.iter().map(majority_index).min().unwrap_or(0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_quorum_index_needs_a_majority_of_every_config() {
+        let matched = |id: &u64| id * 10;
+        let config = |ids: &[u64]| ids.iter().copied().collect::<BTreeSet<u64>>();
+        assert_eq!(quorum_index(&[config(&[9])], matched), 90);
+        assert_eq!(quorum_index(&[config(&[9, 3])], matched), 30);
+        assert_eq!(quorum_index(&[config(&[9, 3, 7])], matched), 70);
+        assert_eq!(quorum_index(&[config(&[9, 1, 2, 8, 5])], matched), 50);
+        assert_eq!(quorum_index(&[config(&[9, 3, 7]), config(&[1, 2, 4])], matched), 20);
+        assert_eq!(quorum_index::<u64>(&[], matched), 0);
+    }
+}

@@ -1,0 +1,48 @@
+//! A task that shows whether an openraft node's executor runs.
+//!
+//! openraft's own ticks cannot be observed. While the executor is blocked, responses wait for the node,
+//! and that time must not be charged to its peers.
+
+use crate::consensus::presence::Expectation;
+use crate::consensus::timeline::Timeline;
+use crate::consensus::{now, to_ticks};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+/// How long the task sleeps on a leader that has appended within [`IDLE_PERIOD`], and otherwise.
+const BUSY_PERIOD: Duration = Duration::from_millis(100);
+const IDLE_PERIOD: Duration = Duration::from_secs(1);
+
+/// The lateness that a timer can have.
+const TOLERANCE: Duration = Duration::from_millis(20);
+
+/// Runs until the node's log is dropped.
+pub(crate) struct Ticker {
+    pub(super) timeline: Arc<Timeline>,
+    /// The log owns this, and sets it when the node appends as the leader. Relaxed: it only decides how
+    /// long the task sleeps.
+    pub(super) is_busy: Weak<AtomicBool>,
+}
+
+impl Ticker {
+    pub async fn run<S: Future>(self, sleep: fn(Duration) -> S) {
+        let (presence, mut quiet) = (&self.timeline.presence, Duration::ZERO);
+        while let Some(is_busy) = self.is_busy.upgrade().map(|flag| flag.swap(false, Relaxed)) {
+            quiet = if is_busy { Duration::ZERO } else { quiet + BUSY_PERIOD };
+            let period = if quiet < IDLE_PERIOD { BUSY_PERIOD } else { IDLE_PERIOD };
+            let now = now();
+            let overdue = presence.overdue(now);
+            presence.on_seen(now, to_ticks((period + TOLERANCE).as_nanos() as u64));
+            presence.add_held(overdue);
+            presence.expect(Expectation::Ticks);
+            sleep(period).await;
+        }
+    }
+}
+
+impl Drop for Ticker {
+    fn drop(&mut self) {
+        self.timeline.presence.on_stopped(now());
+    }
+}
