@@ -117,7 +117,7 @@ impl Node {
             // Let the adapter track openraft's own metrics of this node.
             let raft = hooks.follow(raft);
 
-            let (proposals, batchers) = start_batchers(&raft, &router);
+            let (proposals, batchers) = start_batchers(&raft, &router, &probe);
             let compaction = tokio::spawn(limit_log_size(config, raft.clone(), log_handle.clone()));
             router.connect(Endpoint { node: id, raft: raft.clone(), proposals, probe, next_stall });
             Ok(Self { id, raft, router, log: log_handle, state, batchers, compaction })

@@ -3,7 +3,7 @@
 //!
 //! A disabled probe costs one branch. It returns [`Stamp::NONE`] without reading the clock.
 //!
-//! Each command is timestamped when it is proposed, and two latencies are measured from that time:
+//! Each command is timestamped when it is proposed, and its latencies are measured from that time:
 //! until its commit, and until its response. If `sample_every` is above one, only one command in
 //! `sample_every` is timed, and its latencies are recorded `sample_every` times.
 
@@ -13,13 +13,14 @@ use std::num::NonZeroU32;
 
 use openraft::AnyError;
 use openraft::error::Unreachable;
+use tachometer::facade::consensus::{PendingWrite, Writes};
 use tachometer::facade::openraft::{Commit, Contents, Probe};
 use tachometer::{Histogram, Registry, Unit};
 
 pub use tachometer::catalogue::raft::{RpcError, SnapshotTrigger};
 
 use super::router::Isolated;
-use super::types::{Batch, Entry, NodeId, Types, commands_of, payload_bytes};
+use super::types::{Batch, Command, Entry, NodeId, Types, commands_of, payload_bytes};
 use crate::clock::Stamp;
 
 /// The number of histograms that a [`NodeProbe`] registers.
@@ -50,10 +51,8 @@ impl Contents<Types> for Commands {
 
     #[inline]
     fn proposed_at(&self, entry: &Entry, commit: &Commit<'_>) {
-        let weight = self.sample_every.get().into();
-        let stamps = commands_of(entry).iter().map(|command| command.proposed_at);
-        for stamp in stamps.filter(|stamp| *stamp != Stamp::NONE) {
-            commit.proposed_at(stamp.into(), weight);
+        for (stamp, weight) in arrivals(commands_of(entry), self.sample_every.get().into()) {
+            commit.proposed_at(stamp, weight);
         }
     }
 
@@ -68,11 +67,23 @@ impl Contents<Types> for Commands {
     }
 }
 
+/// Returns the time of each timestamped command, and the number of commands that it stands for.
+#[inline]
+fn arrivals<'a>(
+    commands: impl IntoIterator<Item = &'a Command>,
+    weight: u64,
+) -> impl Iterator<Item = (tachometer::Stamp, u64)> {
+    let stamps = commands.into_iter().map(|command| command.proposed_at);
+    stamps.filter(|stamp| *stamp != Stamp::NONE).map(move |stamp| (stamp.into(), weight))
+}
+
 /// One node's instrumentation. Clones share their state.
 #[derive(Clone, Debug)]
 pub struct NodeProbe {
     /// The hooks for the node's network, log, state machine and `Raft`.
     pub hooks: Probe<Types, Commands>,
+    /// Reports the writes, because they wait in a queue before openraft sees them.
+    writes: Writes,
     /// The histogram of the time from a write's first proposal to its response, and the number of
     /// times to record each latency (`sample_every`).
     write_latency: Option<(Histogram, u64)>,
@@ -95,8 +106,10 @@ impl NodeProbe {
         let help = "A client's write, from its first proposal to its response.";
         let write_latency = registry.metric("tacho_write_duration_seconds", help);
         let weight = sample_every.get().into();
+        let hooks = Probe::with_contents(&registry, node, Commands { sample_every })?;
         Ok(Self {
-            hooks: Probe::with_contents(&registry, node, Commands { sample_every })?,
+            writes: hooks.writes(),
+            hooks,
             write_latency: Some((write_latency.unit(Unit::Nanoseconds).histogram()?, weight)),
             scope: Some(registry),
         })
@@ -104,7 +117,8 @@ impl NodeProbe {
 
     /// Creates a probe that records nothing.
     pub fn off() -> Self {
-        Self { hooks: Probe::off(), write_latency: None, scope: None }
+        let hooks = Probe::off();
+        Self { writes: hooks.writes(), hooks, write_latency: None, scope: None }
     }
 
     /// Unregisters all series of this replica.
@@ -124,6 +138,24 @@ impl NodeProbe {
     #[inline]
     pub fn stamp(&self) -> Stamp {
         if self.is_recording() { Stamp::now() } else { Stamp::NONE }
+    }
+
+    /// Reports that `commands` are proposed as one entry, if the probe is recording.
+    #[inline]
+    pub fn start_batch(&self, commands: usize) -> Option<PendingWrite> {
+        self.is_recording().then(|| self.writes.start().commands(commands as u64))
+    }
+
+    /// Reports that `commands` were applied as the entry at `index`.
+    #[inline]
+    pub fn batch_succeeded<'a>(
+        &self,
+        batch: PendingWrite,
+        index: u64,
+        commands: impl Iterator<Item = &'a Command>,
+    ) {
+        let weight = self.write_latency.as_ref().map_or(1, |(_, weight)| *weight);
+        batch.succeeded_each(index, arrivals(commands, weight));
     }
 
     /// Records the latency of a timestamped write, including its retries.

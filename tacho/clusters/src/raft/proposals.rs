@@ -16,9 +16,10 @@ use tokio::sync::{Mutex, mpsc, oneshot};
 use tokio::task::JoinSet;
 
 use super::config::MAX_COMMANDS_PER_ENTRY;
+use super::probe::NodeProbe;
 use super::router::Router;
 use super::types::{Command, Raft};
-use crate::profiler::attribute;
+use crate::profiler::{attribute, profile_as_adapter};
 
 /// The number of entries that a node proposes concurrently.
 const BATCHERS: usize = 2;
@@ -59,27 +60,39 @@ impl ProposalSender {
 type Queue = Arc<Mutex<mpsc::UnboundedReceiver<Proposal>>>;
 
 /// Starts the tasks that propose to `raft`. Aborting them drops the pending proposals.
-pub fn start_batchers(raft: &Raft, router: &Arc<Router>) -> (ProposalSender, JoinSet<()>) {
+pub fn start_batchers(
+    raft: &Raft,
+    router: &Arc<Router>,
+    probe: &NodeProbe,
+) -> (ProposalSender, JoinSet<()>) {
     let (sender, receiver) = mpsc::unbounded_channel();
     let queue: Queue = Arc::new(Mutex::new(receiver));
     let mut tasks = JoinSet::new();
     for _ in 0..BATCHERS {
-        tasks.spawn(run_batcher(raft.clone(), queue.clone(), router.clone()));
+        tasks.spawn(run_batcher(raft.clone(), queue.clone(), router.clone(), probe.clone()));
     }
     (ProposalSender(sender), tasks)
 }
 
-async fn run_batcher(raft: Raft, queue: Queue, router: Arc<Router>) {
+async fn run_batcher(raft: Raft, queue: Queue, router: Arc<Router>, probe: NodeProbe) {
     let mut pending = Vec::with_capacity(MAX_COMMANDS_PER_ENTRY);
     while take_pending(&queue, &mut pending).await {
         if let Some(delay) = router.proposal_delay() {
             tokio::time::sleep(delay).await;
         }
         let batch = pending.iter().map(|proposal| proposal.command).collect();
+        let write = profile_as_adapter(|| probe.start_batch(pending.len()));
         // `attribute(true, ..)` makes the profiler count this whole call as instrumentation,
         // although openraft does part of the work. The `--overhead` mode measures openraft's part
         // in a run without metrics, and subtracts it.
-        let response = match attribute(true, raft.client_write(batch)).await {
+        let result = attribute(true, raft.client_write(batch)).await;
+        profile_as_adapter(|| {
+            if let (Some(write), Ok(response)) = (write, &result) {
+                let commands = pending.iter().map(|proposal| &proposal.command);
+                probe.batch_succeeded(write, response.log_id.index, commands);
+            }
+        });
+        let response = match result {
             Ok(response) => Ok(response.data),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => {
                 Err(ProposalError::NotLeader)
