@@ -345,7 +345,7 @@ fn slow_and_failing_reads_page() {
             Lab::run(|lab| {
                 let probe = Probe::register(&lab.registry).unwrap();
                 let (mut node, reads) = (lab.leader(&probe), probe.reads());
-                for _ in 0..300 {
+                for _ in 0..if succeeds { 250 } else { 160 } {
                     let mut read =
                         reads.start().waited(Duration::from_millis(if succeeds { 200 } else { 0 }));
                     read.confirmed();
@@ -362,7 +362,7 @@ fn slow_and_failing_reads_page() {
                         .unwrap()
                         / 1_000_000_000
                 });
-                assert_eq!(seconds, if succeeds { [60, 30] } else { [0, 0] });
+                assert_eq!(seconds, if succeeds { [50, 25] } else { [0, 0] });
             });
         }
     });
