@@ -63,7 +63,7 @@ impl Source for History {
         })?;
 
         // A name such as `x_bucket` can also select series that are derived from the histogram `x`.
-        if let Some(selector) = self.classic_selector(&store, matchers, found.is_empty())? {
+        if let Some(selector) = self.classic_selector(&store, matchers)? {
             let mut stored = self.select_stored(&store, &selector.matchers)?;
             stored.retain(|(series, _)| series.key.is_histogram());
             self.read_stored(&store, stored, from_ms, to_ms, |series, histogram| {
@@ -91,7 +91,7 @@ impl Source for History {
         if for_each_ends(&store, &entries, from_ms, to_ms, push).is_none() {
             return Ok(None);
         }
-        Ok(self.classic_selector(&store, matchers, found.is_empty())?.is_none().then_some(found))
+        Ok(self.classic_selector(&store, matchers)?.is_none().then_some(found))
     }
 
     /// Supports only float series. The values of the latest snapshot are stored contiguously, so no
@@ -105,7 +105,7 @@ impl Source for History {
         let store = self.store_for_latest(from_ms, to_ms);
         let stored = self.select_stored(&store, matchers)?;
         let Some(samples) = latest_samples(&store, stored, from_ms, to_ms) else { return Ok(None) };
-        let classic = self.classic_selector(&store, matchers, samples.is_empty())?;
+        let classic = self.classic_selector(&store, matchers)?;
         Ok(classic.is_none().then_some(samples))
     }
 
@@ -259,25 +259,21 @@ impl History {
     }
 
     /// Returns a selector if `matchers` name a classic series of a histogram `x`: `x_bucket`,
-    /// `x_sum` or `x_count`. Set `is_otherwise_empty` if no stored series matched.
-    ///
-    /// If `x` is an HDR histogram, a stored series with such a name hides the derived series,
-    /// because both may hold the same values with different bounds. If `x` is a float histogram,
-    /// both are selected: version 1 of the on-disk log may have stored the older samples of `x` in
-    /// a series named `x_bucket`.
+    /// `x_sum` or `x_count`. Stored series can have such a name too: a source may export no buckets
+    /// or only classic ones, and version 1 of the on-disk log stored float histograms that way.
     fn classic_selector(
         &self,
         store: &Store,
         matchers: &[Matcher],
-        is_otherwise_empty: bool,
     ) -> Result<Option<ClassicSelector>, QueryError> {
         let Some(mut selector) = ClassicSelector::of(matchers) else { return Ok(None) };
         let named = self.select_stored(store, selector.name())?;
-        let named = named.into_iter().map(|(series, _)| series);
+        let named = named.iter().map(|(series, _)| *series);
+        let has_histogram = named.clone().any(|series| series.key.is_histogram());
         let floats = named.filter(|series| series.key.definition.kind == Kind::FloatHistogram);
         let latest = floats.max_by_key(|series| series.serial);
         selector.float_buckets = latest.map(|series| series.key.definition.buckets);
-        Ok((is_otherwise_empty || latest.is_some()).then_some(selector))
+        Ok(has_histogram.then_some(selector))
     }
 
     /// Locks the store to read the last values in `from_ms..=to_ms`. If that range contains the

@@ -60,7 +60,7 @@ fn keys_if_large(
         weight += if series.key.is_histogram() { HISTOGRAM_WEIGHT } else { 1 };
     }
     // A batch has only stored series, and none of those that are derived from a histogram.
-    if weight <= max_series || history.classic_selector(&store, matchers, false)?.is_some() {
+    if weight <= max_series || history.classic_selector(&store, matchers)?.is_some() {
         return Ok(None);
     }
     charge(len * size_of::<Key>())?;

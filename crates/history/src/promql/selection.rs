@@ -251,7 +251,7 @@ impl SelectedSeries {
     /// Builds the result of a read. Returns `None` if the selector also matches a histogram's
     /// classic series, such as `_bucket`.
     fn read_result(&self, history: &History, store: &Store, has_data: bool) -> Option<ReadResult> {
-        let classic = history.classic_selector(store, &self.matchers, !has_data).ok()?;
+        let classic = history.classic_selector(store, &self.matchers).ok()?;
         classic.is_none().then(|| ReadResult { series_table: self.series_table.clone(), has_data })
     }
 }
