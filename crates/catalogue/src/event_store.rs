@@ -28,7 +28,7 @@ use super::{increase_5m_query, quantile_query};
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{
-    Counter, Family, Gauge, Histogram, LabelEnum, Unit, UpDownCounter, bundle, labels,
+    Combine, Counter, Family, Gauge, Histogram, LabelEnum, Unit, UpDownCounter, bundle, labels,
 };
 
 labels! {
@@ -307,7 +307,7 @@ bundle! {
         "Core nodes":
         /// Whether the control plane considers a core node healthy: 1 or 0.
         pub core_health_status: Family<Gauge, 1> = "control_plane_core_health_status", keys(["node_id"])
-            => asks("Which core node is down?"), titled("Core nodes"), headline(), states(HEALTH_STATES),
+            => asks("Which core node is down?"), titled("Core nodes"), combined(Combine::Min), headline(), states(HEALTH_STATES),
                alert(Alert::when_beyond("CoreNodeUnhealthy", "allsource_control_plane_core_health_status", Bound::Below(1.0))
                    .hold(Duration::from_secs(30))
                    .severity(Severity::Critical)

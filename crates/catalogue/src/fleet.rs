@@ -15,7 +15,7 @@
 
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
-use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Unit, bundle, labels};
+use tachometer_engine::{Combine, Counter, EnumFamily, Family, Gauge, Unit, bundle, labels};
 
 labels! {
     /// The result of reloading a changed configuration.
@@ -40,7 +40,7 @@ bundle! {
         pub targets: Gauge = "targets" => asks("How many targets are there?"), titled("Targets");
         /// Whether the last scrape of a target succeeded: 1 or 0.
         pub target_up: Family<Gauge, 1> = "target_up", keys(["instance"])
-            => asks("Which target is down?"), titled("Targets up"), headline(), states(UP_STATES),
+            => asks("Which target is down?"), titled("Targets up"), combined(Combine::Min), headline(), states(UP_STATES),
                plots("fleet_target_up", "{{instance}}"),
                // A single failed scrape, as in a restart, is not an alert.
                alert(Alert::when("FleetTargetDown", "fleet_target_up < 1 unless fleet_target_failed_scrapes == 1")
@@ -58,7 +58,7 @@ bundle! {
                    .action("Fix the problem in the summary, at the target or in its settings."));
         /// Whether a target's series have ended and it has had no successful scrape for three intervals: 1 or 0.
         pub target_stale: Family<Gauge, 1> = "target_stale", keys(["instance"])
-            => asks("Which targets have no recent data?"), titled("Stale targets"),
+            => asks("Which targets have no recent data?"), titled("Stale targets"), combined(Combine::Max),
                // A Raft group reports a lost quorum itself, for as long as one voter can be scraped.
                alert(Alert::when("FleetTargetStale", "fleet_target_stale > 0 unless fleet_target_redundant == 1")
                    .hold(Duration::from_secs(5))
@@ -84,7 +84,7 @@ bundle! {
         /// How slow a peer is relative to the median of the other peers, by measure: `follower_lag` and `peer_latency` as the
         /// instance observes them, and `log_append` from the peer's own series.
         pub peer_slowness: Family<Gauge, 3> = "peer_slowness_ratio", keys(["instance", "peer", "measure"])
-            => asks("Which peers are slower than the others?"), titled("Slowness of peers"), headline(),
+            => asks("Which peers are slower than the others?"), titled("Slowness of peers"), combined(Combine::Max), headline(),
                plots("topk(10, fleet_peer_slowness_ratio)", "{{peer}} by {{instance}}, {{measure}}"),
                shown_in(PanelUnit::Number),
                alert(Alert::when_beyond("FleetPeerSlow", "fleet_peer_slowness_ratio", Bound::Above(5.0))

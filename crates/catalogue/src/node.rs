@@ -13,7 +13,7 @@
 
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
-use tachometer_engine::{Counter, Family, Gauge, LabelEnum, Unit, bundle, labels};
+use tachometer_engine::{Combine, Counter, Family, Gauge, LabelEnum, Unit, bundle, labels};
 
 labels! {
     /// The direction of network traffic.
@@ -31,7 +31,7 @@ bundle! {
     pub struct NodeMetrics("node_", "Nodes") {
         /// Fraction of the node's CPU capacity in use, from 0 to 1.
         pub cpu_usage: Family<Gauge, 1> = "cpu_usage", keys(["node_id"])
-            => asks("Which node is busy?"), titled("CPU"), headline(), shown_in(PanelUnit::Ratio),
+            => asks("Which node is busy?"), titled("CPU"), combined(Combine::Max), headline(), shown_in(PanelUnit::Ratio),
                alert(Alert::when_beyond("NodeCpuHigh", "node_cpu_usage", Bound::Above(0.9))
                    .hold(Duration::from_secs(60))
                    .component("host")
@@ -40,7 +40,7 @@ bundle! {
                    .action("Find the process that uses the most."));
         /// Fraction of the node's memory in use, from 0 to 1.
         pub memory_usage: Family<Gauge, 1> = "memory_usage", keys(["node_id"])
-            => asks("Which node is running out of memory?"), titled("Memory"), headline(), shown_in(PanelUnit::Ratio),
+            => asks("Which node is running out of memory?"), titled("Memory"), combined(Combine::Max), headline(), shown_in(PanelUnit::Ratio),
                alert(Alert::when_beyond("NodeMemoryHigh", "node_memory_usage", Bound::Above(0.9))
                    .hold(Duration::from_secs(60))
                    .component("host")
@@ -49,7 +49,7 @@ bundle! {
                    .action("Find the process that uses the most."));
         /// Fraction of the node's disk space in use, from 0 to 1.
         pub disk_usage: Family<Gauge, 1> = "disk_usage", keys(["node_id"])
-            => asks("Which node's disk is filling up?"), titled("Disk"), headline(), shown_in(PanelUnit::Ratio),
+            => asks("Which node's disk is filling up?"), titled("Disk"), combined(Combine::Max), headline(), shown_in(PanelUnit::Ratio),
                alert(Alert::when_beyond("NodeDiskFull", "node_disk_usage", Bound::Above(0.85))
                    .hold(Duration::from_secs(60))
                    .severity(Severity::Critical)

@@ -262,7 +262,7 @@ settings! {
         /// The series to omit, even if `keep` matches them. The syntax is that of `keep`. Dropping
         /// `NAME_bucket` leaves the count and sum of a histogram.
         pub drop: Vec<String>,
-        /// Maps a label to the metrics that lose it, by being summed over it. An entry selects
+        /// Maps a label to the metrics that lose it, by being combined over it. An entry selects
         /// metrics by name as in `keep`, and `"*"` selects all.
         pub drop_labels: BTreeMap<String, Vec<String>>,
     }

@@ -9,9 +9,12 @@
 //!
 //! | Module | Step |
 //! |---|---|
+//! | `members` | Finds the families that make up one metric. |
+//! | `selector` | Matches series by their names and labels. |
 //! | `filter` | Decides which series are exported, and which labels they lose. |
 //! | `unmatched` | Logs the selectors of a filter that match no series, or cannot be followed. |
 //! | `rules` | Decides which sum a series belongs to. |
+//! | `gauges` | Decides whether a gauge is summed, or combined in another way. |
 //! | `tracker` | Keeps the final values of removed series. It sees every snapshot. |
 //! | `plan` | Computes the sums. This and the following steps run only for an export. |
 //! | `bounds` | Omits the summed buckets whose bounds some parts lack. |
@@ -24,16 +27,20 @@ mod amount;
 mod bounds;
 mod breakdown;
 mod filter;
+mod gauges;
+mod members;
 mod plan;
 mod ranking;
 mod rules;
+mod selector;
 mod split;
 mod totals;
 mod tracker;
 mod unmatched;
 
-pub use filter::{Filter, LabelTest, SelectorParser};
+pub use filter::Filter;
 pub use rules::SumOver;
+pub use selector::{LabelTest, SelectorParser};
 pub use tracker::{SumState, SumTracker};
 
 use crate::aggregate::handle::EngineHandle;
@@ -113,7 +120,7 @@ impl LabelSums {
         if let Some(last) = self.cached(snapshot) {
             return last;
         }
-        if self.plan.source_layout_id != snapshot.columns().layout.id {
+        if !self.plan.is_current(rules, &snapshot.columns().layout) {
             self.plan = Plan::new(rules, state, std::mem::take(&mut self.plan));
         }
         let mut columns = self.plan.columns(state, self.last.as_deref().map(Snapshot::columns));

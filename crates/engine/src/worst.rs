@@ -5,7 +5,7 @@ use crate::declaration::{Bundle, Combine, Series};
 use crate::registry::settings::{
     check_pattern, error_in_setting, matches_pattern, narrowest_match,
 };
-use crate::{Definition, Error, Kind};
+use crate::{Error, Kind};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_model::names::{check_label_name, check_metric_name};
@@ -129,7 +129,7 @@ impl Worst {
 
     /// Sets how the gauges that match `pattern` are combined, overriding their
     /// [declaration](Series::combined). A pattern is a name, or a prefix followed by `*`. The
-    /// longest matching pattern applies.
+    /// longest matching pattern applies. It also applies when an export drops a label.
     pub fn combine(mut self, pattern: impl Into<String>, how: Combine) -> Self {
         self.combined.push((pattern.into(), how));
         self
@@ -159,30 +159,9 @@ impl Worst {
         Some((series.full_name(), series.is_low_worse()))
     }
 
-    /// Returns how the values of `gauge` are combined. If `gauge` is the `_min` or `_max` of
-    /// another gauge, `base_gauge` is that gauge.
-    pub(crate) fn combination(
-        &self,
-        gauge: &Definition,
-        base_gauge: Option<&Definition>,
-        bundles: &[Arc<Bundle>],
-    ) -> Combine {
-        let name = gauge.name.as_str();
-        let configured = narrowest_match(&self.combined, name);
-        let series = declared_series(bundles).find(|series| series.full_name() == name);
-        let is_summed = |base_gauge| self.combination(base_gauge, None, bundles) == Combine::Sum;
-        match configured.or(series.and_then(Series::combination)) {
-            // The export formats allow only the values 0 and 1 for these kinds, so they cannot be
-            // summed.
-            Some(Combine::Sum) if matches!(gauge.kind, Kind::Info | Kind::StateSet) => Combine::Max,
-            Some(how) => how,
-            None if base_gauge.is_some_and(is_summed) => Combine::Sum,
-            None if series.is_some_and(Series::is_low_worse) || name.ends_with("_min") => {
-                Combine::Min
-            }
-            None if gauge.kind == Kind::UpDownCounter || name.ends_with("_bytes") => Combine::Sum,
-            None => Combine::Max,
-        }
+    /// Returns how the gauge `name` is combined according to [`Worst::combine`].
+    pub(crate) fn combination(&self, name: &str) -> Option<Combine> {
+        narrowest_match(&self.combined, name)
     }
 }
 

@@ -12,7 +12,7 @@ use super::number::{write_decimal, write_seconds};
 use super::summaries::{Role, Scalar, Summaries, Summary, with_canonical_quantile};
 use super::template::{Number, Template, write_rejected};
 use super::{Encoder, Sink, rejected};
-use names::{HISTOGRAM_SUFFIXES, Header, Headers, UNKNOWN};
+use names::{HISTOGRAM_SUFFIXES, Header, Headers, UNKNOWN, totals_beside};
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer_engine::columns::{
@@ -175,7 +175,7 @@ impl OpenMetricsEncoder {
         for (index, (family, header)) in layout.families.iter().zip(headers.families).enumerate() {
             let Some(header) = header else { continue };
             if is_histogram(family.definition.kind) && header.kind == UNKNOWN {
-                renderer.render_histograms_as_unknown(family);
+                renderer.render_histograms_as_unknown(layout, family);
                 continue;
             }
             write_header(&mut renderer.template.bytes, &family.definition, &header);
@@ -239,13 +239,18 @@ impl Renderer<'_> {
     }
 
     /// Renders a histogram family as three families of type `unknown`.
-    fn render_histograms_as_unknown(&mut self, family: &FamilyLayout) {
+    fn render_histograms_as_unknown(&mut self, layout: &Layout, family: &FamilyLayout) {
         let FamilyLayout { definition, series, .. } = family;
         for suffix in HISTOGRAM_SUFFIXES {
             let header = Header::new(&format!("{}{suffix}", definition.name), UNKNOWN);
             write_header(&mut self.template.bytes, definition, &header);
             for series in series {
                 self.template.push_histogram_lines(definition, series, suffix);
+            }
+            if let Some(totals) = totals_beside(layout, &definition.name, suffix) {
+                for series in &totals.series {
+                    self.render_scalar(&totals.definition, &header, series);
+                }
             }
         }
     }

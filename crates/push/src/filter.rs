@@ -41,7 +41,7 @@ impl Target {
     ///
     /// A sum of counters or histograms includes the final values of series that have ended, so it
     /// does not fall. The quantiles of a summary and the peak of a histogram cannot be summed, so
-    /// their maximum is sent.
+    /// their maximum is sent. Some gauges are [not summed](tachometer_engine::Combine) either.
     pub fn drop_label(
         mut self,
         label: &str,

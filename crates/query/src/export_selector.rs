@@ -2,7 +2,7 @@
 
 use crate::ast::{Boundary, Node};
 use crate::syntax::Inspect as _;
-use crate::{Matcher, Query, QueryError};
+use crate::{MatchOp, Matcher, Query, QueryError};
 use std::sync::Arc;
 use tachometer_engine::columns::LabelTest;
 
@@ -17,7 +17,11 @@ pub fn parse_export_selector(text: &str) -> Result<Vec<Vec<LabelTest>>, String> 
     })?;
     let to_test = |matcher: &Matcher| -> LabelTest {
         let matcher = matcher.clone();
-        (matcher.name().to_owned(), Arc::new(move |value: &str| matcher.matches_value(value)))
+        LabelTest {
+            label: matcher.name().to_owned(),
+            is_negative: matches!(matcher.op(), MatchOp::NotEqual | MatchOp::NotRegex),
+            passes: Arc::new(move |value: &str| matcher.matches_value(value)),
+        }
     };
     match query.root() {
         Node::Selector(selector)

@@ -1,7 +1,9 @@
 //! Converts samples to engine series. A histogram with `le` buckets or a summary becomes several
 //! series.
 
-use super::{ClassicHistogram, NativeHistogram, Sample, SampleFamily, SampleKind, SampleValue};
+use super::{
+    ClassicHistogram, NativeHistogram, Sample, SampleFamily, SampleKind, SampleValue, Samples,
+};
 use tachometer_engine::columns::HistogramExt as _;
 use tachometer_engine::external::{ExternalValue, LabelPairs, SeriesKey, Update};
 use tachometer_engine::limits::MAX_HELP_BYTES;
@@ -21,13 +23,14 @@ struct FlatSeries<'a> {
     value: ExternalValue<'a>,
 }
 
-/// Sets the engine series of `family` in `update`. `labels` converts the labels of a sample and the
-/// label of its bound to those of the series.
+/// Sets the engine series of `family`, one of `samples`, in `update`. `labels` converts the labels
+/// of a sample and the label of its bound to those of the series.
 ///
 /// Only tachometer's JSON format has whole histograms, and only some formats have info metrics. So
 /// that the formats can be mixed, such a series takes the form that its metric already has.
 pub(super) fn set_family(
     update: &mut Update<'_>,
+    samples: &Samples,
     family: &SampleFamily,
     labels: impl Fn(&[(String, String)], Option<(&'static str, f64)>) -> LabelPairs,
 ) {
@@ -35,7 +38,8 @@ pub(super) fn set_family(
     let is_histogram = family.kind == SampleKind::Histogram;
     let histogram = if is_histogram { update.histogram_to_join(&name()) } else { None };
     let info = if family.name.ends_with("_info") { update.definition_of(&name()) } else { None };
-    for sample in &family.series {
+    let counts = counts_of_summary(samples, family);
+    for (index, sample) in family.series.iter().enumerate() {
         if let Some(target) = &histogram
             && let Some(buckets) = buckets_of(&sample.value)
         {
@@ -52,10 +56,28 @@ pub(super) fn set_family(
             {
                 flat.kind = info.kind;
             }
+            if let Some(count) = counts.get(index).filter(|count| count.labels == sample.labels)
+                && let (Some(sum), Some(count)) = (sample.as_number(), count.as_number())
+            {
+                flat.value = ExternalValue::SummarySum { sum, count };
+            }
             let describe = || (flat.definition(), labels(flat.labels, flat.bound_label));
             update.set(flat.key(), flat.kind, flat.value, describe);
         });
     }
+}
+
+/// If `sums` is the `_sum` of a summary in tachometer's JSON format, returns the series of its
+/// `_count`, which are in the same order. That format has three families, and sorts them by name.
+fn counts_of_summary<'a>(samples: &'a Samples, sums: &SampleFamily) -> &'a [Sample] {
+    let find = |name: &str, kind| {
+        let index = samples.families.binary_search_by(|family| family.name.as_str().cmp(name));
+        Some(&samples.families[index.ok()?]).filter(|family| family.kind == kind)
+    };
+    let name = sums.name.strip_suffix("_sum").filter(|_| sums.kind == SampleKind::Gauge);
+    let name = name.filter(|name| find(name, SampleKind::Summary).is_some());
+    let counts = name.and_then(|name| find(&format!("{name}_count"), SampleKind::Counter));
+    counts.map_or(&[], |counts| &counts.series)
 }
 
 /// Pairs of an upper bound and a cumulative count, followed by the count and the sum.
@@ -63,7 +85,7 @@ type BucketsAndTotals<'a> = (&'a [(f64, f64)], f64, f64);
 
 fn buckets_of(value: &SampleValue) -> Option<BucketsAndTotals<'_>> {
     match value {
-        SampleValue::Classic(ClassicHistogram { buckets, count, sum }) => {
+        SampleValue::Classic(ClassicHistogram { buckets, count, sum }) if !buckets.is_empty() => {
             Some((buckets, *count, sum.unwrap_or(f64::NAN)))
         }
         SampleValue::Native(NativeHistogram { classic, count, sum, .. }) => {

@@ -5,7 +5,9 @@ use super::series::{LeftOutReason, LeftOutSeries};
 use std::time::Duration;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::limits::MAX_LABEL_VALUE_BYTES;
-use tachometer_engine::{Counter, Family, Gauge, Histogram, LabelEnum as _, Precision, Unit};
+use tachometer_engine::{
+    Combine, Counter, Family, Gauge, Histogram, LabelEnum as _, Precision, Unit,
+};
 use tachometer_support::input::text::truncate;
 use tachometer_support::limits::{MAX_SOURCES, SOURCE_SERIES_IDLE};
 
@@ -18,7 +20,8 @@ tachometer_engine::bundle! {
     pub(super) struct Sources("tachometer_source_") {
         "Sources":
         /// Whether the last poll of a source succeeded: 1 or 0.
-        up: Family<Gauge, 1> = "up", keys(["source"]), limit(MAX_SERIES), expire_after(SOURCE_SERIES_IDLE);
+        up: Family<Gauge, 1> = "up", keys(["source"]), limit(MAX_SERIES), expire_after(SOURCE_SERIES_IDLE)
+            => combined(Combine::Min);
         /// Time since the last successful poll of a source.
         age: Family<Gauge, 1> = "age_seconds",
             unit(Unit::Seconds), keys(["source"]), limit(MAX_SERIES), expire_after(SOURCE_SERIES_IDLE);

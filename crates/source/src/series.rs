@@ -135,7 +135,9 @@ impl SourceSeries {
         let refusals = self.table.update(|update| {
             self.info.set_poll_series(update, up);
             for family in &samples.families {
-                set_family(update, family, |labels, bound| self.info.labels(labels, bound));
+                set_family(update, samples, family, |labels, bound| {
+                    self.info.labels(labels, bound)
+                });
             }
         });
         // If the engine rejected the series that holds the poll time, do not count it as left out,

@@ -10,7 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use tachometer::catalogue::raft::NodeState;
 use tachometer::limits::MAX_FAMILY_LIMIT;
 use tachometer::source::{SourceError, SourceStatus};
-use tachometer::{Family, Gauge, Registry, Snapshot, Value};
+use tachometer::{Combine, Family, Gauge, Registry, Snapshot, Value};
+use tachometer_engine::adapter::declare_combination;
 use tachometer_support::labels::CLUSTER_LABELS;
 
 type Cluster = [String; CLUSTER_LABELS.len()];
@@ -58,6 +59,9 @@ impl Exported<'_> {
 
 impl Replicas {
     pub fn register(registry: &Registry) -> Result<Replicas, tachometer::Error> {
+        declare_combination(registry, "fleet_target_redundant", Combine::Min);
+        declare_combination(registry, "fleet_target_failure", Combine::Max);
+        declare_combination(registry, "fleet_target_failed_scrapes", Combine::Max);
         let metric = |name, help| registry.metric(name, help).limit(MAX_FAMILY_LIMIT);
         Ok(Replicas {
             node: metric("fleet_target_node", "1 for each Raft ID that a target had at its last successful scrape.")

@@ -4,7 +4,7 @@ use super::labels::{SafetyViolation, ViewChange, VotePhase};
 use crate::{increase_5m_query, quantile_query};
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
-use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
+use tachometer_engine::{Combine, Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
 
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts. `plots`
 // takes a PromQL query and a legend, which may be empty.
@@ -44,7 +44,7 @@ bundle! {
             => asks("How full are blocks?"), titled("Transactions per block");
         /// Height of the last committed block.
         pub committed_height: Gauge = "committed_height"
-            => asks("Is the chain growing on this replica?"), titled("Committed height"),
+            => asks("Is the chain growing on this replica?"), titled("Committed height"), combined(Combine::Max),
                // The height stands in for all HotStuff metrics: if its last sample is stale, the
                // other rules are evaluating stale data too.
                alert(Alert::when_beyond("HotStuffDataStale", "time() - timestamp(hotstuff_committed_height)", Bound::Above(10.0))
@@ -69,7 +69,7 @@ bundle! {
         "Views":
         /// The current view of this replica.
         pub current_view: Gauge = "current_view"
-            => asks("Which view is each replica in, and is it advancing?"), titled("View"), headline();
+            => asks("Which view is each replica in, and is it advancing?"), titled("View"), combined(Combine::Max), headline();
         /// Views that ended without a certified block, by reason.
         pub view_changes: EnumFamily<Counter, ViewChange> = "view_changes_total"
             => asks("Do views fail, and why?"), titled("View changes"), headline(), shown_in(PanelUnit::PerSecond),

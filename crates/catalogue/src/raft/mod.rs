@@ -55,7 +55,7 @@ pub use peer::{PeerMetrics, RequestCounters};
 use condition::{FOLLOWER_SILENCE, slow_writes_description, unless_served};
 use labels::NODE_STATES;
 use std::time::Duration;
-use tachometer_engine::Combine::{Min, Omit, Sum};
+use tachometer_engine::Combine::{Max, Min, Omit, Sum};
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Buckets, Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
 
@@ -74,7 +74,7 @@ bundle! {
             => asks("What is each node's role, and when did it change?"), titled("Role"), combined(Omit), headline(), states(NODE_STATES);
         /// The current term.
         pub current_term: Gauge = "current_term"
-            => asks("Did a node start an election?"), titled("Term"), headline();
+            => asks("Did a node start an election?"), titled("Term"), combined(Max), headline();
         /// Groups that the node leads.
         pub leader_partitions: Family<Gauge, 1> = "leader_partitions", keys(["node"])
             => asks("How many groups does each node lead?"), titled("Groups led"), combined(Sum);
@@ -161,7 +161,7 @@ bundle! {
         "Replication":
         /// Entries that a follower is missing, as seen by its leader.
         pub follower_lag_entries: Family<Gauge, 1> = "follower_lag_entries", keys(["follower"])
-            => asks("Which follower lags, and by how much?"), titled("Follower lag, entries"),
+            => asks("Which follower lags, and by how much?"), titled("Follower lag, entries"), combined(Max),
                alert(Alert::when_beyond("RaftFollowerLagEntries", "raft_follower_lag_entries", Bound::Above(10_000.0))
                    .hold(Duration::from_secs(10))
                    .component("consensus")
@@ -226,7 +226,7 @@ bundle! {
             => asks("How fast does each follower receive entries?"), titled("Entries replicated per second");
         /// Entries that the slowest follower is missing.
         pub max_follower_lag_entries: Gauge = "max_follower_lag_entries"
-            => asks("How far is the slowest follower behind?"), titled("Largest lag, entries");
+            => asks("How far is the slowest follower behind?"), titled("Largest lag, entries"), combined(Max);
 
         "Elections":
         /// Elections in which this node was a candidate.

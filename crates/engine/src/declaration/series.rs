@@ -26,6 +26,10 @@ pub struct Label {
 /// names that end in `_min`, and for gauges whose [lower values are worse](Series::low_is_worse).
 /// Otherwise it is `Max`. If a gauge is summed, its `_min` and `_max` gauges are summed too, so
 /// that they remain bounds of the sum. NaN values are ignored.
+///
+/// An export that drops a label combines a gauge in the same way. There, the default is `Min` if
+/// lower values are worse, `Max` if it has [states](Series::states) or its name ends in `_seconds`,
+/// and otherwise `Sum`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Combine {
@@ -35,7 +39,8 @@ pub enum Combine {
     Max,
     /// The smallest value.
     Min,
-    /// The gauge is left out of the remainder. This suits IDs and enumerations.
+    /// The gauge is left out of the remainder, and wherever a dropped label would combine several
+    /// of its series. This suits IDs and enumerations.
     Omit,
 }
 
@@ -248,7 +253,8 @@ impl Series {
     }
 
     crate::setters! {
-        /// Sets how a gauge is combined in the remainder of [`Worst`](crate::Worst).
+        /// Sets how a gauge is combined in the remainder of [`Worst`](crate::Worst), and when an
+        /// export drops one of its labels.
         combined(how: Combine) => 0.combined;
     }
 
@@ -364,8 +370,11 @@ impl Series {
         self.0.ranks
     }
 
+    /// Returns the combination that the declaration states or implies.
     pub(crate) fn combination(&self) -> Option<Combine> {
-        self.0.combined
+        let lowest = self.0.low_is_worse.then_some(Combine::Min);
+        let highest_state = (!self.0.states.is_empty()).then_some(Combine::Max);
+        self.0.combined.or(lowest).or(highest_state)
     }
 
     pub(super) fn remove_absence_alerts(&mut self) {

@@ -11,6 +11,7 @@ use crate::recent::RecentMax;
 use crate::record::builder::register_slot;
 use crate::registry::expiry::add_sweeper;
 use crate::registry::idle::{Sweep, SweepContext};
+use crate::registry::maxima::peak_help;
 use crate::sketch::{from_ordered_bits, ordered_bits};
 use crate::{Error, Histogram, Kind, MetricBuilder, Precision, Registry};
 use std::sync::Arc;
@@ -175,8 +176,8 @@ impl MetricBuilder<'_> {
         // `NAME_min` and `NAME_max` do not end in the unit suffix, so they are registered without a
         // unit and converted here.
         let divisor = self.options.unit.divisor();
-        let extremes = [("min", "smallest"), ("max", "largest")].map(|(suffix, adjective)| {
-            let help = format!("The {adjective} recent value of {}.", self.name);
+        let extremes = ["min", "max"].map(|suffix| {
+            let help = peak_help(&self.name, suffix);
             let mut metric = self.registry.metric(format!("{}_{suffix}", self.name), help);
             metric.labels.clone_from(&self.labels);
             metric

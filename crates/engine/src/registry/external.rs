@@ -8,6 +8,10 @@
 //! registers the same series, or the same name with a different definition. The
 //! [`Table`](crate::external::Table) that owns the series detects the eviction with
 //! [`ExternalHandle::is_evicted`].
+//!
+//! No two metrics share the name of a sample, with one exception. A process that drops the buckets
+//! of a histogram exports only `NAME_count` and `NAME_sum`. Such scraped series can exist beside the
+//! histogram `NAME` of other processes, if their labels differ.
 
 use super::registration::Flag;
 use super::series_labels::SeriesLabels;
@@ -258,19 +262,29 @@ impl Tables {
             && !self.families.contains_key(&definition.name)
             && (self.families.get(&format!("{}_bucket", definition.name)))
                 .is_some_and(|buckets| buckets.is_imported && is_counter(buckets.definition.kind));
-        while let Some(conflicting) = self.conflicting_family(&definition) {
+        let may_share_names = external.store.is_scraped() && !replaces_buckets;
+        while let Some(conflicting) = self.conflicting_family(&definition, may_share_names) {
             let current = conflicting.definition.clone();
             // Evict an imported family whose series have all ended. Also evict the external float
             // histogram `NAME` if the new series is named `NAME_bucket`. The table that owns the
-            // histogram then splits it into plain `_bucket`, `_sum` and `_count` series.
+            // histogram then splits it into plain `_bucket`, `_sum` and `_count` series. Likewise,
+            // an info metric gives way to the gauge that a process exports after dropping a label.
             let can_evict = conflicting.is_imported
                 && (replaces_buckets
                     || !conflicting.has_live_series()
-                    || is_buckets_of(&definition, &current));
+                    || is_buckets_of(&definition, &current)
+                    || (current.kind, definition.kind) == (Kind::Info, Kind::Gauge)
+                        && current.name == definition.name);
             if !can_evict {
                 return Err(refuse(conflicting.conflict_cause(&definition), current.to_string()));
             }
             self.evict_family(&current.name);
+        }
+
+        let has_labels = |other: &&MetricFamily| other.live_series((&labels).into()).is_some();
+        if let Some(other) = self.sample_name_owners(&definition).find(has_labels) {
+            let existing = format!("{} with the same labels", other.definition);
+            return Err(refuse(Cause::Conflict, existing));
         }
 
         let labels = self.interner.intern(&labels);
@@ -311,11 +325,24 @@ impl Tables {
     }
 
     /// Returns the family that conflicts with an external series of `definition`, either by its
-    /// metric name or by a derived name such as `NAME_bucket`.
-    fn conflicting_family(&self, definition: &Definition) -> Option<&MetricFamily> {
+    /// metric name or by a derived name such as `NAME_bucket`. With `may_share_names`, a histogram
+    /// does not conflict with an imported `NAME_count` or `NAME_sum`.
+    fn conflicting_family(
+        &self,
+        definition: &Definition,
+        may_share_names: bool,
+    ) -> Option<&MetricFamily> {
+        let is_total = |metric: &Definition| {
+            matches!(metric.kind, Kind::FloatCounter | Kind::Gauge)
+                && !metric.name.ends_with("_bucket")
+        };
+        let can_share = |other: &MetricFamily| {
+            may_share_names
+                && (is_total(definition) || other.is_imported && is_total(&other.definition))
+        };
         match self.families.get(&definition.name) {
             Some(family) => (!family.accepts(definition)).then_some(family),
-            None => self.sample_name_owner(definition),
+            None => self.sample_name_owners(definition).find(|other| !can_share(other)),
         }
     }
 
@@ -346,9 +373,7 @@ impl Tables {
         {
             return;
         }
-        let owners = definition
-            .sample_names()
-            .filter_map(|sample_name| self.sample_names.get(&sample_name).cloned());
+        let owners = self.sample_name_owners(definition).map(|other| other.definition.name.clone());
         let names: Vec<String> = owners.chain([definition.name.clone()]).collect();
         for name in names {
             let conflicts =

@@ -14,8 +14,15 @@ use tachometer_model::layout::ValueSource;
 
 /// Returns the definition of the gauges for the histogram with this name.
 pub(crate) fn maximum_of(histogram: &str) -> Definition {
-    let help = format!("The largest recent value of {histogram}.");
+    let help = peak_help(histogram, "max");
     Definition::new(&format!("{histogram}_max"), &help, Kind::Gauge, Unit::None)
+}
+
+/// Returns the help text of the `min` or the `max` of `metric`. Exports recognize a peak by it, also
+/// after another process has scraped it.
+pub(crate) fn peak_help(metric: &str, suffix: &str) -> String {
+    let adjective = if suffix == "min" { "smallest" } else { "largest" };
+    format!("The {adjective} recent value of {metric}.")
 }
 
 impl RegistryInner {

@@ -18,6 +18,7 @@ pub(crate) mod attached;
 mod bind;
 pub(crate) mod borrowed_slots;
 pub(crate) mod collectors;
+pub(crate) mod combinations;
 pub(crate) mod configure;
 mod contents;
 mod durations;
@@ -230,8 +231,13 @@ pub fn registry_id(registry: &Registry) -> u64 {
 }
 
 /// Adds `bundle` to [`Registry::bundles`], unless it is already listed or is one of tachometer's
-/// self-monitoring bundles.
+/// self-monitoring bundles. In any case, exports then combine its gauges as it declares.
 pub fn declare_bundle(registry: &Registry, bundle: &Bundle) {
+    for series in bundle.series() {
+        if let Some(how) = series.combination() {
+            combinations::declare_combination(registry, series.full_name(), how);
+        }
+    }
     if bundle.prefix().starts_with("tachometer_") {
         return;
     }

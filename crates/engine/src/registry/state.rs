@@ -1,5 +1,6 @@
 //! The tables of a registry.
 
+use super::combinations::SharedCombinations;
 use super::contents::Scopes;
 use super::dynamic::{DynamicFamily, RecentKeys};
 use super::edits::{Edit, EditLog};
@@ -27,7 +28,7 @@ use std::sync::{Arc, Mutex, Weak};
 use tachometer_kernel::locks;
 use tachometer_kernel::sync::reentrancy::{BusyMutexGuard, lock};
 use tachometer_kernel::time::Instant;
-use tachometer_model::definition::{DefinitionExt as _, is_cumulative};
+use tachometer_model::definition::{is_cumulative, is_histogram};
 use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::{Labels, ValueSource, next_id};
 use tachometer_model::snapshot::Snapshot;
@@ -41,6 +42,7 @@ pub(crate) struct RegistryInner {
     /// and relocks `tables` for each chunk cannot overtake the waiting thread.
     turnstile: Mutex<()>,
     pub(super) created: CreationTime,
+    pub(crate) combinations: SharedCombinations,
     /// A copy of the settings that can be read without the lock. It is set when a histogram first
     /// uses the settings, after which they cannot change.
     pub(super) final_settings: OnceBox<RegistrySettings>,
@@ -66,8 +68,6 @@ impl Default for CreationTime {
 pub(crate) struct Tables {
     /// The metrics, by name.
     pub(crate) families: BTreeMap<String, MetricFamily>,
-    /// Maps each name that a family's samples use, such as `size_bucket`, to the family's name.
-    pub(super) sample_names: BTreeMap<String, String>,
     /// The histograms whose series have a [pair of slots](tachometer_model::durations), by name.
     /// The value is `None` until the histogram has recorded a duration, and is then the definition
     /// that snapshots use.
@@ -213,20 +213,28 @@ impl Tables {
     pub(crate) fn check_conflicts(&self, definition: &Definition) -> Result<(), Error> {
         let other = match self.families.get(&definition.name) {
             Some(family) => (*family.definition != *definition).then_some(family),
-            None => self.sample_name_owner(definition),
+            None => self.sample_name_owners(definition).next(),
         };
         let Some(other) = other else { return Ok(()) };
         let existing = other.definition.to_string();
         Err(Error::Conflict { existing, refused: definition.to_string() })
     }
 
-    /// Returns the family that already uses one of the sample names of `definition`.
-    pub(super) fn sample_name_owner(&self, definition: &Definition) -> Option<&MetricFamily> {
-        self.families.get(
-            definition
-                .sample_names()
-                .find_map(|sample_name| self.sample_names.get(&sample_name))?,
-        )
+    /// Returns the families of other names that use a sample name of `definition`: the histogram
+    /// `size` for a metric `size_count`, and the reverse.
+    pub(super) fn sample_name_owners<'a>(
+        &'a self,
+        definition: &Definition,
+    ) -> impl Iterator<Item = &'a MetricFamily> {
+        let (name, has_suffixes) = (&definition.name, is_histogram(definition.kind));
+        let others = ["_bucket", "_count", "_sum"].into_iter().filter_map(move |suffix| {
+            if has_suffixes {
+                self.families.get(&format!("{name}{suffix}"))
+            } else {
+                self.families.get(name.strip_suffix(suffix)?)
+            }
+        });
+        others.filter(move |other| is_histogram(other.definition.kind) != has_suffixes)
     }
 
     /// Returns the family of `definition`, creating it if its name is free.
@@ -242,9 +250,6 @@ impl Tables {
     /// the family if necessary, and clears its `is_imported` flag.
     pub(super) fn family_unchecked(&mut self, definition: &Definition) -> &mut MetricFamily {
         let family = self.families.entry(definition.name.clone()).or_insert_with(|| {
-            for sample_name in definition.sample_names() {
-                self.sample_names.insert(sample_name, definition.name.clone());
-            }
             if DurationScale::of(definition).is_paired() {
                 self.paired_histograms.insert(definition.name.clone(), None);
             }
@@ -263,11 +268,7 @@ impl Tables {
             return;
         }
         self.paired_histograms.remove(name);
-        if let Some(family) = self.families.remove(name) {
-            for sample_name in family.definition.sample_names() {
-                self.sample_names.remove(&sample_name);
-            }
-        }
+        self.families.remove(name);
     }
 
     /// Looks up one series in `scope` for each label set in `labels`, and returns their slots.

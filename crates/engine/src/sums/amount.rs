@@ -67,7 +67,7 @@ impl Amount {
     pub(super) fn zero(definition: &Definition) -> Amount {
         match definition.kind {
             Kind::Counter => Amount::Integer(0),
-            Kind::FloatCounter | Kind::Gauge => Amount::Float(0.0),
+            Kind::FloatCounter | Kind::Gauge | Kind::Summary => Amount::Float(0.0),
             _ => Amount::Histogram(Arc::new(HistogramSnapshot::empty_of(definition))),
         }
     }
@@ -76,7 +76,7 @@ impl Amount {
     pub(super) fn read(definition: &Definition, columns: &Columns, index: usize) -> Amount {
         match definition.kind {
             Kind::Counter => Amount::Integer(columns.scalars[index]),
-            Kind::FloatCounter | Kind::Gauge => {
+            Kind::FloatCounter | Kind::Gauge | Kind::Summary => {
                 Amount::Float(f64::from_bits(columns.scalars[index]))
             }
             _ => Amount::Histogram(columns.histograms[index].clone()),

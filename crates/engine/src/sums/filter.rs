@@ -1,117 +1,13 @@
 //! Decides which series an export has, and which labels they lose.
-//!
-//! Selectors see the names that a scraper sees. A histogram `x` is one series here, but has the
-//! samples `x_bucket`, `x_count` and `x_sum`, so it answers to all four names. The three metrics of
-//! a summary `x` answer to their own names and to `x`.
 
-use super::rules::distribution_name;
-use crate::registry::settings::{check_pattern, error_in_setting, matches_pattern};
+use super::members::{is_peak, metric_name};
+use super::selector::{Alternative, Names, Selector, SelectorParser, samples_with_siblings};
+use crate::registry::settings::error_in_setting;
 use crate::{Error, Kind};
-use std::sync::Arc;
 use tachometer_model::definition::is_histogram;
 use tachometer_model::layout::{FamilyLayout, Labels, Layout};
 use tachometer_model::names::check_label_name;
 use tachometer_model::snapshot::REJECTED_RECORDS;
-
-/// A label's name, and a test of its value. A missing label has the empty value.
-pub type LabelTest = (String, Arc<dyn Fn(&str) -> bool + Send + Sync>);
-
-/// Parses a PromQL selector into alternatives. A series must pass all tests of one alternative.
-pub type SelectorParser = fn(&str) -> Result<Vec<Vec<LabelTest>>, String>;
-
-const METRIC_NAME: &str = "__name__";
-
-/// A metric name, a prefix followed by `*`, or a PromQL selector.
-#[derive(Clone)]
-pub(super) struct Selector {
-    pub(super) text: String,
-    alternatives: Vec<Alternative>,
-}
-
-crate::debug! { Selector { text } }
-
-#[derive(Clone)]
-struct Alternative {
-    name: Vec<LabelTest>,
-    labels: Vec<LabelTest>,
-}
-
-impl Alternative {
-    fn matches_name(&self, name: &str) -> bool {
-        self.name.iter().all(|(_, test)| test(name))
-    }
-
-    fn matches_any_name(&self, names: &[impl AsRef<str>]) -> bool {
-        names.iter().any(|name| self.matches_name(name.as_ref()))
-    }
-
-    /// `added` are the labels that the export adds to a series that lacks them.
-    fn matches_labels(&self, labels: &Labels, added: &[(String, String)]) -> bool {
-        let added = |name: &str| added.iter().find(|label| label.0 == name).map(|label| &*label.1);
-        let value = |name: &str| labels.get(name).or_else(|| added(name)).unwrap_or_default();
-        self.labels.iter().all(|(name, test)| test(value(name)))
-    }
-}
-
-impl Selector {
-    fn parse(text: &str, parser: Option<SelectorParser>) -> Result<Selector, String> {
-        let text = text.trim().to_owned();
-        let invalid = |reason: &str| format!("`{text}` {reason}");
-        let alternatives = if check_pattern(&text).is_ok() {
-            let pattern = text.clone();
-            let test: LabelTest =
-                (METRIC_NAME.into(), Arc::new(move |name: &str| matches_pattern(&pattern, name)));
-            vec![vec![test]]
-        } else if let Some(parse) = parser {
-            parse(&text).map_err(|reason| {
-                invalid(&format!(
-                    "is not a metric name, a prefix followed by '*' or a PromQL selector such as \
-                     `up{{job=\"a\"}}`: {reason}"
-                ))
-            })?
-        } else {
-            return Err(invalid(
-                "is neither a metric name nor a prefix followed by '*'; PromQL selectors require \
-                 the `promql` feature of tachometer",
-            ));
-        };
-        if alternatives.iter().flatten().any(|(name, _)| name == "le") {
-            return Err(invalid(
-                "selects single buckets of a histogram, which is not possible; remove `le`, or \
-                 give the histogram fewer buckets",
-            ));
-        }
-        let split = |tests: Vec<LabelTest>| {
-            let (name, labels) = tests.into_iter().partition(|(name, _)| name == METRIC_NAME);
-            Alternative { name, labels }
-        };
-        Ok(Selector { alternatives: alternatives.into_iter().map(split).collect(), text })
-    }
-
-    /// Whether the selector matches a series of `layout` that has the label `required`, if any.
-    pub(super) fn matches_in(
-        &self,
-        layout: &Layout,
-        required: Option<&str>,
-        added: &[(String, String)],
-    ) -> bool {
-        let has_required = |labels: &Labels| {
-            required.is_none_or(|name| {
-                labels.get(name).is_some() || added.iter().any(|label| label.0 == name)
-            })
-        };
-        layout.families.iter().any(|family| {
-            let names = names_of(layout, family);
-            self.alternatives.iter().any(|alternative| {
-                alternative.matches_any_name(&names)
-                    && family.series.iter().any(|series| {
-                        has_required(&series.labels)
-                            && alternative.matches_labels(&series.labels, added)
-                    })
-            })
-        })
-    }
-}
 
 /// The series that one export keeps or drops, and the labels that it drops.
 ///
@@ -165,7 +61,7 @@ impl Filter {
         Ok(())
     }
 
-    /// Sums the metrics whose names match one of `metrics` over `label`.
+    /// Combines the metrics whose names match one of `metrics` over `label`.
     pub fn drop_label(
         &mut self,
         label: &str,
@@ -224,39 +120,51 @@ impl Filter {
         if self.drop_labels.is_empty() {
             return Vec::new();
         }
-        let names = names_with_siblings(layout, family);
+        let samples = samples_with_siblings(layout, family);
+        let names = Names { metric: metric_name(layout, family), samples: &samples };
         let entries = self.drop_labels.iter().filter(|(_, selector)| {
-            selector.alternatives.iter().any(|alternative| alternative.matches_any_name(&names))
+            selector.alternatives.iter().any(|alternative| alternative.matches_name(&names))
         });
         entries.map(|(label, _)| label.as_str()).collect()
     }
 
     /// Returns what is exported of `family` of `layout`.
     pub(super) fn selection(&self, layout: &Layout, family: &FamilyLayout) -> Selection<'_> {
+        let name = family.definition.name.as_str();
         if self.keep.is_empty() && self.drop.is_empty() {
-            return self.select_by_names(&[] as &[&str]);
+            return self.select(name, &[name]);
         }
-        let Some(names) = HistogramNames::of(family) else {
-            return self.select_by_names(&names_of(layout, family));
-        };
-        let HistogramNames { whole, bucket, count, sum } = &names;
+        if is_histogram(family.definition.kind) {
+            return self.select_histogram(name);
+        }
+        let metric = metric_name(layout, family);
+        let mut selection = self.select(metric, &[name]);
+        if is_peak(layout, family)
+            && layout.family(metric).is_some_and(|base| is_histogram(base.definition.kind))
+        {
+            // A selector with labels drops a series of a histogram whole, whichever name it uses.
+            let drop = self.select_histogram(metric).drop.into_iter();
+            selection.drop.extend(drop.filter(|drop| !drop.labels.is_empty()));
+        }
+        selection
+    }
 
+    fn select_histogram(&self, name: &str) -> Selection<'_> {
+        let samples = ["_bucket", "_count", "_sum"].map(|suffix| format!("{name}{suffix}"));
         // Which samples a histogram has depends on its name alone, so all its series have one form.
-        let is_kept = |name: &str| {
-            self.keep.is_empty() || alternatives(&self.keep).any(|keep| keep.matches_name(name))
-        };
-        let is_dropped = |name: &str| {
-            alternatives(&self.drop).any(|drop| drop.labels.is_empty() && drop.matches_name(name))
-        };
-        let [has_buckets, has_count, has_sum] = [bucket, count, sum]
-            .map(|sample| (is_kept(whole) || is_kept(sample)) && !is_dropped(sample));
+        let [has_buckets, has_count, has_sum] = samples.each_ref().map(|sample| {
+            let Selection { keep, drop, .. } = self.select(name, &[sample]);
+            keep.is_none_or(|keep| !keep.is_empty())
+                && drop.iter().all(|drop| !drop.labels.is_empty())
+        });
+        let [bucket, count, sum] = &samples;
         if has_buckets {
             // No format has buckets without their count and sum, so those names drop nothing.
-            let drop = self.select_by_names(&[whole, bucket]).drop;
-            return Selection { drop, ..self.select_by_names(&[whole, bucket, count, sum]) };
+            let drop = self.select(name, &[bucket]).drop;
+            return Selection { drop, ..self.select(name, &samples) };
         }
-        let exported = [Some(whole), has_count.then_some(count), has_sum.then_some(sum)];
-        let mut selection = self.select_by_names(&Vec::from_iter(exported.into_iter().flatten()));
+        let exported = [has_count.then_some(count), has_sum.then_some(sum)];
+        let mut selection = self.select(name, &Vec::from_iter(exported.into_iter().flatten()));
         selection.totals = Some(Totals { has_count, has_sum });
         if !has_count && !has_sum {
             selection.keep = Some(Vec::new());
@@ -264,19 +172,16 @@ impl Filter {
         selection
     }
 
-    /// Whether `family` of `layout` has a series that is exported with its buckets, although `keep`
-    /// selects only its count or sum.
-    pub(super) fn exports_unselected_buckets(
-        &self,
-        layout: &Layout,
-        family: &FamilyLayout,
-    ) -> bool {
+    /// Whether `family` has a series that is exported with its buckets, although `keep` selects
+    /// only its count or sum.
+    pub(super) fn exports_unselected_buckets(&self, family: &FamilyLayout) -> bool {
         let has_labels = alternatives(&self.keep).any(|keep| !keep.labels.is_empty());
-        let Some(names) = has_labels.then(|| HistogramNames::of(family)).flatten() else {
+        if !has_labels || !is_histogram(family.definition.kind) {
             return false;
-        };
-        let exported = self.selection(layout, family);
-        let selected = self.select_by_names(&[names.whole, names.bucket]);
+        }
+        let name = &family.definition.name;
+        let exported = self.select_histogram(name);
+        let selected = self.select(name, &[format!("{name}_bucket")]);
         let mut labels = family.series.iter().map(|series| &series.labels);
         exported.totals.is_none()
             && labels.any(|labels| exported.contains(labels) && !selected.contains(labels))
@@ -284,12 +189,14 @@ impl Filter {
 
     /// Whether the counter of rejected records, which is not in any layout, is exported.
     pub(super) fn exports_rejected_records(&self) -> bool {
-        self.select_by_names(&[REJECTED_RECORDS]).contains(&Labels::default())
+        self.select(REJECTED_RECORDS, &[REJECTED_RECORDS]).contains(&Labels::default())
     }
 
-    fn select_by_names<'a>(&'a self, names: &[impl AsRef<str>]) -> Selection<'a> {
+    /// Returns the selectors that apply to any of these `samples` of `metric`.
+    fn select<'a>(&'a self, metric: &str, samples: &[impl AsRef<str>]) -> Selection<'a> {
+        let names = Names { metric, samples };
         let matching = |selectors: &'a [Selector]| -> Vec<&'a Alternative> {
-            alternatives(selectors).filter(|entry| entry.matches_any_name(names)).collect()
+            alternatives(selectors).filter(|entry| entry.matches_name(&names)).collect()
         };
         Selection {
             keep: (!self.keep.is_empty()).then(|| matching(&self.keep)),
@@ -327,27 +234,6 @@ impl Selection<'_> {
     }
 }
 
-/// The name of a histogram, and those of its samples.
-struct HistogramNames {
-    whole: String,
-    bucket: String,
-    count: String,
-    sum: String,
-}
-
-impl HistogramNames {
-    /// Returns `None` if `family` is not a histogram.
-    fn of(family: &FamilyLayout) -> Option<HistogramNames> {
-        let name = &family.definition.name;
-        is_histogram(family.definition.kind).then(|| HistogramNames {
-            whole: name.clone(),
-            bucket: format!("{name}_bucket"),
-            count: format!("{name}_count"),
-            sum: format!("{name}_sum"),
-        })
-    }
-}
-
 fn alternatives(selectors: &[Selector]) -> impl Iterator<Item = &Alternative> {
     selectors.iter().flat_map(|selector| &selector.alternatives)
 }
@@ -360,26 +246,4 @@ fn parse_all(
     let selectors = texts.into_iter().map(|text| Selector::parse(text.as_ref(), parser));
     let selectors: Result<_, String> = selectors.collect();
     selectors.map_err(|reason| Error::InvalidSetting { setting, reason })
-}
-
-/// Like [`names_of`], with the names of all metrics of the same summary or histogram. These must
-/// have the same labels.
-fn names_with_siblings(layout: &Layout, family: &FamilyLayout) -> Vec<String> {
-    let mut names = names_of(layout, family);
-    let is_quantiles = family.definition.kind == Kind::Summary;
-    let own_name = is_quantiles.then_some(family.definition.name.as_str());
-    if let Some(base) = own_name.or_else(|| distribution_name(layout, family)) {
-        let siblings = ["_bucket", "_count", "_sum"].map(|suffix| format!("{base}{suffix}"));
-        names.extend(siblings.into_iter().filter(|name| layout.family(name).is_some()));
-    }
-    names
-}
-
-/// Returns the names that `family` of `layout` answers to, starting with its own.
-fn names_of(layout: &Layout, family: &FamilyLayout) -> Vec<String> {
-    if let Some(HistogramNames { whole, bucket, count, sum }) = HistogramNames::of(family) {
-        return vec![whole, bucket, count, sum];
-    }
-    let name = family.definition.name.as_str();
-    [name].into_iter().chain(distribution_name(layout, family)).map(str::to_owned).collect()
 }

@@ -5,8 +5,11 @@
 
 use super::amount::{Amount, combine, merge};
 use super::bounds::SharedBounds;
-use super::rules::{Rule, Rules, accumulates, combination};
+use super::gauges::{Gauges, Over};
+use super::members::is_quantile;
+use super::rules::{Rule, Rules, accumulates};
 use super::tracker::{EndedMetric, SumState, add_start_time};
+use crate::registry::combinations::Combinations;
 use crate::{Combine, Definition, Exemplar, HistogramSnapshot, Kind};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -29,7 +32,9 @@ const NONE: usize = usize::MAX;
 #[derive(Debug, Default)]
 pub(super) struct Plan {
     /// The ID of the recorded layout that the plan was made for.
-    pub(super) source_layout_id: u64,
+    source_layout_id: u64,
+    /// The declarations that the plan was made for. They can arrive later than the series.
+    pub(super) declared: Arc<Combinations>,
     /// The summed layout.
     layout: Arc<Layout>,
     /// For each recorded scalar, the index of its sum, or [`NONE`] if the filter omits it.
@@ -50,9 +55,17 @@ pub(super) struct Plan {
 }
 
 impl Plan {
+    /// Whether the plan applies to the recorded `layout`.
+    pub(super) fn is_current(&self, rules: &Rules, layout: &Layout) -> bool {
+        self.source_layout_id == layout.id && Arc::ptr_eq(&self.declared, &rules.declared.current())
+    }
+
     pub(super) fn new(rules: &Rules, state: &SumState, mut previous: Plan) -> Plan {
         let source = &state.latest.columns().layout;
+        let declared = rules.declared.current();
+        let gauges = Gauges { layout: source, declared: &declared, worst: rules.worst.as_deref() };
         let mut plan = Plan {
+            declared: declared.clone(),
             source_layout_id: source.id,
             scalars: vec![NONE; source.scalars],
             has_histogram: vec![false; source.histograms],
@@ -80,13 +93,12 @@ impl Plan {
             let rule = rules.for_family(source, family);
             let selection = rules.filter.selection(source, family);
             let exported = family.series.iter().filter(|series| selection.contains(&series.labels));
-            let method = combination(source, family);
             let mut series = Vec::new();
 
             let ended = state.ended_metric(&definition);
             if ended.is_none() && !rule.affects(family) {
                 for recorded in exported {
-                    let value_index = plan.add_sum(kind, method, &[recorded.value_index]);
+                    let value_index = plan.add_sum(kind, Combine::Sum, &[recorded.value_index]);
                     series.push(SeriesLayout { value_index, ..recorded.clone() });
                 }
             } else {
@@ -94,7 +106,15 @@ impl Plan {
                 let mut sums = group_parts(&rule, exported, ended);
                 let last = previous.layout.family(&definition.name);
                 plan.shared_bounds.retain(&mut sums, family, &rule, ended, last);
+                let method = gauges.combination(family, Over::DroppedLabels);
                 for (mut sum, parts) in sums {
+                    // The `Splitter` omits a remainder, after it has taken the selected groups.
+                    if method == Combine::Omit && parts.len() > 1 && !rule.is_remainder(&sum.labels)
+                    {
+                        continue;
+                    }
+                    // The maximum is an upper bound of the true quantile.
+                    let method = if is_quantile(kind, &sum.labels) { Combine::Max } else { method };
                     if rule.has_summed_labels()
                         || ended.is_some_and(|ended| ended.sums.contains_key(&sum.labels))
                     {
@@ -213,6 +233,13 @@ impl Plan {
                     continue;
                 }
                 let sum = &mut columns.scalars[series.value_index];
+                if is_quantile(definition.kind, &series.labels) {
+                    // Without a live part, a quantile is that of an empty window.
+                    if self.first_parts[series.value_index] == NONE {
+                        *sum = f64::NAN.to_bits();
+                    }
+                    continue;
+                }
                 if let Some(bits) = ended.and_then(Amount::bits) {
                     *sum = combine(Combine::Sum, definition.kind, *sum, bits);
                 }

@@ -5,12 +5,15 @@
 //! `queue="(other)"` and `remainder="true"`.
 
 use super::filter::Filter;
+use super::members::{has_any_label, is_sample_of_distribution, is_summary_sum, metric_name};
+use crate::aggregate::handle::EngineHandle;
+use crate::registry::combinations::SharedCombinations;
 use crate::registry::settings::matches_pattern;
 use crate::worst::{OTHER_GROUPS, REMAINDER_LABEL, Worst};
-use crate::{Combine, Definition, Kind};
+use crate::{Definition, Kind};
 use std::sync::Arc;
-use tachometer_model::definition::{is_counter, is_cumulative, is_histogram};
-use tachometer_model::layout::{FamilyLayout, Labels, Layout, SeriesLayout, ValueSource};
+use tachometer_model::definition::is_cumulative;
+use tachometer_model::layout::{FamilyLayout, Labels, Layout};
 
 /// A label's name and value.
 type Label = (String, String);
@@ -43,24 +46,24 @@ pub(super) struct Rules {
     sum_over: SumOver,
     pub(super) filter: Filter,
     pub(super) worst: Option<Arc<Worst>>,
+    pub(super) declared: SharedCombinations,
     /// The labels that mark the remainder, if `worst` is set.
     remainder_labels: Option<[Label; 2]>,
 }
 
 impl Rules {
     /// Returns `None` if no series would be combined or omitted.
-    pub(super) fn new(
-        sum_over: &SumOver,
-        filter: Filter,
-        worst: Option<Arc<Worst>>,
-    ) -> Option<Rules> {
+    pub(super) fn new(sum_over: &SumOver, filter: Filter, engine: &EngineHandle) -> Option<Rules> {
+        let worst = engine.worst();
         if sum_over.0.is_empty() && filter.is_empty() && worst.is_none() {
             return None;
         }
         let remainder_labels = worst.as_ref().map(|worst| {
             [(worst.label.clone(), OTHER_GROUPS.into()), (REMAINDER_LABEL.into(), "true".into())]
         });
-        Some(Rules { sum_over: sum_over.clone(), filter, worst, remainder_labels })
+        let declared = engine.registry().map(|registry| registry.inner.combinations.clone());
+        let declared = declared.unwrap_or_default();
+        Some(Rules { sum_over: sum_over.clone(), filter, worst, declared, remainder_labels })
     }
 
     /// Returns the rule for `family` of `layout`.
@@ -71,14 +74,14 @@ impl Rules {
         // Only a filter combines the metrics of a summary, or of a histogram with separate series.
         if *kind != Kind::Summary
             && !is_summary_sum(family)
-            && !is_part_of_distribution(layout, family)
+            && !is_sample_of_distribution(layout, family)
         {
             let sum_over = self.sum_over.0.iter();
             let sum_over = sum_over
                 .filter(|(_, pattern)| is_cumulative(*kind) && matches_pattern(pattern, name));
             summed_labels.extend(sum_over.map(|(label, _)| label.as_str()));
             if let Some(worst) = &self.worst
-                && worst.covers(name)
+                && (worst.covers(name) || worst.covers(metric_name(layout, family)))
                 && !summed_labels.contains(&&*worst.label)
             {
                 remainder_labels = self.remainder_labels.as_ref();
@@ -150,58 +153,10 @@ impl<'a> Rule<'a> {
     }
 }
 
-/// Returns how the scalars of `family` are combined when they lose a label.
-///
-/// Quantiles and the peaks of a histogram cannot be summed. Their maximum is an upper bound of the
-/// true quantile, and is the true peak.
-pub(super) fn combination(layout: &Layout, family: &FamilyLayout) -> Combine {
-    let Definition { name, kind, .. } = &*family.definition;
-    let base = name.strip_suffix("_max").and_then(|name| layout.family(name));
-    let is_peak = base.is_some_and(|base| is_histogram(base.definition.kind));
-    if is_peak || *kind == Kind::Summary { Combine::Max } else { Combine::Sum }
-}
-
-/// Whether the values of `family` are totals of all updates so far.
+/// Whether the sums of `family` remain after their parts have ended. They do if its values are
+/// totals of all updates so far. The quantiles of a summary remain with its totals, so that it
+/// keeps its type.
 pub(super) fn accumulates(family: &FamilyLayout) -> bool {
-    is_cumulative(family.definition.kind) || is_summary_sum(family)
-}
-
-/// If `family` is the `_bucket`, `_count` or `_sum` of a summary, or of a histogram that is
-/// exported as separate series, returns the name of that summary or histogram.
-pub(super) fn distribution_name<'a>(layout: &Layout, family: &'a FamilyLayout) -> Option<&'a str> {
-    let (name, suffix) = family.definition.name.rsplit_once('_')?;
-    let is_sum = suffix == "sum" && is_summary_sum(family);
-    (is_sum || is_part_of_distribution(layout, family)).then_some(name)
-}
-
-fn is_summary_sum(family: &FamilyLayout) -> bool {
-    family.series.iter().next().is_some_and(SeriesLayout::is_summary_sum)
-}
-
-/// Whether `counter` holds the counts of a summary, or of a histogram that is exported as separate
-/// series. Such a counter must have the same labels as the quantiles and the sum that belong to it.
-fn is_part_of_distribution(layout: &Layout, counter: &FamilyLayout) -> bool {
-    let is_external = |family: &FamilyLayout| {
-        family.series.iter().any(|series| matches!(series.source, ValueSource::External(_)))
-    };
-    let name = &counter.definition.name;
-    let Some(base_name) = name.strip_suffix("_count").or(name.strip_suffix("_bucket")) else {
-        return false;
-    };
-    let sibling = |suffix| {
-        layout.family(&format!("{base_name}{suffix}")).filter(|family| is_external(family))
-    };
-    let has_buckets = sibling("_bucket").is_some_and(|family| has_any_label(family, &["le"]));
-    let is_summary = sibling("").is_some_and(|family| family.definition.kind == Kind::Summary)
-        || sibling("_sum")
-            .is_some_and(|family| family.series.iter().any(SeriesLayout::is_summary_sum));
-    is_counter(counter.definition.kind)
-        && is_external(counter)
-        && (has_buckets || is_summary && name.ends_with("_count"))
-}
-
-fn has_any_label(family: &FamilyLayout, labels: &[&str]) -> bool {
-    let has_label =
-        |series: &SeriesLayout| series.labels.iter().any(|(name, _)| labels.contains(&&**name));
-    !labels.is_empty() && family.series.iter().any(has_label)
+    let kind = family.definition.kind;
+    is_cumulative(kind) || kind == Kind::Summary || is_summary_sum(family)
 }

@@ -5,14 +5,15 @@
 
 use super::amount::{Amount, combine};
 use super::breakdown::{Breakdown, FormerGroups, Reading};
+use super::gauges::{Gauges, Over};
 use super::plan::Plan;
 use super::ranking::Ranking;
-use super::rules::{Rule, Rules, combination};
+use super::rules::{Rule, Rules};
 use crate::aggregate::handle::EngineHandle;
 use crate::declaration::{Bundle, Combine};
 use crate::worst::{REMAINDER_LABEL, Worst};
-use crate::{Definition, Exemplar, Kind, Snapshot};
-use std::collections::{BTreeMap, HashMap};
+use crate::{Definition, Exemplar, Snapshot};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,8 +29,8 @@ use tachometer_model::snapshot::{Columns, SnapshotExt as _};
 pub(super) struct Splitter {
     engine: EngineHandle,
     worst: Arc<Worst>,
-    /// The registry's declarations of metrics, which affect how groups are ranked and gauges are
-    /// combined. They are copied here, because the last export may run after the engine is dropped.
+    /// The registry's declarations of metrics, which affect how groups are ranked. They are copied
+    /// here, because the last export may run after the engine is dropped.
     bundles: Vec<Arc<Bundle>>,
     ranking: Ranking,
     /// Keyed by the name of the metric and the labels of its sum.
@@ -140,19 +141,16 @@ impl Splitter {
         let definition = metric.definition;
         let values = &metric.snapshot.columns().scalars;
         let layout = &metric.snapshot.columns().layout;
-        // If this gauge is the `_min` or `_max` of another gauge, find that gauge.
-        let base_name =
-            definition.name.strip_suffix("_min").or(definition.name.strip_suffix("_max"));
-        let base_gauge = base_name.and_then(|name| Some(&*layout.family(name)?.definition));
-        let base_gauge = base_gauge.filter(|base| base.kind == Kind::Gauge);
-        let method = self.worst.combination(definition, base_gauge, &self.bundles);
+        let Some(recorded) = metric.recorded else { return Vec::new() };
+        let gauges = Gauges { layout, declared: &metric.plan.declared, worst: Some(&self.worst) };
+        let method = gauges.combination(recorded, Over::Groups);
+        let within_group = gauges.combination(recorded, Over::DroppedLabels);
 
         // `combined` maps the index of each sum to the combined value of the unselected groups.
         let mut combined = BTreeMap::new();
         // `selected` maps the labels of each series of a selected group to its index in `columns`.
         let mut selected = BTreeMap::new();
-        let within_group =
-            metric.recorded.map_or(Combine::Sum, |family| combination(layout, family));
+        let mut omitted = HashSet::new();
         let mut series = Vec::new();
         for (group, entry) in metric.series_with_groups() {
             let bits = values[entry.value_index];
@@ -162,6 +160,7 @@ impl Splitter {
                 let value_index = *selected.entry(labels.clone()).or_insert(columns.scalars.len());
                 if let Some(current) = columns.scalars.get_mut(value_index) {
                     *current = combine(within_group, definition.kind, *current, bits);
+                    omitted.extend((within_group == Combine::Omit).then_some(value_index));
                 } else {
                     series.push(SeriesLayout { labels, value_index, ..entry.clone() });
                     columns.scalars.push(bits);
@@ -175,6 +174,7 @@ impl Splitter {
                     .or_insert(bits);
             }
         }
+        series.retain(|entry| !omitted.contains(&entry.value_index));
         for sum in &metric.sums {
             if let Some(&bits) = combined.get(&sum.value_index) {
                 columns.scalars[sum.value_index] = bits;

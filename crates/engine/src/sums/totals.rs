@@ -1,23 +1,37 @@
 //! Replaces each histogram whose buckets a [`Filter`] drops by the counters `_count` and `_sum`.
+//!
+//! Metrics of those names already exist if a source has dropped the same buckets. Their series must
+//! have other labels than the histogram's, or the export would have one sample twice.
 
 use super::filter::{Filter, Totals};
+use super::members::histogram_beside;
+use crate::logging::{Level, log_message};
 use crate::{Definition, HistogramSnapshot, Kind, Snapshot, Unit};
+use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 use tachometer_model::definition::{DefinitionExt as _, is_histogram};
 use tachometer_model::external::{Baseline, ExternalSeries, Role, StoreIndex, ValueStore};
-use tachometer_model::layout::{FamilyLayout, Layout, SeriesLayout, ValueSource};
+use tachometer_model::layout::{FamilyLayout, Layout, SeriesLayout, SeriesList, ValueSource};
 use tachometer_model::snapshot::{Columns, SnapshotExt as _};
+
+#[derive(Clone, Copy, Debug, Hash, PartialEq, Eq)]
+enum Total {
+    Count,
+    Sum,
+}
 
 /// Removes buckets for one reader, and caches the resulting layout.
 #[derive(Debug, Default)]
 pub(super) struct BucketRemover {
     /// The ID of the layout that `layout` was derived from.
     source_layout_id: u64,
-    /// `None` if all histograms keep their buckets.
+    /// `None` if nothing has to change.
     layout: Option<Arc<Layout>>,
-    /// The kind of each added counter, and the index of its histogram.
-    counters: Vec<(Kind, usize)>,
+    /// The content and the kind of each added counter, and the index of its histogram.
+    counters: Vec<(Total, Kind, usize)>,
+    /// The metrics for which omitted series have been logged.
+    logged: HashSet<String>,
 }
 
 impl BucketRemover {
@@ -33,59 +47,106 @@ impl BucketRemover {
             columns.push(source.histogram_row(index));
         }
         columns.scalars.extend_from_slice(&source.scalars[..source.layout.scalars]);
-        columns.scalars.extend(self.counters.iter().map(|&(kind, index)| match kind {
-            Kind::Counter => source.histograms[index].count(),
-            _ => source.histograms[index].sum_exported().to_bits(),
+        columns.scalars.extend(self.counters.iter().map(|&(total, kind, index)| match total {
+            Total::Count if kind == Kind::Counter => source.histograms[index].count(),
+            Total::Count => (source.histograms[index].count() as f64).to_bits(),
+            Total::Sum => source.histograms[index].sum_exported().to_bits(),
         }));
         Arc::new(snapshot.with_columns(columns))
     }
 
     fn plan(&mut self, filter: &Filter, source: &Layout) {
-        *self = BucketRemover { source_layout_id: source.id, ..BucketRemover::default() };
+        let logged = std::mem::take(&mut self.logged);
+        *self = BucketRemover { source_layout_id: source.id, logged, ..BucketRemover::default() };
         let totals = source.families.iter().map(|family| {
             is_histogram(family.definition.kind).then(|| filter.selection(source, family).totals)?
         });
         let totals: Vec<Option<Totals>> = totals.collect();
-        if totals.iter().all(Option::is_none) {
+        let is_beside = |family| histogram_beside(source, family).is_some();
+        if totals.iter().all(Option::is_none) && !source.families.iter().any(is_beside) {
             return;
         }
 
         let mut layout = Layout { histograms: source.histograms, ..Layout::unique() };
+        let mut added = Vec::new();
         for (family, totals) in source.families.iter().zip(totals) {
             let Some(Totals { has_count, has_sum }) = totals else {
-                layout.families.push(family.clone());
+                let series = self.without_duplicates(filter, source, family);
+                if !series.is_empty() {
+                    layout.families.push(FamilyLayout { series, ..family.clone() });
+                }
                 continue;
             };
-            let parts =
-                [(has_count, "_count", Kind::Counter), (has_sum, "_sum", Kind::FloatCounter)];
-            for (is_exported, suffix, kind) in parts {
+            let parts = [
+                (has_count, Total::Count, "_count", Kind::Counter),
+                (has_sum, Total::Sum, "_sum", Kind::FloatCounter),
+            ];
+            for (is_exported, total, suffix, kind) in parts {
                 let name = format!("{}{suffix}", family.definition.name);
-                if is_exported && source.family(&name).is_none() {
-                    let counter = Definition::new(&name, &family.definition.help, kind, Unit::None);
-                    let series = self.add_counters(kind, family, source.scalars);
-                    layout.push_family(Arc::new(counter), series.into());
+                let scraped = source.family(&name).map(|scraped| scraped.definition.clone());
+                if is_exported && scraped.as_ref().is_none_or(|other| !is_histogram(other.kind)) {
+                    let help = &family.definition.help;
+                    let counter = || Arc::new(Definition::new(&name, help, kind, Unit::None));
+                    let definition = scraped.unwrap_or_else(counter);
+                    let series = self.add_counters(total, definition.kind, family, source.scalars);
+                    added.push((definition, series));
                 }
             }
+        }
+        for (definition, mut series) in added {
+            let has_name = |family: &FamilyLayout| family.definition.name == definition.name;
+            if source.family(&definition.name).is_some()
+                && let Some(index) = layout.families.iter().position(has_name)
+            {
+                series.extend(layout.families.swap_remove(index).series.iter().cloned());
+                series.sort_by(|a, b| a.labels.cmp(&b.labels));
+            }
+            layout.push_family(definition, series.into());
         }
         layout.families.sort_by(|a, b| a.definition.name.cmp(&b.definition.name));
         layout.scalars = source.scalars + self.counters.len();
         self.layout = Some(Arc::new(layout));
     }
 
+    /// Returns the series of `family`, except those whose samples a histogram has too.
+    fn without_duplicates(
+        &mut self,
+        filter: &Filter,
+        layout: &Layout,
+        family: &FamilyLayout,
+    ) -> SeriesList {
+        let Some(histogram) = histogram_beside(layout, family) else {
+            return family.series.clone();
+        };
+        let series = family.series.iter().filter(|series| histogram.find(&series.labels).is_none());
+        let series = Vec::from_iter(series.cloned());
+        let name = &family.definition.name;
+        if series.len() < family.series.len() && self.logged.insert(name.clone()) {
+            let message = format!(
+                "{}: a sum of the histogram `{}` omits the sources that export `{name}` without \
+                 buckets; keep the label that distinguishes them, or give them the same filter",
+                filter.export, histogram.definition.name
+            );
+            log_message(Level::Warn, message);
+        }
+        series.into()
+    }
+
     /// Adds a counter for each series of `histograms`. The scalars from `first_index` on are free.
     fn add_counters(
         &mut self,
+        total: Total,
         kind: Kind,
         histograms: &FamilyLayout,
         first_index: usize,
     ) -> Vec<SeriesLayout> {
-        let source = if kind == Kind::FloatCounter { sum_source() } else { ValueSource::One };
+        let source = if total == Total::Sum { sum_source() } else { ValueSource::One };
         let mut series = Vec::new();
         for histogram in &histograms.series {
             let value_index = first_index + self.counters.len();
-            self.counters.push((kind, histogram.value_index));
+            self.counters.push((total, kind, histogram.value_index));
             series
-                .push(SeriesLayout { value_index, ..counter_of(kind, histogram, source.clone()) });
+                .push(SeriesLayout { value_index, ..counter_of(total, histogram, source.clone()) });
         }
         series
     }
@@ -102,15 +163,15 @@ fn sum_source() -> ValueSource {
 }
 
 /// Returns the count or the sum of `histogram`, as a series that starts and ends with it.
-fn counter_of(kind: Kind, histogram: &SeriesLayout, source: ValueSource) -> SeriesLayout {
+fn counter_of(total: Total, histogram: &SeriesLayout, source: ValueSource) -> SeriesLayout {
     let mut hasher = DefaultHasher::new();
-    (kind, histogram.identity()).hash(&mut hasher);
+    (total, histogram.identity()).hash(&mut hasher);
     // The highest bit avoids the IDs of real registrations, which count up from one.
     let id = hasher.finish() | (1 << 63);
     let series = SeriesLayout::new(histogram.labels.clone(), source, id, histogram.created());
-    let to_baseline = |earlier: &Arc<HistogramSnapshot>| match kind {
-        Kind::Counter => Baseline::Integer(earlier.count()),
-        _ => Baseline::Float(earlier.sum_exported()),
+    let to_baseline = |earlier: &Arc<HistogramSnapshot>| match total {
+        Total::Count => Baseline::Integer(earlier.count()),
+        Total::Sum => Baseline::Float(earlier.sum_exported()),
     };
     match histogram.baseline_histogram().map(to_baseline) {
         None if histogram.start_time().is_some() => series,

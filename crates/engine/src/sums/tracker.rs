@@ -162,7 +162,7 @@ impl SumTracker {
         let recovery_message = "all sums of ended series are kept again";
         Some(Arc::new(SumTracker {
             unmatched: Mutex::new(Unmatched::new(&filter, latest.elapsed() + engine.age(&latest))),
-            rules: Rules::new(sum_over, filter, engine.worst())?,
+            rules: Rules::new(sum_over, filter, engine)?,
             engine: engine.clone(),
             state: Mutex::new(SumState { latest, ended: Arc::default(), limit: MAX_ENDED_SUMS }),
             limit_reached: engine.condition(part, recovery_message),

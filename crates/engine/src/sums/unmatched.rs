@@ -1,10 +1,11 @@
 //! Logs the selectors of a [`Filter`] that match no series, which are probably misspelled, and
 //! those that cannot be followed exactly.
 
-use super::filter::{Filter, Selector};
+use super::filter::Filter;
+use super::selector::Selector;
 use crate::Snapshot;
 use crate::logging::{Level, log_message};
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::time::Duration;
 use tachometer_model::snapshot::SnapshotExt as _;
 
@@ -15,7 +16,7 @@ const GRACE: Duration = Duration::from_secs(30);
 /// export ends earlier.
 #[derive(Debug)]
 pub(super) struct Unmatched {
-    /// Each selector with its setting, and the label that it drops.
+    /// Each selector with its setting, and a label that it drops or tests.
     selectors: Vec<(Selector, &'static str, Option<String>)>,
     filter: Filter,
     /// The histograms for which unselected buckets have been logged.
@@ -28,12 +29,19 @@ pub(super) struct Unmatched {
 
 impl Unmatched {
     pub(super) fn new(filter: &Filter, started_at: Duration) -> Unmatched {
-        let keep = filter.keep.iter().map(|selector| (selector.clone(), "keep", None));
-        let drop = filter.drop.iter().map(|selector| (selector.clone(), "drop", None));
+        let mut selectors = Vec::new();
+        for (setting, list) in [("keep", &filter.keep), ("drop", &filter.drop)] {
+            for selector in list {
+                let labels = BTreeSet::from_iter(selector.optional_labels());
+                let labels = labels.into_iter().map(|label| Some(label.to_owned()));
+                let labels = [None].into_iter().chain(labels);
+                selectors.extend(labels.map(|label| (selector.clone(), setting, label)));
+            }
+        }
         let labels = filter.drop_labels.iter().cloned();
         let labels = labels.map(|(label, selector)| (selector, "drop_labels", Some(label)));
         Unmatched {
-            selectors: keep.chain(drop).chain(labels).collect(),
+            selectors: selectors.into_iter().chain(labels).collect(),
             filter: filter.clone(),
             logged_histograms: HashSet::new(),
             started_at,
@@ -49,7 +57,7 @@ impl Unmatched {
             });
             for family in &layout.families {
                 let name = &family.definition.name;
-                if self.filter.exports_unselected_buckets(layout, family)
+                if self.filter.exports_unselected_buckets(family)
                     && self.logged_histograms.insert(name.clone())
                 {
                     let message = format!(
@@ -72,7 +80,15 @@ impl Unmatched {
         if self.layout_id.is_none() {
             return;
         }
+        // A selector that matches nothing is not logged again for each of its labels.
+        let mut unmatched = None;
         for (Selector { text, .. }, setting, label) in self.selectors.drain(..) {
+            let key = Some((text.clone(), setting));
+            if key == unmatched {
+                continue;
+            } else if label.is_none() {
+                unmatched = key;
+            }
             let label = label.map_or(String::new(), |label| format!(" with the label `{label}`"));
             let message = format!(
                 "{}: `{text}` in `{setting}` has matched no series{label} so far; check the \

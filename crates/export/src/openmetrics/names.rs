@@ -10,7 +10,7 @@
 use crate::rejected;
 use crate::summaries::{Role, Summaries};
 use std::collections::HashSet;
-use tachometer_engine::columns::{Layout, is_counter, is_histogram};
+use tachometer_engine::columns::{FamilyLayout, Layout, is_counter, is_histogram};
 use tachometer_engine::{Definition, Kind};
 
 /// The name and type of a family in the output.
@@ -66,11 +66,25 @@ impl Header {
     }
 }
 
+/// Returns the scraped metric that has the name of these samples of `histogram`, because its sources
+/// export no buckets. OpenMetrics allows no such series in a histogram.
+pub(super) fn totals_beside<'a>(
+    layout: &'a Layout,
+    histogram: &str,
+    suffix: &str,
+) -> Option<&'a FamilyLayout> {
+    layout.family(&format!("{histogram}{suffix}")).filter(|family| !is_histogram_family(family))
+}
+
+fn is_histogram_family(family: &FamilyLayout) -> bool {
+    is_histogram(family.definition.kind)
+}
+
 /// The headers of all families in a layout (a snapshot's list of families and series).
 #[derive(Debug)]
 pub(super) struct Headers {
     /// The header of each family, in the order of the layout. The entry is `None` for a sum or
-    /// count that is written as part of its summary.
+    /// count that is written as part of its summary, or together with that of a histogram.
     pub(super) families: Vec<Option<Header>>,
     /// The header of the counter of rejected updates, or `None` if one of the application's metrics
     /// already has its name, [`rejected::NAME`].
@@ -115,6 +129,12 @@ impl Headers {
         let mut families: Vec<Option<Header>> = vec![None; order.len()];
         for index in order {
             let name = &definition(index).name;
+            let base = HISTOGRAM_SUFFIXES.iter().find_map(|suffix| name.strip_suffix(suffix));
+            if base.and_then(|base| layout.family(base)).is_some_and(is_histogram_family)
+                && !is_histogram(definition(index).kind)
+            {
+                continue;
+            }
             let candidate = match summaries.role(index) {
                 Role::Quantiles(_) => Header::new(name, "summary"),
                 Role::SumOrCount(summary) => match &families[summaries.all[summary].family] {
@@ -123,7 +143,11 @@ impl Headers {
                 },
                 Role::Independent => Header::preferred(definition(index)),
             };
-            let is_valid = invalid_families.binary_search(&index).is_err();
+            let shares_names = is_histogram(definition(index).kind)
+                && HISTOGRAM_SUFFIXES
+                    .iter()
+                    .any(|suffix| totals_beside(layout, name, suffix).is_some());
+            let is_valid = invalid_families.binary_search(&index).is_err() && !shares_names;
             families[index] = Some(choose(candidate, name, is_valid));
         }
         Headers { families, rejected }

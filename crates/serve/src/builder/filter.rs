@@ -51,6 +51,7 @@ impl ListenerBuilder {
     ///
     /// Unlike [`sum_over`](Self::sum_over), this applies to every kind of metric. The quantiles of
     /// a summary and the peak of a histogram cannot be summed, so their maximum is served.
+    /// Some gauges are [not summed](tachometer_engine::Combine) either.
     pub fn drop_label(
         mut self,
         label: &str,

@@ -17,14 +17,14 @@ use test_support::{manual_engine, manual_engine_with_clock};
 
 tachometer::labels! { enum Role("role") { Follower = "follower", Leader = "leader" } }
 
-fn scrape(responder: &Responder, accept: &str) -> String {
+pub(crate) fn scrape(responder: &Responder, accept: &str) -> String {
     let response = responder.respond("GET", "/metrics", [("accept", accept.as_bytes())]);
     assert_eq!(response.status(), 200);
     String::from_utf8_lossy(response.body()).into_owned()
 }
 
 /// Scrapes, and returns the samples. Each histogram has only its last bucket.
-fn samples(responder: &Responder) -> Vec<String> {
+pub(crate) fn samples(responder: &Responder) -> Vec<String> {
     let is_shown = |line: &&str| {
         !line.starts_with('#') && (!line.contains("_bucket") || line.contains("le=\"+Inf\""))
     };
@@ -84,6 +84,17 @@ fn a_histogram_answers_to_the_names_of_its_samples() {
         ("size", &["size_bucket", "size_count", "size_sum"], &[]),
         ("size", &["size_sum"], &[bucket, sum, count]),
         ("size_count", &["size"], &[]),
+        (r#"{__name__=~"si.+", __name__!~".*_bucket"}"#, none, &[count, sum]),
+        (
+            r#"{__name__=~"si.+", __name__!="size_bucket", peer="b"}"#,
+            none,
+            &["size_count 1", "size_sum 20"],
+        ),
+        (r#"{__name__=~"si.+", __name__!~".*_(bucket|count|sum)"}"#, none, &[]),
+        (r#"{__name__=~"si.+", __name__!="size"}"#, none, &[]),
+        (r#"{__name__=~"size|size_count"}"#, none, &[bucket, sum, count]),
+        ("size", &[r#"{__name__=~".+", __name__!="size"}"#], &[bucket, sum, count]),
+        ("size", &[r#"{__name__=~".+", __name__!="size_count"}"#], &[count]),
         (r#"size_sum{peer="b"}"#, none, &["size_sum 20"]),
         ("size_sum", &[r#"size_sum{peer="b"}"#], &["size_sum 1"]),
     ] {
@@ -264,7 +275,7 @@ fn selectors_are_evaluated_only_when_the_layout_changes() {
                 CALLS.fetch_add(1, Ordering::Relaxed);
                 value != "b"
             };
-            (label.to_owned(), Arc::new(is_match))
+            LabelTest { label: label.to_owned(), is_negative: true, passes: Arc::new(is_match) }
         };
         Ok(vec![vec![test("__name__"), test("peer")]])
     }
@@ -312,6 +323,32 @@ fn a_selector_that_matches_nothing_is_logged_once() {
     assert!(lines.len() == 2 && !after.contains("matched"), "{log}{after}");
     assert!(lines[0].contains("/metrics: `typo_total` in `keep`"), "{log}");
     assert!(lines[1].contains("`late_*` in `drop_labels`") && lines[1].contains("`pear`"), "{log}");
+}
+
+#[test]
+fn a_test_of_a_label_that_no_series_has_is_logged() {
+    let Some(log) = isolated_stderr(|| {
+        let engine = engine_with_peers();
+        let keep = [r#"size{pear!="a"}"#, r#"size{peer!="a"}"#, r#"typo{peer!="a"}"#];
+        let _responder = builder().keep_series(keep).responder(&engine).unwrap();
+        engine.refresh();
+    }) else {
+        return;
+    };
+    assert_eq!(log.matches("has matched no series").count(), 2, "{log}");
+    assert!(log.contains("with the label `pear`") && log.contains("`typo{"), "{log}");
+}
+
+#[test]
+fn a_label_with_dots_selects_the_label_that_adapters_record() {
+    let registry = Registry::new();
+    for route in ["/", "/health"] {
+        registry.metric("hits_total", "Hits.").label("http_route", route).counter().unwrap();
+    }
+    let builder = builder().keep_series([r#"hits_total{"http.route"!="/health"}"#]);
+    let engine = manual_engine(&registry);
+    let responder = builder.responder(&engine).unwrap();
+    assert_eq!(samples(&responder), [r#"hits_total{http_route="/"} 0"#]);
 }
 
 #[test]

@@ -11,6 +11,7 @@ mod content;
 mod dashboard;
 mod degraded;
 mod filter;
+mod filtered_metrics;
 mod grafana;
 mod health;
 mod http;

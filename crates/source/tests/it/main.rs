@@ -5,6 +5,7 @@ mod command;
 mod config;
 mod empty_labels;
 mod expansion;
+mod filtered_targets;
 mod formats;
 mod host;
 mod hostile;

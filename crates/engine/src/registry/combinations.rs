@@ -1,0 +1,29 @@
+//! How the gauges of a registry are declared to be combined when an export removes a label.
+
+use super::Registry;
+use crate::declaration::Combine;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tachometer_support::sync::ForkLock;
+
+/// The declared combination of each gauge that has one, by name.
+pub(crate) type Combinations = BTreeMap<String, Combine>;
+
+/// A registry's combinations. Exports share them, because the last export can outlive the registry.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct SharedCombinations(Arc<ForkLock<Arc<Combinations>>>);
+
+impl SharedCombinations {
+    /// Returns the same `Arc` as the last call, unless the combinations have changed.
+    pub(crate) fn current(&self) -> Arc<Combinations> {
+        self.0.lock().clone()
+    }
+}
+
+/// Declares how the gauge `name` is combined, unless that is already declared.
+pub fn declare_combination(registry: &Registry, name: &str, how: Combine) {
+    let mut all = registry.inner.combinations.0.lock();
+    if !all.contains_key(name) {
+        Arc::make_mut(&mut all).insert(name.to_owned(), how);
+    }
+}
