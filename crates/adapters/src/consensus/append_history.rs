@@ -80,7 +80,7 @@ impl Run {
         let can_merge = self.end() == next.first && next.last_at.ns_since(self.first_at) <= span_ns;
         if can_merge {
             self.entries += next.entries;
-            self.bytes += next.bytes;
+            self.bytes = self.bytes.saturating_add(next.bytes);
             self.last_at = next.last_at;
         }
         can_merge
@@ -115,7 +115,7 @@ impl AppendHistory {
     /// number of new entries, and `bytes` is their total size.
     fn append(&mut self, first: u64, entries: u64, bytes: u64, now: Stamp) {
         self.appended_bytes = self.appended_bytes.wrapping_add(bytes);
-        self.appended_entries += entries;
+        self.appended_entries = self.appended_entries.wrapping_add(entries);
         let run = Run { first, entries, bytes, first_at: now, last_at: now };
         if !self.runs.back_mut().is_some_and(|last| last.try_merge(&run, RESOLUTION_NS - 1)) {
             self.runs.push_back(run);
@@ -185,14 +185,14 @@ impl AppendHistory {
     /// Returns the number of entries in the log, and their bytes. The bytes are unknown until an entry
     /// with a size has been appended.
     pub fn entries_and_bytes(&self) -> (u64, Option<u64>) {
-        let sum = |field: fn(&Run) -> u64| self.runs.iter().map(field).sum::<u64>();
+        let sum = |field: fn(&Run) -> u64| self.runs.iter().map(field).fold(0, u64::saturating_add);
         let preexisting = self.preexisting.end.saturating_sub(self.preexisting.start);
         let preexisting_bytes = (u128::from(preexisting) * u128::from(self.appended_bytes))
             .checked_div(self.appended_entries.into())
             .unwrap_or(0);
-        let entries = preexisting + sum(|run| run.entries);
+        let entries = preexisting.saturating_add(sum(|run| run.entries));
         let is_known = entries == 0 || self.appended_bytes > 0;
-        (entries, is_known.then(|| preexisting_bytes as u64 + sum(|run| run.bytes)))
+        (entries, is_known.then(|| sum(|run| run.bytes).saturating_add(preexisting_bytes as u64)))
     }
 
     /// Returns when the entry at `index` was appended. If that entry is not tracked, as after a

@@ -48,7 +48,7 @@ impl Writes {
             state.counts.fetch_add(1, Relaxed);
             now()
         });
-        PendingWrite { state: self.0.clone(), arrived, commands: 1 }
+        PendingWrite { state: self.0.clone(), arrived, commands: None }
     }
 }
 
@@ -59,7 +59,7 @@ pub struct PendingWrite {
     /// `None` if the probe is off, or the write has ended.
     state: Option<Arc<WriteState>>,
     arrived: u64,
-    commands: u64,
+    commands: Option<u64>,
 }
 
 impl PendingWrite {
@@ -73,30 +73,33 @@ impl PendingWrite {
     /// Sets the number of commands in the write, each of which counts as one write. The default is 1.
     #[inline]
     pub fn commands(mut self, commands: u64) -> PendingWrite {
-        self.commands = commands;
+        self.commands = Some(commands);
         self
     }
 
     /// Reports that the client has the result of the log entry at `index`.
     #[inline]
     pub fn succeeded(self, index: u64) {
-        let arrival = (Stamp::from_bits(self.arrived), self.commands);
+        let arrival = (Stamp::from_bits(self.arrived), self.commands.unwrap_or(1));
         self.succeeded_each(index, [arrival]);
     }
 
     /// Like [`succeeded`](Self::succeeded), for commands that arrived one by one and were then batched.
     /// Each item is the time of an arrival before this write was started, and its number of commands.
+    /// If the items are only a sample, set the true number with [`commands`](Self::commands).
     pub fn succeeded_each(mut self, index: u64, arrivals: impl IntoIterator<Item = (Stamp, u64)>) {
         let Some(state) = self.state.take() else { return };
         state.counts.fetch_add((1 << 32) - 1, Relaxed);
         let recorder = &state.timeline.recorder;
         let timing = state.timeline.time_write(index, None, self.arrived, now());
         let (mut recording, mut earliest) = (recorder.record(), self.arrived);
-        state.outcomes[0].add(self.commands);
+        let mut timed: u64 = 0;
         for (arrived, commands) in arrivals {
+            timed = timed.saturating_add(commands);
             earliest = earliest.min(arrived.to_bits());
             recording.add(&recorder.since(arrived.to_bits(), timing), commands);
         }
+        state.outcomes[0].add(self.commands.unwrap_or(timed));
         drop(recording);
         recorder.list(&recorder.since(earliest, timing), index);
     }
@@ -107,7 +110,7 @@ impl Drop for PendingWrite {
     fn drop(&mut self) {
         if let Some(state) = &self.state {
             state.counts.fetch_sub(1, Relaxed);
-            state.outcomes[1].add(self.commands);
+            state.outcomes[1].add(self.commands.unwrap_or(1));
             state.timeline.list_failure(None, self.arrived, now());
         }
     }

@@ -36,7 +36,7 @@ pub(crate) struct Standing<'a, Id> {
 pub(crate) struct Leading<'a, Id> {
     /// Returns how long the leader has waited for a follower, or `None` if the follower responds.
     pub silence: &'a dyn Fn(&Id) -> Option<Duration>,
-    /// If entries wait for their commit, the index that the quorum has.
+    /// If entries wait for their commit, the commit index.
     pub waiting_at: Option<u64>,
     pub accepts_proposals: bool,
     /// The last applied index, and the last one in the log.
@@ -101,7 +101,7 @@ struct State {
     can_commit: bool,
     /// When the node was first seen without a quorum, and for how long it had had none by then.
     quorum_lost: Option<(Stamp, Duration)>,
-    /// On a leader with uncommitted entries, the index that its quorum has, and since when.
+    /// On a leader with uncommitted entries, its commit index, and since when.
     commit_wait: Option<(u64, Stamp)>,
     /// A leader's [`Leading::indexes`].
     indexes: (u64, u64),

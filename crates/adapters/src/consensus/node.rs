@@ -21,13 +21,17 @@ use std::ops::{Deref, DerefMut, Range};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use tachometer_catalogue::raft::{NodeState, Rpc};
-use tachometer_engine::{Histogram, Stamp};
+use tachometer_engine::{Histogram, Registry, Stamp};
 
 /// How often a busy loop shows its presence.
 const CHECK_NS: u64 = 20 * MS;
 
-/// The longest interval between ticks that is expected, and the one before the first tick.
-const MAX_TICK_NS: u64 = 1_000 * MS;
+/// The longest interval between ticks that is expected, and the one before the first tick. Two of these
+/// with their checks, and a second without requests, must be too short for a peer to count as down.
+const MAX_TICK_NS: u64 = 960 * MS;
+
+/// The number of intervals from which the period of the loop's timer is known.
+const MIN_TICKS: u64 = 8;
 
 /// A call that may read the log is taken to have waited for it if it takes this long.
 const MIN_LOG_WAIT_NS: u64 = MS;
@@ -90,8 +94,12 @@ pub struct Node {
     ticked_at: u64,
     /// The usual time between two ticks.
     tick_interval: u64,
+    /// The lowest mean of all intervals since the first tick. Unlike `tick_interval`, it does not rise
+    /// when the loop is slow in every turn. It is 0 before the first tick, when any gap may be a stall.
+    tick_period: u64,
+    first_ticked_at: u64,
     always_ticks: bool,
-    /// The value of `State::starts` when this node started.
+    /// The value of `Words::starts` when this node started.
     number: u64,
     standing: Standing,
 }
@@ -104,7 +112,7 @@ impl Node {
         let (words, replica) = (&shared.words, &shared.replica);
         let mut state = shared.state.lock();
         shared.stop(&mut state);
-        state.starts += 1;
+        let number = words.starts.fetch_add(1, Relaxed) + 1;
         let status = Status {
             state: NodeState::None,
             term: 0,
@@ -128,7 +136,7 @@ impl Node {
         replica.members.get_or_register(&replica.metrics, &id);
         replica.condition.identify(&id);
         replica.metrics.running.set(1.0);
-        let (number, timeline) = (state.starts, replica.timeline.clone());
+        let timeline = replica.timeline.clone();
         drop(state);
         let round_trips = replica.metrics.rpc_duration.handle(Rpc::AppendEntries);
         let mut node = Node {
@@ -154,6 +162,8 @@ impl Node {
             ticks: 0,
             ticked_at: now,
             tick_interval: to_ticks(MAX_TICK_NS),
+            tick_period: 0,
+            first_ticked_at: now,
             always_ticks: probe.always_ticks,
             number,
             standing: Standing::new(id),
@@ -172,6 +182,12 @@ impl Node {
             .min(MAX_TICK_NS / CHECK_NS * self.check_interval);
         let interval = now.saturating_sub(self.ticked_at).min(longest);
         self.tick_interval = (3 * self.tick_interval + interval) / 4;
+        if self.ticks == 0 {
+            (self.first_ticked_at, self.tick_period) = (now, u64::MAX);
+        } else if self.ticks >= MIN_TICKS {
+            let mean = now.saturating_sub(self.first_ticked_at) / self.ticks;
+            self.tick_period = self.tick_period.min(mean);
+        }
         (self.ticks, self.ticked_at) = (self.ticks + 1, now);
         let expectation = if self.always_ticks { Expectation::Ticks } else { Expectation::MayIdle };
         self.timeline.presence.expect(expectation);
@@ -186,6 +202,8 @@ impl Node {
     /// [`Probe::always_ticks`].
     pub fn idle(&mut self) {
         self.always_ticks = true;
+        let running = self.now().wrapping_sub(self.away);
+        self.peers.iter().for_each(|peer| peer.link.on_cancelled(running));
         if self.ticks > 0 {
             self.timeline.presence.expect(Expectation::MayIdle);
         }
@@ -270,9 +288,13 @@ impl Node {
     #[cold]
     #[inline(never)]
     fn check(&mut self, now: u64) {
+        if self.shared.words.starts.load(Relaxed) != self.number {
+            self.detach();
+        }
         let (presence, gap) = (&self.timeline.presence, now.saturating_sub(self.now));
-        let late =
-            if presence.overdue(now) > 0 { gap.saturating_sub(self.tick_interval) } else { 0 };
+        let period = self.tick_period.min(self.tick_interval);
+        let is_late = presence.overdue(now) > 0 || gap > 2 * (period + self.check_interval);
+        let late = if is_late { gap.saturating_sub(period) } else { 0 };
         presence.on_seen(now, 2 * (self.tick_interval + self.check_interval));
         (self.checked_at, self.away) = (now, now - presence.running(now));
         self.now = now;
@@ -281,6 +303,12 @@ impl Node {
             self.add_held(absent);
             self.excuse(now - absent..now);
         }
+    }
+
+    /// Moves a node that has a successor to a probe of its own, which nothing exports.
+    fn detach(&mut self) {
+        let probe = Probe::register(&Registry::new()).expect("a new registry has no conflicts");
+        *self = probe.start(self.standing.id);
     }
 
     fn add_held(&mut self, ticks: u64) {
@@ -408,7 +436,7 @@ impl Drop for Node {
     fn drop(&mut self) {
         let mut state = self.shared.state.lock();
         // If the probe has started a newer node, the gauges belong to that node.
-        if state.starts == self.number {
+        if self.shared.words.starts.load(Relaxed) == self.number {
             self.shared.stop(&mut state);
         }
     }

@@ -48,6 +48,9 @@ pub(super) struct Words {
     /// Whether the loop is in an append or an apply.
     pub is_blocked: AtomicBool,
     pub knows_progress: AtomicBool,
+    /// The number of nodes that have started, which changes under the lock of the [`State`]. A node may
+    /// start before its predecessor is dropped, so this number tells it whether it is still the newest.
+    pub starts: AtomicU64,
 }
 
 #[repr(C, align(64))]
@@ -60,9 +63,6 @@ pub(super) struct Shared {
 /// What changes seldom.
 #[derive(Default)]
 pub(super) struct State {
-    /// The number of nodes that have started. A node may start before its predecessor is dropped, so
-    /// this number tells it whether it is still the newest.
-    pub starts: u64,
     pub running: Option<Running>,
     /// The last term for which a leader change was counted.
     pub leader_term: Option<u64>,
@@ -144,7 +144,9 @@ impl Probe {
     }
 
     /// Returns the writer for the loop of the node `id`. The node counts as running until the writer
-    /// is dropped, or the probe starts another node.
+    /// is dropped, or the probe starts another node. Within 20 ms of that, its calls cease to count.
+    ///
+    /// Keep the probe, so that its series show a node that has stopped.
     pub fn start(&self, id: u64) -> Node {
         Node::start(self, id)
     }

@@ -188,16 +188,15 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         }
         let peers = members.iter().filter(|(member, _)| member != id);
         let peers = peers.filter_map(|(member, series)| Some((member, series.peer.get()?)));
-        let acked = self.publish_followers(id, status, liveness.timeout, peers, &silence);
+        self.publish_followers(id, status, liveness.timeout, peers, &silence);
         self.condition.update(&Standing {
             id,
             is_listed: roles.contains_key(id),
             voter_sets: &status.voter_sets,
             has_leader: status.leader.is_some(),
-            leading: acked.map(|acked| Leading {
+            leading: status.replication.is_some().then(|| Leading {
                 silence: &silence,
-                waiting_at: (status.committed.map(|committed| committed.max(acked)))
-                    .filter(|index| *index < status.last_index),
+                waiting_at: status.committed.filter(|index| *index < status.last_index),
                 accepts_proposals: status.accepts_proposals,
                 indexes: (status.last_applied, status.last_index),
             }),
@@ -205,7 +204,6 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
     }
 
     /// Sets the replication gauges of each follower, or resets them if this node is not the leader.
-    /// On a leader, returns the highest index that a quorum has.
     fn publish_followers<'a>(
         &self,
         id: &Id,
@@ -213,13 +211,11 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         timeout: Duration,
         peers: impl Iterator<Item = (&'a Id, &'a Peer)>,
         silence: &dyn Fn(&Id) -> Option<Duration>,
-    ) -> Option<u64>
-    where
+    ) where
         Id: 'a,
     {
         let Some(replication) = &status.replication else {
-            self.publish_no_followers();
-            return None;
+            return self.publish_no_followers();
         };
         let Status { term, last_index, knows_progress, .. } = *status;
         let leadership = {
@@ -266,7 +262,6 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         self.metrics.max_follower_lag_entries.set(largest_lag as f64);
         self.metrics.isr_size.set(in_sync.into());
         self.metrics.last_quorum_acked_index.set(acked as f64);
-        Some(acked)
     }
 
     fn publish_no_followers(&self) {

@@ -242,6 +242,98 @@ fn a_lost_quorum_pages() {
 }
 
 #[test]
+fn a_commit_that_hangs_although_the_quorum_has_its_entries_ends_serving() {
+    run_isolated(|| {
+        Lab::run(|lab| {
+            let mut node = lab.leader(&Probe::register(&lab.registry).unwrap());
+            for index in 1..=50 {
+                node.append_began(index..index + 1, 1);
+                node.append_ended();
+                [2, 3].into_iter().for_each(|peer| node.matched(peer, index));
+                lab.beat(&mut node, &[2, 3]);
+            }
+            assert_eq!(lab.gauge("raft_serving"), 0.0);
+        });
+    });
+}
+
+#[test]
+fn requests_that_are_open_when_a_slowly_ticking_loop_stops_leave_the_quorum() {
+    run_isolated(|| {
+        for is_idle in [false, true] {
+            Lab::run(|lab| {
+                let mut node = lab.leader(&Probe::register(&lab.registry).unwrap());
+                for up in std::iter::repeat_n(&[2, 3][..], 30).chain([&[][..]]) {
+                    lab.wait(900);
+                    lab.beat(&mut node, up);
+                }
+                if is_idle {
+                    node.idle();
+                }
+                lab.wait(20_000);
+                lab.assert_fired(&[]);
+            });
+        }
+    });
+}
+
+#[test]
+fn a_loop_that_is_slow_in_every_turn_for_an_unreported_reason_blames_no_follower() {
+    run_isolated(|| {
+        for ticks in [true, false] {
+            Lab::run(|lab| {
+                let probe = Probe::register(&lab.registry).unwrap();
+                let mut node = if ticks { lab.leader(&probe) } else { probe.start(1) };
+                node.set_members(&[&[1, 2, 3]], &[]);
+                node.set_role(1, Role::Leader);
+                for _ in 0..300 {
+                    ticks.then(|| node.tick());
+                    let requests = [2, 3].map(|it| (it, node.sent(it, Rpc::AppendEntries, 1)));
+                    lab.wait(300);
+                    requests.into_iter().for_each(|(peer, it)| node.answered(peer, Some(it)));
+                }
+                lab.assert_fired(&[]);
+            });
+        }
+    });
+}
+
+#[test]
+fn a_node_that_has_a_successor_does_not_disturb_it() {
+    run_isolated(|| {
+        Lab::run(|lab| {
+            let probe = Probe::register(&lab.registry).unwrap();
+            let mut old = lab.leader(&probe);
+            let mut node = lab.leader(&probe);
+            old.matched(2, 1);
+            old.append_began(1..2, 1);
+            drop(old);
+            (0..150).for_each(|_| lab.beat(&mut node, &[2, 3]));
+            lab.assert_fired(&[]);
+            assert_eq!(["raft_serving", "raft_last_log_index"].map(|it| lab.gauge(it)), [1.0, 0.0]);
+        });
+    });
+}
+
+#[test]
+fn index_0_and_huge_sizes_are_harmless() {
+    run_isolated(|| {
+        Lab::run(|lab| {
+            let mut node = lab.leader(&Probe::register(&lab.registry).unwrap());
+            node.apply_began(0..1);
+            node.apply_ended(0);
+            for index in 1..=3 {
+                node.append_began(index..index + 1, 1 << 63);
+                node.append_ended();
+            }
+            node.committed(3);
+            (0..150).for_each(|_| lab.beat(&mut node, &[2, 3]));
+            lab.assert_fired(&[]);
+        });
+    });
+}
+
+#[test]
 fn a_stall_of_the_loop_is_not_charged_to_a_follower() {
     run_isolated(|| {
         Lab::run(|lab| {
@@ -249,7 +341,7 @@ fn a_stall_of_the_loop_is_not_charged_to_a_follower() {
             node.proposed(1..2, Duration::ZERO);
             lab.replicate(&mut node, 1, [0, 2_500, 0]);
             // A loop may wait for its next tick.
-            assert_eq!(lab.stages(), [2_399, 0, 100, 0, 0]);
+            assert_eq!(lab.stages(), [2_400, 0, 100, 0, 0]);
             let snapshot = lab.engine.refresh();
             let round_trips =
                 snapshot.histogram_with("raft_rpc_duration_seconds", &[("rpc", "append_entries")]);
@@ -306,7 +398,7 @@ fn a_write_is_timed_from_the_arrival_of_each_command() {
             lab.replicate(&mut node, 2, [60, 0, 0]);
             let second = Stamp::now();
             lab.wait(5);
-            let write = writes.start().commands(4);
+            let write = writes.start();
             lab.replicate(&mut node, 3, [1, 0, 0]);
             write.succeeded_each(3, [(first, 1), (second, 3)]);
             assert_eq!(lab.stages(), [80 + 20, 2 + 60 + 4, 4, 8, 16]);

@@ -142,6 +142,10 @@ impl Node {
 
     #[inline(always)]
     pub(super) fn push_apply(&mut self, last_index: u64, started: u64, now: u64) {
+        // The end of this apply must not look like a repeated report, as that of index 0 would.
+        if last_index == self.entries.applied {
+            self.entries.applied = last_index.wrapping_sub(1);
+        }
         if self.entries.applies.len() < MAX_QUEUED {
             self.entries.applies.push_back((last_index, started));
             self.publish_applies(now);

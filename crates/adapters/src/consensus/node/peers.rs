@@ -123,11 +123,9 @@ impl Node {
     /// Reports that `peer` has confirmed the leader's entries up to `index`.
     pub fn matched(&mut self, peer: u64, index: u64) {
         self.shared.words.knows_progress.store(true, Relaxed);
-        if let Some(position) = self.peers.iter().position(|it| it.id == peer)
-            && index > self.peers[position].link.acknowledged()
-        {
+        if self.peer(peer).is_some_and(|peer| index > peer.link.acknowledged()) {
             let now = self.now();
-            self.peers[position].link.on_acknowledged(index, || now);
+            self.peer(peer).into_iter().for_each(|peer| peer.link.on_acknowledged(index, || now));
         }
     }
 

@@ -148,7 +148,7 @@ impl Node {
     /// Runs `change` on the probe's state, unless a newer node has started.
     pub(super) fn with_state(&self, change: impl FnOnce(&mut State)) {
         let mut state = self.shared.state.lock();
-        if state.starts == self.number {
+        if self.shared.words.starts.load(Relaxed) == self.number {
             change(&mut state);
         }
     }
