@@ -14,11 +14,16 @@ use table::RecordedTable;
 use tachometer_query::syntax::Inspect;
 use tachometer_query::{
     Answer, Distribution, Ends, InstantSample, Labels, METRIC_NAME, MatchOp, Matcher, Query,
-    QueryError, Sample, Series, Settings, Source, Times, VisitBatch,
+    QueryError, Sample, Series, Settings, Source, Times, VisitBatch, is_stale,
 };
 use tachometer_support::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 type Map<K, V> = HashMap<K, V, foldhash::fast::RandomState>;
+
+/// Whether a series whose last sample is this one is present in a range that starts at `from_ms`.
+fn is_current(time_ms: i64, sample: &Sample, from_ms: i64) -> bool {
+    time_ms >= from_ms && !sample.as_float().is_some_and(is_stale)
+}
 
 /// A recorded series, as a query reads it.
 struct OverlaySeries {
@@ -189,12 +194,15 @@ where
             };
             sample.time_ms = *time_ms;
             sample.value = value.clone();
-            *time_ms >= from_ms
+            is_current(*time_ms, value, from_ms)
         });
         latest.extend(recorded.into_iter().filter_map(|(labels, series)| {
-            let (time_ms, value) =
-                series.last_at_or_before(to_ms).filter(|last| last.0 >= from_ms)?.clone();
-            Some(InstantSample { labels: labels.clone(), time_ms, value })
+            let (time_ms, value) = series.last_at_or_before(to_ms)?.clone();
+            is_current(time_ms, &value, from_ms).then(|| InstantSample {
+                labels: labels.clone(),
+                time_ms,
+                value,
+            })
         }));
         Ok(Some(latest))
     }

@@ -2,7 +2,7 @@
 //! selection, remembers which series it matches from one evaluation to the next.
 
 use super::union::{Layer, Union};
-use super::{Layers, Recorded};
+use super::{Layers, Recorded, is_current};
 use std::sync::Arc;
 use tachometer_query::bound::{Bind, FloatSamples, HistogramIncrease, ReadResult, Selection};
 use tachometer_query::{Ends, Matcher};
@@ -83,7 +83,7 @@ impl Selection for OverlaySelection {
                 table.series[position as usize].last_at_or_before(to_ms)
             });
             let (time_ms, value) = match (recorded, base_sample) {
-                (Some((time_ms, sample)), _) if *time_ms >= from_ms => {
+                (Some((time_ms, sample)), _) if is_current(*time_ms, sample, from_ms) => {
                     (*time_ms, sample.as_float()?)
                 }
                 (None, Some((_, sample))) => sample,
