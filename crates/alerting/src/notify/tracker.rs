@@ -127,7 +127,7 @@ impl Tracker {
             let may_continue = || {
                 tracked.is_inherited
                     && tracked.incident.read(|progress| !progress.is_over)
-                    && is_pending(labels)
+                    && (is_pending(labels) || rules.is_undecided(labels))
             };
             let is_kept =
                 current.contains_key(labels) || rules.orphans.contains(labels) || may_continue();

@@ -10,9 +10,9 @@
 //! A resolved alert is retained for [`RESOLVED_RETENTION`], and may become pending again.
 //!
 //! There are three differences from Prometheus. First, an alert does not end merely because its input
-//! data is missing; see `resolution.rs`. Second, a rule that has reached its maximum number of
-//! alerts keeps its existing alerts and omits new ones. Third, a rule manager keeps an alert pending
-//! until a newer sample confirms it; see `confirmation.rs`.
+//! data is missing, or fire for that reason; see `windows.rs`. Second, a rule that has reached its
+//! maximum number of alerts keeps its existing alerts and omits new ones. Third, a rule manager
+//! keeps an alert pending until a newer sample confirms it; see `confirmation.rs`.
 
 use super::evaluate::duration_to_ms;
 use super::file::Rule;

@@ -4,8 +4,8 @@ use super::engine::Rules;
 use super::evaluate::duration_to_ms;
 use super::file::Rule;
 use super::max_age::max_age_ms;
+use super::presence::reads_any;
 use super::replace::rules_of;
-use super::resolution::reads_any;
 use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 use tachometer_query::{Labels, Query};
@@ -20,7 +20,7 @@ fn input_delay_ms(rule: &Rule, delays: &Delays) -> Option<i64> {
 }
 
 impl Rules {
-    /// Starts a [grace period](super::resolution) for each alerting rule that depends on a changed
+    /// Starts a [grace period](super::windows) for each alerting rule that depends on a changed
     /// recording rule, which the evaluation at `now_ms` is the first to run. Returns the outputs of
     /// the changed rules.
     pub(super) fn await_changed(

@@ -15,7 +15,7 @@ use super::alert::Alert;
 use super::engine::GroupState;
 use super::evaluate::{RuleContext, duration_to_ms};
 use super::file::{Group, Rule};
-use super::resolution::{latest_sample_ms, reads_any};
+use super::presence::{latest_times, reads_any};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_query::syntax::{Inspect, Node};
@@ -184,15 +184,7 @@ impl RuleContext<'_> {
     /// first. A selector that cannot be read has none.
     fn latest_times(&self, matchers: &[Matcher], to_ms: i64) -> Vec<(Labels, i64)> {
         let from_ms = to_ms.saturating_sub(duration_to_ms(self.settings.query.lookback));
-        let mut times = Vec::new();
-        if let Ok(Some(samples)) = self.source.latest(matchers, from_ms, to_ms) {
-            times.extend(samples.into_iter().map(|sample| (sample.labels, sample.time_ms)));
-        } else {
-            for series in self.source.select(matchers, from_ms, to_ms).unwrap_or_default() {
-                let time_ms = latest_sample_ms(&*series, from_ms, to_ms);
-                times.extend(time_ms.map(|time_ms| (series.labels().clone(), time_ms)));
-            }
-        }
+        let mut times = latest_times(self.source, matchers, from_ms, to_ms);
         times.sort_unstable_by_key(|(_, time_ms)| std::cmp::Reverse(*time_ms));
         times
     }

@@ -12,12 +12,13 @@ use super::incidents::Ledgers;
 use super::missing_metrics::MetricCheck;
 use super::orphans::Orphans;
 use super::output::{OutputLabels, replace_series};
+use super::presence::reads_any;
 use super::recorded::{Layers, Overlay, Recorded};
 use super::replace::{EndingSeries, RemovedSeries};
-use super::resolution::reads_any;
 use super::silence::{Silence, Silences};
 use super::text_budget::TextBudget;
 use super::tracked_source::TrackedSource;
+use super::windows::{self, Uptime, WindowCheck, Windows};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -175,6 +176,11 @@ pub struct RuleState {
     pub(crate) outdated_until_ms: Option<i64>,
     /// Whether this is a recording rule that a reload has added or edited, and that has not run yet.
     pub(crate) is_changed: bool,
+    /// The windows that an alerting rule reads.
+    pub(crate) windows: Arc<Windows>,
+    /// Stand-ins for the incidents that an earlier process left open without an alert that could be
+    /// restored, for as long as the rule lacks the samples to tell whether they continue.
+    pub(crate) undecided: BTreeMap<Labels, Alert>,
     pub(crate) tenure: Tenure,
     /// The series that the last evaluation recorded. A series is marked stale if the next
     /// evaluation does not record it again.
@@ -255,6 +261,7 @@ pub struct Rules {
     /// Limits the total memory of the rules' bindings.
     binding_budget: BindingBudget,
     diagnosis: Reader,
+    uptime: Uptime,
     /// The total number of rule evaluations, including those of removed rules.
     pub(crate) evaluations: u64,
     /// The time of the last evaluation, as passed to [`Rules::advance_to`].
@@ -269,8 +276,10 @@ impl Rules {
     /// Creates a rule set from `files`, without evaluating it. To reload files later, use
     /// [`Rules::replace`].
     pub fn new(files: impl IntoIterator<Item = RuleFile>, settings: RuleSettings) -> Rules {
+        let mut groups = GroupState::from_files(files, &settings);
+        windows::assign(&mut groups);
         Rules {
-            groups: GroupState::from_files(files, &settings),
+            groups,
             silences: Silences::default(),
             recorded: Recorded::default(),
             settings,
@@ -279,6 +288,7 @@ impl Rules {
             ledgers: Arc::default(),
             binding_budget: BindingBudget::default(),
             diagnosis: Reader::default(),
+            uptime: Uptime::default(),
             evaluations: 0,
             last_time_ms: None,
             registry: None,
@@ -306,7 +316,8 @@ impl Rules {
     ///
     /// A firing alert resolves only when its expression is observed to be false or its rule is
     /// removed. It does not resolve while a recording rule that it depends on is failing. After a
-    /// restart, it does not resolve merely because the range that it reads still lacks samples.
+    /// start or downtime, a range that still lacks samples neither resolves an alert nor fires one
+    /// on a low rate.
     ///
     /// A rule that exceeds its alert limit keeps its existing alerts, drops the new ones and counts
     /// as failed.
@@ -330,6 +341,9 @@ impl Rules {
         is_fresh: bool,
         snapshot_ms: Option<i64>,
     ) -> Evaluation {
+        if is_fresh {
+            self.uptime.advance_to(now_ms, call_interval);
+        }
         let evidence = snapshot_ms.map(|time_ms| Evidence::new(time_ms, now_ms, &self.groups));
         // Track the output series of rules that are failing, or that depend on a failing rule. A
         // rule that reads one of these series lacks input, so its alerts must not resolve.
@@ -347,7 +361,9 @@ impl Rules {
         let overlay_bind = bind.map(|base| Layers { recorded: &*recorded, base });
         let mut evaluation = Evaluation::default();
         orphans.end_alerts(now_ms, silences, &mut evaluation);
-        hand_over(groups, &overlay, settings, now_ms);
+        let (uptime, end_ms) = (&self.uptime, now_ms);
+        let windows = WindowCheck { source: &overlay, settings: &settings.query, uptime, end_ms };
+        hand_over(groups, windows, settings);
         let mut ending = EndingSeries::new(std::mem::take(&mut self.removed_series), groups);
         let mut text_budget = TextBudget::new(groups);
 
@@ -393,6 +409,7 @@ impl Rules {
                     limit,
                     lacks_input,
                     evidence: evidence.as_ref(),
+                    windows: WindowCheck { end_ms: query_time_ms, ..windows },
                 };
                 let started = elapsed();
                 let result = text_budget.with_allowance(state, |state, allowance| {

@@ -7,7 +7,8 @@ use super::engine::{RuleSettings, RuleState};
 use super::file::Rule;
 use super::template::{Template, TemplateInputs};
 use super::text_budget::TextAllowance;
-use std::collections::BTreeMap;
+use super::windows::{Interruption, WindowCheck};
+use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 use tachometer_query::bound::{Inputs, Outcome};
 use tachometer_query::{
@@ -38,6 +39,8 @@ pub(crate) struct RuleContext<'a> {
     pub(crate) lacks_input: bool,
     /// What confirms pending alerts. With `None`, time alone fires them, as in Prometheus.
     pub(crate) evidence: Option<&'a Evidence>,
+    /// Checks the windows that end at `query_time_ms`.
+    pub(crate) windows: WindowCheck<'a>,
 }
 
 /// The samples that a rule records.
@@ -121,7 +124,6 @@ impl RuleContext<'_> {
         results: Vec<InstantSample>,
         allowance: &mut TextAllowance,
     ) -> Result<RuleOutput, String> {
-        let alerts = &mut state.alerts;
         let mut current_alerts = BTreeMap::new();
         for sample in results {
             let labels = self.alert_labels(rule, &sample, allowance)?;
@@ -130,27 +132,18 @@ impl RuleContext<'_> {
             }
         }
 
-        let has_missing_alert = || {
-            alerts
-                .values()
-                .any(|alert| alert.is_active() && !current_alerts.contains_key(&alert.labels))
-        };
-        // Just after a restart, an alert may be missing from the results merely because its series
-        // have no samples yet. During that grace period, it ends only if its series are present.
-        let mut present_series = None;
-        if self.is_in_restart_grace(&rule.query, state.restored_ms) && has_missing_alert() {
-            present_series = Some(self.present_series(&rule.query, alerts.values()));
-        }
-        let has_cleared = |alert: &Alert| {
-            !self.lacks_input
-                && present_series.as_ref().is_none_or(|series| series.could_produce(&alert.labels))
-        };
+        let undecided = self.undecided(state, &current_alerts);
+        let unproven = self.unproven(state, &current_alerts);
+        let alerts = &mut state.alerts;
+        let has_cleared = |alert: &Alert| !self.lacks_input && !undecided.contains(&alert.labels);
         let is_due = |alert: &&Alert| {
             alert.state == AlertState::Pending
                 && self.now_ms.saturating_sub(alert.active_at_ms) >= duration_to_ms(rule.hold)
         };
         let unconfirmed = self.unconfirmed(rule, &Vec::from_iter(alerts.values().filter(is_due)));
-        let is_confirmed = |alert: &Alert| !unconfirmed.contains(&alert.labels);
+        let is_confirmed = |alert: &Alert| {
+            !unconfirmed.contains(&alert.labels) && !unproven.contains(&alert.labels)
+        };
         let max_alerts = self.max_alerts();
         let mut problem = None;
         let annotate = |sample: &InstantSample| {
@@ -187,6 +180,47 @@ impl RuleContext<'_> {
             samples.push((base.with(METRIC_NAME, ALERTS_FOR_STATE), Sample::Float(active_at_secs)));
         }
         Ok(RuleOutput { samples, changes, omitted, problem })
+    }
+
+    /// Returns the labels of the alerts that must not end, although they are not among `current`.
+    fn undecided(
+        &self,
+        state: &mut RuleState,
+        current: &BTreeMap<Labels, InstantSample>,
+    ) -> HashSet<Labels> {
+        let is_missing = |alert: &&Alert| alert.is_active() && !current.contains_key(&alert.labels);
+        let missing = state.alerts.values().filter(is_missing);
+        let alerts = Vec::from_iter(missing.chain(state.undecided.values()));
+        let undecided = self.windows.undecided(&state.windows, Interruption::of(state), &alerts);
+        state.undecided.retain(|labels, _| self.lacks_input || undecided.contains(labels));
+        undecided
+    }
+
+    /// Returns the labels of the alerts among `current` that must not start firing. Their `for`
+    /// does not begin until their windows are full.
+    fn unproven(
+        &self,
+        state: &mut RuleState,
+        current: &BTreeMap<Labels, InstantSample>,
+    ) -> HashSet<Labels> {
+        let is_firing =
+            |labels| state.alerts.get(labels).is_some_and(|one| one.state == AlertState::Firing);
+        let others = || current.iter().filter(|(labels, _)| !is_firing(*labels));
+        let results = others().map(|(_, sample)| sample.labels.without_name());
+        let results = self.windows.unproven(&state.windows, results);
+        if results.is_empty() {
+            return results;
+        }
+        let unproven = others().filter(|(_, one)| results.contains(&one.labels.without_name()));
+        let unproven: HashSet<_> = unproven.map(|(labels, _)| labels.clone()).collect();
+        for alert in state.alerts.values_mut().filter(|alert| alert.state == AlertState::Pending) {
+            // An alert that is older than the last evaluation has been proven before.
+            if Some(alert.active_at_ms) == state.status.last_ms && unproven.contains(&alert.labels)
+            {
+                alert.active_at_ms = self.now_ms;
+            }
+        }
+        unproven
     }
 
     /// Returns the error of a rule that has omitted alerts.

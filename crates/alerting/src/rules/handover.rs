@@ -8,11 +8,11 @@ use super::alert::{Alert, AlertState};
 use super::engine::{GroupState, RuleSettings, RuleState};
 use super::evaluate::{RuleContext, duration_to_ms};
 use super::orphans::{Position, may_select, shared_label_count};
-use super::resolution::PresentSeries;
 use super::text_budget::TextBudget;
+use super::windows::{Interruption, WindowCheck};
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
-use tachometer_query::{Labels, Source};
+use tachometer_query::Labels;
 
 /// How certain it is that the alerts of a rule are its own.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,8 +61,8 @@ struct Preview {
     position: Position,
     /// The labels of the rule's alerts, or `None` if it fails.
     returned: Option<HashSet<Labels>>,
-    /// The series that have enough samples, if others may still lack them.
-    present: Option<PresentSeries>,
+    /// The labels of the alerts for which the rule's windows are not full yet.
+    undecided: HashSet<Labels>,
 }
 
 impl Preview {
@@ -72,17 +72,15 @@ impl Preview {
 
     /// Whether the rule may return `labels` once it has its input.
     fn lacks_input(&self, labels: &Labels) -> bool {
-        self.returned.is_none()
-            || self.present.as_ref().is_some_and(|series| !series.could_produce(labels))
+        self.returned.is_none() || self.undecided.contains(labels)
     }
 }
 
-/// Moves the alerts whose rule is uncertain to the rules that return them at `now_ms`.
+/// Moves the alerts whose rule is uncertain to the rules that return them at the end of `windows`.
 pub(super) fn hand_over(
     groups: &mut [GroupState],
-    source: &dyn Source,
+    windows: WindowCheck<'_>,
     settings: &RuleSettings,
-    now_ms: i64,
 ) {
     if groups.iter().flat_map(|group| &group.rules).all(|state| state.tenure == Tenure::Certain) {
         return;
@@ -93,7 +91,7 @@ pub(super) fn hand_over(
         if let [(group, index)] = positions[..] {
             groups[group].rules[index].tenure = Tenure::Certain;
         } else if !positions.iter().all(is_certain) {
-            let previews = preview(groups, &positions, source, settings, now_ms);
+            let previews = preview(groups, &positions, windows, settings);
             move_alerts(groups, &previews);
         }
     }
@@ -102,29 +100,33 @@ pub(super) fn hand_over(
 fn preview(
     groups: &mut [GroupState],
     positions: &[Position],
-    source: &dyn Source,
+    windows: WindowCheck<'_>,
     settings: &RuleSettings,
-    now_ms: i64,
 ) -> Vec<Preview> {
+    let WindowCheck { source, end_ms: now_ms, .. } = windows;
     let mut text_budget = TextBudget::new(groups);
     let mut previews = Vec::new();
     for &(group, index) in positions {
+        let offset_ms = duration_to_ms(groups[group].group.query_offset());
+        let query_time_ms = now_ms.saturating_sub(offset_ms);
         let context = RuleContext {
             source,
             settings,
             now_ms,
-            query_time_ms: now_ms
-                .saturating_sub(duration_to_ms(groups[group].group.query_offset())),
+            query_time_ms,
             limit: 0,
             lacks_input: false,
             evidence: None,
+            windows: WindowCheck { end_ms: query_time_ms, ..windows },
         };
         let states = || positions.iter().map(|&(group, index)| &groups[group].rules[index]);
-        let query = &groups[group].group.rules[index].query;
-        let restored_ms = states().filter_map(|state| state.restored_ms).max();
-        let alerts = states().flat_map(|state| state.alerts.values());
-        let present = (context.is_in_restart_grace(query, restored_ms))
-            .then(|| context.present_series(query, alerts));
+        let interruption = Interruption {
+            restored_ms: states().filter_map(|state| state.restored_ms).max(),
+            outdated_until_ms: states().filter_map(|state| state.outdated_until_ms).max(),
+        };
+        let alerts = Vec::from_iter(states().flat_map(|state| state.alerts.values()));
+        let own_windows = &groups[group].rules[index].windows;
+        let undecided = context.windows.undecided(own_windows, interruption, &alerts);
 
         let GroupState { group: definition, rules, .. } = &mut groups[group];
         let rule = &definition.rules[index];
@@ -135,7 +137,7 @@ fn preview(
                 .map(|sample| context.alert_labels(rule, sample, allowance).ok())
                 .collect()
         });
-        previews.push(Preview { position: (group, index), returned, present });
+        previews.push(Preview { position: (group, index), returned, undecided });
     }
     previews
 }

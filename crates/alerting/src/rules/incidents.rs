@@ -134,6 +134,17 @@ impl Ledgers {
         self.ledgers.lock().iter().filter(take).count() > 0
     }
 
+    /// Returns the labels of the incidents that are not over.
+    pub(crate) fn open(&self) -> BTreeSet<Labels> {
+        let mut open = BTreeSet::new();
+        for ledger in self.ledgers.lock().iter() {
+            let incidents = ledger.incidents.lock();
+            let incidents = incidents.iter().filter(|(_, one)| !one.read(|one| one.is_over));
+            open.extend(incidents.map(|(labels, _)| labels.clone()));
+        }
+        open
+    }
+
     pub(crate) fn save(&self) -> Vec<Vec<SavedIncident>> {
         let save = |incident: &Arc<Incident>| SavedIncident {
             identity: incident.identity.clone(),

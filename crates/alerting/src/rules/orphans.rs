@@ -8,6 +8,7 @@ use super::alert::{Alert, AlertState};
 use super::engine::{Evaluation, GroupState};
 use super::file::Rule;
 use super::handover::{Tenure, adopt, alert_rules_by_name};
+use super::presence::may_match;
 use super::silence::Silences;
 use super::state::adjust_for_gap;
 use std::cmp::Reverse;
@@ -69,9 +70,7 @@ pub(super) fn shared_label_count(rule: &Rule, labels: &Labels) -> Option<usize> 
 
 /// Whether `rule` has a selector that does not contradict the `labels` of an alert.
 pub(super) fn may_select(rule: &Rule, labels: &Labels) -> bool {
-    rule.query.any_selector(|matchers, _| {
-        matchers.iter().all(|m| labels.get(m.name()).is_none_or(|value| m.matches_value(value)))
-    })
+    rule.query.any_selector(|matchers, _| may_match(matchers, labels))
 }
 
 impl Origin {

@@ -9,6 +9,7 @@ use super::evaluate::duration_to_ms;
 use super::file::{Rule, RuleFile};
 use super::handover::Tenure;
 use super::orphans::{Origin, Orphan, Position};
+use super::windows;
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::mem;
 use tachometer_query::Labels;
@@ -197,6 +198,7 @@ impl Rules {
             }
         }
         mark_changed(&mut self.groups, &known);
+        windows::assign(&mut self.groups);
         self.orphans.place(&mut self.groups);
         // A rule that has received alerts continues their series at once.
         for group in &mut self.groups {

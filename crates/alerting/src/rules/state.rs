@@ -4,7 +4,8 @@
 use super::alert::{Alert, AlertState};
 use super::engine::Rules;
 use super::evaluate::duration_to_ms;
-use super::orphans::{Origin, Orphan, Orphans};
+use super::handover::alert_rules_by_name;
+use super::orphans::{Origin, Orphan, Orphans, may_select, shared_label_count};
 use super::silence::Silence;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -171,6 +172,7 @@ impl Rules {
         restored.alerts -= orphans.0.iter().map(|orphan| orphan.alerts.len()).sum::<usize>();
         restored.forgotten = saved_count - restored.alerts;
         self.orphans.0.extend(orphans.0);
+        self.await_open_incidents(now_ms);
 
         self.silences.last_id = self.silences.last_id.max(state.last_silence_id);
         for saved in state.silences.into_iter().filter(|saved| saved.ends_ms > now_ms) {
@@ -191,6 +193,34 @@ impl Rules {
             restored.silences += 1;
         }
         restored
+    }
+
+    /// Gives each open incident that has no firing alert, as after a long downtime, to the rules
+    /// that may continue it.
+    fn await_open_incidents(&mut self, now_ms: i64) {
+        let mut open = self.ledgers.open();
+        for (.., alert) in self.alerts().filter(|(.., alert)| alert.state == AlertState::Firing) {
+            open.remove(&alert.labels);
+        }
+        let by_name = alert_rules_by_name(&self.groups);
+        for labels in open {
+            let candidates = labels.get("alertname").and_then(|name| by_name.get(name));
+            for &(group, index) in candidates.into_iter().flatten() {
+                let group = &mut self.groups[group];
+                let (rule, state) = (&group.group.rules[index], &mut group.rules[index]);
+                if shared_label_count(rule, &labels).is_some() && may_select(rule, &labels) {
+                    let stand_in = Alert::new(labels.clone(), AlertState::Firing, now_ms);
+                    state.undecided.insert(labels.clone(), stand_in);
+                    state.restored_ms = Some(now_ms);
+                }
+            }
+        }
+    }
+
+    /// Whether a rule still lacks the samples to tell if the incident with `labels` continues.
+    #[cfg(feature = "notify")]
+    pub(crate) fn is_undecided(&self, labels: &Labels) -> bool {
+        self.iter().any(|(.., state)| state.undecided.contains_key(labels))
     }
 
     /// Advances the time to `now_ms`, and adjusts the alerts if the time has moved backwards, or

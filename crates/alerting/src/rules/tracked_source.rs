@@ -1,7 +1,7 @@
 //! Tracks whether a rule's selectors found any data. A rule without data has no alerts, but that
 //! does not mean that the system is healthy.
 
-use super::resolution::is_present;
+use super::presence::is_present;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer_query::{

@@ -21,7 +21,7 @@ groups:
       description: '{{ $value | humanize }} view or leader changes per second over the last 5 minutes.'
       summary: 'Frequent view changes'
   - alert: ConsensusThroughputLow
-    expr: 'avg_over_time(hotstuff_transaction_throughput[1m]) < 100'
+    expr: '(avg_over_time(hotstuff_transaction_throughput[1m]) and hotstuff_transaction_throughput offset 2m) < 100'
     for: 30s
     labels:
       component: consensus

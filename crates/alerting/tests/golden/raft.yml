@@ -21,7 +21,7 @@ groups:
       description: '{{ $value | humanize }} view or leader changes per second over the last 5 minutes.'
       summary: 'Frequent view changes'
   - alert: ConsensusThroughputLow
-    expr: 'rate(raft_entries_committed_total[1m]) < 100'
+    expr: '(rate(raft_entries_committed_total[1m]) and raft_entries_committed_total offset 1m) < 100'
     for: 30s
     labels:
       component: consensus

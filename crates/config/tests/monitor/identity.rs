@@ -1,4 +1,4 @@
-//! An alert has one identity through reloads and restarts, as its receivers see it.
+//! An alert has one identity through reloads, restarts and downtime, as its receivers see it.
 
 mod edits;
 
@@ -11,9 +11,11 @@ use std::sync::mpsc::channel;
 use std::time::Duration;
 use tachometer::config::Config;
 use tachometer::declare::{Alert, Bound};
+use tachometer::limits::RULE_OUTAGE_TOLERANCE;
 use tachometer::notify::Callback;
 use tachometer::rules::AlertState::{Firing, Inactive, Resolved};
 use tachometer::{Gauge, ManualClock, Monitor, MonitorBuilder, Registry};
+use test_support::http::tools;
 use test_support::push::fake::{FakeServer, send_text};
 use test_support::random::Random;
 
@@ -73,13 +75,20 @@ fn incidents_by(hook: &FakeServer, label_names: &[&str]) -> BTreeMap<String, Vec
     statuses
 }
 
-/// The name, severity, gauge and threshold of each alert. Three alerts share a name.
-const ALERTS: [(&str, &str, &str, u64); 4] = [
+/// The name, severity and input of each alert, and the level of the input from which it holds.
+/// Three alerts share a name. `disk` and `load` are gauges. At each level, the rate of `errors` is
+/// one higher, and that of `work` one lower.
+const ALERTS: [(&str, &str, &str, u64); 6] = [
     ("Disk", "warning", "disk", 1),
     ("Disk", "critical", "disk", 2),
     ("Disk", "", "disk", 1),
     ("Load", "", "load", 1),
+    ("Errors", "", "errors", 2),
+    ("Slow", "", "work", 1),
 ];
+const INPUTS: [&str; 4] = ["disk", "load", "errors", "work"];
+/// The seconds in which a new level fills the window of the rates, and then outlasts every `for`.
+const SETTLING_SECONDS: u32 = 38;
 
 /// One of the rules for an entry of [`ALERTS`]. The other fields do not change what it means.
 #[derive(Clone, Copy)]
@@ -90,7 +99,7 @@ struct Definition {
     spelling: u64,
     /// A regular expression for the devices that the rule covers.
     devices: &'static str,
-    /// If set, the rule reads a copy of its gauge, which the next rule records under this number.
+    /// If set, the rule reads a copy of its input, which the next rule records under this number.
     copy: Option<u64>,
 }
 
@@ -100,12 +109,18 @@ fn write_rules(config: &Path, definitions: &[Definition]) {
         for group in 0..2 {
             let rules = definitions.iter().filter(|rule| (rule.file, rule.group) == (file, group));
             let rules = rules.map(|&Definition { alert, spelling, devices, copy, .. }| {
-                let (name, severity, gauge, threshold) = ALERTS[alert];
-                let input = copy.map_or(gauge.to_owned(), |number| format!("{gauge}:{number}"));
-                let recording = copy.map(|_| format!(", {{record: '{input}', expr: {gauge}}}"));
+                let (name, severity, metric, threshold) = ALERTS[alert];
+                let read = |selector: &str| match metric {
+                    "errors" | "work" => format!("rate({metric}_total{selector}[20s])"),
+                    _ => format!("{metric}{selector}"),
+                };
+                let selector = format!("{{dev=~\"{devices}\"}}");
+                let copy = copy.map(|number| format!("{metric}:{number}"));
+                let input = copy.as_ref().map_or(read(&selector), |copy| format!("{copy}{selector}"));
+                let recording = copy.map(|copy| format!(", {{record: '{copy}', expr: '{}'}}", read("")));
                 let recording = recording.unwrap_or_default();
-                let limit = format!("{}.{}", threshold - 1, 5 + spelling % 3);
-                let expr = format!("max by (dev) ({input}{{dev=~\"{devices}\"}} > {limit})");
+                let (operator, whole) = if metric == "work" { ('<', 1) } else { ('>', threshold - 1) };
+                let expr = format!("max by (dev) ({input} {operator} {whole}.{})", 5 + spelling % 3);
                 let hold = 5 + 5 * (spelling % 2);
                 let labels = if severity.is_empty() {
                     String::new()
@@ -158,6 +173,29 @@ fn device_gauges(monitor: &Monitor, name: &str) -> [Gauge; 2] {
     ["a", "b"].map(|device| scope(device).gauge(name, "A.").unwrap())
 }
 
+/// Runs the devices `a` and `b` at `levels` for `seconds`.
+fn run_at(levels: &BTreeMap<&str, u64>, monitor: &Monitor, clock: &ManualClock, seconds: u32) {
+    for name in ["disk", "load"] {
+        device_gauges(monitor, name).iter().for_each(|gauge| gauge.set(levels[name] as f64));
+    }
+    let rates = [("errors_total", levels["errors"]), ("work_total", 2 - levels["work"])];
+    let counters = ["a", "b"].map(|device| {
+        let scope = monitor.engine().registry().scope([("dev", device)]).unwrap();
+        rates.map(|(name, rate)| (scope.counter(name, "A.").unwrap(), rate))
+    });
+    for _ in 0..seconds {
+        counters.iter().flatten().for_each(|(counter, rate)| counter.add(*rate));
+        advance(monitor, clock, 1);
+    }
+}
+
+/// Returns a downtime that is shorter than the window of the rates, than the lookback period, or than
+/// the hour for which saved alerts are restored, or longer than all of them.
+fn downtime(random: &mut Random) -> Duration {
+    let longest = [20, 20, 300, 3_600, 20_000][random.below(5) as usize];
+    Duration::from_secs(3 + random.below(longest))
+}
+
 #[test]
 fn each_incident_has_one_page_and_one_resolution() {
     let mut resolution_count = 0;
@@ -165,7 +203,11 @@ fn each_incident_has_one_page_and_one_resolution() {
         eprintln!("seed {seed}");
         let mut random = Random::new(seed);
         let hook = FakeServer::always_ok("127.0.0.1:0");
-        let config = config_with_webhook("identity", &hook, "files = ['0.yml', '*.yml']");
+        // Every other program keeps its history through restarts.
+        let directory = tools::folder("monitor-identity-history");
+        let history = format!("[history]\ndirectory = {directory:?}");
+        let settings = format!("files = ['0.yml', '*.yml']\n{}", ["", &history][seed as usize % 2]);
+        let config = config_with_webhook("identity", &hook, &settings);
         let definition = |alert| Definition {
             alert,
             file: 0,
@@ -175,33 +217,39 @@ fn each_incident_has_one_page_and_one_resolution() {
             copy: None,
         };
         let mut definitions = Vec::from_iter((0..ALERTS.len()).map(definition));
-        let mut levels = BTreeMap::from([("disk", 0), ("load", 0)]);
+        let mut levels = BTreeMap::from(INPUTS.map(|name| (name, 0)));
+        let mut has_lost_alerts = false;
         let mut expected = BTreeMap::<_, Vec<_>>::new();
         let clock = new_clock();
         for run in 0..5 {
             write_rules(&config, &definitions);
             let monitor = builder(&config, &clock, run).start_without_listener().unwrap();
-            let register = |name| (name, device_gauges(&monitor, name));
-            let gauges = BTreeMap::from(["disk", "load"].map(register));
+            if has_lost_alerts {
+                // Only the incidents are left, until their alerts have fired again.
+                run_at(&levels, &monitor, &clock, SETTLING_SECONDS);
+            }
             for _ in 0..8 {
                 let changes_level = random.below(3) == 0;
                 if changes_level {
-                    levels.insert(["disk", "load"][random.below(2) as usize], random.below(3));
+                    for _ in 0..2 {
+                        levels.insert(INPUTS[random.below(4) as usize], random.below(3));
+                    }
                 } else {
                     for _ in 0..=random.below(3) {
                         rearrange(&mut definitions, &mut random);
                     }
                     write_rules(&config, &definitions);
                 }
-                for (name, level) in &levels {
-                    gauges[name].iter().for_each(|gauge| gauge.set(*level as f64));
+                // A reload does not outlast a `for`, so duplicates stay pending.
+                run_at(&levels, &monitor, &clock, if changes_level { SETTLING_SECONDS } else { 3 });
+                if changes_level && random.below(3) == 0 {
+                    // The machine is suspended.
+                    clock.advance(downtime(&mut random));
                 }
-                // A new level outlasts every `for`. A reload does not, so duplicates stay pending.
-                advance(&monitor, &clock, if changes_level { 14 } else { 3 });
                 let alerts = ALERTS.into_iter().flat_map(|alert| [(alert, "a"), (alert, "b")]);
-                for ((name, severity, gauge, threshold), device) in alerts {
+                for ((name, severity, input, threshold), device) in alerts {
                     let statuses = expected.entry(format!("{name}{severity}{device}")).or_default();
-                    let holds = levels[gauge] >= threshold;
+                    let holds = levels[input] >= threshold;
                     if holds != (statuses.len() % 2 == 1) {
                         statuses.push(if holds { "firing" } else { "resolved" }.to_owned());
                         resolution_count += u32::from(!holds);
@@ -209,7 +257,9 @@ fn each_incident_has_one_page_and_one_resolution() {
                 }
             }
             assert!(monitor.stop());
-            clock.advance(Duration::from_secs(1 + random.below(60)));
+            let downtime = downtime(&mut random);
+            has_lost_alerts = downtime > RULE_OUTAGE_TOLERANCE;
+            clock.advance(downtime);
             for _ in 0..random.below(4) {
                 rearrange(&mut definitions, &mut random);
             }

@@ -93,8 +93,10 @@ impl AlertConfig {
             }),
             self.min_throughput.map(|min| {
                 let expression = for_protocol(
-                    "avg_over_time($transaction_throughput[1m])",
-                    "rate($entries_committed_total[1m])",
+                    // The `offset` operands make Prometheus wait for a full window too. The
+                    // throughput is itself a rate over a minute.
+                    "avg_over_time($transaction_throughput[1m]) and $transaction_throughput offset 2m",
+                    "rate($entries_committed_total[1m]) and $entries_committed_total offset 1m",
                 );
                 Recipe::threshold("ConsensusThroughputLow", expression, Below(min))
                     .hold(Duration::from_secs(30))

@@ -25,3 +25,4 @@ mod resolution;
 mod retention;
 mod sampling;
 mod templates;
+mod windows;

@@ -166,9 +166,9 @@ fn after_a_restart_alerts_keep_firing_until_there_is_enough_data() {
     };
     let mut after_recovery = resolved(&errors(300, 0.0));
     after_recovery.sort();
-    // An alert can resolve once new samples cover half of its range: immediately for an instant
-    // selector, and after one minute for a two-minute rate.
-    assert_eq!(after_recovery, ends(360, 300));
+    // An alert can resolve once new samples cover its range: immediately for an instant selector,
+    // and after two minutes for a two-minute rate.
+    assert_eq!(after_recovery, ends(420, 300));
     // If a series never returns, its alert resolves after the rule's range (120 s or none) plus the
     // lookback period of 300 s.
     let mut after_removal = resolved(&MemorySource::default());
