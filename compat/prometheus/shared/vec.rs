@@ -107,9 +107,12 @@ macro_rules! label_methods {
         /// Returns the series with the label values `vals`, and creates it if necessary.
         ///
         /// Returns an error if the number of values is wrong.
-        #[inline]
+        #[inline(always)]
         pub fn get_metric_with_label_values<$($list)*>(&self, vals: &[$value]) -> Result<T::M> {
-            self.find(vals).map_or_else(|| self.create_series(vals), Ok)
+            match self.find(vals) {
+                Some(series) => Ok(T::tachometer_handle(Private(series))),
+                None => self.find_or_create(vals),
+            }
         }
 
         /// Like [`get_metric_with_label_values`](Self::get_metric_with_label_values), with values
@@ -120,12 +123,12 @@ macro_rules! label_methods {
 
         /// Like [`get_metric_with_label_values`](Self::get_metric_with_label_values), but panics on
         /// an error.
-        #[inline]
+        #[inline(always)]
         #[track_caller]
         pub fn with_label_values<$($list)*>(&self, vals: &[$value]) -> T::M {
             match self.find(vals) {
-                Some(series) => series,
-                None => self.expect_series(self.create_series(vals)),
+                Some(series) => T::tachometer_handle(Private(series)),
+                None => self.expect_series(self.find_or_create(vals)),
             }
         }
 
@@ -195,33 +198,36 @@ impl<T: MetricVecBuilder> MetricVec<T> {
         }
     }
 
-    #[inline]
-    fn find(&self, values: &[impl AsRef<str>]) -> Option<T::M> {
+    /// Returns an existing series of the engine. The caller wraps it in a handle. If a function that
+    /// is not inlined returned the handle, the caller would copy it with loads that are wider than
+    /// the stores that wrote it, which stalls the CPU.
+    #[inline(always)]
+    fn find(&self, values: &[impl AsRef<str>]) -> Option<Arc<Series>> {
         match &self.0.series {
-            Storage::Engine(map) => {
-                map.get(values).map(|series| T::tachometer_handle(Private(series)))
-            }
-            Storage::Custom(map) => {
-                let values = to_strings(values);
-                let entry = map.lock().get(&values).cloned();
-                // Clone the metric after unlocking, because its `clone` is the application's code.
-                entry.as_deref().cloned()
-            }
+            Storage::Engine(map) => map.get(values),
+            Storage::Custom(_) => None,
         }
     }
 
     #[cold]
-    fn create_series(&self, values: &[impl AsRef<str>]) -> Result<T::M> {
+    #[inline(never)]
+    fn find_or_create(&self, values: &[impl AsRef<str>]) -> Result<T::M> {
         self.0.desc.check_label_count(values.len())?;
         let values: Vec<&str> = values.iter().map(AsRef::as_ref).collect();
         match &self.0.series {
             Storage::Engine(map) => Ok(T::tachometer_handle(Private(map.get_or_create(&values)))),
             Storage::Custom(map) => {
+                let key = to_strings(&values);
+                let existing = map.lock().get(&key).cloned();
+                // Clone the metric after unlocking, because its `clone` is the application's code.
+                if let Some(series) = existing {
+                    return Ok(T::M::clone(&series));
+                }
                 // Build outside the lock. If another thread inserts the series first, `new` is
                 // dropped after the lock is released.
                 let new = Arc::new(self.0.builder.build(&self.0.opts, &values)?);
                 let mut map = map.lock();
-                let series = map.entry(to_strings(&values)).or_insert_with(|| new.clone()).clone();
+                let series = map.entry(key).or_insert_with(|| new.clone()).clone();
                 drop(map);
                 Ok(T::M::clone(&series))
             }
@@ -233,6 +239,7 @@ impl<T: MetricVecBuilder> MetricVec<T> {
         Native { metric, desc: self.0.desc.clone(), metric_type: self.0.metric_type }
     }
 
+    #[inline(never)]
     #[track_caller]
     fn expect_series(&self, series: Result<T::M>) -> T::M {
         match series {

@@ -29,7 +29,7 @@ use super::scope::Scope;
 use super::series_labels::SeriesLabels;
 use crate::options::Encoding;
 use bloom_filter::BloomFilter;
-use key::{Field, Packed, has_value, is_key};
+use key::{Field, Packed, are_short, has_value, is_key, is_short_key};
 use once_cell::race::OnceBox;
 use removals::Removals;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
@@ -227,6 +227,25 @@ impl DynamicFamily {
             hash,
             #[inline(always)]
             |member| is_key(&member.key, values),
+        )
+    }
+
+    /// Like [`Self::get`], but faster for short values.
+    #[inline(always)]
+    pub(crate) fn get_array<'a, const N: usize>(
+        &'a self,
+        access: &'a impl InUpdate,
+        hash: u64,
+        values: &[Packed<'_>; N],
+    ) -> Option<&'a Member> {
+        if !are_short(values.iter().map(|value| value.as_text())) {
+            return self.get(access, hash, values);
+        }
+        self.table.get(
+            access,
+            hash,
+            #[inline(always)]
+            |member| is_short_key(&member.key, values),
         )
     }
 

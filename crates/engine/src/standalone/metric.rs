@@ -5,7 +5,7 @@ use super::inclusion::InclusionState;
 use super::series::Series;
 use crate::LabelSet;
 use crate::record::label_values::with_packed;
-use crate::registry::dynamic::key::{Packed, hash_of, is_key};
+use crate::registry::dynamic::key::{Packed, are_short, hash_of, is_key, is_short_key};
 use crate::registry::standalone::EndReason;
 use std::any::Any;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -168,16 +168,41 @@ impl SeriesMap {
     #[inline(always)]
     pub fn get(&self, values: &[impl AsRef<str>]) -> Option<Arc<Series>> {
         // Use arrays for the common lengths, so that the lookup can keep the values in registers.
-        match values {
-            [a] => self.get_array([a.as_ref()]),
-            [a, b] => self.get_array([a.as_ref(), b.as_ref()]),
-            [a, b, c] => self.get_array([a.as_ref(), b.as_ref(), c.as_ref()]),
+        // The length is nearly always a constant, which leaves one call.
+        match values.len() {
+            1 => self.get_array::<1>(values.first_chunk()?),
+            2 => self.get_array::<2>(values.first_chunk()?),
+            3 => self.get_array::<3>(values.first_chunk()?),
+            4 => self.get_array::<4>(values.first_chunk()?),
+            5 => self.get_array::<5>(values.first_chunk()?),
+            6 => self.get_array::<6>(values.first_chunk()?),
             _ => self.get_slice(values),
         }
     }
 
-    #[inline]
-    fn get_array<const N: usize>(&self, texts: [&str; N]) -> Option<Arc<Series>> {
+    /// Looks up short values itself. That path makes no call, so it saves few registers.
+    #[inline(never)]
+    fn get_array<const N: usize>(&self, values: &[impl AsRef<str>; N]) -> Option<Arc<Series>> {
+        let texts = values.each_ref().map(AsRef::as_ref);
+        if are_short(texts)
+            && let Some(access) = FastAccess::try_enter()
+        {
+            let mut values = [Packed::short_text(""); N];
+            for (value, text) in values.iter_mut().zip(&texts) {
+                *value = Packed::short_text(text);
+            }
+            return self.table.get_arc(
+                &access,
+                hash_of(&values),
+                #[inline(always)]
+                |series| is_short_key(&series.key, &values),
+            );
+        }
+        self.get_any_array(texts)
+    }
+
+    #[inline(never)]
+    fn get_any_array<const N: usize>(&self, texts: [&str; N]) -> Option<Arc<Series>> {
         let LabelSet { hash, values } = LabelSet::new(texts);
         match FastAccess::try_enter() {
             Some(access) => self.find(&access, hash, &values),

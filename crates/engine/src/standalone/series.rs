@@ -19,7 +19,7 @@ use crate::record::float::cells::{BucketCells, accumulate};
 use crate::record::gauge;
 use crate::registry::allocation::{NO_HDR_SLOT, retire_hdr_slot};
 use crate::registry::borrowed_slots::StandaloneSeries;
-use crate::registry::dynamic::key::{Field, Packed, bytes_of, hash_of, key_of, values_of};
+use crate::registry::dynamic::key::{Field, Packed, RecentKeys, bytes_of, hash_of, values_of};
 use crate::registry::resume::count_discontinuity;
 use std::any::Any;
 use std::fmt;
@@ -57,7 +57,7 @@ pub struct Series {
     /// The hash of `key`.
     hash: u64,
     /// The label values.
-    pub(super) key: Box<[Field]>,
+    pub(super) key: Arc<[Field]>,
     /// Where updates go: the slot, plus [`UNSHARDED`] if they must take the slow path to the shared
     /// storage. Relaxed, because the fast and the slow path both record correctly.
     route: AtomicU32,
@@ -170,6 +170,7 @@ impl Series {
             warn_storage_full();
         }
         let slot = range.map_or(NO_SLOT, |range| range.slot as u32);
+        let hash = hash_of(values);
         Series {
             route: AtomicU32::new(if has_fast_path { slot } else { slot | UNSHARDED }),
             slot,
@@ -177,8 +178,8 @@ impl Series {
             hdr_slot: AtomicU32::new(NO_HDR_SLOT),
             hdr_route: AtomicU32::new(NO_HDR_SLOT),
             creation_number: next_creation_number(),
-            hash: hash_of(values),
-            key: key_of(values),
+            hash,
+            key: shared_key(hash, values),
             metric: metric.clone(),
             locked_values: range.is_none().then(|| LockedValues::new(value_type)),
             is_removed: AtomicBool::new(false),
@@ -391,6 +392,13 @@ impl Drop for Series {
             retire_hdr_slot(*self.hdr_slot.get_mut(), HDR_PRECISION);
         }
     }
+}
+
+/// Returns the key of `values`. A program tends to look up the same values in several metrics in a
+/// row, and only the first lookup misses the CPU's cache on a key that they share.
+fn shared_key(hash: u64, values: &[Packed<'_>]) -> Arc<[Field]> {
+    static RECENT: Mutex<Option<RecentKeys>> = Mutex::new(None);
+    lock(&RECENT).get_or_insert_default().get_or_insert(hash, values)
 }
 
 /// Returns the number of updates between two cuts after which the unsharded series in `slot` moves

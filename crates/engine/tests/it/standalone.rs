@@ -4,8 +4,9 @@
 //! series changes how it is stored. A *sparse* series is updated in storage that all threads share.
 //! After enough updates it becomes *dense*, and is then updated in each thread's own storage.
 
+use std::sync::Arc;
 use tachometer_engine::standalone::{
-    Description, Handle, HistogramHandle, Inclusion, Metric, Totals, Type,
+    Description, Handle, HistogramHandle, Inclusion, Metric, SeriesMap, Totals, Type,
 };
 use tachometer_engine::{Engine, ManualClock, Registry};
 #[cfg(target_os = "linux")]
@@ -104,4 +105,30 @@ fn a_handle_created_before_its_series_joins_a_registry_records_precise_quantiles
     let snapshot = engine.refresh();
     let histogram = snapshot.histogram("wait_seconds").unwrap();
     assert_eq!((histogram.count(), histogram.max()), (3, Some(50_000_000_000)));
+}
+
+#[test]
+fn a_map_finds_each_series_by_any_number_of_short_and_long_values() {
+    for count in 1..=9 {
+        // One value of each set has one of these lengths, and the others are short.
+        let set = |position: usize, len: usize| {
+            let value = |index| if index == position { "a".repeat(len) } else { "b".to_owned() };
+            Vec::from_iter((0..count).map(value))
+        };
+        let lengths = [0, 1, 2, 3, 4, 7, 8, 15, 16, 17, 32, 33, 48, 49];
+        let sets = (0..count).flat_map(|position| lengths.map(|len| set(position, len)));
+        let map = SeriesMap::new(Type::Counter, ());
+        for values in sets {
+            assert!(map.get(&values).is_none(), "{values:?}");
+            let created = map.get_or_create(&Vec::from_iter(values.iter().map(String::as_str)));
+            assert!(created.label_values().eq(values.iter().map(String::as_str)), "{values:?}");
+            let is_found = || map.get(&values).is_some_and(|found| Arc::ptr_eq(&found, &created));
+            // An update puts the thread on the fast path, and a group takes it off again.
+            Handle::from(created.clone()).add(1);
+            assert!(is_found(), "{values:?}");
+            assert!(map.get(&values[1..]).is_none(), "{values:?}");
+            let _group = tachometer_engine::group();
+            assert!(is_found(), "{values:?}");
+        }
+    }
 }

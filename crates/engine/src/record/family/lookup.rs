@@ -58,7 +58,7 @@ impl<'a, M: Metric, const N: usize> Lookup<'a, M, N> {
     ) {
         let LabelSet { hash, values } = self.labels;
         if let Some(access) = FastAccess::try_enter()
-            && let Some(member) = family.get(&access, hash, &values)
+            && let Some(member) = family.get_array(&access, hash, &values)
             && access.try_apply(update(member.lease.peek(&access)))
         {
             // Mark a gauge as used, so that it does not expire. Its value cannot show whether it is

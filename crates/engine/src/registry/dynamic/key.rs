@@ -4,12 +4,15 @@
 //!
 //! | First byte | Rest of the field |
 //! |---|---|
-//! | 0 to 15 | A text of that length, padded with zeros. |
+//! | 0 to 15 | A text of that length, and padding that depends only on the text. |
 //! | [`LONG`] | The length and the hash of a longer text. The text follows in further fields. |
 //! | [`NUMBER`] | An integer, or the index of an enum's variant. |
 //!
 //! A lookup [packs](Packed) each value into two registers. Hashing a value then takes one
 //! multiplication, and checking it takes two comparisons.
+//!
+//! `prometheus` hashes a byte at a time, so the cost of a lookup matters most if all values
+//! [are short](are_short). That case has a path of its own, without calls or variable offsets.
 
 use foldhash::fast::{FixedState, RandomState};
 use std::collections::HashMap;
@@ -42,22 +45,33 @@ pub struct Packed<'a> {
 }
 
 impl<'a> Packed<'a> {
-    /// Packs a string. A short string is read with loads from both ends, which may overlap.
     #[inline(always)]
     pub(crate) fn text(text: &'a str) -> Self {
+        if are_short([text]) {
+            return Self::short_text(text);
+        }
+        let head = (text.len() as u64) << 8 | u64::from(LONG);
+        Packed { words: [head, hash_long(text.as_bytes())], text }
+    }
+
+    /// Packs a string that [is short](are_short). It is read with loads from both ends, which may
+    /// overlap.
+    #[inline(always)]
+    pub(crate) fn short_text(text: &'a str) -> Self {
         let (bytes, len) = (text.as_bytes(), text.len());
-        // For a short string, `head` gets the first seven bytes, which share a word with the tag,
-        // and `tail` gets the rest. An eighth byte in `head` is shifted out below.
-        let (head, tail) = if len >= FIELD_BYTES {
-            return Packed { words: [(len as u64) << 8 | u64::from(LONG), hash_long(bytes)], text };
-        } else if let (Some(&first), Some(&last)) = (bytes.first_chunk::<8>(), bytes.last_chunk()) {
+        // `head` gets the first seven bytes, which share a word with the tag, and `tail` gets the
+        // rest. An eighth byte in `head` is shifted out below.
+        let (head, tail) = if let (Some(&first), Some(&last)) =
+            (bytes.first_chunk::<8>(), bytes.last_chunk())
+        {
             (u64::from_le_bytes(first), u64::from_le_bytes(last) >> (8 * (15 - len)))
         } else if let (Some(&first), Some(&last)) = (bytes.first_chunk::<4>(), bytes.last_chunk()) {
             let word = |bytes| u64::from(u32::from_le_bytes(bytes));
             (word(first) | word(last) << (8 * (len - 4)), 0)
         } else if len > 0 {
-            let byte = |index: usize| u64::from(bytes[index]) << (8 * index);
-            (byte(0) | byte(len / 2) | byte(len - 1), 0)
+            // The last byte is repeated if there are fewer than three.
+            let byte = |index: usize| u64::from(bytes[index]);
+            (byte(0) | byte(len / 2) << 8 | byte(len - 1) << 16, 0)
         } else {
             (0, 0)
         };
@@ -69,7 +83,8 @@ impl<'a> Packed<'a> {
         Packed { words: [NUMBER as u64, number], text: "" }
     }
 
-    /// Returns the text of a value that was packed from a string.
+    /// Returns the text of a value that was packed from a string, and an empty one for a number.
+    #[inline(always)]
     pub(super) fn as_text(self) -> &'a str {
         self.text
     }
@@ -81,8 +96,22 @@ impl<'a> Packed<'a> {
 
     #[inline(always)]
     fn is_long(self) -> bool {
-        self.text.len() >= FIELD_BYTES
+        !are_short([self.text])
     }
+
+    #[inline(always)]
+    fn has_field(self, field: &Field) -> bool {
+        // Comparing the arrays would store the words, and stall on loading them as one vector.
+        let [head, tail] = words_of(field);
+        head == self.words[0] && tail == self.words[1]
+    }
+}
+
+/// Whether each of `texts` fits in one field.
+#[inline(always)]
+pub(crate) fn are_short<'a>(texts: impl IntoIterator<Item = &'a str>) -> bool {
+    const { assert!(FIELD_BYTES.is_power_of_two()) };
+    texts.into_iter().fold(0, |lengths, text| lengths | text.len()) < FIELD_BYTES
 }
 
 impl fmt::Debug for Packed<'_> {
@@ -102,8 +131,9 @@ fn thirds(text: &[u8]) -> Option<(&Field, Option<&Field>, &Field)> {
     Some((first, rest.first_chunk().filter(|_| rest.len() > FIELD_BYTES), text.last_chunk()?))
 }
 
-/// The hash of a text that does not fit in one field. Inlining this function or [`strip_text`] would
-/// take registers from the lookups of short texts.
+/// The hash of a text that does not fit in one field. This function and [`strip_text`] are cold
+/// and out of line, so that they take no registers from the lookups of short texts.
+#[cold]
 #[inline(never)]
 fn hash_long(text: &[u8]) -> u64 {
     let Some((first, middle, last)) = thirds(text) else { return hash_any_length(text) };
@@ -148,7 +178,7 @@ pub(crate) fn hash_of(values: &[Packed<'_>]) -> u64 {
 }
 
 /// The key of `values`.
-pub(crate) fn key_of(values: &[Packed<'_>]) -> Box<[Field]> {
+fn key_of(values: &[Packed<'_>]) -> Box<[Field]> {
     let mut key = Vec::with_capacity(values.len());
     for value in values {
         let [head, tail] = value.words.map(u128::from);
@@ -162,13 +192,24 @@ pub(crate) fn key_of(values: &[Packed<'_>]) -> Box<[Field]> {
     key.into()
 }
 
+/// Like [`is_key`], for values that [are short](are_short).
+#[inline(always)]
+pub(crate) fn is_short_key<const N: usize>(key: &[Field], values: &[Packed<'_>; N]) -> bool {
+    let Ok(key) = <&[Field; N]>::try_from(key) else { return false };
+    for (value, field) in values.iter().zip(key) {
+        if !value.has_field(field) {
+            return false;
+        }
+    }
+    true
+}
+
 /// Whether `key` is the key of `values`.
 #[inline(always)]
 pub(crate) fn is_key(mut key: &[Field], values: &[Packed<'_>]) -> bool {
     for value in values {
         let Some((field, rest)) = key.split_first() else { return false };
-        let [head, tail] = words_of(field);
-        if head != value.words[0] || tail != value.words[1] {
+        if !value.has_field(field) {
             return false;
         }
         key = rest;
@@ -181,6 +222,7 @@ pub(crate) fn is_key(mut key: &[Field], values: &[Packed<'_>]) -> bool {
 }
 
 /// If `fields` begin with `text`, returns the fields that follow the text.
+#[cold]
 #[inline(never)]
 fn strip_text<'a>(fields: &'a [Field], text: &str) -> Option<&'a [Field]> {
     let (text_fields, rest) = fields.split_at_checked(text.len().div_ceil(FIELD_BYTES))?;
@@ -239,11 +281,11 @@ const MAX_RECENT_FIELDS: usize = 12;
 /// A cache of the keys of recently created series, by hash. The same label values tend to occur in
 /// many families and scopes, which can then share one allocation.
 #[derive(Debug, Default)]
-pub(in crate::registry) struct RecentKeys(HashMap<u64, Arc<[Field]>, RandomState>);
+pub(crate) struct RecentKeys(HashMap<u64, Arc<[Field]>, RandomState>);
 
 impl RecentKeys {
     /// The key of `values`, whose hash is `hash`.
-    pub(super) fn get_or_insert(&mut self, hash: u64, values: &[Packed<'_>]) -> Arc<[Field]> {
+    pub(crate) fn get_or_insert(&mut self, hash: u64, values: &[Packed<'_>]) -> Arc<[Field]> {
         if let Some(cached) = self.0.get(&hash).filter(|cached| is_key(cached, values)) {
             return cached.clone();
         }
@@ -276,6 +318,28 @@ mod tests {
             assert_eq!(is_key(&key_of(&packed(stored)), &packed(requested)), stored == requested);
         }
         assert!(!is_key(&key_of(&[Packed::number(0)]), &packed(&[""])));
+    }
+
+    #[test]
+    fn short_keys_are_equal_only_if_their_texts_are() {
+        // Every text of up to five of these letters, alone and after prefixes up to the limit.
+        let mut texts = BTreeSet::from([String::new()]);
+        for _ in 0..5 {
+            let longer = texts.iter().flat_map(|text| ["a", "\0"].map(|end| text.clone() + end));
+            texts.extend(Vec::from_iter(longer));
+        }
+        let prefixed = texts.iter().flat_map(|text| [5, 10].map(|len| "a".repeat(len) + text));
+        texts.extend(Vec::from_iter(prefixed));
+        for stored in &texts {
+            let key = key_of(&packed(&["x", stored]));
+            assert!(values_of(&key).eq(["x", stored.as_str()]), "{stored:?}");
+            assert!(!is_short_key(&key, &[Packed::text("x")]));
+            assert!(!is_short_key(&key, &["x", stored, ""].map(Packed::text)));
+            for requested in &texts {
+                let is_found = is_short_key(&key, &["x", requested].map(Packed::short_text));
+                assert_eq!(is_found, stored == requested, "{stored:?} {requested:?}");
+            }
+        }
     }
 
     #[test]
