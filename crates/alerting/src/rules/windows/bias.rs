@@ -10,6 +10,7 @@ use crate::rules::evaluate::duration_to_ms;
 use crate::rules::presence::may_match;
 use crate::rules::replace::rules_of;
 use std::cmp::Reverse;
+use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::mem;
 use std::sync::Arc;
@@ -249,8 +250,8 @@ impl Analysis<'_> {
                     window.lag_ms = window.lag_ms.saturating_add(lag_ms);
                 });
                 self.known.insert(index, bias);
-            } else if !self.known.contains_key(&index) {
-                self.known.insert(index, Bias::default());
+            } else if let Entry::Vacant(entry) = self.known.entry(index) {
+                entry.insert(Bias::default());
                 stack.push((index, true));
                 stack.extend(unvisited_inputs(self, query));
             }
