@@ -89,6 +89,13 @@ pub(crate) fn exemplar_ids(value: u64) -> ([u8; 16], [u8; 8]) {
     ((u128::from(value) << 64 | 1).to_be_bytes(), (!value).to_be_bytes())
 }
 
+/// Returns whether an exemplar of the value `recorded` may be `exported` on the bucket up to
+/// `bound`. A value that is above the bound, by at most the lowest precision, is lowered.
+pub(crate) fn is_exported_as(recorded: f64, exported: f64, bound: f64) -> bool {
+    (exported - recorded).abs() <= 1e-12 * exported
+        || recorded > bound && (recorded * 15.0 / 16.0..=bound * (1.0 + 1e-9)).contains(&exported)
+}
+
 impl Metric {
     /// Registers the metric if necessary, and records its values.
     fn record(&self, registry: &Registry) -> Result<(), Error> {
@@ -251,25 +258,34 @@ fn check_series(samples: &[Sample], name: &str, series: &SeriesView<'_>, has_exe
                 labels.remove("le");
                 labels == sample.labels
             };
-            let exported: Vec<_> =
-                samples.iter().filter(is_same_series).filter_map(|s| s.exemplar.as_ref()).collect();
+            let exported: Vec<_> = samples
+                .iter()
+                .filter(is_same_series)
+                .filter_map(|s| Some((s, s.exemplar.as_ref()?)))
+                .collect();
             assert_eq!(exported.is_empty(), series.exemplars().is_empty() || !has_exemplars);
-            for exemplar in exported {
-                check_exemplar(series, exemplar, divisor);
+            for (bucket, exemplar) in exported {
+                let bound = bucket.labels["le"].parse().expect("a number or +Inf");
+                check_exemplar(series, exemplar, divisor, bound);
             }
         }
         _ => panic!("{}", series.definition),
     }
 }
 
-fn check_exemplar(series: &SeriesView<'_>, exported: &openmetrics::Exemplar, divisor: f64) {
+fn check_exemplar(
+    series: &SeriesView<'_>,
+    exported: &openmetrics::Exemplar,
+    divisor: f64,
+    bound: f64,
+) {
     let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
     let was_recorded = series.exemplars().iter().any(|recorded| {
         let (trace, span) = exemplar_ids(recorded.value);
         (recorded.trace_id, recorded.span_id) == (trace, span)
             && exported.labels["trace_id"] == hex(&trace)
             && exported.labels["span_id"] == hex(&span)
-            && (exported.value - recorded.value as f64 / divisor).abs() <= 1e-12 * exported.value
+            && is_exported_as(recorded.value as f64 / divisor, exported.value, bound)
             && (exported.time - recorded.unix_time.as_secs_f64()).abs() < 1e-6
     });
     assert!(was_recorded, "{exported:?} is none of {:?}", series.exemplars());

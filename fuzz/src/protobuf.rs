@@ -4,7 +4,7 @@
 
 use crate::exposition::Metric;
 use crate::lines::scalar;
-use crate::openmetrics::exemplar_ids;
+use crate::openmetrics::{exemplar_ids, is_exported_as};
 use arbitrary::Arbitrary;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -101,7 +101,11 @@ fn check_scrape(body: &[u8], snapshot: &Snapshot) {
                 let classic = &histogram.classic_exemplars;
                 assert_eq!(classic.is_empty(), series.exemplars().is_empty());
                 for (bound, exemplar) in classic {
-                    assert!(histogram.exemplars.contains(exemplar), "{exemplar:?}");
+                    let is_same = |native: &protobuf::Exemplar| {
+                        (&native.labels, native.time) == (&exemplar.labels, exemplar.time)
+                            && is_exported_as(native.value, exemplar.value, *bound)
+                    };
+                    assert!(histogram.exemplars.iter().any(is_same), "{exemplar:?}");
                     check_bound(*bound, exemplar.value);
                 }
                 assert!(classic.is_sorted_by(|a, b| a.0 < b.0), "one per bucket: {classic:?}");
