@@ -49,7 +49,8 @@
 //!
 //! A series ends with a staleness marker at the first snapshot that lacks it. A new series counts
 //! from zero. So does a series that expired and was recreated, even if both happened between two
-//! snapshots. Updates made before the history started are not part of any window.
+//! snapshots. Updates made before the history started are not part of any window, and neither is
+//! the total with which a series that is counted elsewhere first appears.
 //!
 //! If an upgrade changes a metric's type, unit or precision, queries still see a single series, as
 //! in Prometheus. A window uses the metric's current definition, and converts histograms to the new
@@ -92,7 +93,7 @@
 //! read, but new rows are written in format 3. After that, releases of tachometer that support only
 //! the older formats refuse to open the directory.
 //!
-//! A restart appears as a gap. All series of the new process start from zero, so the increases
+//! A restart appears as a gap. All series of the new process are new series, so the increases
 //! before and after the restart add up. If a process starts a history again on the same registry,
 //! nothing is counted twice, and updates made in between are not part of any window.
 //!

@@ -115,7 +115,7 @@ fn add_collector(registry: &Registry, directory: &Path) -> Result<(), Error> {
     for (name, label, value) in procfs.read() {
         let mut declared = declarations.iter().flat_map(|bundle| bundle.series());
         let series = declared.find(|series| series.name() == name);
-        let (Some(series), Some(_)) = (series, value) else {
+        let (Some(series), Some(value)) = (series, value) else {
             handles.push(Handle::Absent);
             continue;
         };
@@ -132,8 +132,9 @@ fn add_collector(registry: &Registry, directory: &Path) -> Result<(), Error> {
         });
         // The totals of a network namespace or a cgroup began before the process.
         let is_shared = name.starts_with("network_") || name.starts_with("cgroup_");
+        let earlier_total = (is_older || is_shared).then_some(value as u64);
         handles.push(match series.kind() {
-            Kind::Counter => Handle::Counter(copied_counter(builder, is_older || is_shared)?, 0),
+            Kind::Counter => Handle::Counter(copied_counter(builder, earlier_total)?, 0),
             _ => Handle::Gauge(builder.gauge()?),
         });
     }

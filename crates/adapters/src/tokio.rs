@@ -77,9 +77,10 @@ fn add_collector(registry: &Registry, handle: &Handle) -> Result<(), Error> {
         let busy =
             metric("tokio_worker_busy_seconds_total", "Time that a worker spent running tasks.");
         let parks = metric("tokio_worker_parks_total", "Times that a worker parked.");
+        let busy_ns = u64::try_from(metrics.worker_total_busy_duration(worker).as_nanos());
         let counters = [
-            copied_counter(busy.unit(Unit::Nanoseconds), is_late)?,
-            copied_counter(parks, is_late)?,
+            copied_counter(busy.unit(Unit::Nanoseconds), busy_ns.ok().filter(|_| is_late))?,
+            copied_counter(parks, is_late.then(|| metrics.worker_park_count(worker)))?,
         ];
         totals.push(counters.map(|counter| MirroredCounter { counter, previous_total: 0 }));
     }

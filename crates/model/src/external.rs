@@ -3,6 +3,8 @@
 //! The values of one source, such as one scrape target, are stored together in a [`ValueStore`].
 
 use crate::HistogramSnapshot;
+pub use crate::layout::Baseline;
+use crate::layout::Start;
 use once_cell::race::OnceBox;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -58,19 +60,20 @@ pub struct ExternalSeries {
     pub index: StoreIndex,
     /// The special meaning of the series, if any.
     pub role: Role,
-    /// Whether the series was zero when it was registered in this process.
-    pub starts_at_zero: bool,
-    /// Whether the series was also zero at the snapshot before its first.
-    pub has_start_time: bool,
-    /// If the series resumes after an interruption, its last value in a snapshot before that.
-    pub baseline: Option<Baseline>,
+    /// How the series began.
+    pub start: Start,
     /// If the series resumes, the ID of its registration before the first interruption.
     pub resumed_id: Option<u64>,
 }
 
 impl ExternalSeries {
     /// Creates a series that no snapshot has read yet.
-    pub fn new(store: Arc<ValueStore>, index: StoreIndex, role: Role) -> ExternalSeries {
+    pub fn new(
+        store: Arc<ValueStore>,
+        index: StoreIndex,
+        role: Role,
+        start: Start,
+    ) -> ExternalSeries {
         ExternalSeries {
             store,
             frozen_store: OnceBox::new(),
@@ -78,9 +81,7 @@ impl ExternalSeries {
             last_read_histogram: Mutex::default(),
             index,
             role,
-            starts_at_zero: false,
-            has_start_time: false,
-            baseline: None,
+            start,
             resumed_id: None,
         }
     }
@@ -111,21 +112,6 @@ impl Values {
             }
         }
     }
-}
-
-/// The last value that a snapshot had for a counter or histogram before its series was interrupted,
-/// for example by a failed scrape.
-///
-/// The resumed series includes this value, so a reader that has already counted the value
-/// must subtract it.
-#[derive(Clone, Debug)]
-pub enum Baseline {
-    /// The value of a counter or the sum of a summary, in the exported unit.
-    Float(f64),
-    /// The exact value of an integer counter, as a snapshot stores it.
-    Integer(u64),
-    /// The contents of a histogram.
-    Histogram(Arc<HistogramSnapshot>),
 }
 
 /// A histogram with a version number, which is unique among all states of all histograms.
@@ -201,7 +187,7 @@ impl ExternalSeries {
             return Some(frozen.values().get(self.index));
         }
         match (self.last_read_fingerprint.load(Ordering::Relaxed), self.index) {
-            (UNREAD, _) => self.baseline.clone(),
+            (UNREAD, _) => self.start.resumed_from().cloned(),
             (bits, StoreIndex::Scalar(_)) => Some(Baseline::Float(f64::from_bits(bits))),
             _ => self.last_read_histogram.lock().clone().map(Baseline::Histogram),
         }

@@ -9,15 +9,17 @@
 
 mod constants;
 mod list;
+mod start;
 
 pub use crate::labels::Labels;
 pub use constants::ConstantLabels;
 pub use list::{SeriesIter, SeriesList};
+pub(crate) use start::CountFrom;
+pub use start::{Baseline, Start};
 
 use super::{Definition, Kind};
-use crate::HistogramSnapshot;
 use crate::definition::{DefinitionExt as _, is_histogram, recorded_bounds};
-use crate::external::{Baseline, ExternalSeries, Role};
+use crate::external::{ExternalSeries, Role};
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -69,11 +71,8 @@ pub enum ValueSource {
 pub struct Predecessor {
     identity: Identity,
     created_ns: u64,
-    /// Whether the earlier registration has a [start time](SeriesLayout::start_time).
-    has_start_time: bool,
-    /// The final value of the earlier registration. If a reader saw the series disappear between
-    /// the two registrations, it computes the next increase from this value.
-    pub baseline: Option<Baseline>,
+    /// How the series began, and the final value of the earlier registration if it has ended.
+    pub start: Start,
 }
 
 /// The function that computes the value of a gauge.
@@ -119,6 +118,11 @@ impl ValueSource {
     /// otherwise `self`.
     pub fn storage(&self) -> &ValueSource {
         if let ValueSource::Resumed(resumed) = self { &resumed.0 } else { self }
+    }
+
+    /// Returns a source with the same value, whose series continues `predecessor`.
+    pub fn continuing(&self, predecessor: Predecessor) -> ValueSource {
+        ValueSource::Resumed(Arc::new((self.storage().clone(), predecessor)))
     }
 
     /// The earlier registration that the series continues.
@@ -315,24 +319,6 @@ impl SeriesLayout {
         Duration::from_nanos(self.created_ns)
     }
 
-    /// The time at which the series was zero, or `None` if it may have begun with an earlier total.
-    /// A receiver counts the whole value as an increase since this time.
-    pub fn start_time(&self) -> Option<Duration> {
-        let is_known = match &self.source {
-            ValueSource::External(external) => external.has_start_time,
-            source => source.predecessor().is_none_or(|predecessor| predecessor.has_start_time),
-        };
-        is_known.then(|| self.created())
-    }
-
-    /// Returns this series without a [start time](SeriesLayout::start_time), and with `baseline`.
-    /// The result is for an export, or to be the predecessor of the same series.
-    pub fn without_start_time(self, baseline: Option<Baseline>) -> SeriesLayout {
-        let predecessor = Predecessor { has_start_time: false, baseline, ..self.to_predecessor() };
-        let storage = self.source.storage().clone();
-        SeriesLayout { source: ValueSource::Resumed(Arc::new((storage, predecessor))), ..self }
-    }
-
     /// Returns the series' [`Identity`]. A series with a [`Predecessor`] takes the predecessor's
     /// identity.
     pub fn identity(&self) -> Identity {
@@ -345,33 +331,22 @@ impl SeriesLayout {
         }
     }
 
-    /// Whether the series resumes a series that only layouts after `layout` have listed.
-    pub(crate) fn resumes_series_newer_than(&self, layout: &Layout) -> bool {
-        let recorded = self.source.predecessor().filter(|_| self.source.slot().is_some());
-        let first_id = recorded.map(|first| first.identity.registration_id).or(self.resumed_id());
-        first_id.is_some_and(|first_id| first_id > layout.id)
-    }
-
-    /// Returns [`ExternalSeries::resumed_id`], or `None` if the series is not external.
-    pub(crate) fn resumed_id(&self) -> Option<u64> {
-        let ValueSource::External(external) = &self.source else { return None };
-        external.resumed_id
-    }
-
-    /// Returns this series as the [`Predecessor`] of a later registration.
-    ///
-    /// A predecessor's baseline is meant to be its final value, but a layout has no values. The
-    /// result therefore gets this series' own [baseline](SeriesLayout::baseline), which the caller
-    /// can replace with the final value.
-    pub fn to_predecessor(&self) -> Predecessor {
-        let baseline = self.baseline().cloned();
-        let has_start_time = self.start_time().is_some();
-        Predecessor {
-            identity: self.identity(),
-            created_ns: self.created_ns,
-            has_start_time,
-            baseline,
+    /// Returns the identity that the series had before it was first missing. An external series
+    /// has a new [`identity`](SeriesLayout::identity) each time that it returns.
+    pub fn first_identity(&self) -> Identity {
+        let identity = self.identity();
+        let ValueSource::External(external) = &self.source else { return identity };
+        Identity {
+            registration_id: external.resumed_id.unwrap_or(self.registration_id),
+            ..identity
         }
+    }
+
+    /// Returns this series as the [`Predecessor`] of a later registration. A layout has no values,
+    /// so the caller has to add the [final value](Start::resumed), if there is one.
+    pub fn to_predecessor(&self) -> Predecessor {
+        let start = self.start().clone();
+        Predecessor { identity: self.identity(), created_ns: self.created_ns, start }
     }
 
     /// Returns an ID for the target that the series was scraped from, or `None` if the series is
@@ -397,43 +372,6 @@ impl SeriesLayout {
 
     fn has_role(&self, role: Role) -> bool {
         matches!(self.source.storage(), ValueSource::External(external) if external.role == role)
-    }
-
-    /// Returns the [baseline](SeriesLayout::baseline) of a counter or summary sum, encoded like a
-    /// snapshot's scalars.
-    pub fn baseline_count(&self, definition: &Definition) -> Option<u64> {
-        match self.baseline()? {
-            Baseline::Float(count) => Some(definition.bits_of(*count)),
-            Baseline::Integer(count) if definition.kind == Kind::Counter => Some(*count),
-            Baseline::Integer(count) => Some((*count as f64).to_bits()),
-            Baseline::Histogram(_) => None,
-        }
-    }
-
-    /// Returns the [baseline](SeriesLayout::baseline) of a histogram.
-    pub fn baseline_histogram(&self) -> Option<&Arc<HistogramSnapshot>> {
-        match self.baseline()? {
-            Baseline::Histogram(histogram) => Some(histogram),
-            Baseline::Float(_) | Baseline::Integer(_) => None,
-        }
-    }
-
-    /// If the series resumes after an interruption, such as a failed scrape, returns its last value
-    /// before the interruption.
-    pub fn baseline(&self) -> Option<&Baseline> {
-        match &self.source {
-            ValueSource::External(external) => external.baseline.as_ref(),
-            source => source.predecessor()?.baseline.as_ref(),
-        }
-    }
-
-    /// Whether the series was zero when it was registered. A scraped series may have been counting
-    /// long before.
-    pub fn starts_at_zero(&self) -> bool {
-        match &self.source {
-            ValueSource::External(external) => external.starts_at_zero,
-            _ => self.baseline().is_none(),
-        }
     }
 }
 

@@ -54,7 +54,7 @@ pub(super) fn sum_text(histogram: &HistogramSnapshot) -> String {
 impl SeriesChange {
     /// Compares `series` with the same series in the snapshot `earlier`.
     pub(super) fn new(earlier: &Snapshot, series: &SeriesView<'_>) -> SeriesChange {
-        let change = describe_change(earlier.value_of_same_series(series), series.value);
+        let change = describe_change(earlier.value_before(series), series.value);
         Self::with_change(series, change)
     }
 

@@ -15,7 +15,7 @@ use crate::registrar::{Conversion, NativeMetric, Registrar, ResolvedSeries};
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_engine::adapter::{
     ExpiryAction, IdleState, Lease, LeasedBuckets, SlotGuard, SweepContext, current_trace,
@@ -38,6 +38,8 @@ pub(super) struct Handle<M> {
     plain_values: PlainValues,
     /// The largest value that was passed to a counter's `absolute`.
     max_absolute: AtomicU64,
+    /// Whether `absolute` was ever called.
+    is_absolute: AtomicBool,
     registrar: Arc<Registrar>,
     pub(super) key: AnyKey,
     registration: ForkLock<Registration>,
@@ -68,15 +70,6 @@ struct Registration {
     idle: IdleState,
 }
 
-impl Registration {
-    /// Call this before a counter takes a total that was counted elsewhere.
-    fn remove_start_time(&self) {
-        if let Some(slot) = &self.slot {
-            slot.remove_start_time();
-        }
-    }
-}
-
 impl<M> fmt::Debug for Handle<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Handle").field("key", &self.key).field("lease", &self.lease).finish()
@@ -101,6 +94,7 @@ impl<M: NativeMetric> Handle<M> {
                 PlainValues { conversion: resolved.conversion, max: f64::MAX }
             },
             max_absolute: AtomicU64::new(0),
+            is_absolute: AtomicBool::new(false),
             registrar,
             key,
             registration: ForkLock::new(Registration { slot: Some(resolved.metric), idle }),
@@ -133,8 +127,10 @@ impl<M: NativeMetric> Handle<M> {
             // Restore the old total of a counter that is set with `absolute`, because later calls
             // add only the increase over that total. The load is relaxed, because it only tests
             // whether `absolute` was ever called.
-            if M::KIND == Kind::Counter && self.max_absolute.load(Ordering::Relaxed) > 0 {
-                registration.remove_start_time();
+            if let Some(slot) = &registration.slot
+                && self.max_absolute.load(Ordering::Relaxed) > 0
+            {
+                slot.expect_resumed_total(total_at_expiry);
                 self.lease.add(total_at_expiry);
             }
         }
@@ -205,13 +201,26 @@ impl Handle<Counter> {
 
     /// Implements `absolute`: adds the amount by which `value` exceeds the largest value so far.
     pub(super) fn raise_to(&self, value: u64) {
-        // Relaxed: the value guards no other data, and each thread adds only the increase that
+        // Relaxed: the values guard no other data, and each thread adds only the increase that
         // its own `fetch_max` made.
-        let previous_max = self.max_absolute.fetch_max(value, Ordering::Relaxed);
-        if previous_max == 0 && value > 0 {
-            self.registration.lock().remove_start_time();
+        let is_first = !self.is_absolute.load(Ordering::Relaxed)
+            && !self.is_absolute.swap(true, Ordering::Relaxed);
+        // A counter that is first set to zero is known to have started there.
+        if is_first && value > 0 {
+            self.expect_earlier_total(value);
         }
+        let previous_max = self.max_absolute.fetch_max(value, Ordering::Relaxed);
         self.add(value.saturating_sub(previous_max));
+    }
+
+    #[cold]
+    fn expect_earlier_total(&self, total: u64) {
+        // The series may have expired before its first value.
+        if self.restore()
+            && let Some(slot) = &self.registration.lock().slot
+        {
+            slot.expect_earlier_total(total);
+        }
     }
 }
 

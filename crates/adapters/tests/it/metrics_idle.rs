@@ -144,9 +144,12 @@ fn an_absolute_counter_is_restored_with_its_total() {
     let retained = test.with_recorder(|| counter!("absolute_total"));
     retained.absolute(100);
     assert_eq!(test.snapshot_after(SECOND).counter("absolute_total").unwrap(), 100);
-    assert_eq!(series_count(&test.expire_idle_series(), "absolute_total"), 0);
+    let expired = test.expire_idle_series();
+    assert_eq!(series_count(&expired, "absolute_total"), 0);
     retained.absolute(120);
-    assert_eq!(test.snapshot_after(SECOND).counter("absolute_total").unwrap(), 120);
+    let restored = test.snapshot_after(SECOND);
+    assert_eq!(restored.counter("absolute_total"), Ok(120));
+    assert_eq!(restored.since(&expired).counter("absolute_total"), Ok(20));
     retained.absolute(110);
     assert_eq!(test.snapshot_after(SECOND).counter("absolute_total").unwrap(), 120);
 }

@@ -91,6 +91,7 @@ impl SnapshotBuilder {
         let ended_count = if cut.is_settled() { ended_count } else { 0 };
         // Update the series that were reset, registered again or merged, before reading any totals.
         registry.apply_resumption_rules(ended_count, &cutter, last.columns());
+        registry.start_copied_counters(&cutter);
         registry.merge_ended(ended_count, &mut cutter);
         if cut.is_complete() {
             registry.balance_overflows(&mut cutter);
@@ -113,6 +114,9 @@ impl SnapshotBuilder {
         self.sources.set_layout(&layout);
 
         let callbacks = self.read_totals(&mut cutter, moment, last_complete, &mut columns);
+        if self.layout.as_ref().is_none_or(|last| last.id != layout.id) {
+            layout.keep_first_readings(&columns);
+        }
         self.expire_idle_series(&mut cutter, &cut, moment.elapsed);
         let (rejected, rejection_errors) = self.describe_rejected(&cutter);
         registry.keep_final_values(ended_count, &columns);

@@ -11,6 +11,7 @@ use crate::{Definition, Kind, Registry, WeakRegistry};
 use std::collections::HashMap;
 use std::sync::Arc;
 use tachometer_model::external::{Baseline, StoreIndex, ValueStore, Values};
+use tachometer_model::layout::Start;
 
 /// The number of successful updates that may omit a series, which then still resumes.
 const MAX_MISSED_UPDATES: u32 = 240;
@@ -91,8 +92,8 @@ pub(super) struct InterruptedSeries {
     pub(super) total: Option<f64>,
     /// The value of the last update, with which a reset is detected.
     pub(super) value: Baseline,
-    /// The part of `value` that snapshots have had.
-    pub(super) baseline: Baseline,
+    /// The start of the series if it resumes, with the part of `value` that snapshots have had.
+    pub(super) start: Start,
     /// See [`ExternalHandle::first_id`].
     pub(super) first_id: Option<u64>,
     /// The number of successful updates that have not had the series.
@@ -101,16 +102,21 @@ pub(super) struct InterruptedSeries {
 
 impl Entry {
     /// Returns the state from which a later series can resume, or `None` if this series is not
-    /// cumulative or no snapshot has had it. The registry must have removed or ended the series.
+    /// cumulative. The registry must have removed or ended the series.
     pub(super) fn to_interrupted(&self, values: &Values) -> Option<InterruptedSeries> {
         let Entry { kind, total, store_index, .. } = *self;
         if total.is_none() && matches!(store_index, StoreIndex::Scalar(_)) {
             return None;
         }
         let handle = self.handle.as_ref()?;
-        let baseline = handle.value().last_value_in_snapshots()?;
-        let (value, first_id) = (values.get(store_index), Some(handle.first_id()));
-        Some(InterruptedSeries { kind, total, value, baseline, first_id, missed_updates: 0 })
+        let external = handle.value();
+        let start = external.start.clone().without_time();
+        let (start, first_id) = match external.last_value_in_snapshots() {
+            Some(last) => (start.resumed(last), Some(handle.first_id())),
+            None => (start, None),
+        };
+        let value = values.get(store_index);
+        Some(InterruptedSeries { kind, total, value, start, first_id, missed_updates: 0 })
     }
 }
 
@@ -123,7 +129,7 @@ impl Table {
             published: Arc::new(ValueStore::new(origin == Origin::Scraped)),
             series: ByKey::default(),
             interrupted: ByKey::default(),
-            resumes_omitted: origin == Origin::Scraped,
+            resumes_omitted: origin != Origin::Collected,
             absent_limit: MIN_ABSENT_LIMIT,
             has_logged_absent_limit: false,
             split_histograms: HashMap::new(),
@@ -180,7 +186,7 @@ impl Table {
             if !std::mem::replace(&mut self.has_logged_absent_limit, true) {
                 let message = format!(
                     "more than {limit} series have disappeared from a source or collector recently, \
-                     so the oldest are forgotten, and are counted again if they return; remove \
+                     so the oldest are forgotten, and are new series if they return; remove \
                      the labels whose values keep changing"
                 );
                 log_message(Level::Warn, message);

@@ -13,6 +13,7 @@ use tachometer_model::definition::{DefinitionExt as _, canonical_bound, is_count
 use tachometer_model::external::{
     Baseline, ExternalSeries, Role, StoreIndex, Values, VersionedHistogram,
 };
+use tachometer_model::layout::Start;
 use tachometer_model::snapshot::histogram::has_grown;
 
 /// Identifies a series within its table, from one update to the next.
@@ -98,17 +99,30 @@ impl ExternalValue<'_> {
         }
     }
 
-    /// Whether this value can continue the interrupted series `last` without a reset.
-    fn resumes(self, kind: Kind, last: &InterruptedSeries) -> bool {
-        match (self, &last.value, &last.baseline) {
-            _ if kind != last.kind => false,
-            (ExternalValue::Histogram(current), Baseline::Histogram(previous), _) => {
+    fn is_zero(self, kind: Kind) -> bool {
+        match self {
+            ExternalValue::Histogram(histogram) => histogram.count() == 0,
+            _ => self.total(kind) == Some(0.0),
+        }
+    }
+
+    /// Returns the start of a series that returns with this value, or `None` if the interrupted
+    /// series `last` says nothing about it.
+    fn start_after(self, kind: Kind, last: InterruptedSeries) -> Option<(Start, Option<u64>)> {
+        let has_grown = match (self, &last.value) {
+            _ if kind != last.kind => return None,
+            (ExternalValue::Histogram(current), Baseline::Histogram(previous)) => {
                 has_grown(current, previous)
             }
-            (_, _, Baseline::Float(baseline)) => {
-                baseline.is_finite() && continues(self.total(kind), last.total)
+            _ if self.total(kind).is_none() => return None,
+            _ => continues(self.total(kind), last.total),
+        };
+        match last.start.baseline() {
+            _ if !has_grown => Some((Start::RESET, None)),
+            Some(Baseline::Float(baseline)) if !baseline.is_finite() => {
+                Some((Start::unknown(), None))
             }
-            _ => false,
+            _ => Some((last.start, last.first_id)),
         }
     }
 }
@@ -134,8 +148,7 @@ struct PendingSeries {
     key: Box<[u8]>,
     /// The [metric name](SeriesKey::name), if the series is a histogram.
     histogram_name: Option<String>,
-    /// The last value of the interrupted histogram that this series resumes, if any.
-    baseline: Option<Arc<HistogramSnapshot>>,
+    start: Start,
     /// See [`ExternalSeries::resumed_id`].
     resumed_id: Option<u64>,
 }
@@ -272,8 +285,8 @@ impl<'a> Update<'a> {
     }
 
     /// Continues the series `key` with `value`, or replaces it with a new series.
-    /// If `is_counted_from_zero` is set, the whole first value of a new series counts as an
-    /// increase.
+    /// `is_counted_from_zero` is whether its values were counted in this process, and have not been
+    /// exported in another form.
     fn set_series(
         &mut self,
         key: SeriesKey<'_>,
@@ -294,6 +307,7 @@ impl<'a> Update<'a> {
                 return;
             }
             was_reset = entry.kind == kind
+                && !entry.total.is_some_and(f64::is_nan)
                 && entry.handle.as_ref().is_some_and(|handle| !handle.is_evicted());
             // The registry evicts a series when the application registers the same name. Its
             // replacement resumes it, so that the earlier value is not counted again.
@@ -303,35 +317,35 @@ impl<'a> Update<'a> {
             }
         }
 
-        let last = interrupted.remove(&self.key[..]).filter(|last| value.resumes(kind, last));
-        let total = value.total(kind);
+        let last = interrupted.remove(&self.key[..]);
+        let mut total = value.total(kind);
+        if total.is_some_and(f64::is_nan) {
+            total = last.as_ref().and_then(|last| last.total).or(total);
+        }
+        let resumed = last.and_then(|last| value.start_after(kind, last));
         let update_number = *update_number;
         // Use a new index, because a snapshot may still read the last value of the replaced series.
         let store_index = self.store(value);
         let entry = Entry { kind, store_index, handle: None, update_number, total };
         self.removed.extend(self.table.series.insert(self.key[..].into(), entry));
 
-        let is_cumulative = total.is_some() || is_histogram(kind);
-        let mut external =
-            ExternalSeries::new(self.table.published.clone(), store_index, value.role());
-        external.starts_at_zero = is_counted_from_zero && is_cumulative && last.is_none();
-        let is_zero = match value {
-            ExternalValue::Histogram(histogram) => histogram.count() == 0,
-            _ => total == Some(0.0),
-        };
-        external.has_start_time =
-            external.starts_at_zero && (was_reset || is_zero || !self.table.has_earlier_totals);
-        let resumed_id = last.as_ref().and_then(|last| last.first_id);
+        let (start, resumed_id) = resumed.unwrap_or_else(|| {
+            let is_cumulative = total.is_some() || is_histogram(kind);
+            let was_zero = was_reset || value.is_zero(kind);
+            let start = match (is_counted_from_zero, was_zero) {
+                _ if !is_cumulative => Start::unknown(),
+                (true, _) if was_zero || !self.table.has_earlier_totals => Start::ZERO,
+                (_, true) => Start::RESET,
+                (_, false) => Start::unknown(),
+            };
+            (start, None)
+        });
+        let store = self.table.published.clone();
+        let mut external = ExternalSeries::new(store, store_index, value.role(), start.clone());
         external.resumed_id = resumed_id;
-        external.baseline = last.map(|last| last.baseline);
         let (definition, labels) = describe();
         let histogram_name = is_histogram(kind).then(|| key.name.to_owned());
-        let baseline = match &external.baseline {
-            Some(Baseline::Histogram(last)) => Some(last.clone()),
-            _ => None,
-        };
-        let pending =
-            PendingSeries { key: self.key[..].into(), histogram_name, baseline, resumed_id };
+        let pending = PendingSeries { key: self.key[..].into(), histogram_name, start, resumed_id };
         self.added.push((pending, NewSeries { definition, labels, external }));
     }
 
@@ -425,7 +439,7 @@ impl Table {
     /// If the refused `series` is a histogram, prepares the next update to publish it in a form
     /// that the registry accepts.
     fn adapt_histogram(&mut self, registry: &Registry, series: PendingSeries, refusal: &Refusal) {
-        let PendingSeries { key, histogram_name: Some(name), baseline, resumed_id } = series else {
+        let PendingSeries { key, histogram_name: Some(name), start, resumed_id } = series else {
             return;
         };
         if refusal.cause == Cause::Bounds {
@@ -433,13 +447,17 @@ impl Table {
         } else if refusal.cause == Cause::BucketLayout
             && let Some(target) = registry.definition_of(&refusal.name)
         {
-            if let Some(last) = baseline.and_then(|last| reshape(&last, &target, None)) {
-                let baseline = Baseline::Histogram(Arc::new(last));
+            let convert = |baseline: &Baseline| {
+                Some(Baseline::Histogram(Arc::new(reshape(baseline.histogram()?, &target, None)?)))
+            };
+            if let Some(start) = start.converted(convert)
+                && let Some(value) = start.resumed_from().cloned()
+            {
                 let interrupted = InterruptedSeries {
                     kind: target.kind,
                     total: None,
-                    value: baseline.clone(),
-                    baseline,
+                    value,
+                    start,
                     first_id: resumed_id,
                     missed_updates: 0,
                 };
@@ -468,7 +486,11 @@ impl Entry {
             }
             (StoreIndex::Scalar(index), _, Some(number)) => {
                 let total = value.total(kind);
-                if !continues(total, self.total) {
+                // A series that has only been NaN has had no first reading yet.
+                let is_first_number = self.total.is_some_and(f64::is_nan)
+                    && total.is_some_and(|total| !total.is_nan())
+                    && !handle.value().start.is_zero();
+                if is_first_number || !continues(total, self.total) {
                     return false;
                 }
                 // Use `max` to keep the previous total if the new one is NaN. A stored NaN would

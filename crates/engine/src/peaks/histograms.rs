@@ -99,9 +99,10 @@ fn old_values(
     // The age of an external histogram's first values is known only if it started from zero since
     // the last snapshot.
     let has_unknown_age = matches!(series.source, ValueSource::External(_))
-        && !(series.starts_at_zero() && earlier.is_some());
+        && !(series.start().is_zero() && earlier.is_some());
     let all = has_unknown_age.then(|| &columns.histograms[series.value_index]);
-    in_earlier.or(series.baseline_histogram()).or(all).cloned()
+    let baseline = series.start().baseline().and_then(|baseline| baseline.histogram());
+    in_earlier.or(baseline).or(all).cloned()
 }
 
 impl HistogramPeaks {

@@ -30,8 +30,8 @@ impl<T> Notes<T> {
         self.notes.get(&serial_number).map(|(_, note)| note)
     }
 
-    pub(super) fn serial_numbers(&self) -> impl Iterator<Item = u64> {
-        self.notes.keys().copied()
+    pub(super) fn iter(&self) -> impl Iterator<Item = (u64, &T)> {
+        self.notes.iter().map(|(serial_number, (_, note))| (*serial_number, note))
     }
 
     /// Removes the notes that `keep` rejects, and those of dropped registrations.

@@ -27,8 +27,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_kernel::cut::Cutter;
 use tachometer_model::definition::{is_counter, is_cumulative};
-use tachometer_model::external::Baseline;
-use tachometer_model::layout::{FamilyLayout, Predecessor, SeriesLayout, ValueSource, next_id};
+use tachometer_model::layout::{
+    Baseline, FamilyLayout, Predecessor, SeriesLayout, Start, ValueSource, next_id,
+};
 use tachometer_model::snapshot::Columns;
 
 /// The number of times that a standalone counter in this process was reset, or was widened from an
@@ -44,11 +45,8 @@ pub(crate) fn count_discontinuity(_locked: &Cutter) {
 /// Returns `series` as a predecessor whose baseline is its value in `columns`.
 fn final_state(kind: Kind, series: &SeriesLayout, columns: &Columns) -> Predecessor {
     let mut predecessor = series.to_predecessor();
-    predecessor.baseline = Some(match kind {
-        Kind::Counter => Baseline::Integer(columns.scalars[series.value_index]),
-        Kind::FloatCounter => Baseline::Float(f64::from_bits(columns.scalars[series.value_index])),
-        _ => Baseline::Histogram(columns.histograms[series.value_index].clone()),
-    });
+    predecessor.start =
+        predecessor.start.resumed(Baseline::read(kind, columns, series.value_index));
     predecessor
 }
 
@@ -158,10 +156,10 @@ impl RegistryInner {
 }
 
 impl Registration {
-    /// Makes a standalone series continue a predecessor that has no start time.
-    pub(super) fn remove_start_time(&self) {
+    /// Gives a standalone series another start than zero at its creation.
+    pub(super) fn set_start(&self, start: Start) {
         let Some(borrowed) = self.borrowed() else { return };
-        let predecessor = self.to_layout().without_start_time(None).to_predecessor();
+        let predecessor = self.to_layout().with_start(start).to_predecessor();
         borrowed.state().predecessor = Some(predecessor);
     }
 

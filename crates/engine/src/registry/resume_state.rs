@@ -9,7 +9,7 @@ use super::registration::Registration;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use tachometer_model::external::Baseline;
-use tachometer_model::layout::{Labels, Predecessor};
+use tachometer_model::layout::{Labels, Predecessor, Start};
 
 /// The resumption state of one registry.
 #[derive(Debug, Default)]
@@ -39,12 +39,12 @@ pub(super) fn is_below_baseline(
     bits: u64,
     predecessor: &Predecessor,
 ) -> bool {
-    match predecessor.baseline {
-        Some(Baseline::Integer(count)) => bits < count,
-        Some(Baseline::Float(count)) if counter.series().is_float_counter() => {
+    match predecessor.start.resumed_from() {
+        Some(&Baseline::Integer(count)) => bits < count,
+        Some(&Baseline::Float(count)) if counter.series().is_float_counter() => {
             was_reset(f64::from_bits(bits), count)
         }
-        Some(Baseline::Float(count)) => was_reset(bits as f64, count),
+        Some(&Baseline::Float(count)) => was_reset(bits as f64, count),
         _ => false,
     }
 }
@@ -63,10 +63,13 @@ impl ResumeState {
             && let Some(borrowed) = registration.borrowed()
             && let Some((_, predecessor)) =
                 self.unregistered.remove(&unregistered_key(registration, borrowed))
-            && !is_below_baseline(borrowed, borrowed.series().bits(), &predecessor)
         {
-            borrowed.state().predecessor = Some(predecessor);
-            self.resumed.push(Arc::downgrade(registration));
+            if !is_below_baseline(borrowed, borrowed.series().bits(), &predecessor) {
+                borrowed.state().predecessor = Some(predecessor);
+                self.resumed.push(Arc::downgrade(registration));
+            } else if let Some(own) = &mut borrowed.state().predecessor {
+                own.start = Start::RESET;
+            }
         }
     }
 

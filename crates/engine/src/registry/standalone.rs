@@ -10,6 +10,7 @@ use crate::{Definition, Kind};
 use std::sync::Arc;
 use tachometer_kernel::locks;
 use tachometer_kernel::slots::Slots;
+use tachometer_model::layout::Start;
 
 /// The reason why a standalone series ends. It determines whether a later registration can
 /// [continue](super::resume) the series.
@@ -29,8 +30,8 @@ impl Registry {
     /// the slots, unless the series is already registered. `definition` must be valid. Returns
     /// `false` if the series is invalid or conflicts with another.
     ///
-    /// An existing family keeps its help text. A series that `has_total` already has no start time,
-    /// unless it continues an earlier registration or precedes the registry's first snapshot.
+    /// An existing family keeps its help text. A series that `has_total` counts from its first
+    /// reading, unless it continues an earlier registration or precedes the registry's first snapshot.
     pub(crate) fn add_standalone<'a>(
         &self,
         definition: &Definition,
@@ -75,7 +76,7 @@ impl Registry {
         let registration = Registration::borrowing(family.definition.clone(), borrowed, labels);
         tables.had_imported_series = true;
         if has_total && self.inner.had_snapshot() {
-            registration.remove_start_time();
+            registration.set_start(Start::unknown());
         }
         tables.resume_state.resume(&registration);
         tables.insert(&registration);

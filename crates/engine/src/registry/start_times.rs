@@ -1,10 +1,20 @@
-//! Recorded counters that copy a total from elsewhere, and therefore have no start time.
+//! Gives a [start](Start) to the recorded counters that copy a total from elsewhere.
+//!
+//! The total is announced first, and then added like any other update. The first snapshot whose cut
+//! includes the total gives the counter a new identity, so that readers see a new series with a
+//! baseline. This also holds if earlier snapshots had the counter without the total.
 
-use super::{Registry, SlotGuard};
+use super::notes::Notes;
+use super::{Registration, Registry, RegistryInner, SlotGuard};
 use crate::record::builder::register_slot;
 use crate::{Counter, Error, Kind, MetricBuilder};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
-use tachometer_model::layout::{Labels, SeriesLayout, ValueSource};
+use tachometer_kernel::cut::Cutter;
+use tachometer_model::layout::{
+    Baseline, Labels, Predecessor, SeriesLayout, Start, ValueSource, next_id,
+};
 
 /// Returns whether `registry` has had a snapshot. If so, a new series starts at the last snapshot
 /// instead of with the first engine.
@@ -12,38 +22,92 @@ pub fn had_snapshot(registry: &Registry) -> bool {
     registry.inner.had_snapshot()
 }
 
-/// Registers a counter that copies a total. If the total `is_older` than the start time that a new
-/// series would get, the counter has no start time.
+/// Registers a counter that copies a total. If that total began before the start time that a new
+/// series would get, pass its current value as `earlier_total`.
 ///
 /// # Errors
 /// See [`MetricBuilder::counter`].
-pub fn copied_counter(metric: MetricBuilder<'_>, is_older: bool) -> Result<Counter, Error> {
+pub fn copied_counter(
+    metric: MetricBuilder<'_>,
+    earlier_total: Option<u64>,
+) -> Result<Counter, Error> {
     let slot = register_slot(metric, Kind::Counter)?;
-    if is_older {
-        slot.remove_start_time();
+    if let Some(total) = earlier_total {
+        slot.expect_earlier_total(total);
     }
     Ok(slot.into_handle().expect("the series is a counter"))
 }
 
 impl SlotGuard {
-    /// Exports this counter without a start time. Call this before adding a total that was counted
-    /// earlier. It has no effect if a snapshot already has the series.
-    pub fn remove_start_time(&self) {
+    /// Call this before adding `total`, which was counted earlier. The counter's first reading
+    /// that includes the total becomes its baseline.
+    pub fn expect_earlier_total(&self, total: u64) {
+        self.expect_total(total, Start::unknown());
+    }
+
+    /// Call this before adding `total`, with which an earlier series of the same name and labels
+    /// ended. Everything beyond that total is an increase.
+    pub fn expect_resumed_total(&self, total: u64) {
+        let last = Baseline::Integer(total);
+        self.expect_total(total, Start::at(last.clone()).resumed(last));
+    }
+
+    fn expect_total(&self, total: u64, start: Start) {
         let Some(registry) = self.registry() else { return };
-        let (registration, labels) = self.series();
-        registry.with_tables(|tables| {
-            let family = tables.families.get(&registration.definition.name);
-            let shown = family.and_then(|family| family.series.get(labels));
-            let is_waiting = shown.is_some_and(|shown| !shown.belongs_to(registration));
-            if is_waiting || registration.serial_number() > tables.last_layout_id {
-                tables.without_start_time.insert(registration, ());
+        let registration = Arc::downgrade(self.series().0);
+        let expected = ExpectedTotal { registration, slot: self.slot(), total, start };
+        registry.with_tables(|tables| tables.copied_totals.expected.push(expected));
+    }
+}
+
+#[derive(Debug)]
+struct ExpectedTotal {
+    registration: Weak<Registration>,
+    slot: usize,
+    total: u64,
+    start: Start,
+}
+
+/// The identity and start of each series of one registration that has copied a total, by slot.
+pub(super) type CopiedStarts = BTreeMap<usize, Predecessor>;
+
+/// The counters of a registry that copy a total.
+#[derive(Debug, Default)]
+pub(super) struct CopiedTotals {
+    /// The totals that no cut has included yet.
+    expected: Vec<ExpectedTotal>,
+    pub(super) starts: Notes<CopiedStarts>,
+}
+
+impl RegistryInner {
+    /// Restarts the counters whose expected total is in the latest cut. Call this before the layout
+    /// is built.
+    pub(crate) fn start_copied_counters(&self, cutter: &Cutter) {
+        let tables = &mut *self.lock();
+        let CopiedTotals { expected, starts } = &mut tables.copied_totals;
+        expected.retain(|ExpectedTotal { registration, slot, total, start }| {
+            let Some(registration) = registration.upgrade() else { return false };
+            if cutter.scalar(*slot) < *total {
+                return true;
             }
+            let source = ValueSource::Scalar(*slot);
+            let series = SeriesLayout::new(Labels::default(), source, next_id(), Duration::MAX);
+            let mut by_slot = starts.get(registration.serial_number()).cloned().unwrap_or_default();
+            by_slot.insert(*slot, series.with_start(start.clone()).to_predecessor());
+            starts.insert(&registration, by_slot);
+            if registration.serial_number() < tables.last_layout_id {
+                // The last layout may have the series, and edits cannot replace a series by itself.
+                tables.edits.discard();
+            }
+            false
         });
     }
 }
 
-/// Returns a source with the same value, whose series has no start time.
-pub(super) fn without_start_time(source: ValueSource, registration_id: u64) -> ValueSource {
-    let series = SeriesLayout::new(Labels::default(), source, registration_id, Duration::MAX);
-    series.without_start_time(None).source
+/// Returns `source` with its start, if its registration's `starts` have one for it.
+pub(super) fn with_copied_start(source: ValueSource, starts: Option<&CopiedStarts>) -> ValueSource {
+    match starts.and_then(|starts| starts.get(&source.slot()?)) {
+        Some(predecessor) => source.continuing(predecessor.clone()),
+        None => source,
+    }
 }

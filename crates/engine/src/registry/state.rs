@@ -91,8 +91,8 @@ pub(crate) struct Tables {
     pub(super) resume_state: ResumeState,
     /// The series that were recently removed from float families.
     pub(super) removed_floats: Notes<Removal>,
-    /// The recorded counters that have no [start time](super::start_times).
-    pub(super) without_start_time: Notes<()>,
+    /// The recorded counters that copy a total from elsewhere.
+    pub(super) copied_totals: super::start_times::CopiedTotals,
     /// The ID of the latest layout. Registrations with a higher serial number are not in it.
     pub(super) last_layout_id: u64,
     /// The values from which the quantiles of ended summaries were computed, by the ID of each

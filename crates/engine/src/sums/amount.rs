@@ -83,6 +83,17 @@ impl Amount {
         }
     }
 
+    /// Returns a baseline of a series of `definition`, unless it is not a finite number.
+    pub(super) fn of_baseline(definition: &Definition, baseline: &Baseline) -> Option<Amount> {
+        match (definition.kind, baseline.bits(definition)) {
+            (_, None) => baseline.histogram().cloned().map(Amount::Histogram),
+            (Kind::Counter, Some(count)) => Some(Amount::Integer(count)),
+            (_, Some(bits)) => {
+                Some(f64::from_bits(bits)).filter(|n| n.is_finite()).map(Amount::Float)
+            }
+        }
+    }
+
     /// Returns the value of a counter, encoded like a snapshot's scalars.
     pub(super) fn bits(&self) -> Option<u64> {
         match self {
@@ -118,6 +129,17 @@ impl Amount {
                 merge(Arc::make_mut(sum), addend, definition);
             }
             _ => {}
+        }
+    }
+
+    /// Subtracts `part`, which the value includes. A float can become negative.
+    pub(super) fn subtract(&mut self, part: &Amount) {
+        if let (Amount::Float(total), Amount::Float(part)) = (&mut *self, part) {
+            *total -= part;
+        } else if !part.is_zero()
+            && let Some(rest) = self.since(part)
+        {
+            *self = rest;
         }
     }
 

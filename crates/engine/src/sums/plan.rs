@@ -2,6 +2,9 @@
 //!
 //! Each sum adds up its parts, which are live series, and the final values of the series that have
 //! expired or were unregistered. A series that no rule combines is treated as a sum of one part.
+//!
+//! A sum is first exported with the whole value of its parts, and has their baselines as its own.
+//! A part that joins it later adds only its increases.
 
 use super::amount::{Amount, combine, merge};
 use super::bounds::SharedBounds;
@@ -16,7 +19,7 @@ use std::sync::Arc;
 use tachometer_kernel::cut::magnitude;
 use tachometer_kernel::histogram::Extremes;
 use tachometer_model::definition::is_histogram;
-use tachometer_model::layout::{FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
+use tachometer_model::layout::{FamilyLayout, Labels, Layout, SeriesLayout, SeriesList, Start};
 use tachometer_model::snapshot::columns::HistogramRow;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 use tachometer_model::snapshot::{Columns, SnapshotExt as _};
@@ -49,6 +52,9 @@ pub(super) struct Plan {
     histograms: Vec<Vec<usize>>,
     /// The last value of each sum of floats that accumulate, by metric.
     float_sums: HashMap<String, HashMap<Labels, f64>>,
+    /// The baselines of the parts that joined a sum after its first export, by the index of the sum
+    /// among the scalars and among the histograms.
+    later_baselines: [HashMap<usize, Amount>; 2],
     /// The scalars of the last result.
     last_scalars: Vec<u64>,
     shared_bounds: SharedBounds,
@@ -115,12 +121,20 @@ impl Plan {
                     }
                     // The maximum is an upper bound of the true quantile.
                     let method = if is_quantile(kind, &sum.labels) { Combine::Max } else { method };
-                    if rule.has_summed_labels()
-                        || ended.is_some_and(|ended| ended.sums.contains_key(&sum.labels))
-                    {
-                        sum = previous.continued(&definition, sum, accumulates);
-                    }
                     let value_index = plan.add_sum(kind, method, &parts);
+                    let ended = ended.and_then(|ended| ended.sums.get(&sum.labels));
+                    let baseline = ended.map(|ended| &ended.baseline);
+                    if rule.has_summed_labels() || rule.is_remainder(&sum.labels) || ended.is_some()
+                    {
+                        sum =
+                            previous.continued(&definition, started_at(sum, baseline), accumulates);
+                    }
+                    if let Some(later) =
+                        baseline.and_then(|all| later_baselines(&definition, &sum, all))
+                    {
+                        plan.later_baselines[usize::from(is_histogram(kind))]
+                            .insert(value_index, later);
+                    }
                     series.push(SeriesLayout { value_index, ..sum });
                 }
                 if accumulates && !matches!(kind, Kind::Counter | Kind::Histogram) {
@@ -183,7 +197,7 @@ impl Plan {
             // Readers see a new series when the type changes, so give it a baseline.
             let mut last = Amount::Integer(self.last_scalars[earlier.value_index]);
             last.convert(&family.definition, definition);
-            return earlier.without_start_time(Some(last.to_baseline()));
+            return earlier.clone().with_start(earlier.start().clone().resumed(last.to_baseline()));
         }
         earlier
     }
@@ -217,12 +231,20 @@ impl Plan {
                 let ended =
                     ended.and_then(|ended| ended.sums.get(&series.labels)).map(|sum| &sum.total);
                 let last = float_sums.as_mut().and_then(|sums| sums.get_mut(&series.labels));
+                let later_baselines =
+                    &self.later_baselines[usize::from(is_histogram(definition.kind))];
+                let later_baseline = later_baselines.get(&series.value_index);
                 if is_histogram(definition.kind) {
                     let parts = &self.histograms[series.value_index];
                     let exported = || exemplars_in(previous?, family, &series.labels);
                     let mut row = sum_histograms(family, source, parts, ended, exported);
+                    if let Some(later) = later_baseline.and_then(Amount::histogram)
+                        && let Ok(rest) = row.histogram.since(later)
+                    {
+                        row.histogram = Arc::new(rest);
+                    }
                     if let (Some(last), Some(explicit)) = (last, row.histogram.explicit())
-                        && hides_rounding(last, explicit.sum())
+                        && hides_rounding(last, explicit.sum(), later_baseline)
                     {
                         let (counts, count) = (explicit.cumulative().into(), explicit.count());
                         let hdr = row.histogram.hdr_only();
@@ -243,8 +265,13 @@ impl Plan {
                 if let Some(bits) = ended.and_then(Amount::bits) {
                     *sum = combine(Combine::Sum, definition.kind, *sum, bits);
                 }
+                *sum = match later_baseline {
+                    Some(Amount::Integer(later)) => sum.wrapping_sub(*later),
+                    Some(Amount::Float(later)) => (f64::from_bits(*sum) - later).to_bits(),
+                    _ => *sum,
+                };
                 if let Some(last) = last
-                    && hides_rounding(last, f64::from_bits(*sum))
+                    && hides_rounding(last, f64::from_bits(*sum), later_baseline)
                 {
                     *sum = last.to_bits();
                 }
@@ -253,6 +280,24 @@ impl Plan {
         self.last_scalars.clone_from(&columns.scalars);
         columns
     }
+}
+
+/// Returns `sum` as a new series that begins with `baseline`, the baselines of its parts.
+fn started_at(sum: SeriesLayout, baseline: Option<&Amount>) -> SeriesLayout {
+    match baseline.filter(|baseline| !baseline.is_zero()) {
+        Some(baseline) => sum.with_start(Start::at(baseline.to_baseline())),
+        None if sum.start_time().is_none() => sum.with_start(Start::RESET),
+        None => sum,
+    }
+}
+
+/// Returns how much of `all` baselines of its parts `sum` did not begin with, unless that is zero.
+fn later_baselines(definition: &Definition, sum: &SeriesLayout, all: &Amount) -> Option<Amount> {
+    let mut later = all.clone();
+    if let Some(first) = sum.start().first_reading() {
+        later.subtract(&Amount::of_baseline(definition, first)?);
+    }
+    (!later.is_zero()).then_some(later)
 }
 
 /// Returns the sums of a metric in the order of their labels, each with the indices of its parts
@@ -288,9 +333,15 @@ fn group_parts<'a>(
 /// Otherwise sets `last` to `sum`.
 ///
 /// The order of the additions changes when a series ends or resumes. A scraper would take the
-/// slightly lower result for a reset.
-fn hides_rounding(last: &mut f64, sum: f64) -> bool {
-    let is_rounding = sum < *last && *last - sum < MAX_ROUNDING_ERROR * last.abs();
+/// slightly lower result for a reset. The error also depends on the baseline that was `subtracted`.
+fn hides_rounding(last: &mut f64, sum: f64, subtracted: Option<&Amount>) -> bool {
+    let subtracted = match subtracted {
+        Some(Amount::Float(total)) => *total,
+        Some(Amount::Histogram(histogram)) => histogram.sum_exported(),
+        _ => 0.0,
+    };
+    let max_error = MAX_ROUNDING_ERROR * (last.abs() + subtracted.abs());
+    let is_rounding = sum < *last && *last - sum < max_error;
     if !is_rounding {
         *last = sum;
     }

@@ -305,23 +305,31 @@ impl Scores {
         if self.window_start.is_some() && window < SHORTEST_WINDOW {
             return;
         }
-        let mut totals: HashMap<String, Amount> = HashMap::new();
+        // Each group's increase since its series began, and since they last appeared.
+        let mut totals: HashMap<String, [Amount; 2]> = HashMap::new();
         for (group, entry) in series {
-            let amount = Amount::read(definition, snapshot.columns(), entry.value_index);
-            totals
-                .entry(group.to_owned())
-                .and_modify(|total| total.add(&amount, definition))
-                .or_insert(amount);
+            let zero = || [(); 2].map(|()| Amount::zero(definition));
+            let totals = totals.entry(group.to_owned()).or_insert_with(zero);
+            let baselines = [entry.start().first_reading(), entry.start().baseline()];
+            for (total, baseline) in totals.iter_mut().zip(baselines) {
+                let mut amount = Amount::read(definition, snapshot.columns(), entry.value_index);
+                if let Some(baseline) =
+                    baseline.and_then(|from| Amount::of_baseline(definition, from))
+                {
+                    amount.subtract(&baseline);
+                }
+                total.add(&amount, definition);
+            }
         }
 
         // The first window begins when the engine starts, so it may be very short. Compute its
         // rates as if it had lasted `SHORTEST_WINDOW`.
         let seconds = window.max(SHORTEST_WINDOW).as_secs_f64();
         let divisor = definition.unit.divisor() as f64;
-        let score = |(group, total): (&String, &Amount)| {
+        let score = |(group, [total, recent]): (&String, &[Amount; 2])| {
             let increase = match self.totals.get(group) {
                 Some(earlier) => total.since(earlier)?,
-                None => total.clone(),
+                None => recent.clone(),
             };
             let value = match increase {
                 Amount::Integer(count) => count as f64 / divisor / seconds,
@@ -332,6 +340,6 @@ impl Scores {
         };
         self.current = totals.iter().filter_map(score).collect();
         self.window_start = Some(snapshot.elapsed());
-        self.totals = totals;
+        self.totals = totals.into_iter().map(|(group, [total, _])| (group, total)).collect();
     }
 }

@@ -19,7 +19,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::histogram::Extremes;
 use tachometer_model::definition::{is_cumulative, is_histogram};
-use tachometer_model::layout::{FamilyLayout, Identity, Labels, Layout, SeriesLayout, ValueSource};
+use tachometer_model::layout::{
+    FamilyLayout, Identity, Labels, Layout, SeriesLayout, Start, ValueSource,
+};
 use tachometer_model::snapshot::columns::HistogramRow;
 use tachometer_model::snapshot::{Columns, SnapshotExt as _};
 
@@ -208,7 +210,9 @@ impl Splitter {
 
             let mut entry = derived_series(definition, sum.labels.clone(), breakdown.created);
             if sum.start_time().is_none() {
-                entry = entry.without_start_time(None);
+                // The remainder begins with the whole sum.
+                let first_reading = sum.start().first_reading().cloned();
+                entry = entry.with_start(first_reading.map_or(Start::RESET, Start::at));
             }
             let exemplars = exemplars_of(definition, columns, sum);
             series.push(append(columns, entry, &breakdown.remainder, exemplars));
@@ -283,7 +287,7 @@ fn former_groups_series(
         *value = format!("until {}", former_groups.label_number);
     }
     let series = derived_series(definition, labels.into(), former_groups.changed_at);
-    series.without_start_time(Some(former_groups.amount.to_baseline()))
+    series.with_start(Start::at(former_groups.amount.to_baseline()))
 }
 
 /// Appends `amount` to `columns`, and returns `series` with its index.

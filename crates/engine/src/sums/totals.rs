@@ -6,13 +6,13 @@
 use super::filter::{Filter, Totals};
 use super::members::histogram_beside;
 use crate::logging::{Level, log_message};
-use crate::{Definition, HistogramSnapshot, Kind, Snapshot, Unit};
+use crate::{Definition, Kind, Snapshot, Unit};
 use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 use tachometer_model::definition::{DefinitionExt as _, is_histogram};
 use tachometer_model::external::{Baseline, ExternalSeries, Role, StoreIndex, ValueStore};
-use tachometer_model::layout::{FamilyLayout, Layout, SeriesLayout, SeriesList, ValueSource};
+use tachometer_model::layout::{FamilyLayout, Layout, SeriesLayout, SeriesList, Start, ValueSource};
 use tachometer_model::snapshot::{Columns, SnapshotExt as _};
 
 #[derive(Clone, Copy, Debug, Hash, PartialEq, Eq)]
@@ -157,24 +157,25 @@ impl BucketRemover {
 fn sum_source() -> ValueSource {
     let is_scraped = false;
     let store = Arc::new(ValueStore::new(is_scraped));
-    let mut sum = ExternalSeries::new(store, StoreIndex::Scalar(0), Role::SummarySum);
-    (sum.starts_at_zero, sum.has_start_time) = (true, true);
+    let sum = ExternalSeries::new(store, StoreIndex::Scalar(0), Role::SummarySum, Start::ZERO);
     ValueSource::External(Arc::new(sum))
 }
 
 /// Returns the count or the sum of `histogram`, as a series that starts and ends with it.
 fn counter_of(total: Total, histogram: &SeriesLayout, source: ValueSource) -> SeriesLayout {
     let mut hasher = DefaultHasher::new();
-    (total, histogram.identity()).hash(&mut hasher);
+    (total, histogram.first_identity()).hash(&mut hasher);
     // The highest bit avoids the IDs of real registrations, which count up from one.
     let id = hasher.finish() | (1 << 63);
     let series = SeriesLayout::new(histogram.labels.clone(), source, id, histogram.created());
-    let to_baseline = |earlier: &Arc<HistogramSnapshot>| match total {
-        Total::Count => Baseline::Integer(earlier.count()),
-        Total::Sum => Baseline::Float(earlier.sum_exported()),
+    let convert = |baseline: &Baseline| {
+        baseline.histogram().map(|histogram| match total {
+            Total::Count => Baseline::Integer(histogram.count()),
+            Total::Sum => Baseline::Float(histogram.sum_exported()),
+        })
     };
-    match histogram.baseline_histogram().map(to_baseline) {
-        None if histogram.start_time().is_some() => series,
-        baseline => series.without_start_time(baseline),
+    match histogram.start().converted(convert) {
+        Some(start) if !start.has_time() => series.with_start(start),
+        _ => series,
     }
 }

@@ -2,6 +2,9 @@
 //!
 //! A series ends when it expires or is unregistered. It is then in only one more snapshot, which a
 //! reader may never request. A tracker therefore looks at every snapshot.
+//!
+//! It also adds up the baselines of the series that appear, so that a sum does not jump when a
+//! series joins it with an earlier total.
 
 use super::amount::{Amount, can_add};
 use super::bounds::{Bounds, BoundsByHistogram};
@@ -17,7 +20,7 @@ use crate::{Definition, Kind};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
-use tachometer_model::layout::{FamilyLayout, Labels, SeriesLayout, SeriesList};
+use tachometer_model::layout::{FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
 use tachometer_model::snapshot::outgoing::RemovedSeries;
 use tachometer_model::snapshot::{Columns, Snapshot, SnapshotExt as _};
 use tachometer_support::sync::Mutex;
@@ -30,13 +33,15 @@ pub(super) struct EndedMetric {
     pub(super) sums: BTreeMap<Labels, EndedSum>,
 }
 
-/// The ended series that belong to one sum.
+/// The ended series and the baselines that belong to one sum.
 #[derive(Clone, Debug)]
 pub(super) struct EndedSum {
-    /// The first series of this sum that ended. Its start time is replaced by the earliest start
-    /// time of all the ended series.
+    /// The first series of this sum that ended or had a baseline. Its start time is replaced by the
+    /// earliest start time of all the ended series.
     pub(super) series: SeriesLayout,
     pub(super) total: Amount,
+    /// The part of `total` and of the live series that is not an increase.
+    pub(super) baseline: Amount,
     /// For a sum of buckets, the bounds that all histograms of the ended series had.
     pub(super) bounds: Option<Bounds>,
 }
@@ -46,11 +51,20 @@ pub(super) struct EndedSum {
 pub(super) fn add_start_time(sum: &mut SeriesLayout, part: &SeriesLayout) {
     sum.created_ns = sum.created_ns.min(part.created_ns);
     if sum.start_time().is_some() && part.start_time().is_none() {
-        *sum = sum.clone().without_start_time(sum.baseline().cloned());
+        *sum = sum.clone().with_start(sum.start().clone().without_time());
     }
 }
 
 impl EndedMetric {
+    /// Returns the sum that `series` belongs to.
+    fn sum_of(&mut self, series: &SeriesLayout, rule: &Rule<'_>) -> &mut EndedSum {
+        let labels: Labels = rule.sum_labels(&series.labels).into_iter().cloned().collect();
+        self.sums.entry(labels).or_insert_with(|| {
+            let total = Amount::zero(&self.definition);
+            EndedSum { series: series.clone(), baseline: total.clone(), total, bounds: None }
+        })
+    }
+
     fn add(
         &mut self,
         series: &SeriesLayout,
@@ -58,39 +72,29 @@ impl EndedMetric {
         columns: &Columns,
         bounds: &BoundsByHistogram,
     ) {
-        let labels: Labels = rule.sum_labels(&series.labels).into_iter().cloned().collect();
-        let empty = || EndedSum {
-            series: series.clone(),
-            total: Amount::zero(&self.definition),
-            bounds: None,
-        };
-        let sum = self.sums.entry(labels).or_insert_with(empty);
+        let definition = self.definition.clone();
+        let sum = self.sum_of(series, rule);
         add_start_time(&mut sum.series, series);
         bounds.restrict(&mut sum.bounds, &series.labels);
-        sum.total
-            .add(&Amount::read(&self.definition, columns, series.value_index), &self.definition);
+        let value = Amount::read(&definition, columns, series.value_index);
+        if !value.is_nan() {
+            sum.total.add(&value, &definition);
+        }
     }
 
-    /// Subtracts the baseline of a resumed `series` from its sum. The baseline is the final value
-    /// that was added to the sum when the series ended.
-    fn subtract_baseline(&mut self, series: &SeriesLayout, rule: &Rule<'_>) {
-        let labels: Labels = rule.sum_labels(&series.labels).into_iter().cloned().collect();
-        let Some(sum) = self.sums.get_mut(&labels) else { return };
-        match (&mut sum.total, series.baseline_count(&self.definition)) {
-            (Amount::Integer(count), Some(bits)) => *count = count.saturating_sub(bits),
-            // The sum of a summary can be negative.
-            (Amount::Float(total), Some(bits)) if self.definition.kind == Kind::Gauge => {
-                *total -= f64::from_bits(bits);
-            }
-            (Amount::Float(total), Some(bits)) => *total = (*total - f64::from_bits(bits)).max(0.0),
-            (Amount::Histogram(total), _) => {
-                if let Some(Ok(rest)) =
-                    series.baseline_histogram().map(|baseline| total.since(baseline))
-                {
-                    *total = Arc::new(rest);
-                }
-            }
-            _ => {}
+    /// Records that `series` has appeared with a value that includes `baseline`.
+    fn add_baseline(&mut self, series: &SeriesLayout, rule: &Rule<'_>, baseline: &Amount) {
+        let definition = self.definition.clone();
+        let sum = self.sum_of(series, rule);
+        // The baseline of a resumed series is its final value, which `total` has if the tracker saw
+        // it end. A float can be below it: by rounding, or if it is the sum of a summary.
+        let is_float = matches!(baseline, Amount::Float(_)) && !sum.total.is_zero();
+        if series.start().resumed_from().is_some()
+            && (is_float || sum.total.since(baseline).is_some())
+        {
+            sum.total.subtract(baseline);
+        } else {
+            sum.baseline.add(baseline, &definition);
         }
     }
 }
@@ -107,6 +111,19 @@ pub struct SumState {
 impl SumState {
     pub(super) fn ended_metric(&self, definition: &Definition) -> Option<&EndedMetric> {
         self.ended.get(&definition.name).filter(|ended| can_add(&ended.definition, definition))
+    }
+
+    /// Returns the entry of `family`, which replaces that of an incompatible metric.
+    fn ended_metric_mut(&mut self, family: &FamilyLayout) -> &mut EndedMetric {
+        let FamilyLayout { definition, bounds, .. } = family;
+        let is_new = self.ended_metric(definition).is_none();
+        let all = Arc::make_mut(&mut self.ended);
+        if is_new {
+            let (definition, bounds) = (definition.clone(), bounds.clone());
+            let name = definition.name.clone();
+            all.insert(name, EndedMetric { definition, bounds, sums: BTreeMap::new() });
+        }
+        all.get_mut(&definition.name).expect("the entry exists, or was just inserted")
     }
 
     /// Whether series of `family` are exported through sums.
@@ -126,6 +143,7 @@ fn widen_ended(state: &mut SumState) {
         {
             for sum in ended.sums.values_mut() {
                 sum.total.convert(&ended.definition, definition);
+                sum.baseline.convert(&ended.definition, definition);
             }
             ended.definition = definition.clone();
         }
@@ -160,13 +178,15 @@ impl SumTracker {
         part: Part,
     ) -> Option<Arc<SumTracker>> {
         let recovery_message = "all sums of ended series are kept again";
-        Some(Arc::new(SumTracker {
+        let tracker = SumTracker {
             unmatched: Mutex::new(Unmatched::new(&filter, latest.elapsed() + engine.age(&latest))),
             rules: Rules::new(sum_over, filter, engine)?,
             engine: engine.clone(),
             state: Mutex::new(SumState { latest, ended: Arc::default(), limit: MAX_ENDED_SUMS }),
             limit_reached: engine.condition(part, recovery_message),
-        }))
+        };
+        tracker.add_baselines(&mut tracker.state.lock(), &Layout::default());
+        Some(Arc::new(tracker))
     }
 
     /// Adds the series that `snapshot` no longer has to `removed`, if their final values need an
@@ -202,7 +222,7 @@ impl SumTracker {
             if previous.columns().layout.id != snapshot.columns().layout.id {
                 self.add_final_values(&mut state, previous.columns());
                 widen_ended(&mut state);
-                self.subtract_resumed_baselines(&mut state, previous.columns());
+                self.add_baselines(&mut state, &previous.columns().layout);
                 self.enforce_limit(&mut state);
             }
             self.unmatched.lock().update(&snapshot);
@@ -246,24 +266,30 @@ impl SumTracker {
         }
     }
 
-    /// Avoids counting a series twice if it ended and has now resumed with its old value. That
-    /// value was added to the sum when the series ended, so it is subtracted again.
-    fn subtract_resumed_baselines(&self, state: &mut SumState, previous: &Columns) {
+    /// Adds the baselines of the series that are in the latest snapshot, but not in `previous`, to
+    /// their sums.
+    fn add_baselines(&self, state: &mut SumState, previous: &Layout) {
         let layout = state.latest.columns().layout.clone();
-        for new in &layout.families {
+        for new in layout.families.iter().filter(|family| accumulates(family)) {
             let definition = &new.definition;
-            if state.ended_metric(definition).is_none() {
+            let rule = self.rules.for_family(&layout, new);
+            if !state.has_sums(new, &rule) {
                 continue;
             }
-            let old = previous.layout.family(&definition.name).into_iter();
-            let started = series_not_in(&new.series, old.flat_map(|old| &old.series));
-            let rule = self.rules.for_family(&layout, new);
+            // If the metric had no sums so far, all of its series are new to them.
+            let had_sums =
+                previous.family(&definition.name).is_none_or(|old| state.has_sums(old, &rule));
+            let previous = if had_sums { previous } else { &Layout::default() };
+            let old = previous.family(&definition.name).into_iter();
             let selection = self.rules.filter.selection(&layout, new);
-            for series in started.into_iter().filter(|series| series.baseline().is_some()) {
-                if selection.contains(&series.labels)
-                    && let Some(ended) = Arc::make_mut(&mut state.ended).get_mut(&definition.name)
+            for series in series_not_in(&new.series, old.flat_map(|old| &old.series)) {
+                if let Some(baseline) = series.baseline_after(previous)
+                    && let Some(baseline) = Amount::of_baseline(definition, baseline)
+                    && !baseline.is_zero()
+                    && rule.keeps_final_value(&series.labels)
+                    && selection.contains(&series.labels)
                 {
-                    ended.subtract_baseline(series, &rule);
+                    state.ended_metric_mut(new).add_baseline(series, &rule, &baseline);
                 }
             }
         }

@@ -326,7 +326,7 @@ fn series_of_one_histogram_keep_their_different_bounds() {
             assert_eq!(buckets, ["+Inf a", "+Inf b", "1.0 a", "5.0 b"]);
             assert_eq!((now.counter("size_count"), now.gauge("size_sum")), (Ok(5), Ok(-5.0)));
             assert!(
-                !layout_of(&now, "size_count").1.starts_at_zero(),
+                !layout_of(&now, "size_count").1.start().is_zero(),
                 "the series had a value before it was split"
             );
         }
@@ -342,7 +342,7 @@ fn the_sum_of_a_summary_starts_and_resumes_with_its_count() {
         layout_of(&engine.refresh(), "wait_sum").1
     };
     let first = publish(9.0, 2);
-    assert!(first.is_summary_sum() && first.starts_at_zero());
+    assert!(first.is_summary_sum() && first.start().is_zero());
     let now = engine.refresh();
     let kinds = ["wait", "wait_sum", "wait_count"].map(|name| layout_of(&now, name).0);
     assert_eq!(kinds, [Kind::Summary, Kind::Gauge, Kind::Counter]);
@@ -352,8 +352,8 @@ fn the_sum_of_a_summary_starts_and_resumes_with_its_count() {
     publisher.interrupt();
     let resumed = publish(21.0, 2);
     let definition = now.select("wait_sum", &[]).next().unwrap().definition;
-    assert_eq!(resumed.baseline_count(definition), Some(20f64.to_bits()));
-    assert!(!resumed.starts_at_zero());
+    assert_eq!(resumed.start().baseline().unwrap().bits(definition), Some(20f64.to_bits()));
+    assert!(!resumed.start().is_zero());
 }
 
 #[test]
@@ -426,9 +426,10 @@ fn a_delta_across_interruptions_has_the_whole_increase() {
     let before = engine.refresh();
     let [at_7, at_10, gap, at_15, at_16, last_gap, at_20] =
         [publish(7), publish(10), interrupt(), publish(15), publish(16), interrupt(), publish(20)];
-    assert_eq!([&before, &at_7, &at_10, &gap].map(|then| increase(&at_15, then)), [15, 8, 5, 5]);
+    // The series appear after the first snapshot, so their first reading is a baseline.
+    assert_eq!([&before, &at_7, &at_10, &gap].map(|then| increase(&at_15, then)), [8, 8, 5, 5]);
     let earlier = [&before, &at_7, &at_15, &at_16, &last_gap];
-    assert_eq!(earlier.map(|then| increase(&at_20, then)), [20, 13, 5, 4, 4]);
+    assert_eq!(earlier.map(|then| increase(&at_20, then)), [13, 13, 5, 4, 4]);
 
     // After a reset, the values of the old series are not subtracted.
     let [_, _, at_9] = [publish(2), interrupt(), publish(9)];
@@ -437,7 +438,7 @@ fn a_delta_across_interruptions_has_the_whole_increase() {
 
 #[test]
 fn a_series_resumes_from_its_last_value_in_a_snapshot_if_that_is_a_number() {
-    for (shown, unseen, baseline) in [(5.0, f64::NAN, Some(5.0)), (f64::NAN, 7.0, None)] {
+    for (shown, unseen, baseline) in [(5.0, f64::NAN, 5.0), (f64::NAN, 7.0, 9.0)] {
         let (registry, engine) = registry_and_engine();
         let mut table = Table::new(&registry, Origin::Scraped);
         let poll = |table: &mut Table, value| {
@@ -451,6 +452,7 @@ fn a_series_resumes_from_its_last_value_in_a_snapshot_if_that_is_a_number() {
         poll(&mut table, 9.0);
         let now = engine.refresh();
         let (definition, series) = now.columns().layout.series().next().unwrap();
-        assert_eq!(series.baseline_count(definition).map(f64::from_bits), baseline);
+        let bits = series.start().baseline().unwrap().bits(definition);
+        assert_eq!(bits.map(f64::from_bits), Some(baseline));
     }
 }

@@ -252,7 +252,10 @@ impl<F: Format> RequestWriter<'_, F> {
     /// continues from it, and otherwise the series' own start time.
     #[inline]
     fn start_time(&self, change: Change, point: &Point) -> u64 {
-        if change.is_continued() { nanoseconds(self.diff.earlier_time()) } else { point.created_ns }
+        self.diff
+            .earlier_time()
+            .filter(|_| change.is_continued())
+            .map_or(point.created_ns, nanoseconds)
     }
 
     fn write_histogram(&mut self, out: &mut Vec<u8>, metric: &Metric, point: &Point) {

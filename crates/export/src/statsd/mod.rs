@@ -124,7 +124,7 @@ impl StatsdEncoder {
     pub const CONTENT_TYPE: &'static str = "text/plain; charset=utf-8";
 
     /// Creates an encoder for DogStatsD. Its first delta includes everything since each series
-    /// started.
+    /// started, but not a total with which a series began.
     pub fn new() -> Self {
         StatsdEncoder {
             dialect: Dialect { is_plain: false, whole_counters: false, histogram_type: "h" },

@@ -167,7 +167,11 @@ fn a_sum_has_a_start_time_only_if_all_of_its_parts_have_one() {
     });
     let mut check = || {
         for summed in [next_sums(), next_sums()] {
-            assert_eq!(summed.float_counter("jobs_total"), Ok(1_000_001.0));
+            assert_eq!(
+                summed.float_counter("jobs_total"),
+                Ok(1.0),
+                "an earlier total is not added"
+            );
             assert_started(&summed, &["own"]);
         }
     };

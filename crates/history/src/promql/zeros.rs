@@ -11,9 +11,9 @@ use crate::store::series::{Key, Series};
 use tachometer_engine::columns::is_cumulative;
 
 impl Series {
-    /// Whether the series gets a synthetic zero sample each time that it starts or restarts.
+    /// Whether the series gets a synthetic zero sample each time that it starts from zero.
     pub(crate) fn has_zero_samples(&self) -> bool {
-        self.starts_at_zero && (is_cumulative(self.key.definition.kind) || self.key.is_summary_sum)
+        !self.is_scraped && (is_cumulative(self.key.definition.kind) || self.key.is_summary_sum)
     }
 }
 

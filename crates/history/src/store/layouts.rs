@@ -234,7 +234,7 @@ impl Store {
             let had_values = had_values.get(&layout_series.identity()).copied();
             let was_refused =
                 stored_id.is_some() || had_refused && layout_series.created() < previous_time;
-            if had_values.unwrap_or(was_refused) || !layout_series.starts_at_zero() {
+            if had_values.unwrap_or(was_refused) || !layout_series.start().is_zero() {
                 Origin::Unknown
             } else {
                 origin
@@ -285,13 +285,11 @@ impl Store {
         }
 
         if let Some(origin) = restart {
-            // A series with a baseline resumes after an interruption, and keeps its earlier total.
-            // Its first value is therefore not an increase from zero. `has_resumed` makes readers
-            // compare that value with the last one before the interruption.
-            let resumes = layout_series.baseline().is_some();
-            series.has_resumed |= resumes && !has_moved;
-            let is_unknown =
-                resumes || !layout_series.starts_at_zero() && !is_histogram(definition.kind);
+            // `has_resumed` makes readers compare the first value of a series that returns with its
+            // total with the last value before the interruption.
+            let start = layout_series.start();
+            series.has_resumed |= start.resumed_from().is_some() && !has_moved;
+            let is_unknown = !start.is_zero();
             self.restart(id, if is_unknown || has_moved { Origin::Unknown } else { origin });
         }
         if has_moved {
@@ -311,7 +309,7 @@ impl Store {
         if let Some(series) = self.series.get_mut(id) {
             series.is_live = true;
             series.in_layout = true;
-            series.starts_at_zero = layout_series.starts_at_zero();
+            series.is_scraped = layout_series.scrape_target_id().is_some();
             series.key.is_summary_sum = layout_series.is_summary_sum();
             self.include_in_next_row(id);
         }

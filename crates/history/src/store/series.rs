@@ -104,8 +104,8 @@ pub(crate) struct Series {
     /// Whether only the history keeps the labels allocated. This is the case if the engine does not
     /// have the series.
     pub(crate) owns_labels: bool,
-    /// Whether the series is known to start at zero. This is `false` for a scraped series.
-    pub(crate) starts_at_zero: bool,
+    /// Whether the series is read from another process.
+    pub(crate) is_scraped: bool,
     /// Whether the series has resumed with its cumulative total after an interruption, so that the
     /// increase during the gap is known.
     pub(crate) has_resumed: bool,

@@ -164,7 +164,7 @@ impl SeriesTable {
             key,
             identity,
             owns_labels: false,
-            starts_at_zero: true,
+            is_scraped: false,
             has_resumed: false,
             clock: ClockId::UNKNOWN,
             in_layout: false,

@@ -8,8 +8,8 @@
 //!    After a rollback, the next difference covers the lost interval too.
 //!
 //! Series are matched by their [identity](crate::layout::Identity), not by their labels, so a
-//! series that is removed and registered again starts from zero. A series that resumes after an
-//! interruption, such as a failed scrape, starts from its last value before the interruption.
+//! series that is removed and registered again is a new series. A new series counts from the
+//! value that its [start](crate::layout::Start) gives.
 
 mod increase;
 mod matching;
@@ -30,7 +30,6 @@ use std::time::Duration;
 /// stays the same.
 #[derive(Debug)]
 pub struct Cursor {
-    tracked: Tracked,
     committed: Checkpoint,
     /// Valid only if `has_staged` is set. Otherwise it is kept for its allocations.
     staged: Checkpoint,
@@ -52,18 +51,25 @@ pub enum Tracked {
     Values,
 }
 
+impl Tracked {
+    fn has_scalars(self) -> bool {
+        matches!(self, Tracked::Scalars | Tracked::Values)
+    }
+
+    fn has_histograms(self) -> bool {
+        matches!(self, Tracked::Histograms | Tracked::Values)
+    }
+}
+
 /// The parts of one snapshot that a cursor retains.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Checkpoint {
+    /// The values that are retained. For others, the reader gets totals instead of increases.
+    tracked: Tracked,
     /// The snapshot's layout. Before the first commit, it is the empty layout with ID zero.
     layout: Arc<Layout>,
     generation: u64,
     unix_time: Duration,
-    /// Whether the values of counters and gauges are retained. If not, the reader gets totals
-    /// instead of increases, even for a series that resumes after an interruption.
-    has_scalars: bool,
-    /// Like `has_scalars`, for histograms.
-    has_histograms: bool,
     scalars: Vec<u64>,
     /// An entry is `None` if the histogram was rolled back before any of its values was committed.
     histograms: Vec<Option<Arc<HistogramSnapshot>>>,
@@ -72,7 +78,7 @@ struct Checkpoint {
 /// What happened to a counter or histogram since the committed snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// The reader has no earlier value, so the increase is the whole value.
+    /// The series is new and counts from zero, so the increase is the whole value.
     Started,
     /// The value decreased, so the increase is the whole value.
     Reset,
@@ -83,8 +89,8 @@ pub enum Change {
 }
 
 impl Change {
-    /// Returns `true` if the increase is measured from the committed snapshot, and `false` if it is
-    /// measured from the start of the series.
+    /// Returns `true` if the increase is measured from the committed snapshot or from a baseline,
+    /// and `false` if it is measured from zero.
     pub fn is_continued(self) -> bool {
         matches!(self, Change::Increased | Change::Unchanged)
     }
@@ -122,8 +128,8 @@ impl<T: Copy + Default + PartialOrd + std::ops::Sub<Output = T>> CounterIncrease
 impl Cursor {
     /// Creates a cursor that has not committed any snapshot yet.
     pub fn new(tracked: Tracked) -> Cursor {
-        let (committed, staged, matching) = Default::default();
-        Cursor { tracked, committed, staged, has_staged: false, matching }
+        let [committed, staged] = [tracked; 2].map(Checkpoint::new);
+        Cursor { committed, staged, has_staged: false, matching: Matching::default() }
     }
 
     /// Compares `snapshot` with the committed one.
@@ -141,16 +147,14 @@ impl Cursor {
         staged.unix_time = snapshot.unix_time();
         staged.scalars.clear();
         staged.histograms.clear();
-        staged.has_scalars = matches!(self.tracked, Tracked::Scalars | Tracked::Values);
-        staged.has_histograms = matches!(self.tracked, Tracked::Histograms | Tracked::Values);
-        if staged.has_scalars {
+        if staged.tracked.has_scalars() {
             staged.scalars.extend_from_slice(&columns.scalars);
         }
-        if staged.has_histograms {
+        if staged.tracked.has_histograms() {
             staged.histograms.extend(columns.histograms.iter().cloned().map(Some));
         }
         self.has_staged = true;
-        if self.staged.has_scalars {
+        if self.staged.tracked.has_scalars() {
             self.roll_back_nan_counters(snapshot);
         }
     }
@@ -221,14 +225,19 @@ impl Cursor {
 }
 
 impl Checkpoint {
+    fn new(tracked: Tracked) -> Checkpoint {
+        let (layout, generation, unix_time, scalars, histograms) = Default::default();
+        Checkpoint { tracked, layout, generation, unix_time, scalars, histograms }
+    }
+
     /// Returns the value that a scalar's increase counts from: its value in this checkpoint, or
-    /// else its last value before an interruption. `index` is the scalar's index in the later of
+    /// else its baseline. `index` is the scalar's index in the later of
     /// the two layouts that `matching` compares.
     #[inline]
     fn scalar(&self, matching: &Matching, index: usize) -> Option<u64> {
         match matching.earlier_scalar(index) {
             Some(earlier) => self.scalars.get(earlier).copied(),
-            None if self.has_scalars => matching.baseline_count(index),
+            None if self.tracked.has_scalars() => matching.baseline_count(index),
             None => None,
         }
     }
@@ -241,7 +250,7 @@ impl Checkpoint {
     ) -> Option<&'a Arc<HistogramSnapshot>> {
         match matching.earlier_histogram(index) {
             Some(earlier) => self.histograms.get(earlier)?.as_ref(),
-            None if self.has_histograms => matching.baseline_histogram(index),
+            None if self.tracked.has_histograms() => matching.baseline_histogram(index),
             None => None,
         }
     }
@@ -262,9 +271,9 @@ impl<'a> Diff<'a> {
         &self.committed.layout
     }
 
-    /// Returns the time of the committed snapshot, since the Unix epoch.
-    pub fn earlier_time(self) -> Duration {
-        self.committed.unix_time
+    /// Returns the time of the committed snapshot, since the Unix epoch, if there is one.
+    pub fn earlier_time(self) -> Option<Duration> {
+        (self.committed.layout.id != 0).then_some(self.committed.unix_time)
     }
 
     /// Returns `true` if the snapshot is the one that directly follows the committed snapshot.
@@ -324,9 +333,9 @@ impl<'a> Diff<'a> {
         self.matching.earlier_histogram(index)
     }
 
-    /// Returns the contents that a histogram had in the committed snapshot, or `None` if it has
-    /// started since.
+    /// Returns the contents from which the increase of a histogram counts, or `None` if it counts
+    /// from zero.
     pub fn earlier_histogram(self, index: usize) -> Option<&'a HistogramSnapshot> {
-        self.committed.histograms.get(self.earlier_histogram_index(index)?)?.as_deref()
+        self.committed.histogram(self.matching, index).map(Arc::as_ref)
     }
 }

@@ -1,17 +1,18 @@
 //! The difference between two snapshots.
 
-use super::{HistogramSnapshot, Snapshot, SnapshotExt as _, Value};
-use crate::definition::is_histogram;
-use crate::layout::SeriesLayout;
+use super::{HistogramSnapshot, SeriesView, Snapshot, SnapshotExt as _, Value};
+use crate::layout::{Baseline, CountFrom, SeriesLayout};
 use crate::{Definition, Error, Kind};
 use std::time::Duration;
 
 /// The change between two snapshots of one engine.
 ///
-/// A series that is missing from the earlier snapshot counts from zero. A series whose value
-/// decreased, because it expired and was recreated, counts as new. A series that resumes with its
-/// total after an interruption, such as a failed poll, counts from its last value before the
-/// interruption, if the earlier snapshot was taken during an interruption.
+/// A series that is missing from the earlier snapshot counts from zero if it is known to have
+/// started at zero. If it may have begun with an earlier total, as a polled series does, it counts
+/// from its value in its first snapshot. A series whose value decreased, because it expired and was
+/// recreated, counts as new. A series that resumes with its total after an interruption, such as a
+/// failed poll, counts from its last value before the interruption, if the earlier snapshot was
+/// taken during an interruption.
 #[derive(Clone, Copy, Debug)]
 pub struct Delta<'a> {
     earlier: &'a Snapshot,
@@ -126,51 +127,40 @@ impl<'a> Delta<'a> {
         Ok(total)
     }
 
-    /// Returns the value of `series` in the earlier snapshot, or else its baseline: the value that
-    /// it had before an interruption. The value of an older series that merely had the same labels
-    /// is not used.
     fn earlier_value(
         &self,
         definition: &'a Definition,
         series: &'a SeriesLayout,
     ) -> Option<Value<'a>> {
-        let earlier = self.earlier.value_of_same_series(&self.later.view(definition, series));
-        let earlier = earlier.or_else(|| self.value_before_interruption(definition, series));
-        let earlier = earlier.map(|value| match value {
-            // An integer counter becomes a float counter when a float series with the same name is
-            // added. If that happened between the snapshots, convert the earlier value.
-            Value::Counter(count) if definition.kind == Kind::FloatCounter => {
-                Value::FloatCounter(count as f64)
-            }
-            value => value,
-        });
-        // Ignore the earlier value if the series is an integer counter in only one snapshot.
-        let earlier = earlier.filter(|value| {
-            matches!(value, Value::Counter(_)) == (definition.kind == Kind::Counter)
-        });
-        earlier.or_else(|| match definition.kind {
-            // The interruption came after the earlier snapshot, and so did all values.
-            _ if series.resumes_series_newer_than(&self.earlier.columns().layout) => None,
-            Kind::Counter => series.baseline_count(definition).map(Value::Counter),
-            Kind::FloatCounter => series
-                .baseline_count(definition)
-                .map(|bits| Value::FloatCounter(f64::from_bits(bits))),
-            _ => series.baseline_histogram().map(Value::Histogram),
-        })
+        self.earlier.value_before(&self.later.view(definition, series))
     }
+}
 
-    /// Returns the earlier snapshot's value of the external series that `series` resumes.
-    fn value_before_interruption(
-        &self,
-        definition: &Definition,
-        series: &SeriesLayout,
-    ) -> Option<Value<'a>> {
-        let first_id = series.resumed_id()?;
-        let family = self.earlier.columns().layout.family(&definition.name)?;
-        let earlier = family.find(&series.labels)?;
-        let is_same = earlier.resumed_id().unwrap_or(earlier.registration_id) == first_id;
-        // A histogram may have been converted to other buckets since.
-        let is_comparable = !is_histogram(definition.kind) || *family.definition == *definition;
-        (is_same && is_comparable).then(|| self.earlier.value(&family.definition, earlier))
+/// Implements [`value_before`](super::SnapshotExt::value_before).
+pub(super) fn value_before<'a>(earlier: &'a Snapshot, view: &SeriesView<'a>) -> Option<Value<'a>> {
+    let SeriesView { definition, layout: series, .. } = *view;
+    let from_baseline = |baseline: &'a Baseline| match definition.kind {
+        Kind::Counter => baseline.bits(definition).map(Value::Counter),
+        Kind::FloatCounter => {
+            baseline.bits(definition).map(f64::from_bits).map(Value::FloatCounter)
+        }
+        _ => baseline.histogram().map(Value::Histogram),
+    };
+    let value = match earlier.value_of_same_series(view) {
+        Some(value) => value,
+        None => match series.count_from(definition, &earlier.columns().layout) {
+            CountFrom::Earlier(metric, same) => earlier.value(metric, same),
+            CountFrom::Baseline(baseline) => return from_baseline(baseline),
+            CountFrom::Zero => return None,
+        },
+    };
+    match (value, definition.kind) {
+        // An integer counter becomes a float counter when a float series with the same name is
+        // added. If that happened between the snapshots, convert the earlier value.
+        (Value::Counter(count), Kind::FloatCounter) => Some(Value::FloatCounter(count as f64)),
+        _ if matches!(value, Value::Counter(_)) == (definition.kind == Kind::Counter) => {
+            Some(value)
+        }
+        _ => from_baseline(series.start().baseline()?),
     }
 }

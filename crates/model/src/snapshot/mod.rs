@@ -133,7 +133,7 @@ impl Snapshot {
             created: series.created(),
             extremes,
             exemplars,
-            identity: series.identity(),
+            layout: series,
         }
     }
 
@@ -381,6 +381,10 @@ pub trait SnapshotExt {
     /// Looks up `series`, which comes from another snapshot of the same engine, and returns its
     /// value in this snapshot. A series that was recreated with the same labels does not match.
     fn value_of_same_series(&self, series: &SeriesView<'_>) -> Option<Value<'_>>;
+
+    /// Returns the value from which `series`, of a later snapshot, has changed: its value in this
+    /// snapshot, or else its [baseline](crate::layout::Start). `None` stands for zero.
+    fn value_before<'a>(&'a self, series: &SeriesView<'a>) -> Option<Value<'a>>;
 }
 
 impl SnapshotExt for Snapshot {
@@ -427,7 +431,11 @@ impl SnapshotExt for Snapshot {
         let family = self.columns.layout.family(&series.definition.name)?;
         let found = family.series.binary_search_by(|s| s.labels.iter().cmp(series.labels)).ok()?;
         let same = &family.series[found];
-        (same.identity() == series.identity).then(|| self.value(&family.definition, same))
+        (same.identity() == series.layout.identity()).then(|| self.value(&family.definition, same))
+    }
+
+    fn value_before<'a>(&'a self, series: &SeriesView<'a>) -> Option<Value<'a>> {
+        delta::value_before(self, series)
     }
 }
 

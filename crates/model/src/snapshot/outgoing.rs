@@ -59,12 +59,13 @@ impl StoredValue {
         }
     }
 
-    /// Adds `other`, the value of a later `series` with the same labels. If `series` resumed after
-    /// an interruption, its value from before the interruption (its baseline) is not added again.
+    /// Adds `other`, the value of a later `series` with the same labels. Its
+    /// [baseline](crate::layout::Start::baseline) is not added.
     fn add(&mut self, other: &StoredValue, definition: &Definition, series: &SeriesLayout) {
+        let baseline = series.start().baseline();
         match (self, other) {
             (StoredValue::Scalar(count), StoredValue::Scalar(addend)) => {
-                let baseline = series.baseline_count(definition).unwrap_or(0);
+                let baseline = baseline.and_then(|baseline| baseline.bits(definition)).unwrap_or(0);
                 let float = f64::from_bits;
                 *count = match definition.kind {
                     Kind::Counter => count.wrapping_add(addend.saturating_sub(baseline)),
@@ -72,9 +73,8 @@ impl StoredValue {
                 };
             }
             (StoredValue::Histogram(row), StoredValue::Histogram(addend)) => {
-                let increase = series
-                    .baseline_histogram()
-                    .and_then(|baseline| addend.histogram.since(baseline).ok());
+                let increase = baseline
+                    .and_then(|baseline| addend.histogram.since(baseline.histogram()?).ok());
                 // Cannot fail: callers check that both definitions have the same `merge_key`.
                 let _ = Arc::make_mut(&mut row.histogram)
                     .merge(increase.as_ref().unwrap_or(&addend.histogram));

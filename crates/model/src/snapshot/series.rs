@@ -1,6 +1,6 @@
 //! One series of a snapshot.
 
-use crate::layout::Identity;
+use crate::layout::SeriesLayout;
 use crate::snapshot::HistogramSnapshot;
 use crate::{Definition, Exemplar};
 use std::sync::Arc;
@@ -22,7 +22,7 @@ pub struct SeriesView<'a> {
     pub created: Duration,
     pub(crate) extremes: Option<Extremes>,
     pub(crate) exemplars: &'a [Exemplar],
-    pub(crate) identity: Identity,
+    pub(crate) layout: &'a SeriesLayout,
 }
 
 impl<'a> SeriesView<'a> {

@@ -126,7 +126,7 @@ fn otlp_totals(sent: &[Arc<Snapshot>]) -> [f64; 2] {
 }
 
 #[test]
-fn deltas_sum_to_the_source_total() {
+fn deltas_sum_to_the_increase_of_the_source() {
     let cases: [(&[_], _); 3] = [
         (&[Some(100), None, Some(110), Some(120)], 120.0),
         (&[Some(100), Some(102), None, None, Some(110), None, Some(110), None, Some(130)], 130.0),
@@ -141,6 +141,8 @@ fn deltas_sum_to_the_source_total() {
             ("included", included_snapshots(&Fixture::new(), counts)),
         ];
         for (variant, all) in variants {
+            // The first poll is a baseline. An included registry has counted in this process.
+            let total = if variant == "included" { total } else { total - 100.0 };
             for every in 1..=counts.len() {
                 let sent = pushed_snapshots(&all, every);
                 let case = format!("{variant}, {counts:?}, {every}");
@@ -165,7 +167,7 @@ fn deltas_include_the_polls_that_no_snapshot_had_before_a_failure() {
     };
     let all = [&[Some(90), None][..], &[Some(100)], &[Some(110), None], &[Some(115)]];
     let sent = pushed_snapshots(&all.map(snapshot_after), 1);
-    assert_eq!((statsd_totals(&sent), otlp_totals(&sent)), ([115.0; 2], [115.0; 2]));
+    assert_eq!((statsd_totals(&sent), otlp_totals(&sent)), ([15.0; 2], [15.0; 2]));
 }
 
 #[test]

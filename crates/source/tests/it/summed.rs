@@ -82,7 +82,7 @@ fn totals_count_each_increase_once() {
         assert_eq!(value(&snapshots[1], "h_bucket"), 2.0 * total);
         for ((encoder, received), snapshot) in receivers.iter_mut().zip(&snapshots) {
             *received += send(encoder, snapshot, "n_total");
-            assert_eq!(*received, total, "{members:?}");
+            assert_eq!(*received, total - 1_110.0, "{members:?}");
         }
     }
 }
@@ -120,7 +120,7 @@ fn an_increase_that_no_snapshot_had_before_a_gap_is_counted_after_it() {
             let summed = sums.combine(&snapshot);
             assert_eq!(TOTALS.map(|name| value(&summed, name)), [total; 5], "{values:?}");
             received += send(&mut statsd, &snapshot, "n_total");
-            assert_eq!(received, total, "{values:?}");
+            assert_eq!(received, total - 1_100.0, "{values:?}");
         }
     }
 }
@@ -155,7 +155,7 @@ fn an_included_series_that_is_omitted_and_returns_is_counted_once() {
 
 #[test]
 fn an_omitted_series_is_forgotten_after_240_polls() {
-    for (polls, total) in [(240, 11.0), (241, 21.0)] {
+    for (polls, total) in [(240, 11.0), (241, 10.0)] {
         let mut poll = poller("*");
         poll(Some(page(&[("a", 1, 10)])));
         for _ in 0..polls {
@@ -169,13 +169,13 @@ fn an_omitted_series_is_forgotten_after_240_polls() {
 fn the_oldest_of_too_many_omitted_series_are_forgotten_with_a_warning() {
     let Some(log) = isolated_stderr(|| {
         let mut poll = poller("*");
-        let mut total = |range: std::ops::Range<u32>| {
-            let lines = String::from_iter(range.map(|p| format!("n_total{{p=\"{p}\"}} 1\n")));
+        let mut total = |(range, count): (std::ops::Range<u32>, u32)| {
+            let lines = String::from_iter(range.map(|p| format!("n_total{{p=\"{p}\"}} {count}\n")));
             value(&poll(Some(format!("# TYPE n_total counter\n{lines}")))[1], "n_total")
         };
         // The third poll omits 10,001 series, of which the first has been absent longest.
-        let totals = [0..1, 1..10_001, 10_001..10_002, 1..2, 0..1].map(&mut total);
-        assert_eq!(totals, [1.0, 10_001.0, 10_002.0, 10_002.0, 10_003.0]);
+        let totals = [(0..1, 1), (1..10_001, 1), (10_001..10_002, 1), (1..2, 3), (0..1, 9)];
+        assert_eq!(totals.map(&mut total), [1.0, 1.0, 1.0, 3.0, 3.0]);
     }) else {
         return;
     };
@@ -195,9 +195,9 @@ fn a_sum_of_histograms_has_only_their_shared_bounds() {
         };
         for (members, expected) in [
             (&[("a", 1, 100), ("b", 1, 2)][..], &["+Inf 102", "1.0 102"][..]),
-            (&[("a", 1, 100), ("b", 1, 2), ("c", 5, 3)], &["+Inf 105"]),
-            (&[("c", 5, 4)], &["+Inf 106"]),
-            (&[("a", 1, 101)], &["+Inf 107"]),
+            (&[("a", 1, 100), ("b", 1, 2), ("c", 5, 3)], &["+Inf 102"]),
+            (&[("c", 5, 4)], &["+Inf 103"]),
+            (&[("a", 1, 101)], &["+Inf 104"]),
         ] {
             let [_, summed] = poll(Some(page(members)));
             assert_eq!(buckets(&summed), expected);
@@ -232,5 +232,50 @@ fn negative_values_lower_the_sum_of_a_histogram_without_buckets() {
         let body = protobuf.to_vec(&snapshot);
         let request = test_support::otlp::oracle::decode(protobuf.content_type(), &body);
         assert!(format!("{request:?}").contains("is_monotonic: false"), "{request:?}");
+    }
+}
+
+#[test]
+fn a_sum_that_begins_with_a_series_without_the_label_does_not_jump() {
+    let mut poll = poller("*");
+    let mut statsd = StatsdEncoder::new();
+    for (lines, sum, sent) in [
+        ("n_total 100\n", 100.0, 0.0),
+        ("n_total 101\nn_total{p=\"a\"} 5000\n", 101.0, 1.0),
+        ("n_total 101\nn_total{p=\"a\"} 5002\n", 103.0, 2.0),
+    ] {
+        let [_, summed] = poll(Some(format!("# TYPE n_total counter\n{lines}")));
+        assert_eq!((value(&summed, "n_total"), send(&mut statsd, &summed, "n_total")), (sum, sent));
+    }
+}
+
+#[test]
+fn a_sum_that_begins_while_a_series_is_missing_does_not_jump_when_it_returns() {
+    let fixture = Fixture::new();
+    let (next, source) = settable_source("a");
+    fixture.add(source);
+    let poll = |members: &[(&str, u32, u32)]| {
+        *next.lock().unwrap() = Samples::parse(PageFormat::Text, page(members).as_bytes()).ok();
+        fixture.advance(15);
+        fixture.engine.refresh()
+    };
+    poll(&[("a", 1, 10), ("b", 1, 1_000)]);
+    let during_gap = poll(&[("a", 1, 10)]);
+    let mut sums = sums_without_p(&fixture, "*");
+    assert_eq!(value(&sums.combine(&during_gap), "n_total"), 10.0);
+    let summed = sums.combine(&poll(&[("a", 1, 10), ("b", 1, 1_003)]));
+    assert_eq!(TOTALS.map(|name| value(&summed, name)), [13.0; 5]);
+}
+
+#[test]
+fn rounding_does_not_lower_a_small_sum_that_large_totals_have_joined() {
+    let (mut poll, mut last) = (poller("*"), 0.0);
+    for step in 0..32_u32 {
+        let totals = [0.3, 1e12 + 0.1, 3e11 + 0.7, 7e12 + 0.2].into_iter().zip(0..);
+        let present = totals.filter(|(_, p)| (step + 1) >> p & 1 == 1);
+        let lines = String::from_iter(present.map(|(n, p)| format!("n_total{{p=\"{p}\"}} {n}\n")));
+        let sum = value(&poll(Some(format!("# TYPE n_total counter\n{lines}")))[1], "n_total");
+        assert!((last..0.4).contains(&sum), "{sum} after {last}");
+        last = sum;
     }
 }

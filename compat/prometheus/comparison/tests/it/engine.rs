@@ -325,7 +325,8 @@ fn an_integer_counter_and_a_float_counter_can_share_a_name() {
         let before = engine.refresh();
         registry.register(second).unwrap();
         let mut last = engine.refresh();
-        assert_eq!(last.since(&before).float_counter("work_total"), Ok(100.0));
+        // The total with which the second counter is registered is its baseline.
+        assert_eq!(last.since(&before).float_counter("work_total"), Ok(0.0));
         for _ in 0..4 {
             integer.inc();
             float.inc_by(0.5);

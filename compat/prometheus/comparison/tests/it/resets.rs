@@ -126,7 +126,7 @@ fn a_counter_that_is_registered_again_continues_unless_it_was_reset() {
             let now = engine.refresh();
             assert_eq!(now.counter("jobs"), Ok(jobs.get()));
             let series = &now.columns().layout.families[0].series[0];
-            assert!(reset.is_none() || series.starts_at_zero(), "{reset:?}, {gap}");
+            assert!(reset.is_none() || series.start().is_zero(), "{reset:?}, {gap}");
             for earlier in &earlier {
                 assert_eq!(now.since(earlier).counter("jobs"), Ok(7), "{reset:?}, {gap}");
             }

@@ -17,7 +17,7 @@ use crate::Definition;
 use crate::registry::RegistryInner;
 use crate::registry::scan::{Cursor, Progress, entries_after};
 use crate::registry::series_labels::{Labelled as _, SeriesLabels};
-use crate::registry::start_times::without_start_time;
+use crate::registry::start_times::{CopiedStarts, with_copied_start};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -49,10 +49,8 @@ pub(crate) fn current_layout(
         let mut log = tables.edits.restart(next.id, last.len());
         tables.last_layout_id = next.id;
         for edit in log.iter_mut().flat_map(|(_, edits)| edits) {
-            let id = edit.registration_id;
-            if tables.without_start_time.get(id).is_some() {
-                edit.source = edit.source.take().map(|source| without_start_time(source, id));
-            }
+            let starts = tables.copied_totals.starts.get(edit.registration_id);
+            edit.source = edit.source.take().map(|source| with_copied_start(source, starts));
         }
         drop(tables);
         if let Some((base_id, edits)) = log
@@ -80,8 +78,8 @@ struct Reader<'a> {
     build_number: u8,
     /// The creation time of new series.
     created_at: Duration,
-    /// The IDs of the recorded counters that have no start time, in ascending order.
-    without_start_time: Vec<u64>,
+    /// The starts of the counters that copy a total, by the ID of their registration.
+    copied_starts: HashMap<u64, CopiedStarts>,
     /// The families copied so far. Some may be empty.
     families: Vec<(Arc<Definition>, Vec<ScopedSeries>)>,
     /// The position in the family that is being copied, and whether that family is a histogram that
@@ -99,7 +97,8 @@ impl<'a> Reader<'a> {
         let series_count = tables.families.values().map(|family| family.series.len()).sum();
         tables.edits.restart(layout.id, series_count);
         tables.last_layout_id = layout.id;
-        let without_start_time = tables.without_start_time.serial_numbers().collect();
+        let copied_starts = tables.copied_totals.starts.iter();
+        let copied_starts = copied_starts.map(|(id, starts)| (id, starts.clone())).collect();
         drop(tables);
         let families = Vec::with_capacity(family_count);
         Reader {
@@ -107,7 +106,7 @@ impl<'a> Reader<'a> {
             layout,
             build_number,
             created_at,
-            without_start_time,
+            copied_starts,
             families,
             current: None,
         }
@@ -125,12 +124,10 @@ impl<'a> Reader<'a> {
             // Keep the series' build number just behind the registry's. Otherwise the two would be
             // equal again after 256 builds, and the series would look new.
             series.build_number = self.build_number.wrapping_sub(1);
-            let mut source = series.layout_source(*has_durations);
             let labels = series.labels();
             let id = series.registration.id();
-            if self.without_start_time.binary_search(&id).is_ok() {
-                source = without_start_time(source, id);
-            }
+            let source = series.layout_source(*has_durations);
+            let source = with_copied_start(source, self.copied_starts.get(&id));
             let entry = SeriesLayout::new(labels.own.clone(), source, id, self.created_at);
             family.push((labels.scope.cloned(), entry));
         });

@@ -5,11 +5,11 @@
 //! it also lists the changes, and only those are examined. Otherwise both layouts are walked in
 //! order.
 //!
-//! A series can resume after an interruption, such as a failed scrape. Its *baseline* is then its
-//! last value before the interruption.
+//! For a series that the earlier layout lacks, its [start](crate::layout::Start) gives the value to
+//! count from.
 
 use crate::definition::{is_counter, is_histogram};
-use crate::layout::{FamilyLayout, Layout, Position, SeriesLayout};
+use crate::layout::{CountFrom, FamilyLayout, Layout, Position, SeriesLayout};
 use crate::{Definition, HistogramSnapshot};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -88,7 +88,7 @@ impl Matching {
             // An added series is not new if it continues a registration of the earlier layout.
             match series.source.predecessor().and_then(|_| find_same(earlier, definition, series)) {
                 Some(same) => self.set_earlier_index(definition, series, Some(same.value_index)),
-                None => self.mark_started(definition, series),
+                None => self.mark_started(earlier, definition, series),
             }
         }
         for &position in &changes.removed {
@@ -143,14 +143,14 @@ impl Matching {
         let mut renamed = HashSet::new();
         for (definition, series) in unmatched_later {
             let Some(&(old_definition, old)) = by_identity.get(&series.identity()) else {
-                self.mark_started(definition, series);
+                self.mark_started(earlier, definition, series);
                 continue;
             };
             renamed.insert(series.identity());
             if is_same_type(old_definition, definition) {
                 self.set_earlier_index(definition, series, Some(old.value_index));
             } else {
-                self.mark_started(definition, series);
+                self.mark_started(earlier, definition, series);
             }
         }
         for (position, _, series) in unmatched_earlier {
@@ -173,13 +173,22 @@ impl Matching {
         column[series.value_index] = earlier.map(|index| index as u32);
     }
 
-    /// Records that `series` is new, and stores its baseline if it has one.
-    fn mark_started(&mut self, definition: &Definition, series: &SeriesLayout) {
+    /// Records the value from which `series` counts, which `earlier` lacks.
+    fn mark_started(&mut self, earlier: &Layout, definition: &Definition, series: &SeriesLayout) {
+        let baseline = match series.count_from(definition, earlier) {
+            CountFrom::Earlier(metric, same) if is_same_type(metric, definition) => {
+                return self.set_earlier_index(definition, series, Some(same.value_index));
+            }
+            CountFrom::Earlier(..) => series.start().baseline(),
+            CountFrom::Baseline(baseline) => Some(baseline),
+            CountFrom::Zero => None,
+        };
         self.set_earlier_index(definition, series, None);
-        if let Some(histogram) = series.baseline_histogram() {
+        let Some(baseline) = baseline else { return };
+        if let Some(histogram) = baseline.histogram() {
             self.histograms.baselines.insert(series.value_index, histogram.clone());
         } else if is_counter(definition.kind)
-            && let Some(count) = series.baseline_count(definition)
+            && let Some(count) = baseline.bits(definition)
         {
             self.scalars.baselines.insert(series.value_index, count);
         }
@@ -224,12 +233,12 @@ impl Matching {
         column.earlier[index].map(|earlier| earlier as usize)
     }
 
-    /// The baseline of a new counter that resumes an interrupted one.
+    /// The baseline of a new counter, or `None` if it counts from zero.
     pub(super) fn baseline_count(&self, index: usize) -> Option<u64> {
         self.scalars.baselines.get(&index).copied()
     }
 
-    /// The baseline of a new histogram that resumes an interrupted one.
+    /// The baseline of a new histogram, or `None` if it counts from zero.
     pub(super) fn baseline_histogram(&self, index: usize) -> Option<&Arc<HistogramSnapshot>> {
         self.histograms.baselines.get(&index)
     }
