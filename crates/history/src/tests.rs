@@ -7,10 +7,13 @@ use crate::log::{Directory, LogSettings, LogThread, Queue};
 use crate::owner::StoreOwner;
 use crate::reading::{Rows, SeriesData};
 use crate::store::Store;
+use crate::store::priority::Demand;
 use std::sync::Arc;
 use std::time::Duration;
+use tachometer_engine::naming::Labels;
 use tachometer_engine::{
-    Counter, Engine, Family, Gauge, Histogram, ManualClock, MetricBuilder, Registry, Snapshot,
+    Counter, Definition, Engine, Family, Gauge, Histogram, ManualClock, MetricBuilder, Registry,
+    Snapshot,
 };
 use test_support::loopback::wait_until;
 
@@ -446,4 +449,53 @@ fn loading_closes_a_block_filled_by_the_final_pending_changes() {
     let coarse = &store.tiers()[1];
     assert!(coarse.rows >= 60);
     assert_eq!(coarse.oldest_block_end(), coarse.newest_time());
+}
+
+/// Rules that read the last five minutes of every series.
+#[derive(Debug)]
+struct ReadsAll;
+
+impl Demand for ReadsAll {
+    fn lookback_ms(&self, _: &Definition, _: &Labels) -> u32 {
+        300_000
+    }
+
+    fn longest_lookback_ms(&self, _: i64) -> i64 {
+        300_000
+    }
+
+    fn selects_name(&self, _: &str) -> bool {
+        true
+    }
+}
+
+#[test]
+fn a_coarse_tier_without_space_pauses_and_resumes_once_there_is_space() {
+    let fixture = Fixture::new();
+    let counter = |index: usize| fixture.metric("work_total", index).counter().unwrap();
+    let counters: Vec<Counter> = (0..200).map(counter).collect();
+    let mut store = Store::new(&[(1_000, 300_000), (5_000, 3_600_000)], 64 << 20);
+    let _rules = store.priorities_mut().add(ReadsAll);
+    let run = |store: &mut Store, seconds: u64| {
+        for second in 0..seconds {
+            for (counter, factor) in counters.iter().zip(1..) {
+                counter.add(second * second * factor % 100_003);
+            }
+            fixture.append(store);
+        }
+    };
+    run(&mut store, 720);
+    // Leave less than the finest tier needs at its largest.
+    store.set_max_bytes(store.bytes() - store.tiers()[1].heap_bytes());
+    run(&mut store, 300);
+    let (rows, truncations) = (store.tiers()[1].rows, store.stats().truncations);
+    run(&mut store, 1_500);
+    let written = store.tiers()[1].rows - rows;
+    assert!(written < 150, "{written} of 300 rows were written, only to be dropped");
+    assert!(store.stats().truncations > truncations, "the shortened retention is reported");
+
+    store.set_max_bytes(64 << 20);
+    let freed_at = store.timeline().last().unwrap();
+    run(&mut store, 900);
+    assert!(store.tiers()[1].oldest_time().unwrap() <= freed_at + 155_000);
 }

@@ -5,6 +5,7 @@ mod bodies;
 mod consensus;
 mod exemplars;
 mod grpc;
+mod increases;
 mod metrics;
 mod metrics_compat;
 mod metrics_idle;

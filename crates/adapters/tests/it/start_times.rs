@@ -1,8 +1,9 @@
-//! A counter that copies an earlier total has no start time.
+//! A counter that copies an earlier total has no start time, and that total is no increase.
 
 use metrics::{counter, with_local_recorder};
+use std::{fs, time::Duration};
 use tachometer::facade::{self, metrics::Recorder};
-use tachometer::{Encoder as _, Engine, OpenMetricsEncoder, Registry};
+use tachometer::{Encoder as _, Engine, History, OpenMetricsEncoder, Registry, StatsdEncoder};
 use test_support::manual_engine;
 
 /// Takes a snapshot, and returns the metrics that have a start time, other than tachometer's own.
@@ -51,4 +52,52 @@ fn collectors_that_are_registered_late_have_no_start_times() {
         assert_eq!((has("tokio_"), started.is_empty()), (!is_late, is_late), "{started:?}");
         assert!(!has("process_network_"), "{started:?}");
     }
+}
+
+#[test]
+fn a_counter_that_is_first_set_to_zero_counts_from_there() {
+    let registry = Registry::new();
+    let (engine, recorder) = (manual_engine(&registry), Recorder::new(&registry).unwrap());
+    let earlier = engine.refresh();
+    with_local_recorder(&recorder, || [0, 5].map(|total| counter!("copied_total").absolute(total)));
+    assert_eq!(engine.refresh().since(&earlier).counter("copied_total"), Ok(5));
+}
+
+#[test]
+fn the_network_traffic_since_boot_is_no_increase() {
+    let name = "process_network_receive_bytes_total";
+    let procfs = test_support::folders::scratch().join(format!("boot-{}", std::process::id()));
+    fs::create_dir_all(procfs.join("net")).unwrap();
+    fs::write(procfs.join("net/netstat"), "IpExt: InOctets OutOctets\nIpExt: 5000 70\n").unwrap();
+    let registry = Registry::new();
+    facade::process::register_at(&registry, &procfs).unwrap();
+    let engine = manual_engine(&registry);
+    let history = History::builder().start(&engine).unwrap();
+    let [_, now] = [engine.refresh(), engine.refresh()];
+    fs::remove_dir_all(&procfs).unwrap();
+
+    assert_eq!(now.counter(name), Ok(5_000));
+    assert_eq!(history.window(name, &[], Duration::from_secs(60)).unwrap().increase(), Ok(0));
+    assert!(!String::from_utf8(StatsdEncoder::new().to_vec(&now)).unwrap().contains(name));
+}
+
+#[test]
+fn the_first_reading_of_an_observed_counter_is_its_first_number() {
+    use opentelemetry::metrics::MeterProvider as _;
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let values = std::sync::Mutex::new(vec![f64::NAN, 1_000.0, f64::NAN]);
+    let meter = facade::opentelemetry::MeterProvider::new(&registry).unwrap().meter("test");
+    let counter = meter.f64_observable_counter("work_total");
+    counter
+        .with_callback(move |to| to.observe(values.lock().unwrap().pop().unwrap_or(1_003.0), &[]))
+        .build();
+    let mut statsd = StatsdEncoder::new();
+    let sent = [(); 4].map(|()| {
+        let now = engine.refresh();
+        let lines = String::from_utf8(statsd.to_vec(&now)).unwrap();
+        statsd.acknowledge(&now);
+        lines.lines().filter(|line| line.starts_with("work_total")).collect::<String>()
+    });
+    assert_eq!(sent, ["", "", "", "work_total:3|c"]);
 }

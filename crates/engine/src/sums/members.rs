@@ -86,5 +86,5 @@ pub(super) fn has_any_label(family: &FamilyLayout, labels: &[&str]) -> bool {
 }
 
 fn is_external(family: &FamilyLayout) -> bool {
-    family.series.iter().any(|series| matches!(series.source, ValueSource::External(_)))
+    family.series.iter().any(|series| matches!(series.source.storage(), ValueSource::External(_)))
 }

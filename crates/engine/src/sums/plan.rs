@@ -197,7 +197,8 @@ impl Plan {
             // Readers see a new series when the type changes, so give it a baseline.
             let mut last = Amount::Integer(self.last_scalars[earlier.value_index]);
             last.convert(&family.definition, definition);
-            return earlier.clone().with_start(earlier.start().clone().resumed(last.to_baseline()));
+            let start = earlier.start().clone().without_time().resumed(last.to_baseline());
+            return earlier.with_start(start);
         }
         earlier
     }
@@ -287,6 +288,8 @@ fn started_at(sum: SeriesLayout, baseline: Option<&Amount>) -> SeriesLayout {
     match baseline.filter(|baseline| !baseline.is_zero()) {
         Some(baseline) => sum.with_start(Start::at(baseline.to_baseline())),
         None if sum.start_time().is_none() => sum.with_start(Start::RESET),
+        // The part that stands for the sum has resumed, but the sum has not.
+        None if !sum.start().is_zero() => sum.with_start(Start::ZERO),
         None => sum,
     }
 }

@@ -12,7 +12,9 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 use tachometer_model::definition::{DefinitionExt as _, is_histogram};
 use tachometer_model::external::{Baseline, ExternalSeries, Role, StoreIndex, ValueStore};
-use tachometer_model::layout::{FamilyLayout, Layout, SeriesLayout, SeriesList, Start, ValueSource};
+use tachometer_model::layout::{
+    FamilyLayout, Layout, SeriesLayout, SeriesList, Start, ValueSource,
+};
 use tachometer_model::snapshot::{Columns, SnapshotExt as _};
 
 #[derive(Clone, Copy, Debug, Hash, PartialEq, Eq)]
@@ -175,7 +177,7 @@ fn counter_of(total: Total, histogram: &SeriesLayout, source: ValueSource) -> Se
         })
     };
     match histogram.start().converted(convert) {
-        Some(start) if !start.has_time() => series.with_start(start),
+        Some(start) if !(start.has_time() && start.is_zero()) => series.with_start(start),
         _ => series,
     }
 }

@@ -7,18 +7,20 @@
 //! 1. Drop the oldest closed block of the coarsest tier that has one. In the finest tier, this step
 //!    spares the blocks that rules read.
 //! 2. If there are rules, drop what no rule reads: ended series, the open blocks of the
-//!    coarser tiers, each series' older blocks, and finally live series.
+//!    coarser tiers, each series' older blocks, and finally live series. A coarser tier that was
+//!    emptied [pauses](Store::skips_row).
 //! 3. Drop the remaining closed blocks, and then all rows. The store restarts with the next
 //!    snapshot.
 //! 4. Evict series.
 
+use crate::column::Origin;
 use crate::column::chunk::{Chunk, DenseCompression};
 use crate::limits::{
     EXPIRY_SNAPSHOTS, MAX_COMPRESSION_SNAPSHOTS, MIN_COMPRESSION_SNAPSHOTS, MIN_COMPRESSION_WORK,
 };
 use crate::store::policy::{AFTER_EVICTION_STEP, Eviction};
 use crate::store::series::Series;
-use crate::store::tier::Tier;
+use crate::store::tier::{Pause, Tier};
 use crate::store::{MIN_RETENTION_MS, Store};
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -193,6 +195,8 @@ impl Store {
             } else if let Some(tier) = coarsest_with_rows {
                 self.pass_unstored_values(tier..tier + 1, now);
                 self.clear_tier(tier);
+                let until_ms = now.saturating_add(self.tiers[tier - 1].span_ms / 2);
+                self.tiers[tier].pause = Some(Pause { until_ms, has_skipped_rows: false });
                 self.remove_expired_series();
             } else if has_rules
                 && (self.drop_chunks_not_read_by_rules(now)
@@ -212,6 +216,30 @@ impl Store {
                 break;
             }
         }
+    }
+
+    /// Returns `true` if `tier` leaves out its row at `time`, because it was emptied recently.
+    ///
+    /// A tier's first row is its most expensive, and would only be dropped again. The pause lasts
+    /// for half of the finer tier's retention, so that tier covers it if memory is freed meanwhile.
+    /// A sink needs every row, so there is no pause if the store has one.
+    pub(super) fn skips_row(&mut self, tier: usize, time: i64) -> bool {
+        let tier = &mut self.tiers[tier];
+        let Some(pause) = tier.pause.take() else { return false };
+        if time < pause.until_ms && self.sink.is_none() && tier.oldest_time().is_none() {
+            tier.pause = Some(Pause { has_skipped_rows: true, ..pause });
+            tier.last_snapshot = self.stats.snapshots;
+            tier.slowest.pending.clear();
+            self.stats.truncations += 1;
+            return true;
+        }
+        if pause.has_skipped_rows {
+            // A series that started during the pause must not count from zero in the next row.
+            for series in self.series.iter().filter(|series| series.is_live) {
+                tier.storage.restart(series.id, Origin::Unknown);
+            }
+        }
+        false
     }
 
     /// Evicts some of the ended series that no rule reads. Returns `true` if there were any.

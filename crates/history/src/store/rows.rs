@@ -26,8 +26,11 @@ const MIN_STAGED_ROWS: usize = 2;
 impl Store {
     /// Adds a row with the current values of all live series, and of the ended series whose final
     /// value the tier has not stored yet. `precomputed` has the histogram deltas that the engine
-    /// computed. Returns `true` if the histograms are deferred instead of written at once.
+    /// computed. Returns `true` if the histograms are not written at once.
     pub(super) fn push_row(&mut self, tier: usize, time: i64, precomputed: &BucketDeltas) -> bool {
+        if self.skips_row(tier, time) {
+            return true;
+        }
         let last_snapshot = self.tiers[tier].last_snapshot;
         for index in 0..self.series.ending.len() {
             let id = self.series.ending[index];

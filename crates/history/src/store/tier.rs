@@ -61,6 +61,15 @@ pub(crate) struct Tier {
     /// The series that changed or started since the last row.
     pub(crate) changed: IdSet,
     pub(crate) expiry: ExpirySweep,
+    /// Set if the memory limit has left no space for this tier.
+    pub(super) pause: Option<Pause>,
+}
+
+/// A time during which a coarser tier gets no rows.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Pause {
+    pub(super) until_ms: i64,
+    pub(super) has_skipped_rows: bool,
 }
 
 /// The progress of the sweep that drops the columns of expired blocks from each series.

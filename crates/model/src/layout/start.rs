@@ -131,7 +131,7 @@ impl Start {
 
     /// Whether the series has a [start time](SeriesLayout::start_time).
     pub fn has_time(&self) -> bool {
-        self.resumed_from.is_none() && matches!(self.origin, Origin::ZeroAtCreation)
+        matches!(self.origin, Origin::ZeroAtCreation)
     }
 }
 
