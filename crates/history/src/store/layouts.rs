@@ -284,18 +284,19 @@ impl Store {
             series.key.labels = layout_series.labels.clone();
         }
 
+        let start = layout_series.start();
         if let Some(origin) = restart {
             // `has_resumed` makes readers compare the first value of a series that returns with its
             // total with the last value before the interruption.
-            let start = layout_series.start();
             series.has_resumed |= start.resumed_from().is_some() && !has_moved;
             let is_unknown = !start.is_zero();
             self.restart(id, if is_unknown || has_moved { Origin::Unknown } else { origin });
         }
-        if has_moved {
+        let has_first_reading = start.first_reading().is_some() && start.resumed_from().is_none();
+        if has_moved || restart.is_some() && has_first_reading {
             // The stored value belongs to another series that had this key before. Clear the value,
             // so that a lower first value is not mistaken for a reset.
-            self.series.values[id as usize] = 0;
+            self.set_value(id, 0);
         }
 
         if !continues {
