@@ -270,3 +270,7 @@ struct Timing;
 #[cfg(doctest)]
 #[doc = include_str!("../docs/simulation.md")]
 struct Simulation;
+
+#[cfg(all(doctest, feature = "start", feature = "consensus"))]
+#[doc = include_str!("../docs/consensus.md")]
+struct Consensus;
