@@ -9,13 +9,14 @@ use tachometer_kernel::running::RunningClock;
 fn returning() {
     let clock = Arc::new(RunningClock::default());
     clock.extend(0, 10);
-    let writer = thread::spawn({
+    // The writer goes first. Otherwise its own load hides the race from loom, which then tries one order.
+    let reader = thread::spawn({
         let clock = clock.clone();
-        move || clock.extend(1_000, 10)
+        move || clock.read(1_000).0
     });
-    let (reading, _) = clock.read(1_000);
+    clock.extend(1_000, 10);
+    let reading = reader.join().unwrap();
     assert!(reading == 10, "an absence was counted: {reading}");
-    writer.join().unwrap();
     assert_eq!(clock.read(1_005), (15, 0));
 }
 
