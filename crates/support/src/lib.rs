@@ -8,4 +8,5 @@ pub mod input;
 pub mod labels;
 pub mod limits;
 pub mod sync;
+pub mod thresholds;
 pub mod worker;

@@ -162,6 +162,9 @@ bundle! {
                    .summary("The Raft node's loop has stopped")
                    .description("This node's loop has not run for {{ $value | humanizeDuration }}, although it has work or should tick.")
                    .action("Take a stack trace of this node's process, and look for a deadlock, a blocked executor or a thread that has ended."));
+        /// The time since the node's loop last did anything, whether or not it may be idle.
+        pub loop_silence: Gauge = "loop_silence_seconds", unit(Unit::Seconds)
+            => asks("When did a node's loop last run?"), titled("Time since the loop ran"), combined(Max);
         /// How long the leader has waited for a follower's response, while the leader itself ran. 0 on
         /// a node that is not the leader.
         pub follower_silence: Family<Gauge, 1> = "follower_silence_seconds", unit(Unit::Seconds), keys(["follower"])

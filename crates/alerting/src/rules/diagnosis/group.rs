@@ -56,9 +56,9 @@ pub(super) struct GroupFindings<'a> {
     evidence: &'a Evidence,
     replicas: BTreeMap<&'a str, &'a Replica>,
     /// The findings by the ID of the faulty node.
-    faulty: BTreeMap<&'a str, Finding>,
+    pub faulty: BTreeMap<&'a str, Finding>,
     /// A problem that cannot be attributed to one node.
-    unattributed: Option<Finding>,
+    pub unattributed: Option<Finding>,
 }
 
 impl<'a> GroupFindings<'a> {

@@ -10,6 +10,7 @@ mod findings;
 mod group;
 pub(super) mod reader;
 pub(super) mod rows;
+pub(super) mod survey;
 mod topology;
 
 use super::alert::{Alert, Transition};
@@ -49,6 +50,25 @@ impl<'a> Diagnosis<'a> {
             cause: annotations.get(CAUSE)?,
             text: annotations.get(TEXT)?,
         })
+    }
+
+    /// Returns what to do about the cause, unless it is unknown.
+    pub fn advice(&self) -> Option<&'static str> {
+        match self.cause {
+            "down" => Some("Find out from its log why the node stopped, and start it again."),
+            "disk" => Some("Check the disk of the log, and what else is using it."),
+            "network" => Some("Check the network path between the nodes."),
+            _ => None,
+        }
+    }
+
+    /// Returns the health component at fault, unless the cause is unknown.
+    pub fn component(&self) -> Option<&'static str> {
+        match self.cause {
+            "disk" | "state_machine" => Some("storage"),
+            "network" => Some("network"),
+            _ => None,
+        }
     }
 }
 

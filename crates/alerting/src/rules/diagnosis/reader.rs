@@ -89,7 +89,7 @@ impl Reader {
             // evaluates queries itself must get them as they are.
             let needs_all = evidence.processes.values().any(|process| process.failure > 0)
                 || reading.source.evaluates();
-            if !needs_all && 2 * self.alerting.len() <= *value_count {
+            if !needs_all && !self.alerting.is_empty() && 2 * self.alerting.len() <= *value_count {
                 selected = Some(any_of(name, self.alerting.keys().cloned().collect()));
             }
         }

@@ -1,0 +1,47 @@
+//! The limits that the built-in alerts and the diagnosis share.
+
+/// The latency, in seconds, that the clients of a Raft group expect unless a setting says otherwise.
+pub const DEFAULT_LATENCY: f64 = 0.25;
+/// The recorded series that holds the expected latency, if it is not [`DEFAULT_LATENCY`].
+pub const EXPECTED_LATENCY_SERIES: &str = "raft:expected_latency:seconds";
+
+/// The share of a peer's requests that may fail.
+pub const ERROR_SHARE: f64 = 0.05;
+/// The share of the time for which a process may be paused.
+pub const PAUSED_SHARE: f64 = 0.1;
+/// The seconds per second for which the threads of a process may wait for a CPU or for their quota.
+pub const STARVED_SHARE: f64 = 0.25;
+/// How many times as long as its peers a node may take.
+pub const PEER_RATIO: f64 = 5.0;
+
+/// The longest durations, in seconds, that are not slow.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Latencies {
+    /// A write, a commit or a read.
+    pub request: f64,
+    /// An append to the log, or a turn of a loop that may be one.
+    pub append: f64,
+    /// An apply of a batch.
+    pub apply: f64,
+    /// A round trip to a follower.
+    pub round_trip: f64,
+    /// The age of the oldest entry that a follower lacks.
+    pub lag: f64,
+}
+
+impl Latencies {
+    /// The limits for [`DEFAULT_LATENCY`].
+    pub const DEFAULT: Latencies = Latencies::expecting(DEFAULT_LATENCY);
+
+    /// Returns the limits for clients that expect a response within `seconds`.
+    pub const fn expecting(seconds: f64) -> Latencies {
+        Latencies {
+            request: seconds,
+            append: seconds * 2.0 / 5.0,
+            apply: seconds,
+            round_trip: seconds * 4.0 / 5.0,
+            // An idle leader learns of a follower's progress only with its next heartbeat.
+            lag: (seconds * 4.0).max(1.0),
+        }
+    }
+}
