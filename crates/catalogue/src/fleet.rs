@@ -16,6 +16,7 @@
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Combine, Counter, EnumFamily, Family, Gauge, Unit, bundle, labels};
+use tachometer_support::thresholds::PEER_RATIO;
 
 labels! {
     /// The result of reloading a changed configuration.
@@ -87,7 +88,12 @@ bundle! {
             => asks("Which peers are slower than the others?"), titled("Slowness of peers"), combined(Combine::Max), headline(),
                plots("topk(10, fleet_peer_slowness_ratio)", "{{peer}} by {{instance}}, {{measure}}"),
                shown_in(PanelUnit::Number),
-               alert(Alert::when_beyond("FleetPeerSlow", "fleet_peer_slowness_ratio", Bound::Above(5.0))
+               // The nodes of a Raft adapter have `RaftNodeSlowerThanPeers`, which also asks whether writes wait.
+               alert(Alert::when_beyond(
+                       "FleetPeerSlow",
+                       "(fleet_peer_slowness_ratio unless on (instance) raft_node_info)",
+                       Bound::Above(PEER_RATIO),
+                   )
                    .hold(Duration::from_secs(60))
                    .component("consensus")
                    .summary("{{ $labels.peer }} is slower than its peers")

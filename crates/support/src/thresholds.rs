@@ -14,6 +14,13 @@ pub const STARVED_SHARE: f64 = 0.25;
 /// How many times as long as its peers a node may take.
 pub const PEER_RATIO: f64 = 5.0;
 
+/// The share of a leader's writes or reads that may fail.
+pub const FAILED_SHARE: f64 = 0.1;
+/// The share of a write's time in a stage, or of the waits for a follower, that is worth naming.
+pub const WAITED_SHARE: f64 = 0.25;
+/// The changes of leader, within a few minutes at most, that routine operations can cause.
+pub const LEADER_CHANGES: f64 = 3.0;
+
 /// The longest durations, in seconds, that are not slow.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Latencies {
@@ -27,6 +34,8 @@ pub struct Latencies {
     pub round_trip: f64,
     /// The age of the oldest entry that a follower lacks.
     pub lag: f64,
+    /// An operation or a round trip that is much slower than those of other nodes.
+    pub noticeable: f64,
 }
 
 impl Latencies {
@@ -42,6 +51,7 @@ impl Latencies {
             round_trip: seconds * 4.0 / 5.0,
             // An idle leader learns of a follower's progress only with its next heartbeat.
             lag: (seconds * 4.0).max(1.0),
+            noticeable: seconds / 100.0,
         }
     }
 }

@@ -12,6 +12,9 @@ use tachometer_engine::Combine::{Max, Min, Omit};
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
 use tachometer_support::labels::{PROCESS_LABELS, REPLICA_LABELS};
+use tachometer_support::thresholds::{FAILED_SHARE, Latencies, PEER_RATIO, WAITED_SHARE};
+
+const LIMITS: Latencies = Latencies::DEFAULT;
 
 /// Returns the labels that tell the replicas of one group apart. If replicas differ in any other label, they
 /// are taken for different groups, and so no alert is suppressed.
@@ -30,7 +33,7 @@ pub(super) fn unless_served(condition: &str) -> String {
 fn failing_on_leader(counter: &str) -> String {
     format!(
         "sum without (result) (rate({counter}{{result=\"error\"}}[5s])) \
-         > 0.1 * sum without (result) (rate({counter}[5s])) and (raft_serving == 1 or {})",
+         > {FAILED_SHARE} * sum without (result) (rate({counter}[5s])) and (raft_serving == 1 or {})",
         unless_served("(raft_serving != 0 or raft_isr_size > 0)"),
     )
 }
@@ -52,6 +55,34 @@ fn often_unavailable() -> String {
          and 2 * count {nodes} (raft_member offset 1m == 1 and last_over_time(raft_member[20s] offset 40s)) \
          > max {nodes} (raft_cluster_size offset 1m) and count {nodes} (last_over_time(raft_member[20s])) \
          and max {nodes} (raft_isr_size > 0 and raft_isr_size offset 1m > 0 or changes(raft_current_term[1m]) > 0)"
+    )
+}
+
+/// Returns the median of a histogram of operations, with the label `stage`, unless it has no values.
+fn typical(stage: &str, histogram: &str) -> String {
+    let median = quantile_query("0.5", histogram, "15s");
+    format!("label_replace(({median}) > 0, \"stage\", \"{stage}\", \"\", \"\")")
+}
+
+/// Returns the typical appends and applies that take several times as long as the mean of those of the
+/// node's peers, and in which writes spend their time: as a stage on the leader, or because typical
+/// commits wait for this follower.
+fn slower_than_peers() -> String {
+    let (nodes, own) = (node_labels(), "raft:stage_seconds:p50");
+    let stages =
+        "rate(raft_write_stage_seconds_total{stage=~\"log_write|replication|apply\"}[15s])";
+    let waits = "rate(raft_quorum_wait_seconds_total[15s])";
+    let others = nodes.strip_suffix(", node").unwrap_or(&nodes);
+    format!(
+        "({own} and {own} * ignoring ({nodes}) group_left () (count without ({nodes}) ({own}) - 1 + {PEER_RATIO}) \
+         > ignoring ({nodes}) group_left () {PEER_RATIO} * sum without ({nodes}) ({own}) \
+         and ignoring ({nodes}) count without ({nodes}) ({own}) > 1 \
+         and ({stages} > ignoring (stage) group_left () {WAITED_SHARE} * sum without (stage) ({stages}) \
+         or 0.8 * {own} < ignoring (stage, {nodes}) group_left () max without ({nodes}) (({commit}) > 0) \
+         and ignoring (stage, node) (raft_node_info and ignoring (follower, {others}) label_replace(\
+         {waits} > ignoring (follower) group_left () {WAITED_SHARE} * sum without (follower) ({waits}), \
+         \"node\", \"$1\", \"follower\", \"(.*)\"))))",
+        commit = quantile_query("0.5", "raft_commit_latency_seconds", "15s"),
     )
 }
 
@@ -87,7 +118,16 @@ bundle! {
         "Availability":
         /// 1, with this node's own Raft ID as a label.
         pub node_info: Family<Gauge, 1> = "node_info", keys(["node"])
-            => asks("Which Raft ID does each process have?"), titled("Raft IDs"), combined(Omit);
+            => asks("Which Raft ID does each process have?"), titled("Raft IDs"), combined(Omit),
+               // Both sides are ranges, so that the alert lasts while the process is down.
+               alert(Alert::when(
+                       "RaftNodeRestarting",
+                       "changes(process_start_time_seconds[2m]) > 1 and on (instance, job) count_over_time(raft_node_info[2m])",
+                   )
+                   .component("consensus")
+                   .summary("The Raft node keeps restarting")
+                   .description("This node's process has restarted at least {{ $value }} times in the last minutes.")
+                   .action("Read the end of the node's log from before a restart."));
         /// Whether the node is in its group's membership: 1, or 0 if it waits to be added or has
         /// been removed.
         pub member: Gauge = "member"
@@ -148,7 +188,19 @@ bundle! {
                    .component("consensus")
                    .summary("The Raft group is often unavailable")
                    .description("A leader served the group for only {{ $value | humanizePercentage }} of the last minute.")
-                   .action("Check for nodes that restart, pause or lose their network again and again."));
+                   .action("Check for nodes that restart, pause or lose their network again and again.")),
+               // Slow writes fire no alert if the leader changes before its hold has passed.
+               alert(Alert::when(
+                       "RaftLeaderUnstable",
+                       "raft_leader_changes_total{remainder=\"\"} - min_over_time(raft_leader_changes_total[1m]) > 10 \
+                        and changes(raft_leader_changes_total[15s]) > 0",
+                   )
+                   .hold(Duration::from_secs(5))
+                   .severity(Severity::Critical)
+                   .component("consensus")
+                   .summary("The Raft leader changes constantly")
+                   .description("The leader has changed {{ $value }} times in the last minute. Each election delays or fails writes.")
+                   .action("Check for lost heartbeats, slow disks, and election timeouts that are too short."));
         /// What made the node stop with a fatal error: 0 nothing, 1 its disk, 2 its state machine,
         /// 3 something else, such as a panic.
         pub failure_cause: Gauge = "failure_cause"
@@ -187,7 +239,7 @@ bundle! {
                alert(Alert::when_beyond(
                        "RaftReadsSlow",
                        quantile_query("0.99", "raft_read_duration_seconds{result=\"ok\"}", "10s"),
-                       Bound::Above(0.25),
+                       Bound::Above(LIMITS.request),
                    )
                    .hold(Duration::from_secs(20))
                    .severity(Severity::Critical)
@@ -210,7 +262,7 @@ bundle! {
                alert(Alert::when_beyond(
                        "RaftWritesSlow",
                        quantile_query("0.99", "raft_write_duration_seconds", "10s"),
-                       Bound::Above(0.25),
+                       Bound::Above(LIMITS.request),
                    )
                    .hold(Duration::from_secs(20))
                    .severity(Severity::Critical)
@@ -222,7 +274,7 @@ bundle! {
                alert(Alert::when_beyond(
                        "RaftApplySlow",
                        quantile_query("0.99", "raft_apply_duration_seconds", "10s"),
-                       Bound::Above(0.25),
+                       Bound::Above(LIMITS.apply),
                    )
                    .hold(Duration::from_secs(15))
                    .component("storage")
@@ -237,8 +289,9 @@ bundle! {
                alert(Alert::when(
                        "RaftDiskSlow",
                        format!(
-                           "({}) > 0.1 or avg_over_time(raft_unflushed_age_seconds[10s]) > 0.1",
+                           "({}) > {limit} or avg_over_time(raft_unflushed_age_seconds[10s]) > {limit}",
                            quantile_query("0.99", "raft_log_append_duration_seconds", "10s"),
+                           limit = LIMITS.append,
                        ),
                    )
                    .hold(Duration::from_secs(15))
@@ -256,7 +309,7 @@ bundle! {
                alert(Alert::when_beyond(
                        "RaftTurnsSlow",
                        "rate(raft_append_or_apply_seconds_total[10s]) / rate(raft_append_or_apply_total[10s])",
-                       Bound::Above(0.1),
+                       Bound::Above(LIMITS.append),
                    )
                    .hold(Duration::from_secs(15))
                    .component("storage")
@@ -267,7 +320,7 @@ bundle! {
         /// The fastest recent round trip from the leader to a follower; 0 if there was none.
         pub follower_round_trip: Family<Gauge, 1> = "follower_round_trip_seconds", unit(Unit::Seconds), keys(["follower"])
             => asks("Is the link to a follower slow?"), titled("Fastest round trip"),
-               alert(Alert::when_beyond("RaftFollowerSlow", "raft_follower_round_trip_seconds", Bound::Above(0.2))
+               alert(Alert::when_beyond("RaftFollowerSlow", "raft_follower_round_trip_seconds", Bound::Above(LIMITS.round_trip))
                    .hold(Duration::from_secs(15))
                    .component("network")
                    .summary("Raft follower {{ $labels.follower }} responds slowly")
@@ -281,5 +334,20 @@ bundle! {
         /// were waiting before them.
         pub dropped_timings: Counter = "dropped_timings_total"
             => asks("Is the backlog too long to time each batch?"), titled("Timings dropped, per second");
+    }
+    derived {
+        "Slowness":
+        /// The median time of a log append (`log_write`) and of an `apply`, over 15 s.
+        "raft:stage_seconds:p50" =
+            typical("log_write", "raft_log_append_duration_seconds") + " or " + &typical("apply", "raft_apply_duration_seconds"),
+            unit(Unit::Seconds), keys(["stage"])
+            => asks("Is one node slower than its peers?"), titled("Typical append and apply"),
+               alert(Alert::when_beyond("RaftNodeSlowerThanPeers", slower_than_peers(), Bound::Above(LIMITS.noticeable))
+                   .hold(Duration::from_secs(15))
+                   .component("storage")
+                   .summary("The Raft node is slower than its peers")
+                   .description("A typical {{ $labels.stage }} takes {{ $value | humanizeDuration }}, several times as long as on \
+                                 the other nodes, and writes wait for it.")
+                   .action("Compare this node's disk and state machine with those of its peers."));
     }
 }

@@ -58,6 +58,7 @@ use std::time::Duration;
 use tachometer_engine::Combine::{Max, Min, Omit, Sum};
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Buckets, Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
+use tachometer_support::thresholds::{ERROR_SHARE, LEADER_CHANGES, Latencies};
 
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts:
 //
@@ -173,7 +174,7 @@ bundle! {
         pub follower_lag_seconds: Family<Gauge, 1> =
             "follower_lag_seconds", unit(Unit::Seconds), keys(["follower"])
             => asks("How old is the oldest entry that a follower is missing?"), titled("Follower lag"), headline(),
-               alert(Alert::when_beyond("RaftFollowerLag", "raft_follower_lag_seconds", Bound::Above(1.0))
+               alert(Alert::when_beyond("RaftFollowerLag", "raft_follower_lag_seconds", Bound::Above(Latencies::DEFAULT.lag))
                    .hold(Duration::from_secs(10))
                    .component("consensus")
                    .summary("Raft follower {{ $labels.follower }} is lagging")
@@ -244,10 +245,9 @@ bundle! {
         pub leader_changes: Counter = "leader_changes_total"
             => asks("Is leadership stable?"), titled("Leader changes in 5 minutes"), headline(),
                plots("round(raft:leader_changes:increase5m)", ""), shown_in(PanelUnit::Number),
-               // Rounded, because `increase` extrapolates three changes to slightly more than 3.
                // The remainder series of `Worst` is excluded, because it sums the changes of many
                // groups.
-               alert(Alert::when_beyond("RaftLeaderFlapping", "round(raft:leader_changes:increase5m{remainder=\"\"})", Bound::Above(3.0))
+               alert(Alert::when_beyond("RaftLeaderFlapping", "round(raft:leader_changes:increase5m{remainder=\"\"})", Bound::Above(LEADER_CHANGES))
                    .component("consensus")
                    .summary("The Raft leader changes often")
                    .description("{{ $value | printf \"%.0f\" }} leader changes in the last 5 minutes.")
@@ -263,7 +263,7 @@ bundle! {
                alert(Alert::when_beyond(
                        "RaftCommitLatencyHigh",
                        crate::quantile_query("0.99", "raft_commit_latency_seconds", "15s") + " or raft:commit_latency_seconds:p99",
-                       Bound::Above(0.25),
+                       Bound::Above(Latencies::DEFAULT.request),
                    )
                    .hold(Duration::from_secs(30))
                    .component("consensus")
@@ -316,9 +316,12 @@ bundle! {
                //    condition is skipped if those 4 s have too few samples to compute a ratio.
                alert(Alert::when(
                        "RaftRpcErrors",
-                       "raft:rpc_errors:ratio1m > 0.05 and ignoring (rpc, result) raft_rpc_requests_total{result=\"error\"} unless \
-                        sum without (rpc, result) (increase(raft_rpc_requests_total{result=\"error\"}[4s])) \
-                        <= 0.025 * sum without (rpc, result) (increase(raft_rpc_requests_total[4s]))",
+                       format!(
+                           "raft:rpc_errors:ratio1m > {ERROR_SHARE} and ignoring (rpc, result) raft_rpc_requests_total{{result=\"error\"}} unless \
+                            sum without (rpc, result) (increase(raft_rpc_requests_total{{result=\"error\"}}[4s])) \
+                            <= {} * sum without (rpc, result) (increase(raft_rpc_requests_total[4s]))",
+                           ERROR_SHARE / 2.0,
+                       ),
                    )
                    .hold(Duration::from_secs(15))
                    .component("network")
@@ -380,7 +383,10 @@ bundle! {
             => asks("How slow are the slowest commits of each node?"), titled("Commit latency p99");
         "Elections":
         /// Leader changes in the last 5 minutes.
-        "raft:leader_changes:increase5m" = "increase(raft_leader_changes_total[5m])"
+        // `increase` extrapolates, so it is used only if the counter was reset.
+        "raft:leader_changes:increase5m" =
+            "(max_over_time(raft_leader_changes_total[5m]) - min_over_time(raft_leader_changes_total[5m]) \
+             unless resets(raft_leader_changes_total[5m]) > 0) or increase(raft_leader_changes_total[5m])"
             => asks("How often has the leader changed recently?"), titled("Leader changes in 5 minutes"),
                plots("round(raft:leader_changes:increase5m)", "");
         "RPC":
