@@ -5,7 +5,6 @@
 
 mod alert;
 mod binding;
-mod cause;
 mod changed;
 mod confirmation;
 mod diagnosis;
@@ -48,7 +47,7 @@ mod yaml;
 pub const RAFT_RULES: &str = include_str!("raft.yml");
 
 pub use alert::{Alert, AlertState, Transition};
-pub use cause::{Cause, causes, causes_by_state};
+pub use diagnosis::by_labels::{Cause, causes, causes_by_state};
 pub use engine::{Evaluation, RuleObserver, RuleSettings, RuleStatus, Rules};
 pub use error::{RuleError, RuleErrors};
 pub use file::{Group, Rule, RuleFile};

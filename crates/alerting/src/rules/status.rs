@@ -3,6 +3,7 @@
 pub use crate::rules::diagnosis::Diagnosis;
 pub use crate::rules::diagnosis::rows::{RowAlert, rows};
 pub use crate::rules::diagnosis::survey::{Fault, Survey, survey};
+pub use crate::rules::diagnosis::write::explain_write;
 pub use crate::rules::engine::{GroupState, RuleState};
 #[cfg(feature = "history")]
 pub use crate::rules::manager::{

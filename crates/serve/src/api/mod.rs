@@ -55,7 +55,6 @@ mod heatmap;
 mod live;
 mod lookup;
 mod parameters;
-mod quorum_note;
 #[cfg(feature = "backend")]
 mod remote;
 #[cfg(all(feature = "history", feature = "rules"))]

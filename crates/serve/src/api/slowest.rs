@@ -5,14 +5,16 @@
 //!   "duration":0.31,"stages":[{"name":"waiting","duration":0.01},{"name":"log_write","duration":0.3}]}]
 //! ```
 //!
-//! A Raft write that mostly waited for replication also has a `note`: see [`quorum_note`].
+//! A Raft write that mostly waited for replication also has a `note` from the diagnosis, which is
+//! part of the feature `rules`.
 
 use super::parameters::{limit, matches_any, selectors, time};
-use super::quorum_note::quorum_note;
 use super::serialize::to_json;
 use super::{Api, ApiError, Form, JsonResult};
 use crate::json::{Value, list, map, object, omit_if_none};
 use std::cmp::Reverse;
+#[cfg(feature = "rules")]
+use tachometer_alerting::rules::status::explain_write;
 use tachometer_engine::SlowOperation;
 use tachometer_query::{Labels, METRIC_NAME, Request};
 
@@ -53,12 +55,20 @@ impl Api {
                 break;
             }
             if is_selected(operation) {
-                let note = if has_notes { quorum_note(&*self.source, operation)? } else { None };
+                let note = if has_notes { explain_write(&*self.source, operation)? } else { None };
                 items.push(operation_json(operation, note));
             }
         }
         to_json(list(items))
     }
+}
+
+#[cfg(not(feature = "rules"))]
+fn explain_write(
+    _: &dyn tachometer_query::Source,
+    _: &SlowOperation,
+) -> Result<Option<String>, ApiError> {
+    Ok(None)
 }
 
 fn operation_json(operation: &SlowOperation, note: Option<String>) -> impl Value {

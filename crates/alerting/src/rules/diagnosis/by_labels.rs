@@ -1,4 +1,5 @@
-//! Groups alerts by their cause, and names the node that is responsible.
+//! Groups alerts by their cause, from their labels alone. This is for alerts without
+//! [evidence](super::evidence), such as those of HotStuff or those that another server evaluates.
 //!
 //! A dead node raises no alerts, while the remaining nodes do, so the alerts come from every node
 //! but the faulty one. [`causes`] therefore uses the labels that name a peer to decide which node
@@ -23,7 +24,7 @@
 //! These rules apply within each consensus group. The results are then merged across groups, so
 //! that a node has one cause however many groups it belongs to.
 
-use super::AlertState;
+use crate::rules::AlertState;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use tachometer_query::Labels;
 use tachometer_support::labels::CLUSTER_LABELS;

@@ -1,15 +1,19 @@
-//! Reads what the visible replicas and processes say about themselves and about each other.
+//! What the visible replicas and processes say about themselves and about each other.
+//! [`queries`](super::queries) fills it in. Durations are in seconds.
 
 use super::topology::{Topology, is_node_label, values};
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
-use tachometer_query::{Labels, QueryError};
+use tachometer_query::Labels;
 use tachometer_support::labels::CLUSTER_LABELS;
+use tachometer_support::thresholds::Latencies;
 
-/// The ranges over which rates are taken. The first one that holds two samples is used.
-const WINDOWS: [&str; 2] = ["15s", "2m"];
+/// A follower that has not responded for this many seconds is silent, and so is a loop.
+pub(super) const SILENCE: f64 = 3.0;
+/// The seconds after which a stuck node shows it in its own series.
+pub(super) const TIME_TO_SHOW: f64 = 2.0;
 
-/// One replica whose series are visible. Durations are in seconds, and 0 if they are negligible.
+/// One replica whose series are visible. A value is 0 if it is negligible or unknown.
 #[derive(Debug, Default)]
 pub(super) struct Replica {
     pub id: String,
@@ -19,7 +23,12 @@ pub(super) struct Replica {
     pub cluster: Vec<String>,
     /// An index into [`Evidence::groups`].
     pub group: usize,
+    /// The age of its newest sample. Use [`Evidence::age`].
+    pub sample_age: f64,
     pub is_stopped: bool,
+    /// Whether it waits to be added to its group, or has been removed.
+    pub is_outsider: bool,
+    pub voters: f64,
     /// The value of `raft_failure_cause`.
     pub failure: u8,
     pub is_serving: bool,
@@ -28,62 +37,124 @@ pub(super) struct Replica {
     pub members: BTreeSet<String>,
     /// The ID of the leader that it follows.
     pub leader: Option<f64>,
+    pub term: f64,
+    /// The changes of leader in the last minute, and whether there was one in the last seconds.
+    pub leader_changes: f64,
+    pub has_new_leader: bool,
+    /// The elections that it has begun in the last minute.
+    pub elections: f64,
+    /// The peers that have recently answered its requests for votes.
+    pub reaches: BTreeSet<String>,
+    /// Whether it has recently received entries or heartbeats.
+    pub hears_leader: bool,
     /// The age of the oldest operation in progress, by kind.
     pub stalled: BTreeMap<String, f64>,
+    /// For how long its loop has not run, although it should have.
     pub loop_stalled: f64,
-    /// Whether its appends and applies may include each other's time. That is so if it has a `Ready`
-    /// loop, and does not count the turns that do both separately.
-    pub mixes_durations: bool,
-    /// The mean of the slow turns that both append and apply, however rare they are.
+    /// For how long its loop has not run, if it says.
+    pub loop_silence: Option<f64>,
+    pub has_ready_loop: bool,
+    /// Whether it counts the slow turns that both append and apply separately. If a `Ready` loop does
+    /// not, its slow appends and applies may include each other's time.
+    pub counts_slow_turns: bool,
+    /// The mean of those turns, however rare they are, and the share of the time that they fill.
     pub slow_turn: f64,
-    /// Whether those turns fill a tenth of the time.
-    pub has_many_slow_turns: bool,
-    pub slow_append: f64,
-    pub slow_apply: f64,
+    pub slow_turn_share: f64,
+    pub appends: Operations,
+    pub applies: Operations,
     /// The longest recent append, however rare such appends are.
     pub longest_append: f64,
+    /// The snapshots that it has failed to send in the last minute.
+    pub failed_snapshots: f64,
     /// The followers by ID. Empty unless the replica is a leader.
     pub followers: BTreeMap<String, Follower>,
+    /// Whether its round trips have been slow ever since it started.
+    pub has_only_slow_links: bool,
+    pub commits_per_second: f64,
+    pub median_commit: f64,
+    pub writes: Requests,
+    pub reads: Requests,
     /// The recent time of the slowest writes, by stage.
     pub slow_stages: BTreeMap<String, f64>,
-    /// The recent time of all successful reads, by stage.
-    pub read_stages: BTreeMap<String, f64>,
 }
 
-/// A leader's view of one follower. Durations are in seconds.
+/// The recent appends or applies of a replica.
+#[derive(Debug, Default)]
+pub(super) struct Operations {
+    /// The 99th percentile, if it exceeds its limit because of more than a single operation.
+    pub slow: f64,
+    pub median: f64,
+    /// The share of the time that they fill.
+    pub share: f64,
+}
+
+/// The recent writes or reads of a replica.
+#[derive(Debug, Default)]
+pub(super) struct Requests {
+    /// The 99th percentile, if it exceeds its limit because of more than a single delay.
+    pub slow: f64,
+    pub error_share: f64,
+    /// The time per second of all successful requests, by stage.
+    pub stages: BTreeMap<String, f64>,
+}
+
+/// A leader's view of one follower.
 #[derive(Debug, Default)]
 pub(super) struct Follower {
     pub silence: f64,
     pub lag: f64,
     pub round_trip: f64,
+    /// Whether round trips were already slow one sample ago.
+    pub was_slow: bool,
     /// The share of the latest requests that failed.
-    pub error_ratio: f64,
+    pub error_share: f64,
     pub needs_snapshot: bool,
     pub quorum_wait: f64,
 }
 
-/// A process. All fields but `paused` come from the fleet that scrapes it.
+/// How the last scrape of a process failed.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum ScrapeFailure {
+    Refused,
+    /// It accepted the connection, but did not respond.
+    NoResponse,
+    Other,
+}
+
+/// A process.
 #[derive(Debug, Default)]
 pub(super) struct Process {
     /// The Raft IDs that it had at its last successful scrape.
     pub ids: BTreeSet<String>,
-    /// The value of `fleet_target_failure`.
-    pub failure: u8,
-    /// Whether it refused a scrape in the last seconds.
+    /// The values of [`CLUSTER_LABELS`], as far as they are known.
+    pub cluster: Vec<String>,
+    /// The `job` label of its Raft series.
+    pub job: String,
+    pub failure: Option<ScrapeFailure>,
+    /// Whether it was down or has restarted in the last seconds.
     pub was_down: bool,
-    /// The seconds since its last successful scrape.
+    /// Its restarts in the last two minutes.
+    pub restarts: f64,
+    /// The seconds since a fleet last scraped it.
     pub age: f64,
-    /// The share of the last seconds during which it did not run.
+    /// The share of the last seconds, and of the last minute, during which it did not run.
     pub paused: f64,
+    pub paused_in_minute: f64,
+    /// The seconds per second for which its threads ran, waited for a CPU, and waited for their quota.
+    pub cpu: f64,
+    pub cpu_wait: f64,
+    pub throttled: f64,
+    pub cpu_wait_in_minute: f64,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Evidence {
+    pub limits: Latencies,
     /// The replicas of the groups that have alerts, and possibly others.
     pub replicas: Vec<Replica>,
     /// The indices of the replicas in each group.
     pub groups: Vec<Vec<usize>>,
-    /// The processes by their `instance` label, which is empty for the local process.
+    /// The processes of Raft nodes by their `instance` label, which is empty for the local process.
     pub processes: BTreeMap<String, Process>,
     pub topology: Arc<Topology>,
     /// The index of each replica, by the values of [`Topology::replica_labels`]. The first replica of
@@ -93,56 +164,45 @@ pub(super) struct Evidence {
 
 pub(super) type Samples = Vec<(Labels, f64)>;
 
-fn label(labels: &Labels, name: &str) -> String {
+pub(super) fn label(labels: &Labels, name: &str) -> String {
     labels.get(name).unwrap_or_default().to_owned()
 }
 
-/// Joins the expressions for each of [`WINDOWS`].
-fn recent(expression: impl Fn(&str) -> String) -> String {
-    format!("({})", WINDOWS.map(expression).join(" or "))
+/// Returns the key with the largest value, if that is at least half of the sum.
+pub(super) fn dominant<'a>(
+    values: impl Iterator<Item = (&'a String, &'a f64)> + Clone,
+) -> Option<&'a str> {
+    let sum: f64 = values.clone().map(|(_, value)| value).sum();
+    let (key, largest) = values.max_by(|a, b| a.1.total_cmp(b.1))?;
+    (*largest > 0.0 && *largest >= sum / 2.0).then_some(key)
 }
 
-fn recent_rate(counter: &str) -> String {
-    recent(|window| format!("rate({counter}[{window}])"))
+/// Returns the mean of `values`, unless there are none.
+pub(super) fn mean(values: impl Iterator<Item = f64>) -> Option<f64> {
+    let (count, sum) = values.fold((0.0, 0.0), |(count, sum), value| (count + 1.0, sum + value));
+    (count > 0.0).then(|| sum / count)
 }
 
-/// Returns a query for a recent quantile of a native or classic histogram.
-fn quantile(quantile: f64, histogram: &str) -> String {
-    recent(|window| {
-        format!(
-            "histogram_quantile({quantile}, rate({histogram}[{window}])) \
-             or histogram_quantile({quantile}, rate({histogram}_bucket[{window}]))"
-        )
-    })
-}
-
-/// Returns the 99th percentile of the replicas on which `histogram` is slow. A single slow operation
-/// does not count: either the mean must exceed `seconds` too, or the operations must fill a tenth of
-/// the time.
-fn slow_operations(
-    mut query: impl FnMut(&str) -> Result<Samples, QueryError>,
-    histogram: &str,
-    seconds: f64,
-) -> Result<Samples, QueryError> {
-    let mut slow = query(&format!("{} > {seconds}", quantile(0.99, histogram)))?;
-    // The sums and counts are slower to read, and are seldom needed.
-    if slow.is_empty() {
-        return Ok(slow);
+impl Follower {
+    pub fn is_silent(&self) -> bool {
+        self.silence > SILENCE
     }
-    let [sum, count] = ["sum", "count"].map(|part| {
-        recent(|window| {
-            format!("histogram_{part}(rate({histogram}[{window}])) or rate({histogram}_{part}[{window}])")
-        })
-    });
-    let frequent = query(&format!("{sum} > 0.1 or {sum} / {count} > {seconds}"))?;
-    let frequent: HashSet<_> = frequent.into_iter().map(|(labels, _)| labels).collect();
-    slow.retain(|(labels, _)| frequent.contains(labels));
-    Ok(slow)
+}
+
+impl Replica {
+    pub fn follows(&self, id: &str) -> bool {
+        self.leader.is_some() && self.leader == id.parse().ok()
+    }
 }
 
 impl Evidence {
-    pub fn new(topology: Arc<Topology>) -> Evidence {
-        Evidence { topology, ..Evidence::default() }
+    pub fn new(topology: Arc<Topology>, limits: Latencies) -> Evidence {
+        let (replicas, groups, processes, by_labels) = Default::default();
+        let mut evidence = Evidence { limits, replicas, groups, processes, topology, by_labels };
+        for labels in &Arc::clone(&evidence.topology).processes {
+            evidence.add_process(labels);
+        }
+        evidence
     }
 
     fn index_of(&self, labels: &Labels) -> Option<usize> {
@@ -154,22 +214,33 @@ impl Evidence {
         self.index_of(labels).map(|index| &self.replicas[index])
     }
 
-    fn replica_mut(&mut self, labels: &Labels) -> Option<&mut Replica> {
+    pub fn replica_mut(&mut self, labels: &Labels) -> Option<&mut Replica> {
         self.index_of(labels).map(|index| &mut self.replicas[index])
     }
 
-    /// Calls `set` with each sample and the replica that it comes from.
-    fn assign(&mut self, samples: Samples, set: impl Fn(&mut Replica, &Labels, f64)) {
-        for (labels, value) in samples {
-            if let Some(replica) = self.replica_mut(&labels) {
-                set(replica, &labels, value);
-            }
-        }
+    /// Returns the replicas of a group.
+    pub fn members(&self, group: usize) -> impl Iterator<Item = &Replica> + Clone {
+        self.groups[group].iter().map(|index| &self.replicas[*index])
     }
 
     /// Returns the age of a replica's series in seconds.
     pub fn age(&self, replica: &Replica) -> f64 {
-        self.processes.get(&replica.instance).map_or(0.0, |process| process.age)
+        replica.sample_age + self.processes.get(&replica.instance).map_or(0.0, |it| it.age)
+    }
+
+    /// Whether the last scrape of a replica's process failed.
+    pub fn is_lost(&self, replica: &Replica) -> bool {
+        self.processes.get(&replica.instance).is_some_and(|process| process.failure.is_some())
+    }
+
+    /// Adds the process of a series whose label `node` has one of its Raft IDs.
+    pub fn add_process(&mut self, labels: &Labels) {
+        let process = self.processes.entry(label(labels, "instance")).or_insert_with(|| Process {
+            cluster: values(labels, CLUSTER_LABELS),
+            job: label(labels, "job"),
+            ..Process::default()
+        });
+        process.ids.insert(label(labels, "node"));
     }
 
     /// Adds a replica for each sample of `raft_node_info`.
@@ -191,129 +262,5 @@ impl Evidence {
             let (id, cluster) = (label(labels, "node"), values(labels, CLUSTER_LABELS));
             self.replicas.push(Replica { id, instance, cluster, group, ..Replica::default() });
         }
-    }
-
-    pub fn read_processes(
-        &mut self,
-        mut query: impl FnMut(&str) -> Result<Samples, QueryError>,
-    ) -> Result<(), QueryError> {
-        let mut read = |text: &str, set: fn(&mut Process, &Labels, f64)| {
-            for (labels, value) in query(text)? {
-                set(self.processes.entry(label(&labels, "instance")).or_default(), &labels, value);
-            }
-            Ok(())
-        };
-        read("fleet_target_node", |process, labels, _| {
-            _ = process.ids.insert(label(labels, "node"))
-        })?;
-        read("fleet_target_failure", |process, _, value| process.failure = value as u8)?;
-        read("fleet_target_age_seconds", |process, _, value| process.age = value)?;
-        read("max_over_time(fleet_target_failure[15s]) == 1", |process, _, _| {
-            process.was_down = true
-        })?;
-        let paused = recent_rate("process_paused_seconds_total");
-        read(&paused, |process, _, value| process.paused = value.min(1.0))
-    }
-
-    pub fn read_replicas(
-        &mut self,
-        mut query: impl FnMut(&str) -> Result<Samples, QueryError>,
-    ) -> Result<(), QueryError> {
-        let mut read = |text: &str, set: fn(&mut Replica, &Labels, f64)| {
-            query(text).map(|samples| self.assign(samples, set))
-        };
-        read("raft_running == 0", |replica, _, _| replica.is_stopped = true)?;
-        read("raft_failure_cause > 0", |replica, _, value| replica.failure = value as u8)?;
-        read("raft_serving == 1", |replica, _, _| replica.is_serving = true)?;
-        read("raft_quorum_absent_seconds > 0", |replica, _, value| replica.quorum_absent = value)?;
-        read(
-            "raft_node_state and ignoring (node) raft_quorum_absent_seconds > 0",
-            |replica, labels, _| {
-                replica.members.insert(label(labels, "node"));
-            },
-        )?;
-        read("raft_current_leader >= 0", |replica, _, value| replica.leader = Some(value))?;
-        read("raft_loop_stalled_seconds > 2", |replica, _, value| replica.loop_stalled = value)?;
-        read(
-            "raft_operations_in_progress{operation=\"ready\"} \
-             unless ignoring (operation) raft_append_or_apply_total",
-            |replica, _, _| replica.mixes_durations = true,
-        )?;
-        let turn_time = recent_rate("raft_append_or_apply_seconds_total");
-        let turns = recent_rate("raft_append_or_apply_total");
-        read(&format!("{turn_time} / {turns} > 0.1"), |replica, _, value| {
-            replica.slow_turn = value
-        })?;
-        read(&format!("{turn_time} > 0.1"), |replica, _, _| replica.has_many_slow_turns = true)?;
-        read("raft_unflushed_age_seconds > 2", |replica, _, value| {
-            replica.stalled.insert("log_write".to_owned(), value);
-        })?;
-        read("raft_operations_oldest_age_seconds > 2", |replica, labels, value| {
-            replica.stalled.insert(label(labels, "operation"), value);
-        })?;
-        read("avg_over_time(raft_unflushed_age_seconds[15s]) > 0.1", |replica, _, value| {
-            replica.slow_append = value
-        })?;
-        let longest_append = quantile(1.0, "raft_log_append_duration_seconds") + " > 0.25";
-        read(&longest_append, |replica, _, value| replica.longest_append = value)?;
-        let stages = recent_rate("raft_slowest_write_stage_seconds_total");
-        read(&format!("{stages} > 0"), |replica, labels, value| {
-            replica.slow_stages.insert(label(labels, "stage"), value);
-        })?;
-        read(&recent_rate("raft_read_stage_seconds_total"), |replica, labels, value| {
-            replica.read_stages.insert(label(labels, "stage"), value);
-        })?;
-
-        let appends = slow_operations(&mut query, "raft_log_append_duration_seconds", 0.1)?;
-        self.assign(appends, |replica, _, value| replica.slow_append = value);
-        let applies = slow_operations(&mut query, "raft_apply_duration_seconds", 0.25)?;
-        self.assign(applies, |replica, _, value| replica.slow_apply = value);
-        Ok(())
-    }
-
-    pub fn read_followers(
-        &mut self,
-        mut query: impl FnMut(&str) -> Result<Samples, QueryError>,
-    ) -> Result<(), QueryError> {
-        let heartbeat = "raft_follower_last_heartbeat_timestamp_seconds";
-        let silences = query(&format!(
-            "raft_follower_silence_seconds and {heartbeat} > 0 \
-             or timestamp({heartbeat}) - ({heartbeat} > 0)"
-        ))?;
-        self.assign(silences, |leader, labels, silence| {
-            let follower = Follower { silence, ..Follower::default() };
-            leader.followers.insert(label(labels, "follower"), follower);
-        });
-        let mut read = |text: &str, set: fn(&mut Follower, f64)| {
-            for (labels, value) in query(text)? {
-                let id = labels.get("follower").or(labels.get("peer")).unwrap_or_default();
-                if let Some(follower) =
-                    self.replica_mut(&labels).and_then(|leader| leader.followers.get_mut(id))
-                {
-                    set(follower, value);
-                }
-            }
-            Ok(())
-        };
-        read("raft_follower_lag_seconds > 1", |follower, value| follower.lag = value)?;
-        read("raft_follower_round_trip_seconds > 0.1", |follower, value| {
-            follower.round_trip = value
-        })?;
-        read(
-            "raft_follower_matched_index < ignoring (follower) group_left () raft_purged_index",
-            |follower, _| follower.needs_snapshot = true,
-        )?;
-        let error_ratio = |rate: &str, window: &str| {
-            format!(
-                "sum without (rpc, result) ({rate}(raft_rpc_requests_total{{result=\"error\"}}[{window}]) > 0) \
-                 / sum without (rpc, result) ({rate}(raft_rpc_requests_total[{window}]))"
-            )
-        };
-        // A lossy link can go without errors from one sample to the next.
-        let errors =
-            format!("{} > 0.05 or {}", error_ratio("irate", "2m"), error_ratio("rate", "5s"));
-        read(&errors, |follower, value| follower.error_ratio = value)?;
-        let waits = recent_rate("raft_quorum_wait_seconds_total");
-        read(&waits, |follower, value| follower.quorum_wait = value)
     }
 }

@@ -1,60 +1,28 @@
-//! Weighs what the nodes of one group report about each other, and chooses the finding that explains
-//! an alert.
+//! Weighs what the nodes of one group report about each other.
 //!
-//! A [finding](super::findings) about a node's own process or storage comes first. What a leader
-//! reports about its followers counts only if the leader is not itself at fault. A follower is blamed
-//! for its network only if its own, newer, series show nothing else.
+//! What a [node](super::node) shows about itself comes first, then elections and overload, which make
+//! healthy nodes look slow or silent. What a leader reports about its followers counts only if the
+//! leader is not itself at fault. The network is blamed only between nodes that are seen to run.
 
-use super::evidence::{Evidence, Follower, Replica};
-use super::findings::{
-    FaultCause, Finding, Node, SILENCE, Strength, duration, of_process, of_replica, of_slow_turns,
-};
-use crate::rules::Alert;
+use super::cause::{ELECTIONS, NETWORK, OVERLOAD, UNKNOWN};
+use super::evidence::{Evidence, Follower, Replica, SILENCE, TIME_TO_SHOW, dominant, mean};
+use super::finding::Strength::{Recovered, Slow, Stuck, Undecided, Unreachable};
+use super::finding::{Finding, Node, Verdict, duration, percent};
+use super::node::{of_process, of_replica, waits_for};
 use std::collections::BTreeMap;
+use tachometer_support::thresholds::{ERROR_SHARE, FAILED_SHARE, LEADER_CHANGES, PEER_RATIO};
 
-/// The seconds after which a stuck node shows it in its own series.
-const TIME_TO_SHOW: f64 = 2.0;
-/// A round trip that takes longer, in seconds, is slow.
-const SLOW_ROUND_TRIP: f64 = 0.15;
-
-fn without_node(cause: FaultCause, text: impl Into<String>) -> Finding {
-    Finding { node: None, cause, strength: Strength::Undecided, text: text.into() }
-}
-
-fn unexplained(symptom: &str) -> Finding {
-    without_node(FaultCause::Unknown, format!("{symptom}, and the evidence does not show why."))
-}
-
-/// Returns the key with the largest value, if that is at least half of the sum.
-fn dominant<'a>(values: impl Iterator<Item = (&'a String, f64)> + Clone) -> Option<&'a str> {
-    let sum: f64 = values.clone().map(|(_, value)| value).sum();
-    let (key, largest) = values.max_by(|a, b| a.1.total_cmp(&b.1))?;
-    (largest > 0.0 && largest >= sum / 2.0).then_some(key)
-}
-
-impl Follower {
-    fn is_silent(&self) -> bool {
-        self.silence > SILENCE
-    }
-
-    /// Describes what is wrong with the link to the follower.
-    fn link_problem(&self) -> Option<String> {
-        if self.is_silent() {
-            Some(format!("no response for {}", duration(self.silence)))
-        } else if self.round_trip > SLOW_ROUND_TRIP {
-            Some(format!("round trips of at least {}", duration(self.round_trip)))
-        } else if self.error_ratio > 0.05 {
-            Some(format!("errors for {:.0} % of its requests", self.error_ratio * 100.0))
-        } else {
-            None
-        }
-    }
-}
+/// The share of the time for which a node that can take no more is busy.
+const SATURATED_SHARE: f64 = 0.7;
+/// The seconds without a quorum that no election accounts for.
+const LONG_ABSENCE: f64 = 10.0;
 
 /// The findings about one group.
 pub(super) struct GroupFindings<'a> {
-    evidence: &'a Evidence,
-    replicas: BTreeMap<&'a str, &'a Replica>,
+    pub evidence: &'a Evidence,
+    pub replicas: BTreeMap<&'a str, &'a Replica>,
+    /// The leader that serves the group.
+    pub serving: Option<&'a Replica>,
     /// The findings by the ID of the faulty node.
     pub faulty: BTreeMap<&'a str, Finding>,
     /// A problem that cannot be attributed to one node.
@@ -63,7 +31,7 @@ pub(super) struct GroupFindings<'a> {
 
 impl<'a> GroupFindings<'a> {
     pub fn new(evidence: &'a Evidence, group: usize) -> Self {
-        let members = evidence.groups[group].iter().map(|index| &evidence.replicas[*index]);
+        let members = evidence.members(group);
         let replicas: BTreeMap<_, _> =
             members.clone().map(|replica| (&*replica.id, replica)).collect();
         let mut faulty: BTreeMap<&str, Finding> = (members.clone())
@@ -71,322 +39,365 @@ impl<'a> GroupFindings<'a> {
             .collect();
 
         // A process that cannot be scraped has no series, so only its IDs link it to a group.
-        let known =
-            members.clone().flat_map(|replica| replica.followers.keys().chain(&replica.members));
-        let missing = known.filter(|id| !replicas.contains_key(id.as_str()));
-        for (instance, process) in
-            evidence.processes.iter().filter(|(_, process)| process.failure > 0)
+        let known = members.clone().flat_map(|peer| {
+            peer.followers.keys().chain(&peer.members).map(move |id| (peer, id.as_str()))
+        });
+        let missing = known.filter(|(_, id)| !replicas.contains_key(id));
+        for (instance, process) in evidence.processes.iter().filter(|(_, it)| it.failure.is_some())
         {
-            let id = missing.clone().find(|id| process.ids.contains(*id));
-            faulty
-                .extend(id.and_then(|id| Some((&**id, of_process(evidence, instance, Some(id))?))));
+            let member = missing.clone().find(|(peer, id)| {
+                let mut labels = process.cluster.iter().zip(&peer.cluster);
+                process.ids.contains(*id)
+                    && labels.all(|(own, other)| own.is_empty() || own == other)
+            });
+            faulty.extend(
+                member.and_then(|(_, id)| Some((id, of_process(evidence, instance, member)?))),
+            );
         }
 
-        let mut findings = GroupFindings { evidence, replicas, faulty, unattributed: None };
-        let serving = members.clone().find(|replica| replica.is_serving);
+        // An old sample can show a leader that has since been replaced.
+        let serving = members.clone().filter(|replica| replica.is_serving);
+        let serving = serving.max_by(|a, b| a.term.total_cmp(&b.term));
+        let mut findings =
+            GroupFindings { evidence, replicas, serving, faulty, unattributed: None };
+        findings.unattributed = findings.elections().or_else(|| findings.overload());
+        let is_disturbed = findings.unattributed.is_some();
         if let Some(leader) = serving {
-            findings.find_isolated(leader);
+            findings.find_isolated(leader, if is_disturbed { LONG_ABSENCE } else { TIME_TO_SHOW });
         }
-        for leader in members.filter(|replica| replica.is_serving || serving.is_none()) {
-            match findings.faulty.get(&*leader.id).map(|own| own.strength) {
-                None | Some(Strength::Recovered) => findings.weigh_accusations(leader),
+        let leaders = members.filter(|replica| serving.is_none_or(|it| std::ptr::eq(it, *replica)));
+        for leader in leaders.filter(|leader| leader.loop_silence.is_none_or(|it| it <= SILENCE)) {
+            let is_at_fault =
+                findings.faulty.get(&*leader.id).is_some_and(|it| it.strength != Recovered);
+            if !is_at_fault && !is_disturbed {
+                findings.weigh_accusations(leader);
+            } else if leader.is_serving {
                 // A slow leader makes its followers look slow, but it hears from its quorum.
-                Some(_) if leader.is_serving => findings.accuse_silent(leader),
-                Some(_) => {}
+                findings.accuse_silent(leader);
             }
         }
         findings
     }
 
-    /// Whether the series of `replica` were taken well into a problem that had lasted for `seconds`
-    /// when those of `observer` were taken.
-    fn is_recent(&self, replica: &Replica, observer: &Replica, seconds: f64) -> bool {
-        seconds + self.evidence.age(observer) - self.evidence.age(replica) > TIME_TO_SHOW
+    /// Finds elections that follow each other although no node is at fault.
+    fn elections(&self) -> Option<Finding> {
+        if self.faulty.values().any(|finding| finding.strength >= Slow) {
+            return None;
+        }
+        let voters: Vec<_> =
+            self.replicas.values().filter(|replica| !replica.is_outsider).collect();
+        // One node that is cut off holds elections on its own.
+        let of_majority = |count: &dyn Fn(&Replica) -> f64| {
+            let mut counts: Vec<_> = voters.iter().map(|replica| count(replica)).collect();
+            counts.sort_by(f64::total_cmp);
+            counts.get(counts.len().saturating_sub(1) / 2).copied().unwrap_or_default()
+        };
+        let changes = of_majority(&|it| if it.has_new_leader { it.leader_changes } else { 0.0 });
+        let failures = of_majority(&|replica| {
+            let is_failing = replica.quorum_absent > TIME_TO_SHOW && !replica.reaches.is_empty();
+            if is_failing { replica.elections } else { 0.0 }
+        });
+        // Each restart may have cost an election.
+        let limit = LEADER_CHANGES + self.faulty.len() as f64;
+        let problem = if changes > limit {
+            format!("its leader has changed {changes} times in the last minute")
+        } else if failures > limit
+            && self.serving.is_none()
+            && voters.len() as f64 >= voters[0].voters
+        {
+            format!(
+                "its nodes reach each other, but have begun {failures} elections each in the last minute without a winner"
+            )
+        } else {
+            return None;
+        };
+        let text =
+            format!("The group keeps holding elections: {problem}, and no node shows a fault.");
+        Some(Finding::without_node(voters[0], ELECTIONS, text))
     }
 
-    /// Finds the replicas that have no quorum although `leader` serves the group.
-    fn find_isolated(&mut self, leader: &Replica) {
-        for (id, replica) in &self.replicas {
-            if self.is_recent(leader, replica, replica.quorum_absent)
-                && replica.quorum_absent > TIME_TO_SHOW
-            {
-                let node = Node::of(self.evidence, replica);
-                let finding = if leader.followers.contains_key(*id) {
-                    let (time, leader) = (duration(replica.quorum_absent), &leader.id);
-                    let predicate = format!(
-                        "is cut off by the network: it is running, but has had no quorum for {time} while node {leader} leads"
-                    );
-                    node.finding(FaultCause::Network, Strength::Unreachable, &predicate)
-                } else {
-                    let predicate = format!(
-                        "acts as a voter, but is not in the membership of the leader, node {}",
-                        leader.id
-                    );
-                    node.finding(FaultCause::Unknown, Strength::Undecided, &predicate)
-                };
-                self.faulty.entry(id).or_insert(finding);
+    /// Finds a leader that works as fast as it can, and whose clients wait for their turn.
+    fn overload(&self) -> Option<Finding> {
+        let leader = self.serving?;
+        let writes = &leader.writes;
+        let is_at_fault = |id: &str| self.faulty.get(id).is_some_and(|it| it.strength >= Slow);
+        let stage = dominant(writes.stages.iter());
+        let is_queued = writes.slow > 0.0 && matches!(stage, Some("waiting" | "apply"));
+        // Writes that time out have no stages.
+        let times_out = writes.error_share > 1.0 - FAILED_SHARE;
+        if is_at_fault(&leader.id)
+            || leader.commits_per_second < 1.0
+            || !(is_queued || times_out)
+            || leader.followers.keys().any(|id| is_at_fault(id) && waits_for(leader, id, 0.0))
+        {
+            return None;
+        }
+        let storage = leader.appends.share + leader.applies.share + leader.slow_turn_share;
+        let cpu = self.evidence.processes.get(&leader.instance).map_or(0.0, |process| process.cpu);
+        let has_fast_commits =
+            leader.median_commit > 0.0 && leader.median_commit < self.evidence.limits.request;
+        // The time that writes wait per second is the mean length of their queue.
+        let queued = writes.stages.get("waiting").copied().unwrap_or_default();
+        let state = if storage > SATURATED_SHARE {
+            format!("appends or applies for {} of the time", percent(storage))
+        } else if is_queued && has_fast_commits && queued > 1.0 {
+            format!("has about {queued:.0} writes in its queue")
+        } else if cpu > SATURATED_SHARE && has_fast_commits {
+            format!("uses {cpu:.1} CPUs")
+        } else {
+            return None;
+        };
+        let effect = if writes.error_share > FAILED_SHARE {
+            format!("{} of the writes fail", percent(writes.error_share))
+        } else {
+            format!("writes take up to {}", duration(writes.slow))
+        };
+        let text = format!(
+            "The group is overloaded: its leader commits {:.0} entries per second and {state}, but {effect}.",
+            leader.commits_per_second
+        );
+        Some(Finding::without_node(leader, OVERLOAD, text))
+    }
+
+    /// Returns for how long a problem had lasted when the series of `replica` were taken, if it had
+    /// lasted for `seconds` when those of `observer` were taken.
+    fn time_into(&self, replica: &Replica, observer: &Replica, seconds: f64) -> f64 {
+        seconds + self.evidence.age(observer) - self.evidence.age(replica)
+    }
+
+    /// Whether `replica` is seen to have run well during the problem that `leader` has with it.
+    fn is_seen_running(&self, replica: &Replica, leader: &Replica, follower: &Follower) -> bool {
+        if !follower.is_silent() {
+            // It responds, so it runs. Its disk or its process may be what delays the responses.
+            let is_newer = self.time_into(replica, leader, 0.0) >= 0.0;
+            let is_slow = follower.round_trip > self.evidence.limits.round_trip;
+            return is_newer || if is_slow { follower.was_slow } else { follower.silence < 1.0 };
+        }
+        let time = self.time_into(replica, leader, follower.silence);
+        match replica.loop_silence {
+            Some(silence) => silence <= SILENCE && time - silence > TIME_TO_SHOW,
+            None => {
+                let has_timed_out = replica.quorum_absent > 0.0 && replica.followers.is_empty();
+                time > TIME_TO_SHOW
+                    && (has_timed_out || replica.hears_leader && time > LONG_ABSENCE)
             }
         }
     }
 
+    /// Describes what is wrong with the link from `leader` to the follower `id`.
+    fn link_problem(&self, leader: &Replica, id: &str) -> Option<String> {
+        let (follower, limits) = (leader.followers.get(id)?, self.evidence.limits);
+        let (round_trip, time) = (follower.round_trip, duration(follower.round_trip));
+        let others =
+            leader.followers.iter().filter(|(other, it)| *other != id && it.round_trip > 0.0);
+        let usual = mean(others.map(|(_, other)| other.round_trip)).filter(|usual| {
+            round_trip > limits.noticeable.max(PEER_RATIO * usual)
+                && waits_for(leader, id, round_trip)
+        });
+        // A response waits for the follower's log.
+        let append = self.replicas.get(id).map_or(0.0, |replica| replica.appends.median);
+        if follower.is_silent() {
+            Some(format!("no response for {}", duration(follower.silence)))
+        } else if round_trip > limits.round_trip {
+            Some(format!("round trips of at least {time}"))
+        } else if let Some(usual) = usual.filter(|_| round_trip > 2.0 * append) {
+            Some(format!(
+                "round trips of at least {time}, against {} to the others",
+                duration(usual)
+            ))
+        } else if follower.error_share > ERROR_SHARE && !leader.has_new_leader {
+            Some(format!("errors for {} of its requests", percent(follower.error_share)))
+        } else {
+            None
+        }
+    }
+
+    /// Finds the replicas that have had no quorum for `seconds`, although `leader` serves the group.
+    fn find_isolated(&mut self, leader: &Replica, seconds: f64) {
+        for (id, replica) in &self.replicas {
+            let absence = replica.quorum_absent;
+            if absence <= seconds
+                || self.time_into(leader, replica, absence) <= TIME_TO_SHOW
+                || self.faulty.contains_key(id)
+            {
+                continue;
+            }
+            let (time, name) = (duration(absence), &leader.id);
+            let verdict = match leader.followers.get(*id) {
+                None => {
+                    let predicate = format!(
+                        "acts as a voter, but is not in the membership of the leader, node {name}"
+                    );
+                    (UNKNOWN, Undecided, predicate)
+                }
+                // Its sample may be from before the leader was elected.
+                Some(follower)
+                    if !follower.is_silent()
+                        || !self.is_seen_running(replica, leader, follower) =>
+                {
+                    continue;
+                }
+                Some(_) if self.cut_link(leader, replica).is_some() => continue,
+                Some(_) => {
+                    let predicate = format!(
+                        "has a network problem: it is running and its storage is fast, but it has been cut off from its leader, node {name}, for {time}"
+                    );
+                    (NETWORK, Unreachable, predicate)
+                }
+            };
+            self.faulty.insert(id, Node::of(self.evidence, replica).finding(verdict));
+        }
+    }
+
+    /// Returns the finding about a silent follower that reaches another node, as its leader does.
+    fn cut_link(&self, leader: &Replica, replica: &Replica) -> Option<Finding> {
+        let is_heard = |id: &&String| leader.followers.get(*id).is_some_and(|it| !it.is_silent());
+        let other = replica.reaches.iter().find(is_heard)?;
+        let text = format!(
+            "The link between nodes {} and {} is failing: both are running, and both reach node {other}.",
+            leader.id, replica.id
+        );
+        (replica.quorum_absent > TIME_TO_SHOW && !replica.reaches.contains(&leader.id))
+            .then(|| Finding::without_node(leader, NETWORK, text))
+    }
+
     fn accuse_silent(&mut self, leader: &'a Replica) {
-        for (id, follower) in leader.followers.iter().filter(|(_, follower)| follower.is_silent()) {
-            let finding = self.accuse(leader, id, follower);
-            self.faulty.entry(id).or_insert(finding);
+        for (id, _) in leader.followers.iter().filter(|(_, follower)| follower.is_silent()) {
+            if !self.faulty.contains_key(id.as_str()) {
+                self.accuse(leader, id);
+            }
         }
     }
 
     /// Explains the problems that `leader` has with followers that are not known to be faulty.
     fn weigh_accusations(&mut self, leader: &'a Replica) {
         let unexplained =
-            leader.followers.iter().filter(|(id, _)| !self.faulty.contains_key(id.as_str()));
+            leader.followers.keys().filter(|id| !self.faulty.contains_key(id.as_str()));
         let (accused, unaffected): (Vec<_>, Vec<_>) =
-            unexplained.partition(|(_, follower)| follower.link_problem().is_some());
-        let is_isolated = |(_, finding): (_, &Finding)| finding.cause == FaultCause::Network;
+            unexplained.map(String::as_str).partition(|id| self.link_problem(leader, id).is_some());
         // The leader's own link is suspect if it reaches no follower well, or too few for a quorum.
         let is_leader_suspect = if leader.is_serving {
             unaffected.is_empty() && accused.len() > 1
         } else {
-            accused.len() > unaffected.len() && !self.faulty.iter().any(is_isolated)
+            accused.len() > unaffected.len() && !self.faulty.values().any(|it| it.cause == NETWORK)
         };
         if is_leader_suspect {
             return self.suspect_leader(leader, &accused, unaffected.is_empty());
         }
-        let lagging = unaffected.into_iter().filter(|(_, follower)| follower.lag > 0.0);
-        for (id, follower) in accused.into_iter().chain(lagging) {
-            let finding = self.accuse(leader, id, follower);
-            self.faulty.insert(id, finding);
+        let (lagging, current): (Vec<_>, Vec<_>) =
+            unaffected.into_iter().partition(|id| leader.followers[*id].lag > 0.0);
+        if current.is_empty() && lagging.len() > 1 {
+            let text = format!(
+                "The followers of node {} are behind, and the evidence does not show why.",
+                leader.id
+            );
+            self.unattributed = Some(Finding::without_node(leader, UNKNOWN, text));
+        } else {
+            lagging.into_iter().for_each(|id| self.accuse(leader, id));
         }
+        accused.into_iter().for_each(|id| self.accuse(leader, id));
     }
 
-    fn suspect_leader(
-        &mut self,
-        leader: &'a Replica,
-        accused: &[(&String, &Follower)],
-        are_all: bool,
-    ) {
-        let problem = accused[0].1.link_problem().unwrap_or_default();
-        let ids = accused.iter().map(|(id, _)| id.as_str()).collect::<Vec<_>>().join(", ");
+    fn suspect_leader(&mut self, leader: &'a Replica, accused: &[&str], are_all: bool) {
+        let problem = self.link_problem(leader, accused[0]).unwrap_or_default();
+        let (name, ids) = (&leader.id, accused.join(", "));
         let nodes = if accused.len() == 1 { "node" } else { "nodes" };
-        let visible = |(id, follower): &(&String, &Follower)| {
-            let replica = self.replicas.get(id.as_str());
-            replica.filter(|replica| {
-                !follower.is_silent() || self.is_recent(replica, leader, follower.silence)
-            })
+        let running = |id: &&str| {
+            let replica = self.replicas.get(*id).copied();
+            replica.filter(|replica| self.is_seen_running(replica, leader, &leader.followers[*id]))
         };
-        let followers: Option<Vec<_>> = accused.iter().map(visible).collect();
-        let finding = match followers {
-            // A leader that serves has responses, so its timestamps and the samples' disagree.
-            _ if leader.is_serving && accused.iter().all(|(_, follower)| follower.is_silent()) => {
-                let predicate = "reports that its followers are silent although it has a quorum, so its clock or its metrics may be behind";
-                Node::of(self.evidence, leader).finding(
-                    FaultCause::Unknown,
-                    Strength::Undecided,
-                    predicate,
-                )
-            }
+        let (cause, text) = match accused.iter().map(running).collect::<Option<Vec<_>>>() {
+            None => (
+                UNKNOWN,
+                format!(
+                    "Node {name} has trouble reaching {nodes} {ids}, and the evidence does not show which side is at fault."
+                ),
+            ),
+            Some(_) if leader.is_serving && leader.has_only_slow_links => (
+                NETWORK,
+                format!(
+                    "The links between the nodes have always been slow: the leader sees {problem}; if that is normal, raise the expected latency."
+                ),
+            ),
             // Followers that could not reach each other either would be without a leader.
             Some(followers)
                 if are_all
                     && followers.len() > 1
-                    && followers.iter().all(|replica| replica.quorum_absent == 0.0) =>
+                    && followers.iter().all(|it| it.quorum_absent == 0.0) =>
             {
                 let predicate = format!(
                     "has a network problem: its followers ({ids}) are healthy, but from all of them it sees {problem}"
                 );
-                Node::of(self.evidence, leader).finding(
-                    FaultCause::Network,
-                    Strength::Unreachable,
-                    &predicate,
-                )
+                let finding =
+                    Node::of(self.evidence, leader).finding((NETWORK, Unreachable, predicate));
+                self.faulty.insert(name, finding);
+                return;
             }
-            Some(_) => without_node(
-                FaultCause::Network,
+            Some(_) => (
+                NETWORK,
                 format!(
-                    "The network between node {} and {nodes} {ids} is failing, and the evidence does not show on which side.",
-                    leader.id
-                ),
-            ),
-            None => without_node(
-                FaultCause::Unknown,
-                format!(
-                    "Node {} has lost contact with {nodes} {ids}, and the evidence does not show which side is at fault.",
-                    leader.id
+                    "The network between node {name} and {nodes} {ids} is failing, and the evidence does not show on which side."
                 ),
             ),
         };
-        match finding.node {
-            Some(_) => _ = self.faulty.insert(&leader.id, finding),
-            None => self.unattributed = Some(finding),
-        }
+        self.unattributed = Some(Finding::without_node(leader, cause, text));
     }
 
-    /// Returns the finding about a follower that `leader` has a problem with.
-    fn accuse(&self, leader: &Replica, id: &str, follower: &Follower) -> Finding {
-        let replica = self.replicas.get(id);
-        let node = match replica {
-            Some(replica) => Node::of(self.evidence, replica),
-            None => Node::in_cluster(&leader.cluster, id.to_owned(), String::new()),
+    /// Adds the finding about a follower that `leader` has a problem with.
+    fn accuse(&mut self, leader: &Replica, id: &'a str) {
+        let (replica, follower) = (self.replicas.get(id).copied(), &leader.followers[id]);
+        let running = replica.filter(|replica| self.is_seen_running(replica, leader, follower));
+        if let Some(link) = running.and_then(|replica| self.cut_link(leader, replica)) {
+            self.unattributed = Some(link);
+            return;
+        }
+        let loop_silence =
+            replica.and_then(|replica| replica.loop_silence).filter(|it| *it > SILENCE);
+        let verdict = match (self.link_problem(leader, id), loop_silence) {
+            (None, _) => lags(leader, follower),
+            (Some(problem), None) if running.is_some() => {
+                let predicate = format!(
+                    "has a network problem: it is running and its storage is fast, but its leader, node {}, sees {problem}",
+                    leader.id
+                );
+                (NETWORK, if follower.is_silent() { Unreachable } else { Slow }, predicate)
+            }
+            // A node that has gone idle and is then cut off looks the same.
+            (Some(problem), Some(silence)) => {
+                let predicate = format!(
+                    "has a silent loop: it has not run for {}, while its leader, node {}, sees {problem}; it is stuck, unless it is idle and cut off",
+                    duration(silence),
+                    leader.id
+                );
+                (UNKNOWN, Stuck, predicate)
+            }
+            (Some(problem), None) => {
+                let missing = if replica.is_some() {
+                    "its own metrics do not show why"
+                } else {
+                    "without its own metrics the cause is unknown"
+                };
+                let predicate = format!(
+                    "is not keeping up: its leader, node {}, sees {problem}, and {missing}",
+                    leader.id
+                );
+                (UNKNOWN, Undecided, predicate)
+            }
         };
-        let Some(problem) = follower.link_problem() else {
-            let lag = duration(follower.lag);
-            let predicate = if follower.needs_snapshot {
-                format!("is {lag} behind its leader, and needs a snapshot to catch up")
-            } else {
-                format!("is {lag} behind its leader, and the evidence does not show why")
-            };
-            return node.finding(FaultCause::Unknown, Strength::Undecided, &predicate);
-        };
-        let is_healthy = replica.is_some_and(|replica| {
-            !follower.is_silent() || self.is_recent(replica, leader, follower.silence)
-        });
-        let seen = format!("its leader, node {}, sees {problem}", leader.id);
-        if is_healthy {
-            let strength =
-                if follower.is_silent() { Strength::Unreachable } else { Strength::Slow };
-            let predicate =
-                format!("has a network problem: it is running and its storage is fast, but {seen}");
-            node.finding(FaultCause::Network, strength, &predicate)
-        } else {
-            let predicate = format!(
-                "is not keeping up: {seen}, and without its own metrics the cause is unknown"
-            );
-            node.finding(FaultCause::Unknown, Strength::Undecided, &predicate)
-        }
+        let instance = replica.map_or("", |replica| &replica.instance);
+        self.faulty
+            .insert(id, Node::new(self.evidence, &leader.cluster, id, instance).finding(verdict));
     }
+}
 
-    /// Returns the finding that explains an alert of the replica `origin`.
-    pub fn explain(&self, alert: &Alert, origin: &Replica) -> Option<Finding> {
-        let name = alert.labels.get("alertname").unwrap_or_default();
-        let own = self.faulty.get(&*origin.id);
-        if let Some(accused) = alert.labels.get("follower").or(alert.labels.get("peer")) {
-            return self.faulty.get(accused).or(own).or(self.unattributed.as_ref()).cloned();
+/// Returns the verdict on a follower that responds, but is behind.
+fn lags(leader: &Replica, follower: &Follower) -> Verdict {
+    let reason = match (follower.needs_snapshot, leader.failed_snapshots) {
+        (false, _) => "the evidence does not show why".to_owned(),
+        (true, 0.0) => "needs a snapshot to catch up".to_owned(),
+        (true, failed) => {
+            format!("needs a snapshot, but {failed} transfers have failed in the last minute")
         }
-        let strongest = self.faulty.values().rev().max_by_key(|finding| finding.strength);
-        match (name, alert.labels.get("component")) {
-            ("RaftWritesSlow" | "RaftCommitLatencyHigh", _) => {
-                Some(own.cloned().unwrap_or_else(|| self.explain_slow_writes(origin)))
-            }
-            ("RaftReadsSlow", _) => {
-                Some(own.cloned().unwrap_or_else(|| self.explain_slow_reads(origin)))
-            }
-            ("RaftReadsFailing", _) if origin.quorum_absent == 0.0 => Some(
-                own.or_else(|| self.fault_of_quorum(origin))
-                    .cloned()
-                    .unwrap_or_else(|| unexplained(&format!("Reads fail on node {}", origin.id))),
-            ),
-            ("RaftWritesFailing", _) if self.faulty.is_empty() && self.unattributed.is_none() => {
-                let fails = || unexplained(&format!("Writes fail on node {}", origin.id));
-                Some(self.explain_missing_quorum(origin).unwrap_or_else(fails))
-            }
-            ("RaftTurnsSlow", _) => own.cloned().or_else(|| of_slow_turns(self.evidence, origin)),
-            ("RaftDiskSlow", _) => {
-                own.cloned().or_else(|| self.occasionally_slow(origin, "log_write"))
-            }
-            ("RaftApplySlow", _) => {
-                own.cloned().or_else(|| self.occasionally_slow(origin, "apply"))
-            }
-            (_, Some("consensus")) => {
-                let finding = own.or(strongest).or(self.unattributed.as_ref());
-                finding.cloned().or_else(|| self.explain_missing_quorum(origin))
-            }
-            _ => own.cloned(),
-        }
-    }
-
-    /// Returns the finding for a replica whose slowest operations are in `stage`, if that is a stage
-    /// of its own storage.
-    fn occasionally_slow(&self, replica: &Replica, stage: &str) -> Option<Finding> {
-        let (cause, predicate) = match stage {
-            "log_write" => {
-                (FaultCause::Disk, "has a slow disk: its slowest writes wait for the log")
-            }
-            "apply" => (
-                FaultCause::StateMachine,
-                "has a slow state machine: its slowest writes wait to be applied",
-            ),
-            _ => return None,
-        };
-        Some(Node::of(self.evidence, replica).finding(cause, Strength::Slow, predicate))
-    }
-
-    fn explain_slow_writes(&self, leader: &Replica) -> Finding {
-        let stage = dominant(leader.slow_stages.iter().map(|(stage, time)| (stage, *time)));
-        let slow_turns = of_slow_turns(self.evidence, leader);
-        if let Some(finding) = stage.and_then(|stage| self.occasionally_slow(leader, stage)) {
-            // A turn that both appends and applies can end up in either stage.
-            return slow_turns.unwrap_or(finding);
-        }
-        // A leader that is blocked in an append or a turn cannot commit or answer earlier writes either.
-        let are_followers_fast =
-            leader.followers.values().all(|follower| follower.quorum_wait < 0.1);
-        if leader.longest_append > 0.0 && are_followers_fast {
-            let predicate = format!(
-                "has a slow disk: some log appends take up to {}",
-                duration(leader.longest_append)
-            );
-            return Node::of(self.evidence, leader).finding(
-                FaultCause::Disk,
-                Strength::Slow,
-                &predicate,
-            );
-        }
-        if let Some(finding) = slow_turns.filter(|_| are_followers_fast) {
-            return finding;
-        }
-        let waits = leader.followers.iter().map(|(id, follower)| (id, follower.quorum_wait));
-        let reason = match (stage, dominant(waits)) {
-            (Some("replication"), awaited) => {
-                let of_followers =
-                    leader.followers.keys().filter_map(|id| self.faulty.get(id.as_str()));
-                let finding = awaited.and_then(|id| self.faulty.get(id));
-                let finding = finding.or(of_followers.max_by_key(|finding| finding.strength));
-                if let Some(finding) = finding.or(self.unattributed.as_ref()) {
-                    return finding.clone();
-                }
-                awaited
-                    .map_or("wait for replication".to_owned(), |id| format!("wait for node {id}"))
-            }
-            (Some(stage), _) => format!("spend their time in the stage {stage}"),
-            (None, _) => "are slow in no single stage".to_owned(),
-        };
-        unexplained(&format!("The slowest writes of node {} {reason}", leader.id))
-    }
-
-    /// Returns a fault that delays every confirmation of `replica`'s leader: one of that leader, or of
-    /// so many followers that no majority is without one.
-    fn fault_of_quorum(&self, replica: &Replica) -> Option<&Finding> {
-        let is_followed =
-            |other: &&Replica| replica.leader.is_some() && replica.leader == other.id.parse().ok();
-        let leader = self.replicas.values().copied().find(is_followed).unwrap_or(replica);
-        let ids = leader.followers.keys();
-        let faults: Vec<_> = ids.filter_map(|id| self.faulty.get(id.as_str())).collect();
-        let is_unavoidable = 2 * faults.len() > leader.followers.len();
-        // The quorum is completed by the follower with the mildest fault.
-        let mildest = faults.into_iter().min_by_key(|finding| finding.strength);
-        let own = self.faulty.get(&*leader.id);
-        own.or(mildest.filter(|_| is_unavoidable)).or(self.unattributed.as_ref())
-    }
-
-    fn explain_slow_reads(&self, replica: &Replica) -> Finding {
-        let stage = dominant(replica.read_stages.iter().map(|(stage, time)| (stage, *time)));
-        let symptom = match stage {
-            Some("quorum") => match self.fault_of_quorum(replica) {
-                Some(finding) => return finding.clone(),
-                None => "wait mostly for the quorum to confirm the leader",
-            },
-            Some("apply") => "wait mostly for committed entries to be applied",
-            _ => "are slow",
-        };
-        unexplained(&format!("The reads of node {} {symptom}", replica.id))
-    }
-
-    fn explain_missing_quorum(&self, origin: &Replica) -> Option<Finding> {
-        let text = if self.replicas.len() == 1 {
-            "This node has no quorum, and its own metrics do not show whether it is cut off or its peers are down."
-        } else {
-            "The group has no leader although no visible node reports a fault, and the evidence does not show why."
-        };
-        (origin.quorum_absent > 0.0).then(|| without_node(FaultCause::Unknown, text))
-    }
+    };
+    (UNKNOWN, Undecided, format!("is {} behind its leader, and {reason}", duration(follower.lag)))
 }

@@ -1,25 +1,41 @@
 //! Diagnoses a Raft cluster: names the node and the cause behind its alerts.
 //!
-//! After an evaluation that leaves an alert about Raft active, [`evidence`] reads the series of the
-//! groups that have alerts, and [`findings`] and [`group`] decide what is wrong with each. The result is
-//! attached to the alerts as annotations. The dashboard, the health report, `tacho top` and
-//! notifications all read those, so they agree with each other. [`rows`] groups alerts for display.
+//! After an evaluation that leaves an alert about a node active, [`reader`] runs the [`queries`] for the
+//! [`evidence`] about the groups that have alerts. Then:
+//!
+//! 1. [`node`] finds what each node shows about itself, and [`group`] weighs what the nodes report
+//!    about each other. They state a [`cause`] only with evidence for it.
+//! 2. [`symptom`] chooses the [`finding`] that explains each alert.
+//! 3. The findings are attached to the alerts as annotations. The dashboard, the health report,
+//!    `tacho top` and notifications all read those, so they agree with each other.
+//!
+//! [`survey`] does the same without alerts, and [`mod@write`] explains one slow write. [`rows`] groups
+//! alerts for display, and falls back on [`by_labels`] for those that are not about a Raft node.
 
+pub(super) mod by_labels;
+mod cause;
 mod evidence;
-mod findings;
+mod facts;
+mod finding;
 mod group;
+mod node;
+mod queries;
 pub(super) mod reader;
 pub(super) mod rows;
 pub(super) mod survey;
+mod symptom;
 mod topology;
+pub(super) mod write;
 
 use super::alert::{Alert, Transition};
 use super::engine::GroupState;
+use cause::{DISK, FaultCause, STATE_MACHINE};
 use evidence::Evidence;
-use findings::Finding;
+use finding::Finding;
 use group::GroupFindings;
 use reader::{Reader, Reading};
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
+use symptom::Symptom;
 use tachometer_query::Labels;
 
 /// The annotations that hold a diagnosis: its sentence, its cause, the Raft ID and the process.
@@ -27,6 +43,8 @@ const TEXT: &str = "diagnosis";
 const CAUSE: &str = "diagnosis_cause";
 const NODE: &str = "diagnosis_node";
 const INSTANCE: &str = "diagnosis_instance";
+/// Precedes the name of a stage at the end of the descriptions of slow writes.
+const SLOWEST_STAGE: &str = " The slowest writes spent the most time in ";
 
 /// The diagnosis of an alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -35,7 +53,7 @@ pub struct Diagnosis<'a> {
     pub node: Option<&'a str>,
     /// The `instance` label of that node's process, if it has one.
     pub instance: Option<&'a str>,
-    /// `down`, `paused`, `disk`, `state_machine`, `network` or `unknown`.
+    /// The name of the cause, such as `disk` or `unknown`.
     pub cause: &'a str,
     /// One sentence with the node, the cause and the evidence.
     pub text: &'a str,
@@ -54,27 +72,28 @@ impl<'a> Diagnosis<'a> {
 
     /// Returns what to do about the cause, unless it is unknown.
     pub fn advice(&self) -> Option<&'static str> {
-        match self.cause {
-            "down" => Some("Find out from its log why the node stopped, and start it again."),
-            "disk" => Some("Check the disk of the log, and what else is using it."),
-            "network" => Some("Check the network path between the nodes."),
-            _ => None,
-        }
+        FaultCause::named(self.cause).advice
     }
 
     /// Returns the health component at fault, unless the cause is unknown.
     pub fn component(&self) -> Option<&'static str> {
-        match self.cause {
-            "disk" | "state_machine" => Some("storage"),
-            "network" => Some("network"),
-            _ => None,
-        }
+        FaultCause::named(self.cause).component
     }
 }
 
-/// Whether an active alert with this name starts a diagnosis.
+/// Whether an alert with this name is about a Raft cluster.
 pub(super) fn is_diagnosed(alert_name: &str) -> bool {
     alert_name.starts_with("Raft") || alert_name.starts_with("FleetTarget")
+}
+
+fn name_of(alert: &Labels) -> &str {
+    alert.get("alertname").unwrap_or_default()
+}
+
+/// Returns the `instance` label of the process that an alert is about. It is empty for this process.
+fn process_of(alert: &Labels) -> Option<&str> {
+    let is_local = name_of(alert).starts_with("Process") || name_of(alert) == "RaftNodeRestarting";
+    alert.get("instance").or(alert.get("source")).or(is_local.then_some(""))
 }
 
 /// Annotates the active alerts of `groups`, and their copies in `transitions`.
@@ -86,76 +105,79 @@ pub(super) fn annotate(
 ) {
     let states = groups.iter().flat_map(|group| &group.rules);
     let active = states.flat_map(|state| state.alerts.values()).filter(|alert| alert.is_active());
-    let is_about_cluster =
-        |alert: &Alert| is_diagnosed(alert.labels.get("alertname").unwrap_or_default());
-    if !active.clone().any(is_about_cluster) {
+    let alerts: Vec<_> = (active.map(|alert| &alert.labels))
+        .filter(|alert| is_diagnosed(name_of(alert)) || process_of(alert).is_some())
+        .collect();
+    if alerts.is_empty() {
         return reader.release_if_unused(reading.now_ms);
     }
     // Without complete evidence, a diagnosis could blame a healthy node, so none is given. A query
     // limit that is reached here is reached by the rules too, which report it.
-    let about_cluster = active.clone().filter(|alert| is_about_cluster(alert));
-    let Ok(evidence) = reader.read(&mut reading, about_cluster.map(|alert| &alert.labels)) else {
-        return;
-    };
-    let findings = diagnose(&evidence, active);
+    let Ok(evidence) = reader.read(&mut reading, alerts.iter().copied(), None) else { return };
+    let findings = diagnose(&evidence, &alerts);
 
     let states = groups.iter_mut().flat_map(|group| &mut group.rules);
     let alerts = states.flat_map(|state| state.alerts.values_mut());
     let copies = transitions.iter_mut().map(|transition| &mut transition.alert);
     for alert in alerts.chain(copies).filter(|alert| alert.is_active()) {
-        let Some(finding) = findings.get(&alert.labels) else { continue };
-        let (node, instance) =
-            finding.node.as_ref().map_or(("", ""), |node| (&node.id, &node.instance));
-        let added = [
-            (TEXT, &*finding.text),
-            (CAUSE, finding.cause.as_str()),
-            (NODE, node),
-            (INSTANCE, instance),
-        ];
-        let own = alert
-            .annotations
-            .iter()
-            .filter(|(name, _)| added.iter().all(|(other, _)| other != name));
-        alert.annotations = Labels::new(own.chain(added).filter(|(_, text)| !text.is_empty()));
+        if let Some(finding) = findings.get(&alert.labels) {
+            alert.annotations = annotations(alert, finding);
+        }
     }
+}
+
+/// Returns the annotations of `alert` with those of `finding`, and without what contradicts it.
+fn annotations(alert: &Alert, finding: &Finding) -> Labels {
+    let mut all: BTreeMap<_, _> = alert.annotations.iter().collect();
+    if is_diagnosed(name_of(&alert.labels)) {
+        all.extend(finding.cause.advice.map(|advice| ("action", advice)));
+        let parts = all.get("description").and_then(|text| text.split_once(SLOWEST_STAGE));
+        if let Some((description, stage)) = parts {
+            let implied = [("log_write.", DISK), ("apply.", STATE_MACHINE)];
+            if implied.iter().any(|(name, cause)| stage == *name && finding.cause != *cause) {
+                all.insert("description", description);
+            }
+        }
+    }
+    let (node, instance) =
+        finding.node.as_ref().map_or(("", ""), |node| (&node.id, &node.instance));
+    all.extend([
+        (TEXT, &*finding.text),
+        (CAUSE, finding.cause.name),
+        (NODE, node),
+        (INSTANCE, instance),
+    ]);
+    Labels::new(all.into_iter().filter(|(_, text)| !text.is_empty()))
 }
 
 /// Returns the finding that explains each alert, by the alert's labels. All alerts that concern the
 /// same node get the same finding, even if they come from different groups.
-fn diagnose<'a>(
-    evidence: &Evidence,
-    alerts: impl Iterator<Item = &'a Alert>,
-) -> HashMap<Labels, Finding> {
-    let mut groups = HashMap::new();
+fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding> {
+    let mut groups = BTreeMap::new();
     let mut explained = Vec::new();
-    for alert in alerts {
-        let name = alert.labels.get("alertname").unwrap_or_default();
-        let finding = match evidence.replica_of(&alert.labels).filter(|_| name.starts_with("Raft"))
-        {
+    for &alert in alerts {
+        // An alert with the labels of a process alone also matches a replica that has no others.
+        let is_of_replica =
+            name_of(alert).starts_with("Raft") && name_of(alert) != "RaftNodeRestarting";
+        let finding = match evidence.replica_of(alert).filter(|_| is_of_replica) {
             Some(replica) => groups
                 .entry(replica.group)
                 .or_insert_with(|| GroupFindings::new(evidence, replica.group))
-                .explain(alert, replica),
+                .explain(Symptom::of(alert), replica),
             None => {
-                let instance = alert.labels.get("instance").or(alert.labels.get("source"));
-                instance.and_then(|instance| findings::of_process(evidence, instance, None))
+                process_of(alert).and_then(|instance| node::of_process(evidence, instance, None))
             }
         };
-        explained.extend(finding.map(|finding| (&alert.labels, finding)));
+        explained.extend(finding.map(|finding| (alert, finding)));
     }
-
-    let mut strongest = HashMap::new();
-    for (_, finding) in &explained {
-        if let Some(node) = &finding.node {
-            let best = strongest.entry(&node.key).or_insert(finding);
-            if finding.strength > best.strength {
-                *best = finding;
-            }
-        }
-    }
-    let merged = explained.iter().map(|(labels, finding)| {
-        let finding = finding.node.as_ref().map_or(finding, |node| strongest[&node.key]);
-        (Labels::clone(labels), finding.clone())
-    });
+    // The nodes that have no alert of their own show whether a problem is one of all nodes.
+    let own: Vec<_> =
+        evidence.replicas.iter().filter_map(|it| node::of_replica(evidence, it)).collect();
+    let of_groups = groups.values().flat_map(|group| group.faulty.values());
+    let all = of_groups.chain(explained.iter().map(|(_, finding)| finding)).chain(&own);
+    let shown = finding::merge(evidence, all);
+    let merged = explained
+        .iter()
+        .map(|(alert, finding)| (Labels::clone(alert), shown[&finding.subject()].clone()));
     merged.collect()
 }

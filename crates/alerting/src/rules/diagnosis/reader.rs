@@ -13,6 +13,7 @@ use tachometer_query::bound::{Bind, Inputs, Outcome, Selection, SeriesKey, any_o
 use tachometer_query::{
     Answer, Labels, Matcher, Query, QueryError, Settings, Source, forward_source,
 };
+use tachometer_support::thresholds::{EXPECTED_LATENCY_SERIES, Latencies};
 
 /// A group stays selected for this many milliseconds after its last alert, so that an alert that
 /// comes and goes does not bind the queries again each time.
@@ -20,19 +21,18 @@ const LINGER_MS: u64 = 300_000;
 
 const IDENTITIES: &str = "raft_node_info == 1";
 
-/// Returns every query that a diagnosis can run.
+/// Returns the queries that a diagnosis runs on a process's own history.
 #[cfg(feature = "history")]
 pub(crate) fn all_queries() -> Result<Vec<Query>, QueryError> {
     let mut queries = vec![Query::parse(IDENTITIES)?];
-    // Some queries run only if an earlier one has a result, so each gets one.
-    let mut collect = |text: &str| {
+    let run = &mut |text: &str| {
         queries.push(Query::parse(text)?);
-        Ok(vec![(Labels::default(), 0.0)])
+        Ok(Vec::new())
     };
-    let mut evidence = Evidence::default();
-    evidence.read_processes(&mut collect)?;
-    evidence.read_replicas(&mut collect)?;
-    evidence.read_followers(&mut collect)?;
+    let mut evidence = Evidence::new(Arc::default(), Latencies::DEFAULT);
+    evidence.read_targets(run)?;
+    evidence.read_processes(run)?;
+    evidence.read_replicas(run)?;
     Ok(queries)
 }
 
@@ -63,11 +63,12 @@ pub(crate) struct Reader {
 }
 
 impl Reader {
-    /// Reads the evidence for the alerts with these labels.
+    /// Reads the evidence for the alerts with these labels, or for all groups if there are none.
     pub(super) fn read<'a>(
         &mut self,
         reading: &mut Reading<'_>,
         alerts: impl Iterator<Item = &'a Labels>,
+        expected_latency: Option<f64>,
     ) -> Result<Evidence, QueryError> {
         let now_ms = reading.now_ms;
         self.last_read_ms = now_ms;
@@ -76,8 +77,15 @@ impl Reader {
             self.identities = identities.key();
             self.topology.update(finite_floats(identities));
         }
-        let mut evidence = Evidence::new(self.topology.clone());
-        evidence.read_processes(|text| self.of_all.run(reading, text))?;
+        let recorded = self.of_all.run(reading, &format!("max({EXPECTED_LATENCY_SERIES} > 0)"))?;
+        let latency = expected_latency.or(recorded.first().map(|(_, seconds)| *seconds));
+        let limits = latency.map_or(Latencies::DEFAULT, Latencies::expecting);
+        let mut evidence = Evidence::new(self.topology.clone(), limits);
+        evidence.read_targets(&mut |text| self.of_all.run(reading, text))?;
+        if evidence.processes.is_empty() {
+            return Ok(evidence);
+        }
+        evidence.read_processes(&mut |text| self.of_all.run(reading, text))?;
 
         let mut selected = None;
         if let Some((name, value_count)) = &self.topology.dividing_label {
@@ -87,7 +95,7 @@ impl Reader {
             self.alerting.retain(|_, seen_ms| now_ms.abs_diff(*seen_ms) <= LINGER_MS);
             // Any group can show that a process that is not scraped still takes part. A source that
             // evaluates queries itself must get them as they are.
-            let needs_all = evidence.processes.values().any(|process| process.failure > 0)
+            let needs_all = evidence.processes.values().any(|process| process.failure.is_some())
                 || reading.source.evaluates();
             if !needs_all && !self.alerting.is_empty() && 2 * self.alerting.len() <= *value_count {
                 selected = Some(any_of(name, self.alerting.keys().cloned().collect()));
@@ -97,10 +105,18 @@ impl Reader {
 
         evidence.add_replicas(&self.of_alerting.run(reading, IDENTITIES)?);
         if !evidence.replicas.is_empty() {
-            evidence.read_replicas(|text| self.of_alerting.run(reading, text))?;
-            evidence.read_followers(|text| self.of_alerting.run(reading, text))?;
+            evidence.read_replicas(&mut |text| self.of_alerting.run(reading, text))?;
         }
         Ok(evidence)
+    }
+
+    /// Runs a query that is not part of the evidence.
+    pub(super) fn run(
+        &mut self,
+        reading: &mut Reading<'_>,
+        text: &str,
+    ) -> Result<Samples, QueryError> {
+        self.of_all.run(reading, text)
     }
 
     /// Frees everything if no evidence has been needed for a while.

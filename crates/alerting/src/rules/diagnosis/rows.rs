@@ -2,7 +2,7 @@
 //! [cause](crate::rules::causes_by_state) of the alerts that have no diagnosis.
 
 use super::Diagnosis;
-use crate::rules::cause::severity_rank;
+use super::by_labels::severity_rank;
 use crate::rules::{AlertState, Cause, causes_by_state};
 use std::collections::HashMap;
 use tachometer_query::Labels;

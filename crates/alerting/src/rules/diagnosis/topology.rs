@@ -1,7 +1,7 @@
 //! Works out which labels tell the visible replicas and their groups apart. That needs the
 //! identities of all replicas, so the result is kept until one of them changes.
 
-use crate::rules::cause::GROUP_LABELS;
+use super::by_labels::GROUP_LABELS;
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use tachometer_query::{Labels, METRIC_NAME};
@@ -11,6 +11,10 @@ use tachometer_support::labels::{CLUSTER_LABELS, PROCESS_LABELS, REPLICA_LABELS}
 pub(super) struct Topology {
     /// The labels of each replica's `raft_node_info`.
     identities: Vec<Labels>,
+    /// One of those for each process and Raft ID.
+    pub processes: Vec<Labels>,
+    /// The values of [`CLUSTER_LABELS`] in each cluster.
+    clusters: HashSet<Vec<String>>,
     /// The names of the labels that all series of a replica share.
     pub replica_labels: BTreeSet<String>,
     /// The names of the labels that identify a group.
@@ -41,6 +45,12 @@ impl Topology {
         if !samples.iter().map(|(labels, _)| labels).eq(&self.identities) {
             *self = Arc::new(Topology::of(samples.into_iter().map(|(labels, _)| labels).collect()));
         }
+    }
+
+    /// Whether a visible replica may be in `cluster`. Without any labels, that may be any cluster.
+    pub fn may_have_replicas(&self, cluster: &[String]) -> bool {
+        let is_unlabelled = cluster.iter().all(String::is_empty);
+        self.clusters.contains(cluster) || (is_unlabelled && !self.clusters.is_empty())
     }
 
     fn of(identities: Vec<Labels>) -> Topology {
@@ -76,7 +86,13 @@ impl Topology {
             let values: HashSet<_> = identities.iter().map(|labels| labels.get(name)).collect();
             ((*name).to_owned(), values.len())
         };
+        let mut seen = HashSet::new();
+        let processes = identities
+            .iter()
+            .filter(|labels| seen.insert(values::<&str>(labels, ["instance", "node"])));
         Topology {
+            processes: processes.cloned().collect(),
+            clusters: identities.iter().map(|labels| values(labels, CLUSTER_LABELS)).collect(),
             dividing_label: candidates.map(with_count).max_by_key(|(_, count)| *count),
             replica_labels: replica_labels.into_iter().map(str::to_owned).collect(),
             group_labels: group_labels.into_iter().map(str::to_owned).collect(),

@@ -5,8 +5,10 @@
 //! it. That period includes other writes, so a cause is named only if it is large enough to explain
 //! the wait, and no other cause is likely.
 
+use super::finding::duration;
 use tachometer_engine::SlowOperation;
 use tachometer_query::{Labels, METRIC_NAME, MatchOp, Matcher, QueryError, Source, is_stale};
+use tachometer_support::thresholds::PEER_RATIO;
 
 /// On the leader: the time that commits waited, by the follower that completed their quorum.
 const QUORUM_WAIT: &str = "raft_quorum_wait_seconds_total";
@@ -22,11 +24,9 @@ const SEARCH_MS: i64 = 2 * 60 * 1_000;
 const EXPLAINED_SHARE: f64 = 0.5;
 /// If several followers could explain the wait, the share of all waits that one of them must have.
 const DOMINANT_SHARE: f64 = 0.8;
-/// How many times as long as usual the log writes of a slow disk take.
-const SLOW_FACTOR: f64 = 2.0;
 
 /// Returns the note of `operation`, or `None` if it is not a Raft write that waited for replication.
-pub(super) fn quorum_note(
+pub fn explain_write(
     source: &dyn Source,
     operation: &SlowOperation,
 ) -> Result<Option<String>, QueryError> {
@@ -156,7 +156,7 @@ impl Write<'_> {
         }
         let usual = count * busy_before / count_before;
         Ok(if busy - usual >= EXPLAINED_SHARE * self.wait {
-            (busy >= SLOW_FACTOR * usual).then(|| slow_disk(busy / count))
+            (busy >= PEER_RATIO * usual).then(|| slow_disk(busy / count))
         } else if busy / count >= EXPLAINED_SHARE * self.wait {
             // The disk has always been this slow.
             Some(slow_disk(busy / count))
@@ -167,7 +167,5 @@ impl Write<'_> {
 }
 
 fn slow_disk(mean_seconds: f64) -> String {
-    let millis = mean_seconds * 1e3;
-    let decimals = if millis < 10.0 { 1 } else { 0 };
-    format!("Its disk was slow then: a log write took {millis:.decimals$} ms on average.")
+    format!("Its disk was slow then: a log write took {} on average.", duration(mean_seconds))
 }

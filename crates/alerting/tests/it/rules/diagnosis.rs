@@ -2,8 +2,10 @@
 //! simulation and the cluster drill test it on running clusters. These tests cover the cases that
 //! depend on which series are visible, and on how old they are.
 
+mod causes;
 mod loops;
 mod reads;
+mod survey;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,7 +37,7 @@ struct Fleet {
     /// The nodes whose series are visible, from node 1 on.
     nodes: Vec<Node>,
     followers: [PeerMetrics; 2],
-    _history: History,
+    history: History,
 }
 
 impl Fleet {
@@ -75,10 +77,13 @@ impl Fleet {
         };
         let nodes: Vec<_> = (1..=visible_nodes).map(node).collect();
         let followers = ["2", "3"].map(|id| nodes[0].raft.peer(id));
-        let fleet =
-            Fleet { registry, clock, engine, rules, health, nodes, followers, _history: history };
+        let fleet = Fleet { registry, clock, engine, rules, health, nodes, followers, history };
         fleet.run(10, [true; 2], |_| {});
         fleet
+    }
+
+    fn unix_seconds(&self) -> f64 {
+        self.clock.now().unix.as_secs_f64()
     }
 
     /// Returns one of the fleet's own gauges about the process `n3`.
@@ -94,7 +99,7 @@ impl Fleet {
             for (follower, _) in
                 self.followers.iter().zip(responds).filter(|(_, responds)| *responds)
             {
-                follower.last_heartbeat.set(self.clock.now().unix.as_secs_f64());
+                follower.last_heartbeat.set(self.unix_seconds());
             }
             work(&self.nodes);
             self.engine.refresh();
@@ -305,7 +310,7 @@ fn silence_fires_at_the_same_time_whatever_the_clock_of_a_leader_that_exports_it
     // only timestamps.
     let timeline = |skew: Option<f64>, responds: [bool; 2]| -> Vec<_> {
         let fleet = Fleet::new(3);
-        let start = fleet.clock.now().unix.as_secs_f64();
+        let start = fleet.unix_seconds();
         let second = |second: u8| {
             fleet.run(1, [false; 2], |nodes| {
                 nodes[0].condition.serving.set(responds[0].into());

@@ -22,7 +22,7 @@ fn a_stopped_loop_is_named_instead_of_the_operations_that_it_cannot_finish() {
         });
         let alerts = ["RaftLoopStalled", "RaftOperationStalled", "RaftWritesFailing"];
         assert_eq!(fleet.firing(), alerts);
-        assert_eq!(fleet.diagnoses(), ["1 n1 unknown"]);
+        assert_eq!(fleet.diagnoses(), ["1 n1 stuck_loop"]);
         assert!(fleet.sentences().contains("has a stopped loop: it has not run for 4.0 s"));
     }
 }
@@ -34,7 +34,7 @@ fn the_stopped_loop_of_a_follower_is_a_warning_and_not_a_network_problem() {
     assert_eq!(fleet.firing(), [""; 0]);
     fleet.run(11, [true, false], |nodes| nodes[2].condition.loop_stalled.set(12.0));
     assert_eq!(fleet.firing(), ["RaftFollowerSilent", "RaftLoopStalled"]);
-    assert_eq!(fleet.diagnoses(), ["3 n3 unknown"]);
+    assert_eq!(fleet.diagnoses(), ["3 n3 stuck_loop"]);
     assert!(fleet.health.report().ok);
 }
 

@@ -1,0 +1,94 @@
+//! The causes that a diagnosis can state. The checks in [`node`](super::node) and
+//! [`group`](super::group) hold the evidence that each one needs.
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct FaultCause {
+    /// The value of the annotation `diagnosis_cause`.
+    pub name: &'static str,
+    /// Continues the sentence "All 3 nodes".
+    pub of_all: &'static str,
+    /// The health component at fault.
+    pub component: Option<&'static str>,
+    pub advice: Option<&'static str>,
+}
+
+const fn cause(
+    name: &'static str,
+    of_all: &'static str,
+    component: &'static str,
+    advice: &'static str,
+) -> FaultCause {
+    FaultCause { name, of_all, component: Some(component), advice: Some(advice) }
+}
+
+pub(super) const DOWN: FaultCause = cause(
+    "down",
+    "are down",
+    "consensus",
+    "Find out from its log why the node stopped, and start it again.",
+);
+pub(super) const RESTARTS: FaultCause = cause(
+    "restarts",
+    "keep restarting",
+    "consensus",
+    "Read the end of the node's log from before a restart, and check whether its supervisor or the kernel killed it.",
+);
+pub(super) const PAUSED: FaultCause = cause(
+    "paused",
+    "are being paused",
+    "host",
+    "Look for a stop signal, a debugger, a frozen container, a paused virtual machine or heavy swapping.",
+);
+pub(super) const CPU: FaultCause = cause(
+    "cpu",
+    "are starved of CPU",
+    "host",
+    "Check what else runs on the node's machine, and the CPU limit and priority of its process.",
+);
+pub(super) const STUCK_LOOP: FaultCause = cause(
+    "stuck_loop",
+    "have stopped loops",
+    "consensus",
+    "Take a stack trace of the node's process, and look for a deadlock, a blocked executor or a thread that has ended.",
+);
+pub(super) const DISK: FaultCause = cause(
+    "disk",
+    "have disk problems",
+    "storage",
+    "Check the disk of the log, and what else is using it.",
+);
+pub(super) const STATE_MACHINE: FaultCause = cause(
+    "state_machine",
+    "have problems in their state machines",
+    "storage",
+    "Profile the state machine, and check the storage that it writes to.",
+);
+pub(super) const NETWORK: FaultCause = cause(
+    "network",
+    "have network problems",
+    "network",
+    "Check the network path between the nodes.",
+);
+pub(super) const ELECTIONS: FaultCause = cause(
+    "elections",
+    "keep holding elections",
+    "consensus",
+    "Check that the election timeout is several times the heartbeat interval, the round trips and the slowest turns of the loop.",
+);
+pub(super) const OVERLOAD: FaultCause = cause(
+    "overload",
+    "are overloaded",
+    "consensus",
+    "Reduce or shed the load, write in larger batches, or divide it among more groups.",
+);
+pub(super) const UNKNOWN: FaultCause =
+    FaultCause { name: "unknown", of_all: "have the same problem", component: None, advice: None };
+
+const ALL: [FaultCause; 10] =
+    [DOWN, RESTARTS, PAUSED, CPU, STUCK_LOOP, DISK, STATE_MACHINE, NETWORK, ELECTIONS, OVERLOAD];
+
+impl FaultCause {
+    pub fn named(name: &str) -> FaultCause {
+        ALL.into_iter().find(|cause| cause.name == name).unwrap_or(UNKNOWN)
+    }
+}

@@ -1,0 +1,75 @@
+//! Lists the measurements behind a finding, for a reader who wants to check it.
+
+use super::evidence::{Evidence, Operations, Process, Replica};
+use super::finding::{Finding, duration, percent};
+
+/// The most replicas whose measurements are listed for one finding.
+const MAX_REPLICAS: usize = 7;
+
+/// Returns one line for the faulty process, and one for each replica of `group`.
+pub(super) fn facts(evidence: &Evidence, finding: &Finding, group: Option<usize>) -> Vec<String> {
+    let process = finding.node.as_ref().and_then(|node| {
+        let facts = of_process(evidence.processes.get(&node.instance)?);
+        (!facts.is_empty()).then(|| format!("process of node {}: {}", node.id, facts.join(", ")))
+    });
+    let replicas = group.into_iter().flat_map(|group| evidence.members(group));
+    let count = replicas.clone().count();
+    let lines = replicas.take(MAX_REPLICAS).map(|replica| {
+        format!(
+            "node {}, {} ago: {}",
+            replica.id,
+            duration(evidence.age(replica)),
+            of_replica(replica).join(", ")
+        )
+    });
+    let rest = (count > MAX_REPLICAS).then(|| format!("{} more nodes", count - MAX_REPLICAS));
+    process.into_iter().chain(lines).chain(rest).collect()
+}
+
+/// Returns the text for `value`, unless that is 0.
+fn fact(value: f64, text: impl Fn(f64) -> String) -> Option<String> {
+    (value > 0.0).then(|| text(value))
+}
+
+fn of_process(process: &Process) -> Vec<String> {
+    let facts = [
+        process.failure.map(|_| "its last scrape failed".to_owned()),
+        fact(process.restarts, |count| format!("{count} restarts in 2 minutes")),
+        fact(process.paused, |share| format!("paused for {} of the time", percent(share))),
+        fact(process.cpu, |time| format!("runs {} per second", duration(time))),
+        fact(process.cpu_wait, |time| format!("waits {} per second for a CPU", duration(time))),
+        fact(process.throttled, |time| format!("throttled {} per second", duration(time))),
+    ];
+    facts.into_iter().flatten().collect()
+}
+
+fn of_replica(replica: &Replica) -> Vec<String> {
+    let operations = |name: &str, operations: &Operations| {
+        let slow = fact(operations.slow, |time| format!(" (p99 {})", duration(time)));
+        fact(operations.median, |time| {
+            format!("median {name} {}{}", duration(time), slow.as_deref().unwrap_or_default())
+        })
+    };
+    let own = [
+        Some(format!("term {}", replica.term)),
+        replica.is_serving.then(|| "serving".to_owned()),
+        fact(replica.quorum_absent, |time| format!("no quorum for {}", duration(time))),
+        fact(replica.leader_changes, |count| format!("{count} leader changes in a minute")),
+        replica.loop_silence.map(|time| format!("loop last ran {} before", duration(time))),
+        operations("append", &replica.appends),
+        operations("apply", &replica.applies),
+        fact(replica.writes.slow, |time| format!("p99 of writes {}", duration(time))),
+        fact(replica.writes.error_share, |share| format!("{} of writes fail", percent(share))),
+    ];
+    let stalled = replica
+        .stalled
+        .iter()
+        .map(|(name, age)| format!("{name} in progress for {}", duration(*age)));
+    let followers = replica.followers.iter().filter_map(|(id, follower)| {
+        if follower.is_silent() {
+            return Some(format!("node {id} silent for {}", duration(follower.silence)));
+        }
+        fact(follower.round_trip, |time| format!("round trip to node {id} {}", duration(time)))
+    });
+    own.into_iter().flatten().chain(stalled).chain(followers).collect()
+}

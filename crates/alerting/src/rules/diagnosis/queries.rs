@@ -1,0 +1,361 @@
+//! The PromQL queries that fill in the [`Evidence`].
+
+use super::evidence::{
+    Evidence, Follower, Operations, Process, Replica, Requests, SILENCE, Samples, ScrapeFailure,
+    TIME_TO_SHOW, label,
+};
+use tachometer_query::{Labels, QueryError};
+use tachometer_support::thresholds::ERROR_SHARE;
+
+/// Runs a query.
+pub(super) type Run<'a> = &'a mut dyn FnMut(&str) -> Result<Samples, QueryError>;
+
+/// The ranges over which rates are taken. The first one that holds two samples is used.
+const WINDOWS: [&str; 3] = ["15s", "50s", "2m"];
+/// The share of the time that operations must fill so that their 99th percentile is more than chance.
+pub(super) const FREQUENT_SHARE: f64 = 0.1;
+
+/// Joins the expressions for each of [`WINDOWS`].
+fn recent(expression: impl Fn(&str) -> String) -> String {
+    format!("({})", WINDOWS.map(expression).join(" or "))
+}
+
+fn rate(counter: &str) -> String {
+    recent(|window| format!("rate({counter}[{window}])"))
+}
+
+/// Returns a query for the growth of a counter within `window`, which `increase` would extrapolate.
+fn growth(counter: &str, window: &str) -> String {
+    format!("({counter} - min_over_time({counter}[{window}]))")
+}
+
+/// Returns a query for a recent quantile of a native or classic histogram. `histogram` may end with
+/// label matchers. With `is_earlier`, the query is for the window before.
+fn quantile_of(quantile: f64, histogram: &str, is_earlier: bool) -> String {
+    let (name, matchers) = histogram.split_at(histogram.find('{').unwrap_or(histogram.len()));
+    recent(|window| {
+        let offset = if is_earlier { format!(" offset {window}") } else { String::new() };
+        format!(
+            "histogram_quantile({quantile}, rate({histogram}[{window}]{offset})) \
+             or histogram_quantile({quantile}, rate({name}_bucket{matchers}[{window}]{offset}))"
+        )
+    })
+}
+
+fn quantile(quantile: f64, histogram: &str) -> String {
+    quantile_of(quantile, histogram, false)
+}
+
+/// Returns a query for the rate of a histogram's `sum` or `count`.
+fn rate_of(part: &str, histogram: &str) -> String {
+    recent(|window| {
+        format!(
+            "histogram_{part}(rate({histogram}[{window}])) or rate({histogram}_{part}[{window}])"
+        )
+    })
+}
+
+impl Evidence {
+    /// Calls `set` with each sample of a query and the process that it is about.
+    fn of_process(
+        &mut self,
+        run: Run<'_>,
+        query: &str,
+        set: impl Fn(&mut Process, f64),
+    ) -> Result<(), QueryError> {
+        for (labels, value) in run(query)? {
+            // Another job may have a target with the same name. A fleet's series have the fleet's job.
+            let is_same_job = |process: &&mut Process| {
+                query.contains("fleet_target")
+                    || process.job.is_empty()
+                    || process.job == label(&labels, "job")
+            };
+            let process = self.processes.get_mut(labels.get("instance").unwrap_or_default());
+            if let Some(process) = process.filter(is_same_job) {
+                set(process, value);
+            }
+        }
+        Ok(())
+    }
+
+    /// Calls `set` with each sample of a query and the replica that it comes from.
+    fn of_replica(
+        &mut self,
+        run: Run<'_>,
+        query: &str,
+        set: impl Fn(&mut Replica, &Labels, f64),
+    ) -> Result<(), QueryError> {
+        for (labels, value) in run(query)? {
+            if let Some(replica) = self.replica_mut(&labels) {
+                set(replica, &labels, value);
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads which processes cannot be scraped, according to a fleet or to Prometheus.
+    pub fn read_targets(&mut self, run: Run<'_>) -> Result<(), QueryError> {
+        use ScrapeFailure::{NoResponse, Other, Refused};
+        if !run("up == 0")?.is_empty() {
+            let lost = "last_over_time(raft_node_info[6h]) and on (instance, job) up == 0";
+            run(lost)?.iter().for_each(|(labels, _)| self.add_process(labels));
+            self.of_process(run, "up == 0", |process, _| process.failure = Some(Other))?;
+            let at_once = "up == 0 and scrape_duration_seconds < 0.9";
+            self.of_process(run, at_once, |process, _| process.failure = Some(Refused))?;
+        }
+        run("fleet_target_node")?.iter().for_each(|(labels, _)| self.add_process(labels));
+        self.of_process(run, "fleet_target_failure > 0", |process, value| {
+            process.failure = Some(match value as u8 {
+                1 => Refused,
+                2 => NoResponse,
+                _ => Other,
+            });
+        })
+    }
+
+    pub fn read_processes(&mut self, run: Run<'_>) -> Result<(), QueryError> {
+        let mut read = |query: &str, set: fn(&mut Process, f64)| self.of_process(run, query, set);
+        read("fleet_target_age_seconds", |process, value| process.age = value)?;
+        read("max_over_time(fleet_target_failure[15s]) == 1", |process, _| {
+            process.was_down = true
+        })?;
+        read(
+            "changes(process_start_time_seconds[35s]) > 0 or min_over_time(up[35s]) == 0",
+            |process, _| process.was_down = true,
+        )?;
+        read("changes(process_start_time_seconds[2m])", |process, value| process.restarts = value)?;
+        read(&rate("process_paused_seconds_total"), |process, value| process.paused = value)?;
+        read("rate(process_paused_seconds_total[1m])", |process, value| {
+            process.paused_in_minute = value
+        })?;
+        read(&rate("process_cpu_seconds_total"), |process, value| process.cpu = value)?;
+        read(&rate("process_cpu_wait_seconds_total"), |process, value| process.cpu_wait = value)?;
+        read("rate(process_cpu_wait_seconds_total[1m])", |process, value| {
+            process.cpu_wait_in_minute = value
+        })?;
+        read(&rate("process_cgroup_cpu_throttled_seconds_total"), |process, value| {
+            process.throttled = value
+        })
+    }
+
+    pub fn read_replicas(&mut self, run: Run<'_>) -> Result<(), QueryError> {
+        self.read_standing(run)?;
+        self.read_storage(run)?;
+        self.read_requests(run)?;
+        self.read_followers(run)
+    }
+
+    /// Reads whether each replica runs, and its place in its group.
+    fn read_standing(&mut self, run: Run<'_>) -> Result<(), QueryError> {
+        let mut read =
+            |query: &str, set: fn(&mut Replica, &Labels, f64)| self.of_replica(run, query, set);
+        read("time() - timestamp(raft_node_info)", |replica, _, value| replica.sample_age = value)?;
+        read("raft_running == 0", |replica, _, _| replica.is_stopped = true)?;
+        read("raft_member == 0", |replica, _, _| replica.is_outsider = true)?;
+        read("raft_cluster_size", |replica, _, value| replica.voters = value)?;
+        read("raft_failure_cause > 0", |replica, _, value| replica.failure = value as u8)?;
+        read("raft_serving == 1", |replica, _, _| replica.is_serving = true)?;
+        read("raft_quorum_absent_seconds > 0", |replica, _, value| replica.quorum_absent = value)?;
+        read(
+            "raft_node_state and ignoring (node) raft_quorum_absent_seconds > 0",
+            |replica, labels, _| {
+                replica.members.insert(label(labels, "node"));
+            },
+        )?;
+        read("raft_current_leader >= 0", |replica, _, value| replica.leader = Some(value))?;
+        read("raft_current_term", |replica, _, value| replica.term = value)?;
+        read(&growth("raft_leader_changes_total", "1m"), |replica, _, value| {
+            replica.leader_changes = value
+        })?;
+        read(&format!("{} > 0", rate("raft_leader_changes_total")), |replica, _, _| {
+            replica.has_new_leader = true
+        })?;
+        read(&growth("raft_elections_total", "1m"), |replica, _, value| {
+            replica.elections += value
+        })?;
+        let votes = rate("raft_rpc_requests_total{rpc=\"vote\", result=\"ok\"}");
+        read(&format!("{votes} > 0"), |replica, labels, _| {
+            replica.reaches.insert(label(labels, "peer"));
+        })?;
+        read("irate(raft_append_entries_received_total[2m]) > 0", |replica, _, _| {
+            replica.hears_leader = true
+        })?;
+        read("raft_loop_silence_seconds", |replica, _, value| replica.loop_silence = Some(value))?;
+        read("raft_loop_stalled_seconds > 0", |replica, _, value| replica.loop_stalled = value)
+    }
+
+    /// Reads how long appends, applies and snapshots take.
+    fn read_storage(&mut self, run: Run<'_>) -> Result<(), QueryError> {
+        let limits = self.limits;
+        let mut read = |query: &str, set: &dyn Fn(&mut Replica, &Labels, f64)| {
+            self.of_replica(run, query, set)
+        };
+        read("raft_operations_in_progress{operation=\"ready\"}", &|replica, _, _| {
+            replica.has_ready_loop = true
+        })?;
+        read("raft_append_or_apply_total", &|replica, _, _| replica.counts_slow_turns = true)?;
+        let turn_time = rate("raft_append_or_apply_seconds_total");
+        let turn =
+            format!("{turn_time} / {} > {}", rate("raft_append_or_apply_total"), limits.append);
+        read(&turn, &|replica, _, value| replica.slow_turn = value)?;
+        read(&turn_time, &|replica, _, value| replica.slow_turn_share = value)?;
+        read(&format!("raft_unflushed_age_seconds > {TIME_TO_SHOW}"), &|replica, _, value| {
+            replica.stalled.insert("log_write".to_owned(), value);
+        })?;
+        read(
+            &format!("raft_operations_oldest_age_seconds > {TIME_TO_SHOW}"),
+            &|replica, labels, value| {
+                replica.stalled.insert(label(labels, "operation"), value);
+            },
+        )?;
+        let unflushed =
+            format!("avg_over_time(raft_unflushed_age_seconds[15s]) > {}", limits.append);
+        read(&unflushed, &|replica, _, value| replica.appends.slow = value)?;
+        let longest = quantile(1.0, "raft_log_append_duration_seconds");
+        read(&format!("{longest} > {}", limits.request), &|replica, _, value| {
+            replica.longest_append = value
+        })?;
+        let failures = "raft_snapshot_transfers_total{direction=\"send\", result=\"error\"}";
+        read(&growth(failures, "1m"), &|replica, _, value| replica.failed_snapshots = value)?;
+
+        type Field = fn(&mut Replica) -> &mut Operations;
+        let operations: [(&str, f64, Field); 2] = [
+            ("raft_log_append_duration_seconds", limits.append, |replica| &mut replica.appends),
+            ("raft_apply_duration_seconds", limits.apply, |replica| &mut replica.applies),
+        ];
+        for (histogram, limit, of) in operations {
+            let (sum, count) = (rate_of("sum", histogram), rate_of("count", histogram));
+            read(&quantile(0.5, histogram), &|replica, _, value| of(replica).median = value)?;
+            read(&sum, &|replica, _, value| of(replica).share = value)?;
+            let slow = format!(
+                "{} > {limit} and ({sum} > {FREQUENT_SHARE} or {sum} / {count} > {limit})",
+                quantile(0.99, histogram)
+            );
+            read(&slow, &|replica, _, value| of(replica).slow = value)?;
+        }
+        Ok(())
+    }
+
+    /// Reads how the clients fare.
+    fn read_requests(&mut self, run: Run<'_>) -> Result<(), QueryError> {
+        let limit = self.limits.request;
+        let mut read = |query: &str, set: &dyn Fn(&mut Replica, &Labels, f64)| {
+            self.of_replica(run, query, set)
+        };
+        read(&rate("raft_entries_committed_total"), &|replica, _, value| {
+            replica.commits_per_second = value
+        })?;
+        read(&quantile(0.5, "raft_commit_latency_seconds"), &|replica, _, value| {
+            replica.median_commit = value
+        })?;
+        let slow_stages = format!("{} > 0", rate("raft_slowest_write_stage_seconds_total"));
+        read(&slow_stages, &|replica, labels, value| {
+            replica.slow_stages.insert(label(labels, "stage"), value);
+        })?;
+
+        type Field = fn(&mut Replica) -> &mut Requests;
+        let requests: [(&str, &str, &str, Field); 2] = [
+            (
+                "raft_write_duration_seconds",
+                "raft_proposals_total",
+                "raft_write_stage_seconds_total",
+                |replica| &mut replica.writes,
+            ),
+            (
+                "raft_read_duration_seconds{result=\"ok\"}",
+                "raft_reads_total",
+                "raft_read_stage_seconds_total",
+                |replica| &mut replica.reads,
+            ),
+        ];
+        for (histogram, results, stages, of) in requests {
+            let slow = format!(
+                "{} > {limit} and ({} > {limit} or {} > {limit})",
+                quantile(0.99, histogram),
+                quantile(0.75, histogram),
+                quantile_of(0.99, histogram, true),
+            );
+            read(&slow, &|replica, _, value| of(replica).slow = value)?;
+            let errors = rate(&format!("{results}{{result=\"error\"}}"));
+            let share = format!(
+                "sum without (result) ({errors} > 0) / sum without (result) ({})",
+                rate(results)
+            );
+            read(&share, &|replica, _, value| of(replica).error_share = value)?;
+            read(&format!("{} > 0", rate(stages)), &|replica, labels, value| {
+                of(replica).stages.insert(label(labels, "stage"), value);
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Reads what leaders report about their followers.
+    fn read_followers(&mut self, run: Run<'_>) -> Result<(), QueryError> {
+        let add = |leader: &mut Replica, labels: &Labels, silence| {
+            let follower = Follower { silence, ..Follower::default() };
+            leader.followers.insert(label(labels, "follower"), follower);
+        };
+        let heartbeat = "raft_follower_last_heartbeat_timestamp_seconds";
+        let by_clock = format!(
+            "timestamp({heartbeat}) - ({heartbeat} > 0) unless raft_follower_silence_seconds"
+        );
+        self.of_replica(run, &by_clock, add)?;
+        // A leader that serves has just had a response. If it seems not to, its clock is off.
+        for leader in self.replicas.iter_mut().filter(|it| it.is_serving && it.voters > 1.0) {
+            let least = leader.followers.values().map(|follower| follower.silence).reduce(f64::min);
+            if let Some(skew) = least.filter(|least| least.abs() > SILENCE) {
+                leader.followers.values_mut().for_each(|follower| follower.silence -= skew);
+            }
+        }
+        self.of_replica(run, &format!("raft_follower_silence_seconds and {heartbeat} > 0"), add)?;
+
+        let limits = self.limits;
+        let mut read = |query: &str, set: fn(&mut Follower, f64)| {
+            self.of_replica(run, query, |leader, labels, value| {
+                let id = labels.get("follower").or(labels.get("peer")).unwrap_or_default();
+                if let Some(follower) = leader.followers.get_mut(id) {
+                    set(follower, value);
+                }
+            })
+        };
+        read(&format!("raft_follower_lag_seconds > {}", limits.lag), |follower, value| {
+            follower.lag = value
+        })?;
+        read("raft_follower_round_trip_seconds > 0", |follower, value| {
+            follower.round_trip = value
+        })?;
+        let earlier = "max_over_time(raft_follower_round_trip_seconds[20s] offset 12s)";
+        read(&format!("{earlier} > {}", limits.round_trip), |follower, _| {
+            follower.was_slow = true
+        })?;
+        read(
+            "raft_follower_matched_index < ignoring (follower) group_left () raft_purged_index",
+            |follower, _| follower.needs_snapshot = true,
+        )?;
+        // A snapshot can fail for many reasons besides the network.
+        let error_share = |rate: &str, window: &str| {
+            let requests = "raft_rpc_requests_total{rpc!=\"install_snapshot\"";
+            format!(
+                "sum without (rpc, result) ({rate}({requests}, result=\"error\"}}[{window}]) > 0) \
+                 / sum without (rpc, result) ({rate}({requests}}}[{window}]))"
+            )
+        };
+        // A lossy link can go without errors from one sample to the next.
+        let (latest, recent) = (error_share("irate", "2m"), error_share("rate", "5s"));
+        read(&format!("{latest} > {ERROR_SHARE} or {recent}"), |follower, value| {
+            follower.error_share = value
+        })?;
+        read(&rate("raft_quorum_wait_seconds_total"), |follower, value| {
+            follower.quorum_wait = value
+        })?;
+
+        let fastest = |suffix: &str| {
+            format!(
+                "histogram_quantile(0.001, raft_rpc_duration_seconds{suffix}{{rpc=\"append_entries\"}})"
+            )
+        };
+        let always_slow =
+            format!("({} or {}) > {}", fastest(""), fastest("_bucket"), limits.round_trip / 2.0);
+        self.of_replica(run, &always_slow, |leader, _, _| leader.has_only_slow_links = true)
+    }
+}

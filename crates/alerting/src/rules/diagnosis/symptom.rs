@@ -1,0 +1,228 @@
+//! Chooses, among the findings about a group, the one that explains a symptom.
+
+use super::cause::{CPU, DISK, OVERLOAD, STATE_MACHINE, UNKNOWN};
+use super::evidence::{Replica, SILENCE, dominant};
+use super::finding::Strength::{Recovered, Slow};
+use super::finding::{Finding, Node, duration};
+use super::group::GroupFindings;
+use super::node::{has_slow_turns, starvation};
+use tachometer_query::Labels;
+
+/// What a replica reports.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Symptom<'a> {
+    /// A problem with the peer that has this ID.
+    Peer(&'a str),
+    SlowWrites,
+    FailingWrites,
+    SlowReads,
+    FailingReads,
+    /// Slow operations of its own in this stage of a write.
+    SlowStage(&'static str),
+    SlowTurns,
+    LeaderChanges,
+    /// Another problem that any node of the group may cause, such as a lost quorum.
+    Consensus,
+    /// Another problem of its own.
+    Own,
+    /// A problem with its metrics, which is not diagnosed.
+    Metrics,
+}
+
+impl<'a> Symptom<'a> {
+    /// Returns the symptom that the alert with these labels reports.
+    pub fn of(alert: &'a Labels) -> Symptom<'a> {
+        if let Some(id) = alert.get("follower").or(alert.get("peer")) {
+            return Symptom::Peer(id);
+        }
+        match (alert.get("alertname").unwrap_or_default(), alert.get("component")) {
+            ("RaftWritesSlow" | "RaftCommitLatencyHigh", _) => Symptom::SlowWrites,
+            ("RaftWritesFailing", _) => Symptom::FailingWrites,
+            ("RaftReadsSlow", _) => Symptom::SlowReads,
+            ("RaftReadsFailing", _) => Symptom::FailingReads,
+            ("RaftDiskSlow", _) => Symptom::SlowStage("log_write"),
+            ("RaftApplySlow", _) => Symptom::SlowStage("apply"),
+            ("RaftTurnsSlow", _) => Symptom::SlowTurns,
+            ("RaftLeaderFlapping" | "RaftLeaderUnstable", _) => Symptom::LeaderChanges,
+            (_, Some("consensus")) => Symptom::Consensus,
+            (_, Some("metrics")) => Symptom::Metrics,
+            _ => Symptom::Own,
+        }
+    }
+}
+
+fn unexplained(replica: &Replica, symptom: &str) -> Finding {
+    Finding::without_node(
+        replica,
+        UNKNOWN,
+        format!("{symptom}, and the evidence does not show why."),
+    )
+}
+
+impl GroupFindings<'_> {
+    /// Returns the finding that explains a symptom of the replica `origin`.
+    pub fn explain(&self, symptom: Symptom<'_>, origin: &Replica) -> Option<Finding> {
+        let own = self.faulty.get(&*origin.id);
+        let current = own.filter(|finding| finding.strength != Recovered);
+        let shared = self.unattributed.as_ref();
+        let overload = shared.filter(|finding| finding.cause == OVERLOAD);
+        let strongest = self.faulty.values().rev().max_by_key(|finding| finding.strength);
+        let any =
+            current.or(strongest.filter(|it| it.strength >= Slow)).or(shared).or(own).or(strongest);
+        let id = &origin.id;
+        Some(match symptom {
+            Symptom::Metrics => return own.cloned(),
+            Symptom::Own => own
+                .cloned()
+                .or(shared.cloned())
+                .unwrap_or_else(|| unexplained(origin, "An alert about a node is still active")),
+            Symptom::Peer(peer) => {
+                let finding = self.faulty.get(peer).or(current).or(shared).or(any);
+                finding.cloned().unwrap_or_else(|| {
+                    unexplained(origin, "A leader has had trouble with a follower")
+                })
+            }
+            Symptom::SlowWrites => {
+                current.or(overload).cloned().unwrap_or_else(|| self.explain_slow_writes(origin))
+            }
+            Symptom::SlowReads => {
+                current.or(overload).cloned().unwrap_or_else(|| self.explain_slow_reads(origin))
+            }
+            Symptom::FailingReads if origin.quorum_absent == 0.0 => {
+                let finding = own.or_else(|| self.fault_of_quorum(origin));
+                finding
+                    .cloned()
+                    .unwrap_or_else(|| unexplained(origin, &format!("Reads fail on node {id}")))
+            }
+            Symptom::FailingWrites | Symptom::FailingReads => (overload.or(any).cloned())
+                .or_else(|| self.explain_missing_leader(origin))
+                .unwrap_or_else(|| unexplained(origin, &format!("Writes fail on node {id}"))),
+            Symptom::SlowStage(stage) => {
+                own.cloned().or_else(|| self.occasionally_slow(origin, stage))?
+            }
+            Symptom::SlowTurns => (own.cloned().or_else(|| self.slow_turns(origin)))
+                .unwrap_or_else(|| unexplained(origin, "A loop has had slow turns")),
+            Symptom::LeaderChanges => (any.cloned()).unwrap_or_else(|| {
+                unexplained(origin, "The leader has changed often in the last minutes")
+            }),
+            Symptom::Consensus => (any.cloned().or_else(|| self.explain_missing_leader(origin)))
+                .unwrap_or_else(|| {
+                    unexplained(origin, "The group has not been making steady progress")
+                }),
+        })
+    }
+
+    fn slow_turns(&self, replica: &Replica) -> Option<Finding> {
+        Some(Node::of(self.evidence, replica).finding(has_slow_turns(replica)?))
+    }
+
+    /// Returns the finding for a replica whose slowest operations are in `stage`, if that is a stage
+    /// of its own storage.
+    fn occasionally_slow(&self, replica: &Replica, stage: &str) -> Option<Finding> {
+        let (cause, predicate) = match stage {
+            "log_write" => (DISK, "has a slow disk: its slowest writes wait for the log"),
+            "apply" => {
+                (STATE_MACHINE, "has a slow state machine: its slowest writes wait to be applied")
+            }
+            _ => return None,
+        };
+        Some(Node::of(self.evidence, replica).finding((cause, Slow, predicate.to_owned())))
+    }
+
+    fn explain_slow_writes(&self, leader: &Replica) -> Finding {
+        // A write that is caught in an election is slow in whichever stage it was.
+        if let Some(elections) = self.unattributed.as_ref().filter(|_| leader.has_new_leader) {
+            return elections.clone();
+        }
+        let stage = dominant(leader.slow_stages.iter());
+        let slow_turns = self.slow_turns(leader);
+        if let Some(finding) = stage.and_then(|stage| self.occasionally_slow(leader, stage)) {
+            // A turn that both appends and applies can end up in either stage.
+            return slow_turns.unwrap_or(finding);
+        }
+        // A leader that is blocked in an append or a turn cannot commit or answer earlier writes either.
+        let are_followers_fast = leader.followers.values().all(|it| it.quorum_wait < 0.1);
+        if leader.longest_append > 0.0 && are_followers_fast {
+            let predicate = format!(
+                "has a slow disk: some log appends take up to {}",
+                duration(leader.longest_append)
+            );
+            return Node::of(self.evidence, leader).finding((DISK, Slow, predicate));
+        }
+        if let Some(finding) = slow_turns.filter(|_| are_followers_fast) {
+            return finding;
+        }
+        let waits = leader.followers.iter().map(|(id, follower)| (id, &follower.quorum_wait));
+        let reason = match (stage, dominant(waits)) {
+            (Some("replication"), awaited) => {
+                let of_followers =
+                    leader.followers.keys().filter_map(|id| self.faulty.get(id.as_str()));
+                let finding = awaited.and_then(|id| self.faulty.get(id));
+                let finding = finding.or(of_followers.max_by_key(|finding| finding.strength));
+                if let Some(finding) = finding.or(self.unattributed.as_ref()) {
+                    return finding.clone();
+                }
+                "wait for replication".to_owned()
+            }
+            (Some(stage), _) => format!("spend their time in the stage {stage}"),
+            (None, _) => "are slow in no single stage".to_owned(),
+        };
+        (self.faulty.get(&*leader.id).cloned())
+            .or_else(|| self.starvation_of_all(leader))
+            .unwrap_or_else(|| {
+                unexplained(leader, &format!("The slowest writes of node {} {reason}", leader.id))
+            })
+    }
+
+    /// Returns the finding about nodes that all wait for their CPUs, so that none stands out.
+    fn starvation_of_all(&self, leader: &Replica) -> Option<Finding> {
+        let how = |replica: &Replica| starvation(self.evidence.processes.get(&replica.instance)?);
+        let text = format!("The nodes are starved of CPU. On the leader, {}.", how(leader)?);
+        self.replicas
+            .values()
+            .all(|replica| how(replica).is_some())
+            .then(|| Finding::without_node(leader, CPU, text))
+    }
+
+    /// Returns a fault that delays every confirmation of `replica`'s leader: one of that leader, or of
+    /// so many followers that no majority is without one.
+    fn fault_of_quorum(&self, replica: &Replica) -> Option<&Finding> {
+        let leader = self.replicas.values().copied().find(|other| replica.follows(&other.id));
+        let leader = leader.unwrap_or(replica);
+        let ids = leader.followers.keys();
+        let faults: Vec<_> = ids.filter_map(|id| self.faulty.get(id.as_str())).collect();
+        let is_unavoidable = 2 * faults.len() > leader.followers.len();
+        // The quorum is completed by the follower with the mildest fault.
+        let mildest = faults.into_iter().min_by_key(|finding| finding.strength);
+        let own = self.faulty.get(&*leader.id);
+        own.or(mildest.filter(|_| is_unavoidable)).or(self.unattributed.as_ref())
+    }
+
+    fn explain_slow_reads(&self, replica: &Replica) -> Finding {
+        let symptom = match dominant(replica.reads.stages.iter()) {
+            Some("quorum") => match self.fault_of_quorum(replica) {
+                Some(finding) => return finding.clone(),
+                None => "wait mostly for the quorum to confirm the leader",
+            },
+            Some("apply") => "wait mostly for committed entries to be applied",
+            _ => "are slow",
+        };
+        unexplained(replica, &format!("The reads of node {} {symptom}", replica.id))
+    }
+
+    fn explain_missing_leader(&self, origin: &Replica) -> Option<Finding> {
+        let is_silent = |replica: &&Replica| replica.loop_silence.is_some_and(|it| it > SILENCE);
+        let text = if self.replicas.values().all(is_silent) {
+            "No visible node's loop is running, and the evidence does not show whether they are idle or stuck."
+        } else if origin.quorum_absent == 0.0 {
+            return None;
+        } else if self.serving.is_some() {
+            "A node has lost its leader, and the evidence does not show why."
+        } else if self.replicas.len() == 1 {
+            "This node has no quorum, and its own metrics do not show whether it is cut off or its peers are down."
+        } else {
+            "The group has no leader although no visible node reports a fault, and the evidence does not show why."
+        };
+        Some(Finding::without_node(origin, UNKNOWN, text.to_owned()))
+    }
+}

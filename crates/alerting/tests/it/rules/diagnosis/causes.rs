@@ -1,0 +1,193 @@
+//! Faults that repeat, that no component reports, or that show only beside other nodes.
+
+use super::{Fleet, MS, Node};
+use tachometer::catalogue::raft::{Outcome, Rpc, RpcError, WriteStage};
+use tachometer::rules::AlertState;
+
+/// Records one write of the leader, with its milliseconds in each stage.
+fn write(leader: &Node, stages: &[(WriteStage, u64)]) {
+    let total: u64 = stages.iter().map(|(_, millis)| millis * MS).sum();
+    leader.operations.write_duration.record(total);
+    leader.raft.entries_committed.inc();
+    leader.raft.proposals.at(Outcome::Ok).inc();
+    for (stage, millis) in stages {
+        leader.operations.write_stages.at(*stage).add(millis * MS);
+        leader.condition.slowest_write_stages.at(*stage).add(millis * MS);
+    }
+}
+
+/// Lets a tenth of the leader's requests to a follower fail.
+fn lose_requests(fleet: &Fleet, follower: usize) {
+    let requests = fleet.followers[follower].requests(Rpc::AppendEntries);
+    requests.ok.add(27);
+    (0..3).for_each(|_| requests.failed(RpcError::Timeout));
+}
+
+#[test]
+fn a_crash_loop_is_not_a_network_problem_and_one_restart_fires_nothing() {
+    for (restarts, expected) in [(1, &[][..]), (5, &["3 n3 restarts"])] {
+        let fleet = Fleet::new(3);
+        let start = fleet.about_n3("process_start_time_seconds", &[]);
+        for restart in 0..=restarts {
+            start.set(f64::from(restart));
+            fleet.run(10, [true; 2], |nodes| {
+                nodes[0].condition.serving_time.add(1_000 * MS);
+                if restarts > 1 {
+                    lose_requests(&fleet, 1);
+                }
+            });
+        }
+        assert_eq!(fleet.diagnoses(), expected);
+        assert!(fleet.health.report().ok);
+    }
+}
+
+#[test]
+fn an_election_storm_pages_and_blames_no_node() {
+    let fleet = Fleet::new(3);
+    for _ in 0..40 {
+        fleet.run(1, [true; 2], |nodes| {
+            nodes.iter().for_each(|node| node.raft.leader_changes.add(3));
+            (0..2).for_each(|follower| lose_requests(&fleet, follower));
+        });
+        assert!(fleet.diagnoses().iter().all(|it| it == "- - elections"), "{}", fleet.sentences());
+    }
+    assert_eq!(fleet.diagnoses(), ["- - elections"]);
+    assert!(!fleet.health.report().ok);
+}
+
+#[test]
+fn three_leader_changes_in_a_new_cluster_are_not_flapping() {
+    for (changes, expected) in [(3, &[][..]), (4, &["RaftLeaderFlapping"])] {
+        let fleet = Fleet::new(1);
+        fleet.run(changes, [true; 2], |nodes| nodes[0].raft.leader_changes.inc());
+        for _ in 0..20 {
+            fleet.run(1, [true; 2], |_| {});
+            assert_eq!(fleet.firing(), expected);
+        }
+    }
+}
+
+#[test]
+fn the_network_is_blamed_only_if_the_followers_loop_runs() {
+    for (silence, expected) in
+        [(0.1, "3 n3 network"), (12.0, "3 n3 unknown"), (f64::NAN, "3 n3 unknown")]
+    {
+        let fleet = Fleet::new(3);
+        fleet.run(12, [true, false], |nodes| nodes[2].condition.loop_silence.set(silence));
+        assert_eq!(fleet.diagnoses(), [expected], "{silence}");
+    }
+}
+
+#[test]
+fn one_cut_link_is_not_a_node_that_is_cut_off() {
+    for (reaches_node_2, expected) in [(true, "- - network"), (false, "3 n3 network")] {
+        let fleet = Fleet::new(3);
+        let peer = fleet.nodes[2].raft.peer("2");
+        fleet.run(12, [true, false], |nodes| {
+            nodes[2].condition.quorum_absent.set(10.0);
+            peer.requests(Rpc::Vote).ok.add(reaches_node_2.into());
+        });
+        assert_eq!(fleet.diagnoses(), [expected]);
+    }
+}
+
+#[test]
+fn a_leader_whose_clock_is_off_accuses_only_the_follower_that_is_silent() {
+    let fleet = Fleet::new(3);
+    let start = fleet.unix_seconds();
+    fleet.run(20, [false; 2], |_| {
+        fleet.followers[0].last_heartbeat.set(fleet.unix_seconds() - 300.0);
+        fleet.followers[1].last_heartbeat.set(start - 300.0);
+    });
+    assert_eq!(fleet.diagnoses(), ["3 n3 network"]);
+}
+
+#[test]
+fn a_process_that_does_not_run_is_paused_unless_it_waits_for_a_cpu() {
+    for (wait_ms, expected) in [(0, "3 n3 paused"), (900, "3 n3 cpu")] {
+        let fleet = Fleet::new(3);
+        let [paused, wait] = ["process_paused_seconds_total", "process_cpu_wait_seconds_total"]
+            .map(|name| fleet.about_n3(name, &[]));
+        fleet.run(20, [true, false], |_| {
+            paused.add(0.15);
+            wait.add(f64::from(wait_ms) / 1e3);
+        });
+        assert_eq!(fleet.diagnoses(), [expected]);
+    }
+}
+
+#[test]
+fn slow_disks_on_all_nodes_are_one_row() {
+    for (slow, expected) in [(2, &["1 n1 disk", "2 n2 disk"][..]), (3, &["- - disk"])] {
+        let fleet = Fleet::new(3);
+        fleet.run(20, [true; 2], |nodes| {
+            nodes[..slow].iter().for_each(|node| node.raft.log_append_duration.record(300 * MS))
+        });
+        let mut diagnoses = fleet.diagnoses();
+        diagnoses.sort();
+        assert_eq!(diagnoses, expected);
+    }
+}
+
+#[test]
+fn a_disk_that_is_slower_than_its_peers_is_named_only_if_writes_wait_for_it() {
+    // The appends of each node in microseconds, the follower that commits wait for, and the result.
+    for (appends, awaited, expected) in [
+        ([20_000, 500, 500], "2", &["1 n1 disk"][..]),
+        ([500, 500, 20_000], "2", &[]),
+        ([500, 500, 20_000], "3", &["3 n3 disk"]),
+        ([20_000, 15_000, 10_000], "3", &[]),
+        ([900, 100, 100], "2", &[]),
+    ] {
+        let fleet = Fleet::new(3);
+        let own = appends[0];
+        let quorum = appends[if awaited == "2" { 1 } else { 2 }];
+        fleet.run(35, [true; 2], |nodes| {
+            for (node, micros) in nodes.iter().zip(appends) {
+                node.raft.log_append_duration.record(micros * 1_000);
+            }
+            nodes[0].operations.write_stages.at(WriteStage::LogWrite).add(own * 1_000);
+            nodes[0].operations.write_stages.at(WriteStage::Replication).add(quorum * 1_000);
+            nodes[0].raft.commit_latency.record((own + quorum) * 1_000);
+            nodes[0].condition.quorum_wait.at([awaited]).add(quorum * 1_000);
+        });
+        assert_eq!(fleet.diagnoses(), expected, "{appends:?}, {awaited}");
+        assert!(fleet.health.report().ok);
+    }
+}
+
+#[test]
+fn writes_that_queue_for_a_busy_leader_are_overload() {
+    for (append_ms, expected) in [(1, "- - overload"), (150, "1 n1 disk")] {
+        let fleet = Fleet::new(3);
+        fleet.run(30, [true; 2], |nodes| {
+            nodes[0].raft.log_append_duration.record(append_ms * MS);
+            nodes[1..].iter().for_each(|node| node.raft.log_append_duration.record(MS));
+            nodes.iter().for_each(|node| node.raft.apply_duration.record_n(MS, 900));
+            (0..900).for_each(|_| {
+                write(&nodes[0], &[(WriteStage::Waiting, 800), (WriteStage::Apply, 1)])
+            });
+        });
+        assert_eq!(fleet.diagnoses(), [expected]);
+        assert!(!fleet.health.report().ok);
+    }
+}
+
+#[test]
+fn the_advice_and_the_description_agree_with_the_sentence() {
+    let fleet = Fleet::new(3);
+    fleet.run(30, [true; 2], |nodes| {
+        nodes[0].raft.log_append_duration.record(400 * MS);
+        write(&nodes[0], &[(WriteStage::Apply, 400)]);
+    });
+    assert_eq!(fleet.firing(), ["RaftDiskSlow", "RaftWritesSlow"]);
+    fleet.rules.read(|rules| {
+        for (.., alert) in rules.alerts().filter(|(.., alert)| alert.state == AlertState::Firing) {
+            assert!(
+                alert.annotations.get("action").unwrap().starts_with("Check the disk of the log")
+            );
+            assert!(!alert.annotations.get("description").unwrap().contains("apply"));
+        }
+    });
+}
