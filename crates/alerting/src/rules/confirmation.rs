@@ -12,10 +12,10 @@
 //! Rules about missing samples are exempt, and so are rules that select no series.
 
 use super::alert::Alert;
-use super::engine::GroupState;
 use super::evaluate::{RuleContext, duration_to_ms};
 use super::file::{Group, Rule};
 use super::presence::{latest_times, reads_any};
+use super::rule_state::GroupState;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_query::syntax::{Inspect, Node};

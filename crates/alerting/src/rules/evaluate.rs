@@ -3,8 +3,9 @@
 use super::alert::{self, Alert, AlertState, StateChanges};
 use super::binding::BindingBudget;
 use super::confirmation::Evidence;
-use super::engine::{RuleSettings, RuleState};
+use super::engine::RuleSettings;
 use super::file::Rule;
+use super::rule_state::RuleState;
 use super::template::{Template, TemplateInputs};
 use super::text_budget::TextAllowance;
 use super::windows::{Interruption, WindowCheck};

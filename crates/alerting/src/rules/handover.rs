@@ -5,9 +5,10 @@
 //! evaluation, and an alert moves to those that return its labels.
 
 use super::alert::{Alert, AlertState};
-use super::engine::{GroupState, RuleSettings, RuleState};
+use super::engine::RuleSettings;
 use super::evaluate::{RuleContext, duration_to_ms};
 use super::orphans::{Position, may_select, shared_label_count};
+use super::rule_state::{GroupState, RuleState};
 use super::text_budget::TextBudget;
 use super::windows::{Interruption, WindowCheck};
 use std::cmp::Reverse;

@@ -26,6 +26,7 @@ mod presence;
 pub mod recipes;
 mod recorded;
 mod replace;
+mod rule_state;
 mod sampling;
 mod silence;
 mod state;

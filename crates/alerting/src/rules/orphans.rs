@@ -5,10 +5,11 @@
 //! [corrects](super::handover) that guess.
 
 use super::alert::{Alert, AlertState};
-use super::engine::{Evaluation, GroupState};
+use super::engine::Evaluation;
 use super::file::Rule;
 use super::handover::{Tenure, adopt, alert_rules_by_name};
 use super::presence::may_match;
+use super::rule_state::GroupState;
 use super::silence::Silences;
 use super::state::adjust_for_gap;
 use std::cmp::Reverse;

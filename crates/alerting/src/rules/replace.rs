@@ -4,11 +4,12 @@
 //! other rule become [orphans](super::orphans), and its series end unless another rule records
 //! them.
 
-use super::engine::{GroupState, RuleState, Rules};
+use super::engine::Rules;
 use super::evaluate::duration_to_ms;
 use super::file::{Rule, RuleFile};
 use super::handover::Tenure;
 use super::orphans::{Origin, Orphan, Position};
+use super::rule_state::{GroupState, RuleState};
 use super::windows;
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::mem;

@@ -4,12 +4,12 @@ pub use crate::rules::diagnosis::Diagnosis;
 pub use crate::rules::diagnosis::rows::{RowAlert, rows};
 pub use crate::rules::diagnosis::survey::{Fault, Survey, survey};
 pub use crate::rules::diagnosis::write::explain_write;
-pub use crate::rules::engine::{GroupState, RuleState};
 #[cfg(feature = "history")]
 pub use crate::rules::manager::{
     EvaluationEvent, EvaluationSubscriber, Evaluator, self_monitoring_declarations,
 };
 pub use crate::rules::max_age::beyond_retention;
+pub use crate::rules::rule_state::{GroupState, RuleState};
 pub use crate::rules::stored_alerts::{StoredAlert, file_of_stored_alerts, stored_alerts};
 
 use super::{Rule, RuleFile, Rules};

@@ -2,7 +2,7 @@
 //! limit, but a rule can have many templates and many alerts.
 
 use super::alert::Alert;
-use super::engine::{GroupState, RuleState};
+use super::rule_state::{GroupState, RuleState};
 use super::template::Template;
 use tachometer_query::Labels;
 

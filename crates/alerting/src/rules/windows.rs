@@ -18,9 +18,9 @@ pub(crate) use bias::{Windows, assign};
 pub(crate) use uptime::Uptime;
 
 use super::alert::{Alert, AlertState};
-use super::engine::RuleState;
 use super::evaluate::duration_to_ms;
 use super::presence::latest_times;
+use super::rule_state::RuleState;
 use bias::{Branch, Window};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use tachometer_query::{Answer, Content, Labels, Matcher, Series, Settings, Source, is_stale};
@@ -115,7 +115,7 @@ impl WindowCheck<'_> {
             if candidates.is_empty() {
                 continue;
             }
-            let names = label_names(candidates.iter().map(|alert| &alert.labels));
+            let names = label_names(windows, candidates.iter().map(|alert| &alert.labels));
             let present = LabelSets::new(self.present(&window.matchers, self.end_ms), &names);
             let full = LabelSets::new(self.full(&window.matchers, length_ms, whole_ms), &names);
             for alert in candidates {
@@ -137,12 +137,12 @@ impl WindowCheck<'_> {
         windows: &Windows,
         results: impl Iterator<Item = Labels>,
     ) -> HashSet<Labels> {
-        if windows.branches.is_empty() || self.source.evaluates() {
+        if !windows.can_delay() || self.source.evaluates() {
             return HashSet::new();
         }
         let results = Vec::from_iter(results);
         let lacking =
-            Vec::from_iter(windows.branches.iter().map(|one| self.lacking(one, &results)));
+            Vec::from_iter(windows.branches.iter().map(|one| self.lacking(windows, one, &results)));
         let mut unproven: HashSet<_> = lacking.iter().flatten().copied().cloned().collect();
         // One alternative of an `or` is enough, if its own windows are full.
         for (Branch { query, .. }, lacking) in windows.branches.iter().zip(&lacking) {
@@ -160,21 +160,29 @@ impl WindowCheck<'_> {
     }
 
     /// Returns the `results` for which a window of `branch` is not full.
-    fn lacking<'r>(&self, branch: &Branch, results: &'r [Labels]) -> HashSet<&'r Labels> {
+    fn lacking<'r>(
+        &self,
+        windows: &Windows,
+        branch: &Branch,
+        results: &'r [Labels],
+    ) -> HashSet<&'r Labels> {
         let mut lacking = HashSet::new();
-        let names = label_names(results.iter());
+        let names = label_names(windows, results.iter());
         for window @ Window { matchers, .. } in &branch.windows {
             if lacking.len() == results.len() {
                 break;
             }
             let length_ms = window.length_ms(self.uptime.interval_ms());
-            let full = LabelSets::new(self.full(matchers, length_ms, length_ms), &names);
+            let interrupted = self.interrupted(matchers, length_ms);
+            let full =
+                LabelSets::new(&self.full(matchers, length_ms, length_ms) - &interrupted, &names);
             let mut others = results.iter().filter(|labels| !full.has(labels)).peekable();
             if self.end_ms.saturating_sub(length_ms) < self.uptime.resumed_ms(length_ms) {
                 lacking.extend(others);
             } else if others.peek().is_some() {
                 // The process has watched the whole window, so the absence of a series is a fact.
-                let present = LabelSets::new(self.present(matchers, self.end_ms), &names);
+                let present =
+                    LabelSets::new(&self.present(matchers, self.end_ms) | &interrupted, &names);
                 lacking.extend(others.filter(|labels| present.has(labels)));
             }
         }
@@ -186,6 +194,25 @@ impl WindowCheck<'_> {
         let from_ms = time_ms.saturating_sub(duration_to_ms(self.settings.lookback));
         let latest = latest_times(self.source, matchers, from_ms, time_ms);
         latest.into_iter().map(|(labels, _)| labels).collect()
+    }
+
+    /// Returns the selected series that went missing within the last `length_ms`, as after a failed
+    /// scrape. One that does so in three windows in a row is left out, so that its alerts can fire.
+    fn interrupted(&self, matchers: &[Matcher], length_ms: i64) -> HashSet<Labels> {
+        if !(1..=long_window_ms()).contains(&length_ms) {
+            return HashSet::new();
+        }
+        let from_ms = self.end_ms.saturating_sub(3 * length_ms);
+        let selected = self.source.select(matchers, from_ms, self.end_ms).unwrap_or_default();
+        let interrupted = selected.iter().filter(|series| {
+            let mut samples = Vec::new();
+            series.floats(from_ms, self.end_ms, &mut samples);
+            let ends = samples.iter().filter(|(_, value)| is_stale(*value));
+            let ages: BTreeSet<_> =
+                ends.map(|(time_ms, _)| (self.end_ms - time_ms) / length_ms).collect();
+            ages.contains(&0) && !(ages.contains(&1) && ages.contains(&2))
+        });
+        interrupted.map(|series| series.labels().clone()).collect()
     }
 
     /// Returns the selected series that cover the last `length_ms` of a window of `whole_ms`.
@@ -240,8 +267,13 @@ fn missing_ms(series: &dyn Series, start_ms: i64, resumed_ms: i64, end_ms: i64) 
     excess.filter(|excess_ms| *excess_ms > usual_ms / 2).fold(0, i64::saturating_add)
 }
 
-fn label_names<'a>(alerts: impl Iterator<Item = &'a Labels>) -> BTreeSet<&'a str> {
-    alerts.flat_map(|labels| labels.iter().map(|(name, _)| name)).collect()
+/// Returns the names of the labels that `alerts` have taken over from their series.
+fn label_names<'a>(
+    windows: &Windows,
+    alerts: impl Iterator<Item = &'a Labels>,
+) -> BTreeSet<&'a str> {
+    let names = alerts.flat_map(|labels| labels.iter().map(|(name, _)| name));
+    names.filter(|name| !windows.rewritten.contains(*name)).collect()
 }
 
 /// The label sets of some series, without the labels whose names occur in no alert. The sets are

@@ -28,7 +28,7 @@ mod topology;
 pub(super) mod write;
 
 use super::alert::{Alert, Transition};
-use super::engine::GroupState;
+use super::rule_state::GroupState;
 use cause::{DISK, FaultCause, STATE_MACHINE};
 use evidence::Evidence;
 use finding::Finding;

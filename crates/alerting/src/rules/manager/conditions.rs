@@ -2,8 +2,8 @@
 //! reports.
 
 use crate::rules::Rules;
-use crate::rules::engine::RuleState;
 use crate::rules::evaluate::duration_to_ms;
+use crate::rules::rule_state::RuleState;
 use std::time::Duration;
 use tachometer_engine::diagnostics::{Condition, Level, Part};
 use tachometer_engine::runtime::EngineHandle;

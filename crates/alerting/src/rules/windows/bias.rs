@@ -5,13 +5,14 @@
 //! causes results (`rate(x[1m]) < 100`, `1 / rate(x[1m]) > 2`) or hides them (`rate(x[1m]) > 100`).
 //! It cancels out between rates over equal windows, and in the quantiles of a histogram.
 
-use crate::rules::engine::GroupState;
 use crate::rules::evaluate::duration_to_ms;
+use crate::rules::file::Rule;
 use crate::rules::presence::may_match;
 use crate::rules::replace::rules_of;
+use crate::rules::rule_state::GroupState;
 use std::cmp::Reverse;
 use std::collections::hash_map::Entry;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::mem;
 use std::sync::Arc;
 use tachometer_query::syntax::{Binary, Inspect, Node, Op, Selector, Type};
@@ -64,6 +65,15 @@ pub(crate) struct Windows {
     pub(super) all: Vec<(Window, bool)>,
     /// The alternatives of the expression, or none if missing samples cannot cause an alert.
     pub(super) branches: Vec<Branch>,
+    /// The labels in which an alert may differ from its series.
+    pub(super) rewritten: BTreeSet<String>,
+}
+
+impl Windows {
+    /// Whether an alert may have to wait for these windows before it fires.
+    pub(crate) fn can_delay(&self) -> bool {
+        !self.branches.is_empty()
+    }
 }
 
 /// One operand of an expression's `or`, or the whole expression.
@@ -93,6 +103,14 @@ impl WindowSet {
         self.0.retain(|_, window| keep(window));
     }
 
+    /// Removes and returns the windows of differences.
+    fn differences(&mut self) -> Vec<Window> {
+        let is_difference = |window: &Window| window.measure == Measure::Difference;
+        let differences = self.0.values().filter(|window| is_difference(window)).cloned().collect();
+        self.retain(|window| !is_difference(window));
+        differences
+    }
+
     fn spans(&self) -> HashSet<i64> {
         self.0.values().map(|window| window.span_ms).collect()
     }
@@ -115,6 +133,8 @@ struct Bias {
     /// They add series to the result, or remove series from it.
     causes: WindowSet,
     hides: WindowSet,
+    /// The labels that the expression sets.
+    rewritten: BTreeSet<String>,
 }
 
 impl Bias {
@@ -126,6 +146,7 @@ impl Bias {
         for (own, other) in self.sets().into_iter().zip(other.sets()) {
             own.add(mem::take(&mut other.0).into_values());
         }
+        self.rewritten.append(&mut other.rewritten);
         self
     }
 
@@ -140,14 +161,16 @@ impl Bias {
     }
 
     /// The bias of a value that falls when this one rises.
-    fn inverted(mut self) -> Bias {
-        self.lowers.retain(|window| window.measure != Measure::Difference);
-        Bias { lowers: self.raises, raises: self.lowers, ..self }
+    fn inverted(self) -> Bias {
+        // A difference still moves towards zero.
+        let (mut lowers, mut raises) = (self.raises, self.lowers);
+        lowers.add(raises.differences());
+        Bias { lowers, raises, ..self }
     }
 
     /// The bias of a result that has series where this one has none.
     fn negated(self) -> Bias {
-        Bias { all: self.all, causes: self.hides, hides: self.causes, ..Bias::default() }
+        Bias { causes: self.hides, hides: self.causes, ..self }.without_values()
     }
 
     /// The bias of a result with the same series, whose values do not depend on these values.
@@ -195,18 +218,20 @@ pub(crate) fn assign(groups: &mut [GroupState]) {
         analysis.recordings.push(Recording { output, query: &rule.query, lag_ms });
     }
     let alerting = rules_of(groups).filter(|(.., rule)| rule.is_alert);
-    let found = Vec::from_iter(alerting.map(|(at, _, rule)| (at, analysis.windows(&rule.query))));
+    let found = Vec::from_iter(alerting.map(|(at, _, rule)| (at, analysis.windows(rule))));
     for ((group, index), windows) in found {
         groups[group].rules[index].windows = Arc::new(windows);
     }
 }
 
 impl Analysis<'_> {
-    fn windows(&mut self, query: &Query) -> Windows {
+    fn windows(&mut self, rule: &Rule) -> Windows {
+        let query = &rule.query;
         self.visit_inputs(query);
-        let Bias { all, causes, hides, .. } = self.bias(query.root());
+        let Bias { all, causes, hides, mut rewritten, .. } = self.bias(query.root());
+        rewritten.extend(rule.labels().map(|(name, _)| name.to_owned()));
         let all = all.0.into_iter().map(|(key, window)| (window, hides.0.contains_key(&key)));
-        let mut windows = Windows { all: all.collect(), branches: Vec::new() };
+        let mut windows = Windows { all: all.collect(), branches: Vec::new(), rewritten };
         if causes.0.is_empty() {
             return windows;
         }
@@ -245,10 +270,12 @@ impl Analysis<'_> {
         while let Some((index, has_inputs)) = stack.pop() {
             let Recording { query, lag_ms, .. } = self.recordings[index];
             if has_inputs {
-                let bias = self.bias(query.root()).map_windows(|window| {
+                let mut bias = self.bias(query.root()).map_windows(|window| {
                     window.recordings += 1;
                     window.lag_ms = window.lag_ms.saturating_add(lag_ms);
                 });
+                bias.rewritten
+                    .extend(self.recordings[index].output.iter().map(|(name, _)| name.to_owned()));
                 self.known.insert(index, bias);
             } else if let Entry::Vacant(entry) = self.known.entry(index) {
                 entry.insert(Bias::default());
@@ -273,8 +300,14 @@ impl Analysis<'_> {
                 _ => self.bias(&aggregate.inner),
             },
             Node::Call(name, _, arguments) => {
-                let arguments = arguments.iter().map(|argument| self.bias(argument));
-                call(name, arguments.fold(Bias::default(), Bias::with))
+                let biases = arguments.iter().map(|argument| self.bias(argument));
+                let mut bias = call(name, biases.fold(Bias::default(), Bias::with));
+                if let (true, Some(Node::Text(label))) =
+                    (name.starts_with("label_"), arguments.get(1))
+                {
+                    bias.rewritten.insert(String::from(&**label));
+                }
+                bias
             }
         }
     }
@@ -360,16 +393,22 @@ fn comparison(binary: &Binary, lhs: Bias, rhs: Bias) -> Bias {
         Op::NotEqual => has_zero != is_rhs_literal,
         _ => false,
     };
-    let (mut low, mut high, bound) = match wants_low_lhs {
-        true => (lhs.clone(), rhs.clone(), number(&binary.rhs)),
-        false => (rhs.clone(), lhs.clone(), number(&binary.lhs)),
+    let (mut low, mut high, [upper, lower]) = match wants_low_lhs {
+        true => (lhs.clone(), rhs.clone(), [&binary.rhs, &binary.lhs].map(number)),
+        false => (rhs.clone(), lhs.clone(), [&binary.lhs, &binary.rhs].map(number)),
     };
     low.lowers.cancel(&mut high.lowers);
     low.raises.cancel(&mut high.raises);
-    // A move towards zero can only cause a result if zero satisfies the comparison.
+    // A move towards zero causes a result if zero satisfies the comparison, and otherwise hides one. A
+    // bound that is not a constant is taken to be positive.
     let is_strict = matches!(binary.op, Op::Less | Op::Greater | Op::NotEqual);
-    let accepts_zero = bound.is_some_and(|bound| bound > 0.0 || (bound == 0.0 && !is_strict));
-    low.lowers.retain(|window| accepts_zero || window.measure != Measure::Difference);
+    let is_positive = |bound: f64| bound > 0.0 || (bound == 0.0 && !is_strict);
+    if !upper.is_none_or(is_positive) {
+        low.raises.add(low.lowers.differences());
+    }
+    if lower.is_some_and(|lower| is_positive(-lower)) {
+        high.raises.add(high.lowers.differences());
+    }
 
     let test = Bias { causes: low.lowers, hides: high.lowers, ..Bias::default() };
     let test = test.with(Bias { causes: high.raises, hides: low.raises, ..Bias::default() });
@@ -383,11 +422,21 @@ fn comparison(binary: &Binary, lhs: Bias, rhs: Bias) -> Bias {
     }
 }
 
-/// Returns the value of a number literal.
+/// Returns the value of a constant.
 fn number(node: &Node) -> Option<f64> {
     match node.unwrap_parens() {
         Node::Number(number) => Some(*number),
         Node::Negate(inner) => number(inner).map(|number| -number),
+        Node::Binary(binary) => {
+            let (lhs, rhs) = (number(&binary.lhs)?, number(&binary.rhs)?);
+            match binary.op {
+                Op::Add => Some(lhs + rhs),
+                Op::Sub => Some(lhs - rhs),
+                Op::Mul => Some(lhs * rhs),
+                Op::Div => Some(lhs / rhs),
+                _ => None,
+            }
+        }
         _ => None,
     }
 }

@@ -14,8 +14,8 @@ const MAX_RESUMPTIONS: usize = 256;
 pub(crate) struct Uptime {
     /// The times of the first evaluation and of each one that followed downtime, in order.
     resumptions_ms: VecDeque<i64>,
-    /// The time of the last evaluation, and its distance from the one before.
-    last: Option<(i64, i64)>,
+    /// The time of the last evaluation, and the last two distances between evaluations.
+    last: Option<(i64, [i64; 2])>,
     interval_ms: i64,
 }
 
@@ -26,9 +26,15 @@ impl Uptime {
         if interval != Duration::MAX {
             self.interval_ms = duration_to_ms(interval);
         }
-        let (last_ms, last_step_ms) = self.last.unwrap_or((now_ms, 0));
+        let (last_ms, [last_step_ms, earlier_step_ms]) = self.last.unwrap_or((now_ms, [0; 2]));
         let step_ms = now_ms.saturating_sub(last_ms);
-        let usual_ms = last_step_ms.max(self.interval_ms);
+        // One pause does not make the next one usual. Without a stated interval, one step must do.
+        let is_stated = self.interval_ms > 0;
+        let usual_ms = if is_stated {
+            last_step_ms.min(earlier_step_ms).max(self.interval_ms)
+        } else {
+            last_step_ms
+        };
         if self.last.is_none() || step_ms > usual_ms.saturating_mul(2).max(MIN_DOWNTIME_MS) {
             if self.resumptions_ms.len() == MAX_RESUMPTIONS {
                 self.resumptions_ms.pop_front();
@@ -40,7 +46,7 @@ impl Uptime {
                 *time_ms = time_ms.saturating_add(step_ms);
             }
         }
-        self.last = Some((now_ms, step_ms));
+        self.last = Some((now_ms, [step_ms, last_step_ms]));
     }
 
     /// The time between evaluations, or 0 if the caller has not stated it.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
-use tachometer::query::{Answer, Query, Settings};
+use tachometer::query::{Answer, Query, STALE, Settings};
 use tachometer::rules::AlertState::{self, Firing, Resolved};
 use tachometer::rules::{RuleFile, RuleManager, RuleSettings, Rules};
 use tachometer::{Engine, History, ManualClock, Registry};
@@ -89,7 +89,7 @@ impl<'a> Process<'a> {
 }
 
 /// Each holds for 10 units of work per second, and not for 100.
-const LOW: [&str; 19] = [
+const LOW: [&str; 23] = [
     "rate(work_total[20s]) < 90",
     "90 >= sum(rate(work_total[20s]))",
     "increase(work_total[20s]) < 1800",
@@ -104,6 +104,10 @@ const LOW: [&str; 19] = [
     "(count(rate(work_total[20s]) > 90) or vector(0)) < 1",
     "histogram_count(rate(size[20s])) < 90",
     "delta(height[20s]) < 1800",
+    "delta(height[20s]) < 90 * 20",
+    "delta(height[20s]) < height * 0 + 1800",
+    "-delta(height[20s]) > -1800",
+    "label_replace(rate(work_total[20s]), \"queue\", \"all\", \"\", \"\") < 90",
     "avg_over_time(rate(work_total[10s])[10s:1s]) < 90",
     "work:rate < 90",
     "work:twice < 180",
@@ -264,4 +268,71 @@ fn a_window_of_hours_waits_out_a_long_downtime_but_not_a_short_one() {
     let crossing = 3 * HOUR + 720;
     assert_eq!(changes(low, &stopping, &short, 4 * HOUR), [(Firing, crossing)]);
     assert_eq!(changes(high, &stopping, &short, 4 * HOUR)[1..], [(Resolved, crossing)]);
+}
+
+#[test]
+fn a_pause_that_follows_a_pause_is_downtime_too() {
+    let mut process = Process::new(&LOW[..1], "0s");
+    for (seconds, downtime) in [(60, 30), (1, 50), (60, 0)] {
+        process.work(100, seconds);
+        process.pause(downtime);
+    }
+    assert_eq!(process.fired, BTreeMap::new());
+}
+
+/// Evaluates `rules` in each of the `seconds`, and returns when alerts enter `state`.
+fn entries(
+    rules: &mut Rules,
+    source: &MemorySource,
+    seconds: Range<i64>,
+    state: AlertState,
+) -> Vec<i64> {
+    let mut enters = |second: &i64| {
+        rules.evaluate(second * 1_000, source).transitions.iter().any(|t| t.to == state)
+    };
+    seconds.filter(&mut enters).collect()
+}
+
+/// A counter with the label `severity` that has the value `total` in each second.
+fn sampled(total: impl Fn(i64) -> Option<f64>) -> MemorySource {
+    let samples =
+        Vec::from_iter((0..600).filter_map(|second| Some((second * 1_000, total(second)?))));
+    MemorySource::default().with(&[("__name__", "work_total"), ("severity", "error")], &samples)
+}
+
+#[test]
+fn failed_scrapes_fire_no_alert_on_a_low_rate_unless_they_go_on() {
+    for (period, expected) in [(1_000, 0), (50, 1)] {
+        let source =
+            sampled(|second| match (second - 200).checked_rem(period).filter(|_| second >= 200) {
+                Some(0) => Some(STALE),
+                Some(1..30) => None,
+                _ => Some(100.0 * second as f64),
+            });
+        let mut rules =
+            Rules::new([file(&["rate(work_total[60s]) < 70"], "0s")], RuleSettings::default());
+        assert_eq!(entries(&mut rules, &source, 0..600, Firing).len().min(1), expected);
+    }
+}
+
+#[test]
+fn a_restart_neither_starts_the_hold_early_nor_loses_a_series_whose_label_the_rule_sets() {
+    let restarted = |rule: &str, source: &MemorySource, restart: i64, state| {
+        let text = format!("groups: [{{name: g, rules: [{{alert: A, {rule}}}]}}]");
+        let new =
+            || Rules::new([RuleFile::parse("rules.yml", &text).unwrap()], RuleSettings::default());
+        let (mut first, mut second) = (new(), new());
+        entries(&mut first, source, 0..restart, state);
+        second.restore(first.state((restart - 1) * 1_000), restart * 1_000);
+        entries(&mut second, source, restart..600, state)
+    };
+    let slow = sampled(|second| Some(10.0 * second as f64));
+    assert_eq!(restarted("expr: 'rate(work_total[60s]) < 90', for: 50s", &slow, 10, Firing), [109]);
+
+    let stopping = sampled(|second| Some(100.0 * second.min(40) as f64));
+    let high = "expr: 'rate(work_total[20s]) > 90'";
+    let with_label = format!("{high}, labels: {{severity: page}}");
+    let [plain, labelled] =
+        [high, &with_label].map(|rule| restarted(rule, &stopping, 41, Resolved));
+    assert_eq!((plain.len(), labelled), (1, plain.clone()));
 }
