@@ -24,5 +24,5 @@ mod thresholds;
 #[cfg(feature = "thresholds")]
 pub use {
     span::Span,
-    thresholds::{AlertConfig, ConsensusKind},
+    thresholds::{AlertConfig, ConsensusKind, check_expected_latency},
 };

@@ -4,6 +4,7 @@
 
 use crate::span::Span;
 use serde::{Deserialize, Serialize};
+use std::ops::RangeInclusive;
 use std::time::Duration;
 use tachometer_support::limits::MAX_ALERT_TIME;
 
@@ -206,6 +207,22 @@ impl AlertConfig {
              start with a digit"
         ))
     }
+}
+
+/// The valid values of the latency that the clients of a Raft group expect.
+const EXPECTED_LATENCIES: RangeInclusive<Span> =
+    Span(Duration::from_micros(1))..=Span::from_secs(60);
+
+/// Validates the latency that the clients of a Raft group expect. The error says what was expected.
+pub fn check_expected_latency(latency: Span) -> Result<(), String> {
+    if EXPECTED_LATENCIES.contains(&latency) {
+        return Ok(());
+    }
+    let (min, max) = EXPECTED_LATENCIES.into_inner();
+    Err(format!(
+        "{latency} is out of range: use the time within which clients expect a response, between \
+         {min} and {max}, such as 250ms"
+    ))
 }
 
 fn is_valid_time(span: Duration) -> bool {

@@ -2,7 +2,9 @@
 
 use super::name::Name;
 use super::panel;
+use crate::rules::built_in::bound_expecting;
 use serde_json::{Value, json};
+use std::time::Duration;
 use tachometer_engine::Kind;
 use tachometer_engine::declare::{Bundle, Panel};
 
@@ -42,6 +44,14 @@ struct Row {
     title: String,
     panels: Vec<Panel>,
     is_open: bool,
+}
+
+/// Moves the threshold lines of the Raft alerts to the limits for the expected `latency`.
+pub fn draw_expected_latency(dashboard: &mut Dashboard, latency: Duration) {
+    let panels = dashboard.rows.iter_mut().flat_map(|row| &mut row.panels);
+    for threshold in panels.flat_map(|panel| &mut panel.thresholds) {
+        threshold.bound = bound_expecting(threshold.alert, threshold.bound, latency);
+    }
 }
 
 impl Dashboard {

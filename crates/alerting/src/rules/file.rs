@@ -6,7 +6,7 @@ use super::stored_alerts::StoredAlert;
 use super::template::Template;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_query::syntax::Inspect;
+use tachometer_query::syntax::{Inspect, Node};
 use tachometer_query::{Labels, METRIC_NAME, Query};
 
 /// A parsed and validated rule file.
@@ -52,6 +52,8 @@ pub struct Group {
     /// The group's labels, which are also merged into the labels of each rule.
     pub(crate) labels: Vec<(String, String)>,
     pub(crate) rules: Vec<Rule>,
+    /// Whether the rules were built from a bundle's declaration.
+    pub(crate) is_from_bundle: bool,
 }
 
 /// A recording rule or an alerting rule.
@@ -97,7 +99,8 @@ impl RuleFile {
 
 impl Group {
     pub(crate) fn new(name: String, rules: Vec<Rule>) -> Group {
-        Group { name, interval: None, query_offset: None, limit: 0, labels: Vec::new(), rules }
+        let (interval, query_offset, limit, labels, is_from_bundle) = Default::default();
+        Group { name, interval, query_offset, limit, labels, rules, is_from_bundle }
     }
 
     /// Returns the group's name, which is unique within its file.
@@ -139,6 +142,19 @@ impl Rule {
         let (is_alert, hold, keep_firing) = Default::default();
         let (labels, annotations, stored) = Default::default();
         Rule { name, query, formatted, labels, is_alert, hold, keep_firing, annotations, stored }
+    }
+
+    /// Replaces the expression with `root`, an edited copy of its syntax tree.
+    pub(crate) fn set_expression(&mut self, root: &Node) {
+        let text = root.to_string();
+        // The text can only fail to parse by exceeding a size limit. The rule then keeps its
+        // expression.
+        if text != self.formatted
+            && let Ok(query) = Query::parse(&text)
+        {
+            self.query = query;
+            self.formatted = text;
+        }
     }
 
     /// Returns the labels that all series produced by the rule have in common.

@@ -1,10 +1,11 @@
 //! In-process evaluation of Prometheus recording and alerting rules.
 //!
 //! Applications use this module through `tachometer::rules`, which has the overview. The [`status`]
-//! module is only for the other tachometer crates.
+//! and [`built_in`] modules are only for the other tachometer crates.
 
 mod alert;
 mod binding;
+pub mod built_in;
 mod cause;
 mod changed;
 mod confirmation;

@@ -3,7 +3,6 @@
 use super::evaluate::duration_to_ms;
 use super::file::{Rule, RuleFile};
 use std::time::Duration;
-use tachometer_query::Query;
 use tachometer_query::syntax::{Inspect, Node, Op};
 
 /// The sampling interval that rules are assumed to be written for.
@@ -86,15 +85,7 @@ fn adapt(rule: &mut Rule, interval_ms: i64) {
         }
     });
 
-    let text = root.to_string();
-    // The text can only fail to parse by exceeding a size limit. The rule then keeps its
-    // expression.
-    if text != rule.formatted
-        && let Ok(query) = Query::parse(&text)
-    {
-        rule.query = query;
-        rule.formatted = text;
-    }
+    rule.set_expression(&root);
 
     let extend = |duration: &mut Duration, min_ms: i64| {
         if !duration.is_zero() {
@@ -124,7 +115,7 @@ fn is_age(node: &Node) -> bool {
 }
 
 /// Calls `visitor` with `node` and all of its descendants.
-fn visit(node: &mut Node, visitor: &mut dyn FnMut(&mut Node)) {
+pub(super) fn visit(node: &mut Node, visitor: &mut dyn FnMut(&mut Node)) {
     visitor(node);
     match node {
         Node::Number(_) | Node::Text(_) | Node::Selector(_) | Node::Matrix(..) => {}

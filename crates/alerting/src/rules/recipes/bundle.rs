@@ -73,7 +73,7 @@ impl RuleFile {
             }
             if !rules.is_empty() {
                 let name = unique_group_name(bundle, &groups);
-                groups.push(Group::new(name, rules));
+                groups.push(Group { is_from_bundle: true, ..Group::new(name, rules) });
             }
         }
         Ok(RuleFile { name: name.to_owned(), groups, expanded_bytes: 0 })
