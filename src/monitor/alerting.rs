@@ -3,10 +3,11 @@
 use super::bundles::{BundleRules, BundleWatcher};
 use super::error::{StartError, in_section};
 use super::rule_files::{FileWatcher, Fingerprint};
+use super::rule_set::{RuleParts, RuleSet};
 use std::sync::Arc;
 use tachometer_alerting::health::Health;
 use tachometer_alerting::notify::{Handler, Log, Notifier};
-use tachometer_alerting::rules::{RuleFile, RuleManager, RuleObserver};
+use tachometer_alerting::rules::{RuleFile, RuleObserver};
 use tachometer_config::{Config, SharedConfig};
 use tachometer_engine::{Engine, Error};
 use tachometer_history::History;
@@ -26,7 +27,9 @@ pub(super) struct AlertingOptions {
 /// The running history, rule manager and notifier, and the watchers that reload the rules.
 #[derive(Debug)]
 pub(super) struct Alerting {
-    pub(super) rules: Arc<RuleManager>,
+    pub(super) rules: Arc<RuleSet>,
+    /// `false` if configured rules replace the built-in ones.
+    pub(super) evaluates_built_in: bool,
     pub(super) notifier: Option<Arc<Notifier>>,
     pub(super) history: History,
     /// Watches for newly registered bundles. `None` if the application has set default rules.
@@ -60,29 +63,44 @@ impl Alerting {
         let in_rules = in_section("rules");
         // Hash the rule files before loading them, so that a change in between causes a reload.
         let fingerprint = Fingerprint::read(&config.rules);
-        let configured_builder = config.rule_manager().map_err(&in_rules)?;
+        let mut parts = RuleParts {
+            files: config.rules.load().map_err(&in_rules)?,
+            thresholds: config.threshold_rules().map_err(&in_rules)?,
+            app_files,
+            keep_built_in: shared.keep_built_in,
+            expected_latency: shared.expected_latency.map(|latency| latency.0),
+            ..RuleParts::default()
+        };
 
-        // Use the configured rules if there are any, else the application's default rules, else the
-        // rules of the bundles. With configured rules, the bundles are watched only to log that
-        // their alerts are not evaluated.
+        // The built-in rules are the application's default rules, or else those of the bundles. If
+        // configured rules replace them, the bundles are watched only to log that.
+        let evaluates_built_in = shared.keep_built_in || !config.has_rules();
         let watches_bundles = default_files.is_none();
-        let evaluates_bundles = watches_bundles && configured_builder.is_none();
         let mut bundle_rules =
-            evaluates_bundles.then(|| BundleRules::new(engine, app_files.clone()));
-        let mut builder = configured_builder
-            .unwrap_or_else(|| config.rules.builder().files(default_files.unwrap_or_default()))
-            .files(bundle_rules.as_mut().map_or_else(|| app_files.clone(), BundleRules::files))
-            .external_labels(&shared.external_labels);
+            (watches_bundles && evaluates_built_in).then(|| BundleRules::new(engine));
+        if evaluates_built_in {
+            let bundle_files = bundle_rules.as_mut().map(BundleRules::files);
+            parts.built_in = default_files.or(bundle_files).unwrap_or_default();
+        }
+        let mut builder =
+            config.rules.builder().files(parts.combine()).external_labels(&shared.external_labels);
         for observer in observers {
             builder = builder.observer(observer);
         }
 
-        let rules = Arc::new(builder.start(engine, &history).map_err(&in_rules)?);
+        let rules = RuleSet::new(builder.start(engine, &history).map_err(&in_rules)?, parts);
         let file_watcher =
-            FileWatcher::start(config, fingerprint, app_files, &rules, engine).map_err(in_rules)?;
+            FileWatcher::start(&config.rules, fingerprint, &rules, engine).map_err(in_rules)?;
         let bundle_watcher =
             watches_bundles.then(|| BundleWatcher::start(engine, &rules, bundle_rules));
-        Ok(Some(Alerting { rules, notifier, history, bundle_watcher, _file_watcher: file_watcher }))
+        Ok(Some(Alerting {
+            rules,
+            evaluates_built_in,
+            notifier,
+            history,
+            bundle_watcher,
+            _file_watcher: file_watcher,
+        }))
     }
 }
 

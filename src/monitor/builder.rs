@@ -155,7 +155,8 @@ impl MonitorBuilder {
         self
     }
 
-    /// Sets the rules to evaluate if the configuration has neither rule files nor alert thresholds.
+    /// Sets the rules to evaluate if the configuration has neither rule files nor alert thresholds,
+    /// or if it sets `rules.keep_built_in`.
     ///
     /// The default is the rules of the registry's bundles, including bundles that are
     /// registered later, [adapted](RuleFile::sampled_every) to the engine's interval.

@@ -1,11 +1,12 @@
 //! Keeps the rules up to date with a registry's bundles. A [`Bundle`] declares a set of metrics
 //! together with their alerts.
 
+use super::rule_set::RuleSet;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
-use tachometer_alerting::rules::{RuleFile, RuleManager, Rules};
+use tachometer_alerting::rules::{RuleFile, Rules};
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::{Condition, Level, Part, log_message};
 use tachometer_engine::runtime::{
@@ -23,8 +24,6 @@ const BUILT_IN_PREFIXES: [&str; 2] = ["process_", "tachometer_"];
 pub(super) struct BundleRules {
     engine: EngineHandle,
     registry: Registry,
-    /// The application's own rules, which are evaluated with those of the bundles.
-    app_files: Vec<RuleFile>,
     /// The result of [`registered_flags`] before the first call to `files`.
     initial_flags: Vec<bool>,
     /// Maps a bundle's ID to a `Condition`, which reports the bundle's invalid rules in the log and
@@ -33,19 +32,18 @@ pub(super) struct BundleRules {
 }
 
 impl BundleRules {
-    pub(super) fn new(engine: &Engine, app_files: Vec<RuleFile>) -> BundleRules {
+    pub(super) fn new(engine: &Engine) -> BundleRules {
         BundleRules {
             engine: engine.handle(),
             registry: engine.registry().clone(),
-            app_files,
             initial_flags: registered_flags(engine.registry()),
             invalid_rule_conditions: BTreeMap::new(),
         }
     }
 
-    /// Returns the application's rules, followed by those of the registry's bundles.
+    /// Returns the rules of the registry's bundles.
     pub(super) fn files(&mut self) -> Vec<RuleFile> {
-        let mut files = self.app_files.clone();
+        let mut files = Vec::new();
         for bundle in self.registry.bundles().iter() {
             let mut bundle = Bundle::clone(bundle);
             if !has_metrics(&self.registry, &bundle) {
@@ -94,7 +92,7 @@ pub(super) struct BundleWatcher {
 
 #[derive(Debug)]
 struct Reloader {
-    rules: Arc<RuleManager>,
+    rules: Arc<RuleSet>,
     /// `None` if configured rules replace the rules of the bundles. The reloader then only logs,
     /// once per bundle, that the bundle's alerts are not evaluated.
     bundle_rules: Option<BundleRules>,
@@ -105,7 +103,7 @@ struct Reloader {
 impl BundleWatcher {
     pub(super) fn start(
         engine: &Engine,
-        rules: &Arc<RuleManager>,
+        rules: &Arc<RuleSet>,
         bundle_rules: Option<BundleRules>,
     ) -> Arc<BundleWatcher> {
         // Without `bundle_rules`, start with no flags, so that the first snapshot counts as a
@@ -175,7 +173,8 @@ impl Subscriber for BundleWatcher {
 impl Reloader {
     fn reload_or_log(&mut self, registry: &Registry) {
         if let Some(bundle_rules) = &mut self.bundle_rules {
-            self.rules.replace(bundle_rules.files());
+            let files = bundle_rules.files();
+            self.rules.update(|parts| parts.built_in = files);
             return;
         }
         for bundle in registry.bundles().iter() {
@@ -194,11 +193,11 @@ impl Reloader {
             let mut rules = rules.status().flat_map(|(_, group, _)| group.rules());
             rules.any(|rule| alerts.contains(rule.name()))
         };
-        if !is_built_in && !alerts.is_empty() && !self.rules.read(is_evaluated) {
+        if !is_built_in && !alerts.is_empty() && !self.rules.manager.read(is_evaluated) {
             let message = format!(
                 "the alerts of the bundle {:?} are not evaluated, because the rules configured \
-                 under [rules] or [alerts] replace them; to evaluate both, pass \
-                 `RuleFile::of_bundles` to `MonitorBuilder::rules`",
+                 under [rules] or [alerts] replace them; to evaluate both, set \
+                 `keep_built_in = true` under [rules]",
                 bundle.title()
             );
             log_message(Level::Info, message);

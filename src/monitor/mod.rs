@@ -5,6 +5,7 @@ mod builder;
 mod bundles;
 mod error;
 mod rule_files;
+mod rule_set;
 mod start;
 
 pub use builder::MonitorBuilder;
@@ -17,8 +18,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tachometer_alerting::health::Health;
 use tachometer_alerting::notify::Notifier;
-use tachometer_alerting::rules::RuleManager;
 use tachometer_alerting::rules::status::evaluator;
+use tachometer_alerting::rules::{RuleFile, RuleManager};
 use tachometer_config::Config;
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::runtime::EngineExt as _;
@@ -139,7 +140,16 @@ impl Monitor {
 
     /// Returns the rule manager, unless the history is disabled.
     pub fn rules(&self) -> Option<&RuleManager> {
-        self.alerting.as_ref().map(|alerting| &*alerting.rules)
+        self.alerting.as_ref().map(|alerting| &alerting.rules.manager)
+    }
+
+    /// Replaces the rules of [`MonitorBuilder::default_rules`], unless configured rules replace
+    /// those. All other rules stay.
+    #[doc(hidden)]
+    pub fn replace_default_rules(&self, files: Vec<RuleFile>) {
+        if let Some(Alerting { rules, evaluates_built_in: true, .. }) = &self.alerting {
+            rules.update(|parts| parts.built_in = files);
+        }
     }
 
     /// Returns the notifier, unless the history is disabled or there is no handler.

@@ -1,11 +1,11 @@
 //! Reloads the configured rule files when they change.
 
+use super::rule_set::RuleSet;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_alerting::rules::{RuleFile, RuleManager};
-use tachometer_config::{Config, RulesConfig};
+use tachometer_config::RulesConfig;
 use tachometer_engine::diagnostics::{Condition, Level, Part, log_message};
 use tachometer_engine::runtime::{EngineExt as _, EngineStatus, Subscriber};
 use tachometer_engine::{Engine, Error, Snapshot};
@@ -48,9 +48,7 @@ pub(super) struct FileWatcher {
 #[derive(Debug)]
 struct Reloader {
     config: RulesConfig,
-    /// The rules that do not come from the files: those for `[alerts]`, and the application's.
-    other_rules: Vec<RuleFile>,
-    rules: Arc<RuleManager>,
+    rules: Arc<RuleSet>,
     /// Reports a failed reload in the log and in the health report.
     reload_failure: Condition,
     fingerprints: Mutex<Fingerprints>,
@@ -67,22 +65,20 @@ struct Fingerprints {
 impl FileWatcher {
     /// Starts watching, unless there are no files. `last_loaded` is the fingerprint of the files
     /// that `rules` holds. It must have been computed before those files were loaded, so that no
-    /// change is missed. `app_files` are the application's rules.
+    /// change is missed.
     pub(super) fn start(
-        config: &Config,
+        config: &RulesConfig,
         last_loaded: Fingerprint,
-        app_files: Vec<RuleFile>,
-        rules: &Arc<RuleManager>,
+        rules: &Arc<RuleSet>,
         engine: &Engine,
     ) -> Result<Option<FileWatcher>, Error> {
-        if config.rules.files.is_empty() {
+        if config.files.is_empty() {
             return Ok(None);
         }
 
         let engine = engine.handle();
         let reloader = Arc::new(Reloader {
-            config: config.rules.clone(),
-            other_rules: config.threshold_rules()?.into_iter().chain(app_files).collect(),
+            config: config.clone(),
             rules: rules.clone(),
             reload_failure: engine.condition(Part::Rules, "the rule files are valid again"),
             fingerprints: Mutex::new(Fingerprints { last_polled: last_loaded, last_loaded }),
@@ -133,7 +129,7 @@ impl Reloader {
         fingerprints.last_loaded = current;
         match result {
             Ok(files) => {
-                self.rules.replace(files.into_iter().chain(self.other_rules.iter().cloned()));
+                self.rules.update(|parts| parts.files = files);
                 log_message(Level::Info, "the rule files were reloaded");
                 self.reload_failure.clear();
             }

@@ -30,6 +30,13 @@ impl Config {
         lines.push(self.listener.summary());
         lines.extend(self.rules.summary());
         lines.extend(self.alerts_line());
+        if self.has_rules() {
+            let fate = match shared.keep_built_in {
+                true => "evaluated too",
+                false => "replaced; `rules.keep_built_in = true` keeps them",
+            };
+            lines.push(format!("built-in alerts: {fate}"));
+        }
         lines.extend(self.notify.iter().map(|(name, handler)| handler.summary(name)));
         lines.extend(self.sources.iter().map(|(name, source)| source.summary(name)));
         if !self.targets.is_empty() {
@@ -154,7 +161,9 @@ impl TargetConfig {
 impl SharedConfig {
     /// Describes the sections that differ from their defaults, one per line.
     fn lines(&self) -> Vec<String> {
-        let SharedConfig { queries, budget, formats, scrape, worst, peaks, external_labels } = self;
+        let SharedConfig {
+            queries, budget, formats, scrape, worst, peaks, external_labels, ..
+        } = self;
         let mut lines = Vec::new();
         lines.extend(budget.memory.map(|bytes| format!("budget: at most {bytes} bytes of memory")));
         lines.extend(budget.processor.map(|share| format!("budget: at most {share} of one CPU")));
@@ -171,6 +180,9 @@ impl SharedConfig {
 
         if !formats.created {
             lines.push("formats: OpenMetrics without `_created` lines".to_owned());
+        }
+        if let Some(latency) = self.expected_latency {
+            lines.push(format!("rules: Raft clients expect a response within {latency}"));
         }
         for (name, value) in external_labels {
             lines.push(format!("rules: alerts get the label {name}={value:?}"));

@@ -132,7 +132,7 @@ pub const EXAMPLE: &str = include_str!("example.toml");
 /// The operator's settings, with a field for most sections of the configuration file.
 ///
 /// `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]`, `[peaks]` and
-/// `[rules.external_labels]` are in [`SharedConfig`] instead, because adding fields to this struct
+/// some keys of `[rules]` are in [`SharedConfig`] instead, because adding fields to this struct
 /// would break programs that build it with a struct literal.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(from = "Schema")]
@@ -218,6 +218,8 @@ impl Schema {
             worst: self.worst,
             peaks: self.peaks,
             external_labels: std::mem::take(&mut self.rules.external_labels),
+            keep_built_in: self.rules.keep_built_in,
+            expected_latency: self.rules.expected_latency,
         };
 
         let config = Config {

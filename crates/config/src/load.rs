@@ -25,7 +25,7 @@ impl Config {
     /// Parses and validates a TOML configuration.
     ///
     /// A `Config` cannot hold `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]`,
-    /// `[peaks]` or `[rules.external_labels]`, so this discards those sections, and logs a warning
+    /// `[peaks]` or some keys of `[rules]`, so this discards those settings, and logs a warning
     /// if `text` changes one of them.
     ///
     /// # Errors
@@ -197,7 +197,8 @@ fn parse(
 
     let result = config
         .check_sections(Inputs::Skip)
-        .and_then(|()| shared.scrape.filter().check(&["scrape"]));
+        .and_then(|()| shared.scrape.filter().check(&["scrape"]))
+        .and_then(|()| shared.check_expected_latency());
     result.map_err(|error| attribute_error(error, &overrides, text))?;
     super::lost_keys::note_loaded(&config);
     let variables = overrides.into_iter().map(|variable| variable.name).collect();

@@ -102,8 +102,7 @@ impl Config {
     pub fn rule_manager(&self) -> Result<Option<RuleManagerBuilder>, Error> {
         let mut files = self.rules.load()?;
         files.extend(self.threshold_rules()?);
-        let is_configured = !files.is_empty() || !self.rules.files.is_empty();
-        Ok(is_configured.then(|| self.rules.builder().files(files)))
+        Ok(self.has_rules().then(|| self.rules.builder().files(files)))
     }
 
     /// Returns the rules generated from `[alerts]`, adapted to the engine's interval.

@@ -1,9 +1,9 @@
 //! The `[rules]` section.
 
-use super::Span;
 use super::check::Inputs;
 use super::error::KeyError;
 use super::schema::settings;
+use super::{Config, Span};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -25,12 +25,27 @@ settings! {
         /// notifications. If it is empty, the listener's address is used.
         pub external_url: String,
     }
-    // A further key of this section. Its value is stored in `SharedConfig`.
+    // Further keys of this section. Their values are stored in `SharedConfig`.
     struct RulesSchema adds {
         /// Labels to add to outgoing alerts, and `$externalLabels` in templates. An alert's own
         /// labels take precedence. By default, alerts get the engine's labels and `instance`. An
         /// empty value omits a label.
         pub external_labels: BTreeMap<String, String>,
+        /// Whether the built-in alerts are evaluated in addition to `files` and `[alerts]`, which
+        /// otherwise replace them. A rule with the name of a built-in one still replaces that one.
+        pub keep_built_in: bool = false,
+        /// The time within which the clients of a Raft group expect a response, from 1us to 1m. The
+        /// latency limits of the built-in Raft alerts and of the diagnosis follow from it. If unset,
+        /// it is 250ms.
+        pub expected_latency: Option<Span>,
+    }
+}
+
+impl Config {
+    /// Whether there are rule files or alert thresholds.
+    #[doc(hidden)]
+    pub fn has_rules(&self) -> bool {
+        !self.rules.files.is_empty() || self.alerts.thresholds().next().is_some()
     }
 }
 

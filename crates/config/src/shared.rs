@@ -7,6 +7,7 @@ use super::schema::{Table, set_if_some, settings};
 use super::{Config, ConfigError, Span, WorstConfig};
 use std::collections::BTreeMap;
 use std::path::Path;
+use tachometer_alerting::check_expected_latency;
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::naming::{check_peaks, checked_labels};
 use tachometer_engine::runtime::configure_peaks;
@@ -36,6 +37,12 @@ pub struct SharedConfig {
     /// `[rules.external_labels]`: labels to add to the alerts that are sent. `tachometer::start`
     /// passes them to `NotifierBuilder::external_label` and `RuleSettings::external_labels`.
     pub external_labels: BTreeMap<String, String>,
+    /// `rules.keep_built_in`: whether a `Monitor` evaluates its default rules in addition to the
+    /// configured ones.
+    pub keep_built_in: bool,
+    /// `rules.expected_latency`: the time within which the clients of a Raft group expect a
+    /// response. A `Monitor` derives the latency limits of the Raft alerts from it.
+    pub expected_latency: Option<Span>,
 }
 
 impl SharedConfig {
@@ -90,7 +97,12 @@ impl SharedConfig {
         self.peaks.check().map_err(in_section("peaks"))?;
         checked_labels(self.external_labels.clone().into_iter().collect(), Kind::Gauge)
             .map_err(|error| KeyError::from_error(&["rules", "external_labels"], error))?;
-        Ok(())
+        self.check_expected_latency()
+    }
+
+    pub(super) fn check_expected_latency(&self) -> Result<(), KeyError> {
+        let result = self.expected_latency.map_or(Ok(()), check_expected_latency);
+        result.map_err(|reason| KeyError::at(&["rules", "expected_latency"], reason))
     }
 }
 
@@ -109,8 +121,12 @@ pub(super) fn discard_shared((config, shared): (Config, SharedConfig)) -> Config
         keys.extend(section.non_default_keys().iter().map(|key| format!("`{name}.{key}`")));
     }
 
-    if !shared.external_labels.is_empty() {
-        keys.push("`rules.external_labels`".to_owned());
+    for (key, is_set) in [
+        ("external_labels", !shared.external_labels.is_empty()),
+        ("keep_built_in", shared.keep_built_in),
+        ("expected_latency", shared.expected_latency.is_some()),
+    ] {
+        keys.extend(is_set.then(|| format!("`rules.{key}`")));
     }
     if !keys.is_empty() {
         let message = format!(

@@ -5,6 +5,7 @@
 //! process-wide settings.
 
 mod alerts;
+mod built_in;
 mod identity;
 mod lifetime;
 mod reload;

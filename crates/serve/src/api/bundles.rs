@@ -23,7 +23,12 @@ use super::Api;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use tachometer_engine::Kind;
-use tachometer_engine::declare::{Alert, Bundle, Panel, PanelKind, PanelUnit, Series, WINDOW};
+use tachometer_engine::declare::{
+    Alert, Bound, Bundle, Panel, PanelKind, PanelUnit, Series, WINDOW,
+};
+
+/// Returns the bound in effect for the alert with this name and this declared bound.
+type Bounds<'a> = &'a dyn Fn(&str, Bound) -> Bound;
 
 impl Api {
     /// Lists all bundles without duplicates, starting with the bundles in the engine's registry.
@@ -33,13 +38,17 @@ impl Api {
         let mut seen_keys = BTreeSet::new();
         let distinct =
             bundles.filter(|bundle| seen_keys.insert((bundle.name(), bundle.prefix().to_owned())));
-        distinct.map(|bundle| bundle_json(bundle)).collect()
+        let bounds = |alert: &str, declared: Bound| {
+            self.rules.as_ref().map_or(declared, |rules| rules.bound(alert, declared))
+        };
+        distinct.map(|bundle| bundle_json(bundle, &bounds)).collect()
     }
 }
 
-fn bundle_json(bundle: &Bundle) -> Value {
+fn bundle_json(bundle: &Bundle, bounds: Bounds<'_>) -> Value {
     let section = |(title, series): (&str, Vec<&Series>)| {
-        let panels: Vec<Value> = series.into_iter().flat_map(panels).collect();
+        let panels: Vec<Value> =
+            series.into_iter().flat_map(|series| panels(series, bounds)).collect();
         json!({ "title": title, "panels": panels })
     };
     json!({
@@ -49,14 +58,17 @@ fn bundle_json(bundle: &Bundle) -> Value {
         "prefix": bundle.prefix(),
         "help": bundle.help(),
         "sections": bundle.sections().into_iter().map(section).collect::<Value>(),
-        "alerts": bundle.alerts().map(alert_json).collect::<Value>(),
+        "alerts": bundle.alerts().map(|alert| alert_json(alert, bounds)).collect::<Value>(),
     })
 }
 
 /// Returns the series' main panel, and one more for each additional unit.
-fn panels(series: &Series) -> Vec<Value> {
-    let panels = series.panels().into_iter().enumerate();
-    panels.map(|(index, panel)| panel_json(series, panel, index)).collect()
+fn panels(series: &Series, bounds: Bounds<'_>) -> Vec<Value> {
+    let mut panels = series.panels();
+    for threshold in panels.iter_mut().flat_map(|panel| &mut panel.thresholds) {
+        threshold.bound = bounds(threshold.alert, threshold.bound);
+    }
+    panels.into_iter().enumerate().map(|(index, panel)| panel_json(series, panel, index)).collect()
 }
 
 /// Serializes one panel of `series`. `index` is its position among the panels of the series, where
@@ -96,8 +108,8 @@ fn panel_json(series: &Series, panel: Panel, index: usize) -> Value {
     })
 }
 
-fn alert_json(alert: &Alert) -> Value {
-    let bound = alert.bound();
+fn alert_json(alert: &Alert, bounds: Bounds<'_>) -> Value {
+    let bound = alert.bound().map(|declared| bounds(alert.name, declared));
     json!({
         "name": alert.name,
         "expression": alert.expression(),

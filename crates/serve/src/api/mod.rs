@@ -82,7 +82,7 @@ use super::reply::{Body, Reply};
 use serialize::to_json;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tachometer_engine::declare::Bundle;
+use tachometer_engine::declare::{Bound, Bundle};
 use tachometer_engine::runtime::{EngineExt as _, EngineHandle, unix_now};
 use tachometer_engine::{Engine, Error};
 use tachometer_export::TextEncoder;
@@ -130,6 +130,9 @@ pub(super) trait RulesProvider: Send + Sync {
     /// Returns a JSON array of `[name, explanation]` for each rule that reads a missing metric or
     /// reads further back than the history's retention.
     fn warnings(&self) -> JsonResult;
+
+    /// Returns the bound that a bundle's `alert` has under the expected latency of these rules.
+    fn bound(&self, alert: &str, declared: Bound) -> Bound;
 
     /// Sets the listener's URL as the base for links to the rules.
     fn set_url(&self, url: &str);

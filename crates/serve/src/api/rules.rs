@@ -8,10 +8,12 @@ use super::{ActiveAlerts, AlertFilter, ApiError, Form, JsonResult, RulesProvider
 use crate::events::{EventLog, LazyEvent};
 use crate::json::{self, Json, Value, list, object, omit_if_none};
 use crate::query_string::excerpt;
+use tachometer_alerting::rules::built_in::{bound_expecting, expected_latency};
 use tachometer_alerting::rules::status::{
     EvaluationEvent, EvaluationSubscriber, Evaluator, GroupState, RuleState, formatted,
 };
 use tachometer_alerting::rules::{Alert, AlertState, Rule, Transition};
+use tachometer_engine::declare::Bound;
 use tachometer_query::calendar::rfc3339;
 use tachometer_query::number::write_scientific;
 use tachometer_query::syntax::Inspect;
@@ -31,6 +33,11 @@ impl RulesProvider for Evaluator {
         let next_token = filter.paginate(&mut groups)?;
         let groups = list(groups.into_iter().map(|group| group_json(group, &filter)));
         to_json(object! { "groups": groups, "groupNextToken": omit_if_none(next_token) })
+    }
+
+    fn bound(&self, alert: &str, declared: Bound) -> Bound {
+        let latency = expected_latency(&self.view());
+        latency.map_or(declared, |latency| bound_expecting(alert, declared, latency))
     }
 
     fn warnings(&self) -> JsonResult {

@@ -1,0 +1,116 @@
+//! The settings of the built-in alerts: `rules.keep_built_in` and `rules.expected_latency`.
+
+use super::{advance, body, config_file, manual_builder};
+use serde_json::Value;
+use std::fs;
+use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics};
+use tachometer::config::{Config, SharedConfig, Span};
+use tachometer::rules::{AlertState, RuleFile};
+use tachometer::{Monitor, Registry};
+
+fn firing(monitor: &Monitor) -> Vec<String> {
+    monitor.rules().unwrap().read(|rules| {
+        let alerts = rules.alerts().filter(|(.., alert)| alert.state == AlertState::Firing);
+        alerts.map(|(_, name, _)| name.to_owned()).collect()
+    })
+}
+
+/// Returns the expressions of the rules with this name.
+fn expressions(monitor: &Monitor, name: &str) -> Vec<String> {
+    monitor.rules().unwrap().read(|rules| {
+        let rules = rules.status().flat_map(|(_, group, _)| group.rules());
+        rules
+            .filter(|rule| rule.name() == name)
+            .map(|rule| rule.query().text().to_owned())
+            .collect()
+    })
+}
+
+fn rule(name: &str, expr: &str) -> String {
+    format!("groups: [{{name: g, rules: [{{alert: {name}, expr: '{expr}'}}]}}]")
+}
+
+#[test]
+fn kept_alerts_survive_reloads_and_give_way_to_a_rule_of_the_same_name() {
+    let config = config_file("keep", "[rules]\nfiles = ['own.yml']\nkeep_built_in = true");
+    let file = config.with_file_name("own.yml");
+    fs::write(&file, rule("First", "vector(1)")).unwrap();
+    let registry = Registry::new();
+    let (builder, clock) = manual_builder(&registry);
+    let monitor = builder.config_file(config).start().unwrap();
+    let reload = |name, expr| {
+        fs::write(&file, rule(name, expr)).unwrap();
+        advance(&monitor, &clock, 10);
+        firing(&monitor)
+    };
+    assert_eq!(reload("Second", "vector(1)"), ["Second"]);
+
+    // A new bundle must not bring back the file's first version.
+    let raft = RaftMetrics::register(&registry).unwrap();
+    raft.running.set(1.0);
+    raft.current_leader.set(-1.0);
+    advance(&monitor, &clock, 10);
+    assert_eq!(firing(&monitor), ["Second", "RaftNoLeader"]);
+    assert_eq!(reload("Third", "vector(1)"), ["Third", "RaftNoLeader"]);
+    assert_eq!(reload("RaftNoLeader", "vector(0) > 1"), [""; 0]);
+    assert_eq!(expressions(&monitor, "RaftCommitsStalled").len(), 1);
+    assert_eq!(reload("Fourth", "vector(1)"), ["Fourth", "RaftNoLeader"]);
+}
+
+#[test]
+fn default_rules_are_kept_beside_thresholds_only_on_request() {
+    for keep in [false, true] {
+        let config =
+            config_file("keep-default", &format!("alerts.cpu = 0.9\nrules.keep_built_in = {keep}"));
+        let description = Config::check_file(&config).unwrap().1;
+        assert_eq!(description.contains("built-in alerts: replaced"), !keep, "{description}");
+        let default = RuleFile::parse("default.yml", &rule("Default", "up")).unwrap();
+        let builder = manual_builder(&Registry::new()).0.default_rules([default]);
+        let monitor = builder.config_file(config).start().unwrap();
+        assert_eq!(expressions(&monitor, "NodeCpuHigh").len(), 1);
+        assert_eq!(expressions(&monitor, "Default").len(), usize::from(keep));
+    }
+}
+
+#[test]
+fn alerts_and_panels_follow_the_expected_latency_under_any_prefix() {
+    for (latency, limit) in [("10ms", 0.008), ("250ms", 0.2), ("2s", 1.6)] {
+        let config = config_file("latency", &format!("rules.expected_latency = '{latency}'"));
+        let registry = Registry::new();
+        let (builder, clock) = manual_builder(&registry);
+        let own = RuleFile::parse("own.yml", &rule("RaftApplySlow", "up > 0.25")).unwrap();
+        let monitor = builder.config_file(config).rules(own).start().unwrap();
+        let raft = RaftConditionMetrics::register_as(&registry, "meta_", |metric| metric).unwrap();
+        let round_trip = raft.follower_round_trip.member(["2"]);
+        for (factor, expected) in [(0.9, &[][..]), (1.1, &["RaftFollowerSlow"])] {
+            round_trip.set(limit * factor);
+            advance(&monitor, &clock, 20);
+            assert_eq!(firing(&monitor), expected, "{factor} times the limit for {latency}");
+        }
+        assert_eq!(expressions(&monitor, "RaftApplySlow")[0], "up > 0.25");
+        let recorded = expressions(&monitor, "raft:expected_latency:seconds");
+        assert_eq!(recorded.len(), usize::from(latency != "250ms"));
+
+        let bundles: Value = serde_json::from_str(&body(&monitor, "/api/v1/bundles")).unwrap();
+        let items = |list: &Value| list.as_array().unwrap().clone();
+        let lines = (items(&bundles["data"]).into_iter())
+            .flat_map(|bundle| items(&bundle["sections"]))
+            .flat_map(|section| items(&section["panels"]))
+            .flat_map(|panel| items(&panel["thresholds"]))
+            .filter(|line| line["alert"] == "RaftFollowerSlow");
+        assert_eq!(lines.map(|line| line["value"].clone()).collect::<Vec<_>>(), [limit]);
+    }
+}
+
+#[test]
+fn an_absurd_expected_latency_is_refused() {
+    for value in ["'0s'", "'-1s'", "'5ns'", "'2h'", "0.25", "'fast'"] {
+        let error = Config::parse_all(&format!("\nrules.expected_latency = {value}")).unwrap_err();
+        let error = error.to_string();
+        assert!(error.contains("expected_latency") && error.contains("line 2"), "{error}");
+    }
+    let mut shared = SharedConfig::default();
+    shared.expected_latency = Some(Span::from_secs(0));
+    let error = Config::default().check_for_startup(&shared).unwrap_err().to_string();
+    assert!(error.contains("between 1us and 1m"), "{error}");
+}
