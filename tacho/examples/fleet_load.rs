@@ -43,6 +43,7 @@ fn main() -> anyhow::Result<()> {
         listen: Some("127.0.0.1:0".parse().map_err(anyhow::Error::msg)?),
         config: None,
         rules: Vec::new(),
+        expected_latency: None,
         backend: None,
         event_store_prefix: "allsource_".to_owned(),
     };

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics, RaftOperationMetrics};
-use tachometer::config::{AlertConfig, Config, RulesConfig};
+use tachometer::config::{AlertConfig, Config, RulesConfig, SharedConfig, Span};
 use tachometer::rules::{Alert, AlertState, Evaluation, RuleFile, RuleObserver, Rules, Transition};
 
 use crate::timeline::{AlertChange, Event};
@@ -56,6 +57,26 @@ pub fn configure_rules(
     config.rules.files = paths.to_vec();
     config.alerts = AlertConfig::default();
     Ok(None)
+}
+
+/// Returns what to tell the user if `config`, or the `rules` from [`configure_rules`], replace the
+/// built-in alerts.
+pub(crate) fn replacement_notice(
+    config: &Config,
+    shared: &SharedConfig,
+    rules: Option<&[RuleFile]>,
+) -> Option<&'static str> {
+    let has_own_rules = rules.map_or(config.has_rules(), |files| !files.is_empty());
+    (has_own_rules && !shared.keep_built_in).then_some(
+        "your rules replace the built-in alerts, which start the diagnosis; to evaluate both, set \
+         `keep_built_in = true` under [rules], or TACHOMETER_RULES_KEEP_BUILT_IN=true",
+    )
+}
+
+/// Parses the value of `--expected-latency`.
+pub(crate) fn expected_latency(text: &str) -> Result<Duration, String> {
+    let latency: Span = text.parse()?;
+    tachometer_alerting::check_expected_latency(latency).map(|()| latency.0)
 }
 
 /// How long to wait before warning that a rule reads a missing metric. The delay avoids warnings

@@ -6,10 +6,13 @@ use std::time::Duration;
 use anyhow::bail;
 use clap::{Args, Subcommand};
 use tachometer::catalogue;
+use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::declare::Bundle;
 use tachometer::generate::{self, Scrape};
+use tachometer_alerting::generate::{draw_expected_latency, raft_target_rules};
+use tachometer_alerting::rules::built_in::expect_latency;
 
-use crate::{access, output};
+use crate::{access, alerts, output};
 
 #[derive(Clone, Debug, Subcommand)]
 pub enum GenerateCommand {
@@ -23,14 +26,21 @@ pub enum GenerateCommand {
 
 #[derive(Clone, Debug, Args)]
 pub struct Files {
-    /// Bundle name (`raft`, `event_store`) or name prefix (`hotstuff`). Can be repeated [default:
-    /// all bundles, without the alerts that fire when a bundle's metrics are absent].
+    /// Bundle name (`event_store`), name prefix (`hotstuff`), or `raft` for all Raft bundles. Can be
+    /// repeated [default: all bundles, without the alerts that fire when a bundle's metrics are
+    /// absent].
     #[arg(long = "bundle", value_name = "NAME")]
     pub bundles: Vec<String>,
 
     /// Output directory. It is created if it does not exist.
     #[arg(long, value_name = "DIR")]
     pub out: PathBuf,
+
+    /// Time within which the clients of a Raft group expect a response. The latency limits of the
+    /// Raft alerts follow from it [default: 250ms].
+    #[arg(long, value_name = "DURATION", value_parser = alerts::expected_latency)]
+    #[arg(allow_hyphen_values = true)]
+    pub expected_latency: Option<Duration>,
 }
 
 #[derive(Clone, Debug, Args)]
@@ -70,17 +80,20 @@ pub fn run(command: &GenerateCommand) -> anyhow::Result<String> {
     match command {
         GenerateCommand::Grafana(files) => {
             let mut texts = Vec::new();
-            for dashboard in generate::grafana(&files.selected_bundles()?) {
+            for mut dashboard in generate::grafana(&files.selected_bundles()?) {
+                if let Some(latency) = files.expected_latency {
+                    draw_expected_latency(&mut dashboard, latency);
+                }
                 let json = serde_json::to_string_pretty(&dashboard.to_json())?;
                 texts.push((dashboard.file_name(), json + "\n"));
             }
             write_all(&files.out, texts)
         }
         GenerateCommand::Rules(RuleFiles { files, interval }) => {
-            write_all(&files.out, rule_files(&files.selected_bundles()?, *interval, "")?)
+            write_all(&files.out, rule_files(files, *interval, "")?)
         }
         GenerateCommand::Prometheus(PrometheusFiles { files, targets, interval, honor_labels }) => {
-            let mut texts = rule_files(&files.selected_bundles()?, *interval, "rules/")?;
+            let mut texts = rule_files(files, *interval, "rules/")?;
             let mut scrape =
                 Scrape::new(targets.clone()).interval(*interval).honor_labels(*honor_labels);
             for (path, _) in &texts {
@@ -94,12 +107,20 @@ pub fn run(command: &GenerateCommand) -> anyhow::Result<String> {
 
 /// Returns the path and YAML text of each rule file. `directory` is prepended to the file names.
 fn rule_files(
-    bundles: &[Bundle],
+    args: &Files,
     interval: Duration,
     directory: &str,
 ) -> anyhow::Result<Vec<(String, String)>> {
-    let files = generate::rules(bundles)?.into_iter().map(|file| file.sampled_every(interval));
-    Ok(files.map(|file| (format!("{directory}{}", file.name()), file.to_yaml())).collect())
+    let bundles = args.selected_bundles()?;
+    let files = generate::rules(&bundles)?.into_iter().map(|file| file.sampled_every(interval));
+    let mut files: Vec<_> = files.collect();
+    if bundles.iter().any(|bundle| bundle.id() == RaftMetrics::declaration().id()) {
+        files.push(raft_target_rules(interval));
+    }
+    if let Some(latency) = args.expected_latency {
+        expect_latency(&mut files, latency);
+    }
+    Ok(files.iter().map(|file| (format!("{directory}{}", file.name()), file.to_yaml())).collect())
 }
 
 impl Files {
@@ -112,9 +133,12 @@ impl Files {
         }
 
         let ids: Vec<String> = bundles.iter().map(Bundle::id).collect();
-        // An exact name selects only that bundle, even if it is a prefix of others.
+        // An exact name selects only that bundle, even if it is a prefix of others. The Raft bundles
+        // belong together, because every adapter records all of them.
+        let raft = RaftMetrics::declaration().id();
         let selects = |name: &String, id: &str| {
-            if ids.contains(name) { id == name } else { id.starts_with(&name.to_ascii_lowercase()) }
+            let is_exact = ids.contains(name) && *name != raft;
+            if is_exact { id == name } else { id.starts_with(&name.to_ascii_lowercase()) }
         };
         for name in &self.bundles {
             if !ids.iter().any(|id| selects(name, id)) {

@@ -46,9 +46,9 @@ pub fn load(file: Option<&Path>) -> anyhow::Result<(Config, SharedConfig)> {
 /// Starts everything in `config` except the listener, on a registry of its own.
 ///
 /// `rules` come from the command line and replace those of `config`. `built_in_rules` are used if
-/// neither the command line nor `config` has rules.
+/// neither the command line nor `config` has rules, or with `keep_built_in`, unless `rules` is empty.
 pub fn start(
-    builder: MonitorBuilder,
+    mut builder: MonitorBuilder,
     mut config: Config,
     shared: SharedConfig,
     rules: Option<Vec<RuleFile>>,
@@ -63,11 +63,18 @@ pub fn start(
         config.rules.files.clear();
         config.alerts = AlertConfig::default();
     }
-    let builder =
-        builder.registry(&Registry::new()).default_rules(rules.map_or_else(built_in_rules, Ok)?);
-    let monitor = builder.config(config, shared).start_without_listener()?;
+    let allows_built_in = allows_built_in(rules.as_deref(), &shared);
+    builder = builder.default_rules(if allows_built_in { built_in_rules()? } else { Vec::new() });
+    builder = rules.into_iter().flatten().fold(builder, MonitorBuilder::rules);
+    let monitor =
+        builder.registry(&Registry::new()).config(config, shared).start_without_listener()?;
     check_backend(&monitor.config().history)?;
     Ok(monitor)
+}
+
+/// Whether the built-in rules may be evaluated with `rules`, which come from the command line.
+pub(crate) fn allows_built_in(rules: Option<&[RuleFile]>, shared: &SharedConfig) -> bool {
+    rules.is_none_or(|files| shared.keep_built_in && !files.is_empty())
 }
 
 /// Warns if the query backend (an external server, such as Prometheus) does not respond. This is

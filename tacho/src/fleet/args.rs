@@ -36,6 +36,12 @@ pub struct FleetArgs {
     #[arg(long, value_name = "FILE")]
     pub rules: Vec<PathBuf>,
 
+    /// Time within which the clients of a Raft group expect a response. The latency limits of the
+    /// Raft alerts and of the diagnosis follow from it [default: the configured latency, or 250ms].
+    #[arg(long, value_name = "DURATION", value_parser = crate::alerts::expected_latency)]
+    #[arg(allow_hyphen_values = true)]
+    pub expected_latency: Option<Duration>,
+
     /// Use this Prometheus-compatible server for queries, rules and alerts instead of keeping
     /// history. Panels about the fleet itself only have data if that server also scrapes this
     /// process (see `tacho generate prometheus --honor-labels`).

@@ -59,6 +59,9 @@ pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
         Some(location) => terminal::log_line(format_args!("{targets}; dashboard at {location}")),
         None => terminal::log_line(format_args!("{targets}; nothing is served")),
     }
+    if let Some(notice) = fleet.notice {
+        terminal::log_line(notice);
+    }
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
@@ -73,6 +76,8 @@ pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
 pub struct Fleet {
     watcher: WatcherHandle,
     dashboard_location: Option<String>,
+    /// Says that the user's rules replace the built-in alerts, if they do.
+    notice: Option<&'static str>,
     sources: Sources,
     monitor: Arc<Monitor>,
 }
@@ -101,8 +106,7 @@ struct WatcherContext {
     active_targets: TargetConfigs,
     recorder: FleetRecorder,
     monitor: Arc<Monitor>,
-    /// Whether the user gave no rules, in which case the rules of the targets' bundles are
-    /// evaluated.
+    /// Whether the command line allows the rules of the targets' bundles.
     uses_built_in_rules: bool,
 }
 
@@ -119,18 +123,16 @@ impl Fleet {
         );
 
         let rules = alerts::configure_rules(&mut config, &args.rules)?;
-        let uses_built_in_rules = rules.is_none() && !has_rules(&config);
+        let uses_built_in_rules = settings::allows_built_in(rules.as_deref(), &process_sections);
+        let notice = alerts::replacement_notice(&config, &process_sections, rules.as_deref());
+        let mut sections = process_sections.clone();
+        sections.expected_latency = args.expected_latency.map(Span).or(sections.expected_latency);
         let listener = listen::settings(args.listen.clone(), &config.listener);
         // Give the monitor no sources. The fleet manages them itself, so that it can reload them.
         let monitor_config = Config { sources: TargetConfigs::new(), listener, ..config };
         let fleet_rules = || bundle_rules([FleetMetrics::declaration()], args.interval);
-        let mut monitor = settings::start(
-            Monitor::builder(),
-            monitor_config,
-            process_sections.clone(),
-            rules,
-            fleet_rules,
-        )?;
+        let mut monitor =
+            settings::start(Monitor::builder(), monitor_config, sections, rules, fleet_rules)?;
         let registry = monitor.engine().registry().clone();
         let local_source = monitor.rules().map(RuleManager::source);
         let source: Arc<dyn Source> = match (monitor.config().history.backend()?, local_source) {
@@ -175,6 +177,7 @@ impl Fleet {
         Ok(Self {
             watcher: WatcherHandle::start(shared, context)?,
             dashboard_location,
+            notice,
             sources,
             monitor,
         })
@@ -207,10 +210,6 @@ impl Fleet {
     }
 }
 
-fn has_rules(config: &Config) -> bool {
-    !config.rules.files.is_empty() || config.alerts.thresholds().next().is_some()
-}
-
 /// Loads the configuration and applies the command line's overrides.
 fn load_config(args: &FleetArgs) -> anyhow::Result<(Config, SharedConfig)> {
     let (mut config, shared) = settings::load(args.config.as_deref())?;
@@ -223,7 +222,7 @@ fn load_config(args: &FleetArgs) -> anyhow::Result<(Config, SharedConfig)> {
     if let Some(url) = &args.backend {
         config.history.enabled = false;
         config.history.backend = Some(TargetUrl::new(url.clone()));
-        if has_rules(&config) || !config.notify.is_empty() {
+        if config.has_rules() || !config.notify.is_empty() {
             terminal::log_line(
                 "with --backend, the configuration's rules are not evaluated and no notifications are sent",
             );

@@ -243,7 +243,6 @@ impl Watcher {
         if !uses_built_in_rules {
             return;
         }
-        let Some(manager) = monitor.rules() else { return };
 
         let previous_state = (self.inactive_bundles.len(), self.rules_interval);
         if !self.inactive_bundles.is_empty() {
@@ -260,7 +259,7 @@ impl Watcher {
         };
         let active_bundles = catalogue::declarations().into_iter().filter(is_active);
         match bundle_rules(active_bundles, self.rules_interval) {
-            Ok(rules) => manager.replace(rules),
+            Ok(rules) => monitor.replace_default_rules(rules),
             Err(error) => terminal::log(format_args!("tacho: {}", terminal::describe(&error))),
         }
     }

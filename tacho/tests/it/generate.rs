@@ -71,10 +71,36 @@ fn the_requested_files_are_written() {
     for (line, reason) in [
         ("grafana --bundle raf-t", "unknown bundle \"raf-t\"; the bundles are raft, "),
         ("prometheus --target http://host", "must have the form host:port"),
+        ("rules --expected-latency 0s", "0s is out of range"),
+        ("grafana --expected-latency 1h", "between 1us and 1m"),
+        ("prometheus --expected-latency -5ms", "expected a duration"),
     ] {
         let (succeeded, log) = generate(line, &out.join("wrong"));
         assert!(!succeeded && log.contains(reason), "{line}: {log}");
     }
+}
+
+#[test]
+fn the_name_raft_selects_all_raft_rules() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (succeeded, log) = generate("rules --bundle raft", folder.path());
+    assert!(succeeded, "{log}");
+    let rules: String = log.lines().map(|path| fs::read_to_string(path).expect(path)).collect();
+    for alert in ["RaftNoLeader", "RaftNoQuorum", "RaftOperationStalled", "RaftClusterDown"] {
+        assert!(rules.contains(&format!("alert: {alert}\n")), "{alert} is not in {log}");
+    }
+    assert!(!rules.contains("expected_latency"));
+}
+
+#[test]
+fn threshold_lines_follow_the_expected_latency() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (succeeded, log) = generate("grafana --bundle raft --expected-latency 70ms", folder.path());
+    assert!(succeeded, "{log}");
+    let text = fs::read_to_string(folder.path().join("consensus.json")).expect("a dashboard");
+    let count = |seconds| text.matches(&format!("\"value\": {seconds}\n")).count();
+    // Writes, reads, applies and the two panels of commits; turns; round trips.
+    assert_eq!(["0.07", "0.028", "0.056", "0.25"].map(count), [5, 1, 1, 0]);
 }
 
 #[test]

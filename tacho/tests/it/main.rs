@@ -13,6 +13,7 @@ mod hotstuff;
 mod inputs;
 mod open;
 mod overhead;
+mod own_rules;
 mod profiles;
 mod prometheus;
 mod query;

@@ -47,6 +47,7 @@ pub fn args(targets: &[String]) -> FleetArgs {
         listen: Some("127.0.0.1:0".parse().expect("an address")),
         config: None,
         rules: Vec::new(),
+        expected_latency: None,
         backend: None,
         event_store_prefix: "allsource_".to_owned(),
     }

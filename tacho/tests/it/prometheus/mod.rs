@@ -2,6 +2,7 @@
 //! data, and every alert must fire on an injected fault. Exceptions are listed with a reason, and
 //! an outdated list fails the test.
 
+mod generated;
 mod hotstuff;
 mod raft;
 mod server;

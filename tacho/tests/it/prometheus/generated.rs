@@ -1,0 +1,229 @@
+//! Runs `promtool test rules` on the files of `tacho generate`, with a scrape every 15 seconds.
+
+use std::fs;
+use std::process::Command;
+
+use serde_json::{Value, json};
+
+use crate::common::command::{output, tacho};
+
+const CRITICAL: &str = r#"severity="critical""#;
+const NODE_DOWN: &str = r#"alertname="RaftNodeDown",severity="warning""#;
+
+/// What a target does for a number of scrapes.
+#[derive(Clone, Copy)]
+enum Phase {
+    Up(usize),
+    Down(usize),
+    /// It is not in service discovery.
+    Gone(usize),
+}
+use Phase::{Down, Gone, Up};
+
+/// One test of `promtool`.
+#[derive(Default)]
+struct Case {
+    series: Vec<Value>,
+    checks: Vec<Value>,
+}
+
+impl Case {
+    fn series(mut self, series: &str, values: &str) -> Case {
+        self.series.push(json!({ "series": series, "values": values }));
+        self
+    }
+
+    /// Adds a Raft node with the labels of its `target`, and with the labels that it sets itself.
+    fn node(self, target: &str, own: &str, phases: &[Phase]) -> Case {
+        let (mut up, mut index) = (String::new(), String::new());
+        for phase in phases {
+            let (Up(count) | Down(count) | Gone(count)) = *phase;
+            let ended = format!("stale {}", "_ ".repeat(count - 1));
+            up += &match phase {
+                Up(_) => "1 ".repeat(count),
+                Down(_) => "0 ".repeat(count),
+                Gone(_) => ended.clone(),
+            };
+            index += &if matches!(phase, Up(_)) { "7 ".repeat(count) } else { ended };
+        }
+        self.series(&format!("up{{{target}}}"), up.trim())
+            .series(&format!("raft_commit_index{{{target},{own}}}"), index.trim())
+    }
+
+    /// Adds the nodes `n1` to `n3`, which all do the same.
+    fn cluster(self, target: &str, own: &str, phases: &[Phase]) -> Case {
+        (1..=3).fold(self, |case, n| case.node(&format!("{target},instance='n{n}'"), own, phases))
+    }
+
+    fn returns(mut self, time: &str, expr: &str, samples: &[(&str, f64)]) -> Case {
+        let sample = |(labels, value): &(&str, f64)| json!({ "labels": labels, "value": value });
+        let samples: Value = samples.iter().map(sample).collect();
+        self.checks.push(json!({ "expr": expr, "eval_time": time, "exp_samples": samples }));
+        self
+    }
+
+    /// Expects that the alerts which match `matchers` and fire at `time` have exactly `labels`.
+    fn fires(self, time: &str, matchers: &str, labels: &[&str]) -> Case {
+        let alerts = format!("ALERTS{{alertstate='firing',{matchers}}}");
+        let expr = format!("count without (alertname, alertstate, severity, component) ({alerts})");
+        self.returns(time, &expr, &Vec::from_iter(labels.iter().map(|labels| (*labels, 1.0))))
+    }
+
+    /// Expects that no alert which matches `matchers` fires before `time`.
+    fn never_fires(self, time: &str, matchers: &str) -> Case {
+        let expr = format!("count_over_time(ALERTS{{alertstate='firing',{matchers}}}[{time}])");
+        self.returns(time, &expr, &[])
+    }
+}
+
+/// Runs `cases` on the generated rule files whose names start with `prefix`. The rules are evaluated
+/// once per `interval`, which is also the distance between samples.
+fn check(flags: &str, prefix: &str, interval: &str, cases: impl IntoIterator<Item = Case>) {
+    let folder = tempfile::tempdir().expect("a folder");
+    let line = format!("generate prometheus --interval {interval} {flags} --out");
+    let (result, _, errors) = output(tacho(&line).arg(folder.path()));
+    assert!(result.status.success(), "{errors}");
+    let test = |Case { series, checks }| json!({ "interval": interval, "input_series": series, "promql_expr_test": checks });
+    let file = json!({
+        "rule_files": [format!("rules/{prefix}*.yml")],
+        "evaluation_interval": interval,
+        "tests": cases.into_iter().map(test).collect::<Value>(),
+    });
+    fs::write(folder.path().join("test.yml"), file.to_string()).expect("the file is written");
+    let mut promtool = Command::new("promtool");
+    let (result, out, errors) =
+        output(promtool.args(["test", "rules", "test.yml"]).current_dir(folder.path()));
+    assert!(result.status.success(), "{out}{errors}");
+}
+
+#[test]
+#[ignore = "needs promtool"]
+fn a_lost_cluster_pages_until_it_returns() {
+    let lost = |phase| {
+        Case::default()
+            .cluster("job='raft'", "", &[Up(20), phase, Up(8)])
+            .never_fires("5m15s", CRITICAL)
+            .fires("5m30s", CRITICAL, &["{job='raft'}"])
+            .fires("24m45s", CRITICAL, &["{job='raft'}"])
+            .fires("25m", CRITICAL, &[])
+    };
+    // Samples with their own timestamps get no staleness marker.
+    let federated = Case::default()
+        .series("up{job='raft',instance='n1'}", "1x19 0x20")
+        .series("raft_commit_index{job='raft',instance='n1'}", "7x19")
+        .fires("5m30s", CRITICAL, &["{job='raft'}"]);
+    let pushed = Case::default().series("raft_commit_index{instance='n1'}", "7x19");
+    let pushed = pushed.fires("11m", CRITICAL, &["{}"]);
+    check("", "", "15s", [lost(Down(80)), lost(Gone(80)), federated, pushed]);
+}
+
+#[test]
+#[ignore = "needs promtool"]
+fn only_a_cluster_that_has_no_targets_is_forgotten() {
+    let case = Case::default()
+        .cluster("job='down'", "", &[Up(4), Down(320)])
+        .cluster("job='removed'", "", &[Up(4), Gone(320)])
+        .fires("24h", CRITICAL, &["{job='down'}", "{job='removed'}"])
+        .fires("25h", CRITICAL, &["{job='down'}"])
+        .fires("26h30m", CRITICAL, &["{job='down'}"]);
+    check("", "raft_targets", "5m", [case]);
+}
+
+#[test]
+#[ignore = "needs promtool"]
+fn a_dead_node_is_a_warning_with_its_instance() {
+    let case = Case::default()
+        .node("job='raft',instance='n1'", "group='a'", &[Up(100)])
+        .node("job='raft',instance='n2'", "group='a'", &[Up(20), Down(80)])
+        .series("raft_commit_index{job='raft',instance='n2',group='b'}", "7x19 stale")
+        .series("up{job='raft',instance='proxy'}", "1x19 0x80")
+        .fires("5m30s", NODE_DOWN, &["{job='raft',instance='n2'}"])
+        .fires("24m", NODE_DOWN, &["{job='raft',instance='n2'}"])
+        .never_fires("24m", CRITICAL);
+    check("", "", "15s", [case]);
+}
+
+#[test]
+#[ignore = "needs promtool"]
+fn routine_changes_and_other_jobs_do_not_page() {
+    let (mut restarted, mut replaced) = (Case::default(), Case::default());
+    for n in 1..=3 {
+        let (old, new) =
+            (format!("job='raft',instance='n{n}'"), format!("job='raft',instance='m{n}'"));
+        restarted = restarted.node(&old, "", &[Up(4 * n), Down(4), Up(40)]);
+        replaced = replaced.node(&old, "", &[Up(4 * n), Gone(40)]);
+        replaced = replaced.node(&new, "", &[Gone(4 * n + 4), Up(40)]);
+    }
+    let other_job = || Case::default().series("up{job='web',instance='n1'}", "1x4 0x40");
+    let labelled = Case::default().cluster("job='raft'", "", &[Up(8), Gone(40)]).cluster(
+        "job='raft',cluster='a'",
+        "",
+        &[Gone(8), Up(40)],
+    );
+    let quiet = [
+        replaced,
+        labelled,
+        Case::default().cluster("job='raft'", "", &[Up(8), Down(1), Up(40)]),
+        other_job(),
+        other_job().cluster("job='raft'", "", &[Up(44)]),
+    ];
+    let quiet = quiet.map(|case| case.never_fires("10m", NODE_DOWN));
+    let cases = quiet.into_iter().chain([restarted]).map(|case| case.never_fires("10m", CRITICAL));
+    check("", "", "15s", cases);
+}
+
+#[test]
+#[ignore = "needs promtool"]
+fn clusters_are_told_apart() {
+    let (dying, healthy) = ([Up(8), Down(12)], [Up(20)]);
+    let by_target_label =
+        ["job='", "job='raft',cluster='", "job='raft',namespace='"].map(|label| {
+            Case::default()
+                .cluster(&format!("{label}a'"), "", &dying)
+                .cluster(&format!("{label}b'"), "", &healthy)
+                .fires("4m", CRITICAL, &[&format!("{{{label}a'}}")])
+                .returns("4m", &format!("count(ALERTS{{{NODE_DOWN}}})"), &[("{}", 3.0)])
+        });
+    let by_own_label = Case::default()
+        .node("job='raft',instance='n1'", "cluster='a'", &dying)
+        .node("job='raft',instance='n2'", "cluster='b'", &healthy)
+        .fires("4m", CRITICAL, &["{job='raft',cluster='a'}"])
+        .fires("4m", NODE_DOWN, &["{job='raft',cluster='a',instance='n1'}"]);
+    check("", "", "15s", by_target_label.into_iter().chain([by_own_label]));
+}
+
+/// Returns a case with a node for which each latency is `factor` times its limit for `latency`.
+fn slow_node(latency: f64, factor: f64) -> Case {
+    let mut case = Case::default();
+    let seconds = latency * factor;
+    for (name, labels, seconds) in [
+        ("write_duration", "", seconds),
+        ("read_duration", "result='ok',", seconds),
+        ("commit_latency", "", seconds),
+        ("apply_duration", "", seconds),
+        ("log_append_duration", "", seconds * 0.4),
+    ] {
+        // The 99th percentile is just below the only finite bound.
+        for bound in [seconds.to_string(), "+Inf".to_owned()] {
+            let series = format!("raft_{name}_seconds_bucket{{{labels}le='{bound}'}}");
+            case = case.series(&series, "0+100x20");
+        }
+    }
+    case.series("raft_append_or_apply_total", "0+1x20")
+        .series("raft_append_or_apply_seconds_total", &format!("0+{}x20", seconds * 0.4))
+        .series("raft_follower_round_trip_seconds", &format!("{}x20", seconds * 0.8))
+        .series("raft_follower_lag_seconds", &format!("{}x20", (latency * 4.0).max(1.0) * factor))
+}
+
+#[test]
+#[ignore = "needs promtool"]
+fn the_latency_alerts_fire_at_the_limits_of_the_expected_latency() {
+    let firing = "count(ALERTS{alertstate='firing'})";
+    for (flag, latency) in [("10ms", 0.01), ("2s", 2.0)] {
+        let above = slow_node(latency, 1.1).returns("4m", firing, &[("{}", 8.0)]);
+        let below = slow_node(latency, 0.9).returns("4m", firing, &[]);
+        let series = "raft:expected_latency:seconds";
+        let below = below.returns("0s", series, &[(series, latency)]);
+        check(&format!("--expected-latency {flag}"), "raft", "15s", [above, below]);
+    }
+}
