@@ -65,7 +65,7 @@ pub fn explain_error(url: &str, error: &BackendError) -> anyhow::Error {
     match error {
         BackendError::Unreachable { reason, .. } => anyhow!(
             "cannot connect to {url}: {reason}\nCheck that the process is running and listens at \
-             this address, or specify another URL (--url for `tacho query`)."
+             this address, or specify another URL (--url for `tacho query` and `tacho diagnose`)."
         ),
         BackendError::TimedOut { limit, .. } => anyhow!(
             "{url} did not respond within {}\nQuery fewer series or a shorter range, or raise --timeout.",

@@ -8,6 +8,7 @@ use clap::{Args, Parser, Subcommand};
 
 use crate::artifact::ArtifactCommand;
 use crate::bench::BenchArgs;
+use crate::diagnose::DiagnoseArgs;
 use crate::fleet::FleetArgs;
 use crate::generate::GenerateCommand;
 use crate::hotstuff::fault;
@@ -44,6 +45,10 @@ pub enum Command {
     Bench(BenchArgs),
     /// Query a running process with PromQL.
     Query(QueryArgs),
+    /// Name the faulty nodes of the Raft clusters in a Prometheus server, a running process or a
+    /// history directory. Exits with 0 if they are healthy, 1 if there is a fault, and 2 if it
+    /// cannot tell.
+    Diagnose(DiagnoseArgs),
     /// List the slowest operations of a running process, stage by stage.
     Slowest(SlowestArgs),
     /// Show the health, alerts and charts of a running process in the terminal.

@@ -1,6 +1,7 @@
 //! Dispatches a subcommand and prints its result.
 
 use std::fmt::Display;
+use std::process::ExitCode;
 
 use anyhow::{anyhow, bail};
 use serde::Serialize;
@@ -11,18 +12,19 @@ use crate::soak::report::Verdict;
 use crate::soak::{self, SoakArgs};
 use crate::system::{Flags as _, System};
 use crate::{
-    artifact, bench, compare, fleet, generate, hotstuff, open, overhead, query, raft, run, slowest,
-    terminal, top,
+    artifact, bench, compare, diagnose, fleet, generate, hotstuff, open, overhead, query, raft,
+    run, slowest, terminal, top,
 };
 
-/// Runs one subcommand.
-pub fn run(command: &Command) -> anyhow::Result<()> {
-    match command {
+/// Runs one subcommand, and returns the exit code of the process.
+pub fn run(command: &Command) -> anyhow::Result<ExitCode> {
+    let result = match command {
         Command::Raft(args) if args.groups > 1 => run_system::<raft::groups::Groups>(args),
         Command::Raft(args) => run_system::<raft::cluster::Cluster>(args),
         Command::HotStuff(args) => run_system::<hotstuff::cluster::Cluster>(args),
         Command::Bench(args) => print(&bench::run(args)?, args.json),
         Command::Query(args) => terminal::print(&query::run(args)?),
+        Command::Diagnose(args) => return Ok(diagnose::run(args)),
         Command::Slowest(args) => terminal::print(&slowest::run(args)?),
         Command::Generate(command) => terminal::print(&generate::run(command)?),
         Command::Fleet(args) => fleet::run(args),
@@ -36,7 +38,8 @@ pub fn run(command: &Command) -> anyhow::Result<()> {
                 .map_err(|error| anyhow!("{}", query::annotate_file_errors(&error.to_string())))?;
             terminal::print(&format!("{} is valid\n{description}", file.display()))
         }
-    }
+    };
+    result.map(|()| ExitCode::SUCCESS)
 }
 
 /// Runs a soak test and prints its report. Returns an error if the test failed.

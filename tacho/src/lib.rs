@@ -7,7 +7,8 @@
 //!
 //! `soak` runs a long workload, and `artifact` shows its results. `bench` measures the engine
 //! alone. `query`, `slowest` and `top` inspect a running process, `open` serves a persisted
-//! history, and `fleet` scrapes many processes. `generate` writes files for Grafana and Prometheus.
+//! history, and `fleet` scrapes many processes. `diagnose` names a cluster's faulty nodes.
+//! `generate` writes files for Grafana and Prometheus.
 
 pub use tacho_clusters::{clock, cpu_time, hotstuff, load, profiler, raft, timeline};
 
@@ -18,6 +19,7 @@ pub mod bench;
 pub mod cli;
 pub mod command;
 pub mod compare;
+pub mod diagnose;
 pub mod fleet;
 pub mod generate;
 mod limits;

@@ -12,7 +12,7 @@ static ALLOCATOR: bench::CountingAllocator = bench::CountingAllocator;
 
 fn main() -> ExitCode {
     match command::run(&Cli::parse().command()) {
-        Ok(()) => ExitCode::SUCCESS,
+        Ok(code) => code,
         Err(error) => {
             terminal::log(format_args!("tacho: {}", terminal::describe(&error)));
             ExitCode::FAILURE

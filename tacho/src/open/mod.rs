@@ -96,31 +96,31 @@ struct HistoryServer {
 
 /// The time at which the history in one directory ends.
 #[derive(Clone)]
-struct HistoryEnd {
+pub(crate) struct HistoryEnd {
     /// The name of the directory.
-    name: String,
+    pub(crate) name: String,
     /// The Unix time of the last snapshot.
-    time: Duration,
+    pub(crate) time: Duration,
 }
 
 /// The histories that were read from the directories.
-struct Contents {
+pub(crate) struct Contents {
     /// A description of each directory.
-    message: String,
+    pub(crate) message: String,
     ends: Vec<HistoryEnd>,
     /// The entries of `ends` that are well before `to`.
-    early_ends: Vec<HistoryEnd>,
+    pub(crate) early_ends: Vec<HistoryEnd>,
     /// The Unix time of the earliest snapshot in any directory.
-    from: Duration,
+    pub(crate) from: Duration,
     /// The Unix time of the latest snapshot in any directory.
-    to: Duration,
+    pub(crate) to: Duration,
     /// The total number of series.
     series_count: usize,
-    source: Arc<dyn Source>,
+    pub(crate) source: Arc<dyn Source>,
 }
 
 impl Contents {
-    fn load(directories: &[String]) -> anyhow::Result<Contents> {
+    pub(crate) fn load(directories: &[String]) -> anyhow::Result<Contents> {
         let mut histories: Vec<(String, History)> = Vec::new();
         for text in directories {
             let (name, path) = parse_directory(text);

@@ -6,6 +6,7 @@ mod command;
 mod common;
 mod compare;
 mod configuration;
+mod diagnose;
 mod fleet;
 mod generate;
 mod groups;

@@ -1,0 +1,101 @@
+//! `tacho diagnose`: names the faulty nodes of the Raft clusters in a Prometheus server, a running
+//! process or history directories. It needs no rules and no alerts there.
+//!
+//! `input` opens the data and chooses the time, and `report` formats the result. The diagnosis
+//! itself is [`survey`], which shares its code with the diagnosis of alerts.
+
+mod input;
+mod report;
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clap::Args;
+use tachometer::query::Settings;
+use tachometer_alerting::rules::status::survey;
+
+use crate::access::{Access, duration, url};
+use crate::query::parse_time;
+use crate::terminal;
+use input::Input;
+use report::{Report, Status};
+
+#[derive(Clone, Debug, Args)]
+pub struct DiagnoseArgs {
+    /// History directories or archives, as for `tacho open`.
+    #[arg(value_name = "[NAME=]DIRECTORY", conflicts_with_all = ["prometheus", "url"])]
+    pub directories: Vec<String>,
+
+    /// URL of a Prometheus-compatible server that scrapes the nodes, including any path prefix
+    /// before /api/v1.
+    #[arg(long, value_name = "URL", value_parser = url, conflicts_with = "url")]
+    pub prometheus: Option<String>,
+
+    /// URL of a running process or fleet, as for `tacho query` [default: http://127.0.0.1:9464].
+    #[arg(long, value_parser = url)]
+    pub url: Option<String>,
+
+    /// Time to diagnose, as Unix seconds or a timestamp such as 2026-11-21T17:00:00Z [default: the
+    /// server's current time, or the end of the history].
+    #[arg(long, value_name = "TIME", value_parser = parse_time, allow_negative_numbers = true)]
+    pub at: Option<i64>,
+
+    /// Latency that clients expect of a write. The limits for slow disks, applies and round trips
+    /// follow from it [default: the one that the rules record, or 250ms].
+    #[arg(long, value_name = "DURATION", value_parser = duration, allow_hyphen_values = true)]
+    pub expected_latency: Option<Duration>,
+
+    #[command(flatten)]
+    pub access: Access,
+
+    /// Print the result as JSON.
+    #[arg(long)]
+    pub json: bool,
+}
+
+/// Prints the diagnosis. The exit code is 0 if the clusters are healthy, 1 if there is a fault, and
+/// 2 if that cannot be determined, which includes every error.
+pub fn run(args: &DiagnoseArgs) -> ExitCode {
+    let mut report = Report::default();
+    if let Err(error) = diagnose(args, &mut report) {
+        report.doubts.push(terminal::describe(&error));
+    }
+    let mut status = report.status();
+    if status == Status::Unknown {
+        terminal::log(format_args!("tacho: {}", report.to_string().trim_end()));
+    }
+    let text = match status {
+        _ if args.json => format!("{:#}\n", report.to_json()),
+        Status::Unknown => String::new(),
+        Status::Healthy | Status::Faulty => report.to_string(),
+    };
+    if let Err(error) = terminal::print(&text) {
+        terminal::log(format_args!("tacho: {}", terminal::describe(&error)));
+        status = Status::Unknown;
+    }
+    ExitCode::from(status as u8)
+}
+
+/// Fills in `report`, as far as it gets.
+fn diagnose(args: &DiagnoseArgs, report: &mut Report) -> anyhow::Result<()> {
+    report.time_ms = args.at;
+    let input = Input::open(args)?;
+    report.time_ms = Some(input.time_ms);
+    let source = input.source.clone();
+    let settings = Settings { time_limit: args.access.timeout, ..Settings::default() };
+    let found = survey(&*source, input.time_ms, &settings, args.expected_latency)
+        .map_err(|error| input.explain(&error))?;
+
+    (report.replicas, report.groups) = (found.replicas, found.groups);
+    (report.faults, report.doubts) = (found.faults, found.doubts);
+    if report.replicas == 0 && report.faults.is_empty() {
+        report.doubts.push(format!(
+            "{} has no series of a Raft node (raft_node_info) at that time\nCheck that it \
+             collects the metrics of nodes that use a Raft adapter, and that its data reaches \
+             back far enough for --at.",
+            input.name
+        ));
+    }
+    report.doubts.extend(input.doubts);
+    Ok(())
+}

@@ -1,0 +1,111 @@
+//! The result of `tacho diagnose`, as text and as JSON.
+
+use std::fmt;
+
+use serde_json::{Map, Value, json};
+use tachometer_alerting::rules::status::Fault;
+use tachometer_query::calendar::rfc3339;
+
+use crate::terminal::escape;
+
+/// The verdict, with its exit code.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Status {
+    Healthy = 0,
+    Faulty = 1,
+    Unknown = 2,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Report {
+    /// The time that was diagnosed, in Unix milliseconds, unless an error came before it was known.
+    pub(super) time_ms: Option<i64>,
+    pub(super) replicas: usize,
+    pub(super) groups: usize,
+    pub(super) faults: Vec<Fault>,
+    /// The reasons why the absence of faults does not prove health, including any error.
+    pub(super) doubts: Vec<String>,
+}
+
+impl Report {
+    pub(super) fn status(&self) -> Status {
+        if !self.faults.is_empty() {
+            Status::Faulty
+        } else if self.doubts.is_empty() {
+            Status::Healthy
+        } else {
+            Status::Unknown
+        }
+    }
+
+    pub(super) fn to_json(&self) -> Value {
+        let status = match self.status() {
+            Status::Healthy => "healthy",
+            Status::Faulty => "faulty",
+            Status::Unknown => "unknown",
+        };
+        json!({
+            "status": status,
+            "time": self.time_ms.map(|ms| ms as f64 / 1e3),
+            "replicas": self.replicas,
+            "groups": self.groups,
+            "faults": self.faults.iter().map(fault_json).collect::<Vec<_>>(),
+            "doubts": self.doubts,
+        })
+    }
+}
+
+fn fault_json(fault: &Fault) -> Value {
+    let diagnosis = fault.diagnosis();
+    let cluster = fault.cluster.iter().map(|(name, value)| (name.clone(), json!(value)));
+    json!({
+        "node": diagnosis.node,
+        "instance": diagnosis.instance,
+        "cause": diagnosis.cause,
+        "text": diagnosis.text,
+        "advice": diagnosis.advice(),
+        "cluster": cluster.collect::<Map<_, _>>(),
+        "evidence": fault.evidence,
+    })
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let at = self.time_ms.map(|ms| format!(" at {}", format_time(ms))).unwrap_or_default();
+        let seen =
+            format!("{} in {}", count(self.replicas, "replica"), count(self.groups, "group"));
+        match self.status() {
+            Status::Healthy => return writeln!(f, "healthy{at}: no fault among {seen}"),
+            Status::Unknown => {
+                return writeln!(f, "could not tell{at}: {}", self.doubts.join("\n"));
+            }
+            Status::Faulty => {
+                writeln!(f, "faulty{at}: {}; {seen} visible", count(self.faults.len(), "fault"))?;
+            }
+        }
+        for fault in &self.faults {
+            let diagnosis = fault.diagnosis();
+            writeln!(f, "\n{}\n  cause:    {}", escape(diagnosis.text), diagnosis.cause)?;
+            if !fault.cluster.is_empty() {
+                let labels = fault.cluster.iter().map(|(name, value)| format!("{name}={value:?}"));
+                writeln!(f, "  cluster:  {}", labels.collect::<Vec<_>>().join(", "))?;
+            }
+            for evidence in &fault.evidence {
+                writeln!(f, "  evidence: {}", escape(evidence))?;
+            }
+            if let Some(advice) = diagnosis.advice() {
+                writeln!(f, "  advice:   {advice}")?;
+            }
+        }
+        self.doubts.iter().try_for_each(|doubt| writeln!(f, "\nThere may be more: {doubt}"))
+    }
+}
+
+fn count(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+/// Formats a Unix time in milliseconds, to the second.
+pub(super) fn format_time(time_ms: i64) -> String {
+    rfc3339(time_ms.div_euclid(1_000) * 1_000)
+}
