@@ -24,6 +24,7 @@ pub mod fleet;
 pub mod generate;
 mod limits;
 pub mod listen;
+mod mapping;
 pub mod monitor;
 pub mod open;
 mod output;

@@ -15,6 +15,7 @@ use tachometer::query::Settings;
 use tachometer_alerting::rules::status::survey;
 
 use crate::access::{Access, duration, url};
+use crate::mapping::Mapped;
 use crate::query::parse_time;
 use crate::terminal;
 use input::Input;
@@ -81,9 +82,9 @@ fn diagnose(args: &DiagnoseArgs, report: &mut Report) -> anyhow::Result<()> {
     report.time_ms = args.at;
     let input = Input::open(args)?;
     report.time_ms = Some(input.time_ms);
-    let source = input.source.clone();
+    let source = Mapped::new(input.source.clone());
     let settings = Settings { time_limit: args.access.timeout, ..Settings::default() };
-    let found = survey(&*source, input.time_ms, &settings, args.expected_latency)
+    let found = survey(&source, input.time_ms, &settings, args.expected_latency)
         .map_err(|error| input.explain(&error))?;
 
     (report.replicas, report.groups) = (found.replicas, found.groups);

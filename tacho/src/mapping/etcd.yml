@@ -1,0 +1,107 @@
+# Derives the raft_* series that the alerts and the diagnosis read from etcd's own metrics. A series
+# for which etcd has no evidence is left out. tacho applies this file by itself; Prometheus can also
+# load it as a rule file.
+#
+# tacho also expands these rules inside queries, so a rule must not have labels, call time(), or
+# read a later rule. The first rule must read a series that every member has.
+#
+# In a subquery, timestamp() of a comparison is the time of the step. Its max_over_time() is
+# therefore the last time at which the comparison held.
+groups:
+- name: etcd
+  rules:
+  - record: raft_node_info
+    expr: |
+      label_replace(label_replace(etcd_server_id, "node", "$1", "server_id", "(.*)"), "server_id", "", "", "")
+
+  # A member exits when it fails or is removed.
+  - record: raft_running
+    expr: label_replace(etcd_server_id, "server_id", "", "", "")
+  - record: raft_member
+    expr: label_replace(etcd_server_id, "server_id", "", "", "")
+
+  - record: raft_commit_index
+    expr: etcd_server_proposals_committed_total
+  - record: raft_last_applied
+    expr: etcd_server_proposals_applied_total
+
+  - record: raft_log_append_duration_seconds_bucket
+    expr: etcd_disk_wal_fsync_duration_seconds_bucket
+  - record: raft_log_append_duration_seconds_sum
+    expr: etcd_disk_wal_fsync_duration_seconds_sum
+  - record: raft_log_append_duration_seconds_count
+    expr: etcd_disk_wal_fsync_duration_seconds_count
+
+  # etcd also counts the first leader that it finds after a start.
+  - record: raft_leader_changes_total
+    expr: clamp_min(etcd_server_leader_changes_seen_total - 1, 0)
+
+  # etcd tells only whether there is a leader.
+  - record: raft_current_leader
+    expr: (etcd_server_has_leader == 0) - 1
+
+  # The time from the first scrape without a leader, or from the start, to the last scrape.
+  - record: raft_quorum_absent_seconds
+    expr: |
+      0 * (etcd_server_has_leader == 1 or etcd_server_is_learner == 1)
+      or clamp(
+        timestamp(etcd_server_has_leader) - (
+          max_over_time(timestamp(etcd_server_has_leader == 1)[5m:1s]) > process_start_time_seconds
+          or process_start_time_seconds
+        ), 0, 300)
+
+  # A leader without a quorum steps down. A leader whose loop is stuck does not, but it sends its
+  # peers only keep-alives, which are at most 60 bytes a second, and no heartbeats.
+  - record: raft_serving
+    expr: |
+      0 * (
+        max without (To) (irate(etcd_network_peer_sent_bytes_total[5m])) < 75
+        and max without (Local, Remote) (etcd_network_active_peers) > 0
+      )
+      or etcd_server_is_leader
+
+  # A member's own role, and the peers that it tries to reach. etcd keeps the series of a removed
+  # peer, so their presence does not count. A follower responds only to its leader. The other peers
+  # are taken to be followers.
+  - record: raft_node_state
+    expr: |
+      raft_node_info * ignoring (node) group_left () (
+        etcd_server_is_leader == 1 or 4 * (etcd_server_is_learner == 1) or 2 + etcd_server_has_leader
+      )
+      or label_replace(label_replace(
+        0 * (irate(etcd_network_peer_sent_bytes_total[5m]) >= 75) + 1
+          and ignoring (To) etcd_server_has_leader - etcd_server_is_leader == 1
+        or 0 * (
+          rate(etcd_network_peer_sent_bytes_total[2m]) > 0
+          or rate(etcd_network_peer_sent_failures_total[2m]) > 0
+        ) + 3,
+      "node", "$1", "To", "(.*)"), "To", "", "", "")
+
+  # For each follower that a leader tries to reach: when it last received bytes from it, or became
+  # the leader. Failing that, the oldest time at which sending to it is known to have failed.
+  - record: raft_follower_last_heartbeat_timestamp_seconds
+    expr: |
+      label_replace(label_replace(
+        (
+          label_replace(label_replace(
+            max_over_time(timestamp(
+              etcd_network_peer_received_bytes_total unless (
+                etcd_network_peer_received_bytes_total == etcd_network_peer_received_bytes_total offset 1s
+                and ignoring (From) etcd_server_is_leader == 1
+              )
+            )[5m:1s]),
+          "To", "$1", "From", "(.*)"), "From", "", "", "")
+          or min_over_time(timestamp(etcd_network_peer_sent_failures_total)[5m:1s])
+        )
+        and (
+          irate(etcd_network_peer_sent_bytes_total[5m]) > 0
+          or rate(etcd_network_peer_sent_failures_total[1m]) > 0
+        )
+        and ignoring (To) raft_serving == 1,
+      "follower", "$1", "To", "(.*)"), "To", "", "", "")
+
+  # Measured against the follower that was heard last, so that the age of a scrape does not count.
+  - record: raft_follower_silence_seconds
+    expr: |
+      max without (follower) (raft_follower_last_heartbeat_timestamp_seconds)
+      - ignoring (follower) group_right () raft_follower_last_heartbeat_timestamp_seconds

@@ -1,0 +1,181 @@
+//! Makes etcd look like a cluster that uses a Raft adapter.
+//!
+//! All that is known about etcd is in the recording rules of `etcd.yml`. A fleet evaluates them like
+//! its other rules. For any other source, [`Mapped`] expands them in each query, with `rewrite`.
+
+mod rewrite;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, LazyLock};
+
+use parking_lot::Mutex;
+use tachometer::query::{Answer, Labels, Matcher, Query, QueryError, Series, Settings, Source};
+use tachometer::rules::{Group, Rule, RuleFile};
+use tachometer_query::syntax::{Inspect, Node, Selector};
+use tachometer_query::{Content, Distribution, STALE, Times, forward_source};
+
+use rewrite::{Rewriter, step_ms};
+
+/// For how many milliseconds around its time a search for mapped members stays valid.
+const SEARCH_VALID_MS: u64 = 5_000;
+
+static FILE: LazyLock<RuleFile> = LazyLock::new(|| {
+    RuleFile::parse("etcd.yml", include_str!("etcd.yml")).expect("the mapping is valid")
+});
+static REWRITER: LazyLock<Rewriter> =
+    LazyLock::new(|| Rewriter::new(rules()).expect("the mapping can be expanded"));
+
+fn rules() -> impl Iterator<Item = &'static Rule> {
+    FILE.groups().iter().flat_map(Group::rules)
+}
+
+/// Returns the metric that shows that a target needs the mapping.
+fn marker() -> &'static str {
+    let selectors = rules().flat_map(|rule| rule.query().selectors());
+    let mut names = selectors.flat_map(|(matchers, _)| matchers).filter_map(Matcher::metric);
+    names.next().expect("the mapping reads a metric")
+}
+
+/// If the metrics in `names` need the mapping, adds those that it records, and returns its rules.
+pub(crate) fn extend(names: &mut BTreeSet<&str>) -> Option<&'static RuleFile> {
+    names.contains(marker()).then(|| {
+        for rule in rules() {
+            names.insert(rule.name());
+        }
+        &*FILE
+    })
+}
+
+/// A source with the series that the mapping would have recorded in it. Queries reach a source that
+/// has no use for the mapping unchanged.
+pub(crate) struct Mapped {
+    source: Arc<dyn Source>,
+    /// The time of the last search for [`marker`], and whether it was found.
+    last_search: Mutex<Option<(i64, bool)>>,
+}
+
+impl Mapped {
+    pub(crate) fn new(source: Arc<dyn Source>) -> Mapped {
+        Mapped { source, last_search: Mutex::default() }
+    }
+
+    /// Whether the source has had a mapped member in the day before `time_ms`. A member that has
+    /// died counts, because only its past series identify it.
+    fn is_needed(&self, time_ms: i64, settings: &Settings) -> Result<bool, QueryError> {
+        let last_search = *self.last_search.lock();
+        if let Some((searched_ms, is_found)) = last_search
+            && (is_found || searched_ms.abs_diff(time_ms) <= SEARCH_VALID_MS)
+        {
+            return Ok(is_found);
+        }
+        let query = Query::parse(&format!("count(last_over_time({}[1d]))", marker()))?;
+        let answer = query.instant(&*self.source, time_ms, settings)?;
+        let is_found = matches!(answer, Answer::Vector(samples) if !samples.is_empty());
+        *self.last_search.lock() = Some((time_ms, is_found));
+        Ok(is_found)
+    }
+
+    /// Returns `None` if `query` needs no mapping.
+    fn evaluate_rewritten(
+        &self,
+        query: &Query,
+        times: Times,
+        settings: &Settings,
+    ) -> Result<Option<Answer>, QueryError> {
+        let (Times::Instant(end_ms) | Times::Range { end_ms, .. }) = times;
+        if !query.any_selector(|matchers, _| REWRITER.rule(matchers).is_some())
+            || !self.is_needed(end_ms, settings)?
+        {
+            return Ok(None);
+        }
+        let (query, source) = (REWRITER.rewrite(query)?, &*self.source);
+        let answer = match times {
+            Times::Instant(time_ms) => query.instant(source, time_ms, settings),
+            Times::Range { start_ms, end_ms, step_ms } => {
+                query.range(source, (start_ms, end_ms), step_ms, settings)
+            }
+        };
+        answer.map(Some)
+    }
+}
+
+impl Source for Mapped {
+    /// Serves the queries that are evaluated above this source, such as those that also read the
+    /// results of rules. A mapped series has a sample at regular steps that end at `to_ms`.
+    fn select(
+        &self,
+        matchers: &[Matcher],
+        from_ms: i64,
+        to_ms: i64,
+    ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
+        let mut all = self.source.select(matchers, from_ms, to_ms)?;
+        if REWRITER.rule(matchers).is_none() {
+            return Ok(all);
+        }
+        let mut selector = Selector::default();
+        selector.matchers = matchers.into();
+        let query = Query::parse(&Node::Selector(selector).to_string())?;
+        let range_ms = to_ms.saturating_sub(from_ms).max(0);
+        let step_ms = step_ms(range_ms);
+        let start_ms = to_ms - range_ms / step_ms * step_ms;
+        let times = Times::Range { start_ms, end_ms: to_ms, step_ms };
+        let Some(Answer::Matrix(ranges)) =
+            self.evaluate_rewritten(&query, times, &Settings::default())?
+        else {
+            return Ok(all);
+        };
+        let stored: BTreeSet<Labels> = all.iter().map(|series| series.labels().clone()).collect();
+        for range in ranges.into_iter().filter(|range| !stored.contains(&range.labels)) {
+            let mut samples = Vec::new();
+            for (index, &(time_ms, value)) in range.floats.iter().enumerate() {
+                samples.push((time_ms, value));
+                let next_ms = time_ms + step_ms;
+                if range.floats.get(index + 1).is_none_or(|next| next.0 > next_ms) {
+                    samples.push((next_ms, STALE));
+                }
+            }
+            all.push(Arc::new(Evaluated { labels: range.labels, samples }));
+        }
+        Ok(all)
+    }
+
+    fn evaluate(
+        &self,
+        query: &Query,
+        times: Times,
+        settings: &Settings,
+    ) -> Option<Result<Answer, QueryError>> {
+        let answer = self.evaluate_rewritten(query, times, settings).transpose();
+        answer.or_else(|| self.source.evaluate(query, times, settings))
+    }
+
+    fn evaluates(&self) -> bool {
+        true
+    }
+
+    forward_source!(self => self.source; label_names, label_values, metadata, slowest_operations);
+}
+
+/// The results of a rule over a range, with a staleness marker wherever they end.
+struct Evaluated {
+    labels: Labels,
+    samples: Vec<(i64, f64)>,
+}
+
+impl Series for Evaluated {
+    fn labels(&self) -> &Labels {
+        &self.labels
+    }
+
+    fn content(&self) -> Content {
+        Content::Floats
+    }
+
+    fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
+        out.extend(self.samples.iter().filter(|(time_ms, _)| (from_ms..=to_ms).contains(time_ms)));
+    }
+
+    fn histograms(&self, _: i64, _: i64, _: &mut Vec<(i64, Arc<Distribution>)>) {}
+}
