@@ -9,6 +9,7 @@ use tachometer::catalogue;
 use tachometer::catalogue::event_store::{ControlPlaneMetrics, CoreNodeMetrics, EventStoreMetrics};
 use tachometer::catalogue::fleet::{FleetMetrics, Reload};
 use tachometer::limits::SOURCE_STALE_INTERVALS;
+use tachometer::query::InstantSample;
 use tachometer::source::{Source, SourceStatus};
 use tachometer::{Counter, EnumFamily, Gauge, Registry, Snapshot, Value};
 use tachometer_engine::diagnostics::{Part, registry_condition};
@@ -124,8 +125,13 @@ impl FleetRecorder {
     }
 
     /// Records which targets are Raft nodes.
-    pub fn record_replicas(&mut self, snapshot: &Snapshot, status: &[SourceStatus]) {
-        self.replicas.record(snapshot, status);
+    pub fn record_replicas(
+        &mut self,
+        snapshot: &Snapshot,
+        recorded: &[InstantSample],
+        status: &[SourceStatus],
+    ) {
+        self.replicas.record(snapshot, recorded, status);
     }
 
     /// Finds the event stores among the targets, and records their health.

@@ -9,12 +9,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tachometer::catalogue::raft::NodeState;
 use tachometer::limits::MAX_FAMILY_LIMIT;
+use tachometer::query::InstantSample;
 use tachometer::source::{SourceError, SourceStatus};
 use tachometer::{Combine, Family, Gauge, Registry, Snapshot, Value};
 use tachometer_engine::adapter::declare_combination;
 use tachometer_support::labels::CLUSTER_LABELS;
 
 type Cluster = [String; CLUSTER_LABELS.len()];
+
+/// The metrics that show which Raft node a target is.
+pub const METRICS: [&str; 3] = ["raft_node_info", "raft_node_state", "raft_member"];
 
 /// The targets that are Raft nodes.
 #[derive(Debug)]
@@ -90,9 +94,15 @@ impl Replicas {
         }
     }
 
-    /// Updates the series from `snapshot` and from the `status` of all targets.
-    pub fn record(&mut self, snapshot: &Snapshot, status: &[SourceStatus]) {
-        let exported = read(snapshot);
+    /// Updates the series from `snapshot`, from the [`METRICS`] that rules have `recorded`, and from
+    /// the `status` of all targets.
+    pub fn record(
+        &mut self,
+        snapshot: &Snapshot,
+        recorded: &[InstantSample],
+        status: &[SourceStatus],
+    ) {
+        let exported = read(snapshot, recorded);
         for (name, exported) in exported.iter().filter(|(_, exported)| !exported.ids.is_empty()) {
             self.remember(name, &exported.ids, exported, false);
         }
@@ -176,21 +186,25 @@ impl Replicas {
     }
 }
 
-fn read(snapshot: &Snapshot) -> BTreeMap<&str, Exported<'_>> {
+fn read<'a>(
+    snapshot: &'a Snapshot,
+    recorded: &'a [InstantSample],
+) -> BTreeMap<&'a str, Exported<'a>> {
     let voter_states =
         [NodeState::Leader, NodeState::Candidate, NodeState::Follower].map(NodeState::value);
+    let scraped = snapshot.series().filter_map(|series| {
+        let name = METRICS.into_iter().find(|name| series.definition.name == *name)?;
+        let Value::Gauge(value) = series.value else { return None };
+        let labels = series.labels.iter().map(|(key, text)| (&**key, &**text));
+        Some((name, Vec::from_iter(labels), value))
+    });
+    let recorded = recorded.iter().filter_map(|InstantSample { labels, value, .. }| {
+        Some((labels.metric()?, Vec::from_iter(labels.iter()), value.as_float()?))
+    });
     let mut targets: BTreeMap<&str, Exported<'_>> = BTreeMap::new();
-    for series in snapshot.series() {
-        let name = series.definition.name.as_str();
-        if !["raft_node_info", "raft_node_state", "raft_member"].contains(&name) {
-            continue;
-        }
-        let labels = series.labels;
-        let label =
-            |name: &str| labels.iter().find(|(key, _)| key == name).map(|(_, text)| &**text);
-        let (Some(instance), Value::Gauge(value)) = (label("instance"), series.value) else {
-            continue;
-        };
+    for (name, labels, value) in scraped.chain(recorded) {
+        let label = |name: &str| labels.iter().find(|(key, _)| *key == name).map(|(_, text)| *text);
+        let Some(instance) = label("instance") else { continue };
         let target = targets.entry(instance).or_default();
         match name {
             "raft_node_info" => {
@@ -272,7 +286,7 @@ mod tests {
         let mut record = |status: &[SourceStatus]| {
             // A series ends after several snapshots.
             let settled = || (0..4).map(|_| engine.refresh()).last().unwrap();
-            replicas.record(&settled(), status);
+            replicas.record(&settled(), &[], status);
             let snapshot = settled();
             [("a", "1"), ("b", "2"), ("c", "3")].map(|(name, id)| {
                 let node =

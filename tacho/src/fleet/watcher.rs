@@ -25,7 +25,8 @@ use tachometer_engine::adapter::declare_bundle;
 use tachometer_support::input::read_file;
 
 use super::left_out::LeftOutReporter;
-use super::{Shared, WatcherContext, bundle_rules, peers, targets};
+use super::{Shared, WatcherContext, bundle_rules, peers, replicas, targets};
+use crate::mapping;
 use crate::terminal;
 use crate::time::now_ms;
 
@@ -82,6 +83,8 @@ struct Watcher {
     /// The bundles for which neither a target nor the fleet itself has series yet. Their rules are
     /// not loaded, because they would only report missing metrics.
     inactive_bundles: Vec<Bundle>,
+    /// Whether a target has needed the rules of the [`mapping`].
+    is_mapping: bool,
     /// The scrape interval that the rules are adapted to.
     rules_interval: Duration,
     /// Reports the series that are left out of successful scrapes.
@@ -105,6 +108,7 @@ impl Watcher {
             context,
             undeclared_bundles: catalogue::declarations(),
             inactive_bundles: catalogue::declarations(),
+            is_mapping: false,
             rules_interval: Duration::ZERO,
             left_out: LeftOutReporter::default(),
             up: BTreeMap::new(),
@@ -139,7 +143,9 @@ impl Watcher {
 
         if snapshot.generation() != self.generation {
             self.generation = snapshot.generation();
-            self.context.recorder.record_replicas(snapshot, &status);
+            let metrics = if self.is_mapping { &replicas::METRICS[..] } else { &[] };
+            let recorded = mapping::recorded(&*self.shared.query_source, metrics, now_ms());
+            self.context.recorder.record_replicas(snapshot, &recorded, &status);
             self.declare_bundles(snapshot);
             self.update_rules(snapshot);
         }
@@ -230,7 +236,8 @@ impl Watcher {
             return;
         }
         let target_series = snapshot.series().filter(|series| series.label("instance").is_some());
-        let names = target_series.map(|series| series.definition.name.as_str()).collect();
+        let mut names = target_series.map(|series| series.definition.name.as_str()).collect();
+        mapping::add_names(&mut names);
         for bundle in self.undeclared_bundles.extract_if(.., |bundle| has_series_in(bundle, &names))
         {
             declare_bundle(&self.shared.registry, &bundle);
@@ -245,22 +252,25 @@ impl Watcher {
         }
         let Some(manager) = monitor.rules() else { return };
 
-        let previous_state = (self.inactive_bundles.len(), self.rules_interval);
+        let previous_state = (self.inactive_bundles.len(), self.rules_interval, self.is_mapping);
         if !self.inactive_bundles.is_empty() {
-            let names = snapshot.series().map(|series| series.definition.name.as_str()).collect();
+            let mut names =
+                snapshot.series().map(|series| series.definition.name.as_str()).collect();
+            self.is_mapping |= mapping::add_names(&mut names);
             self.inactive_bundles.retain(|bundle| !has_series_in(bundle, &names));
         }
         let intervals = active_targets.values().filter_map(|target| Some(target.interval?.0));
         self.rules_interval = intervals.fold(monitor.engine().interval(), Duration::max);
-        if (self.inactive_bundles.len(), self.rules_interval) == previous_state {
+        if (self.inactive_bundles.len(), self.rules_interval, self.is_mapping) == previous_state {
             return;
         }
         let is_active = |bundle: &Bundle| {
             self.inactive_bundles.iter().all(|inactive| inactive.id() != bundle.id())
         };
         let active_bundles = catalogue::declarations().into_iter().filter(is_active);
+        let mapping = self.is_mapping.then(mapping::rule_file);
         match bundle_rules(active_bundles, self.rules_interval) {
-            Ok(rules) => manager.replace(rules),
+            Ok(rules) => manager.replace(mapping.into_iter().chain(rules).collect::<Vec<_>>()),
             Err(error) => terminal::log(format_args!("tacho: {}", terminal::describe(&error))),
         }
     }

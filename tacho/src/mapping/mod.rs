@@ -7,14 +7,17 @@ mod rewrite;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeSet;
+use std::borrow::Borrow;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 
 use parking_lot::Mutex;
 use tachometer::query::{Answer, Labels, Matcher, Query, QueryError, Series, Settings, Source};
 use tachometer::rules::{Group, Rule, RuleFile};
-use tachometer_query::syntax::{Inspect, Node, Selector};
-use tachometer_query::{Content, Distribution, STALE, Times, forward_source};
+use tachometer_query::syntax::{Inspect, Selector};
+use tachometer_query::{
+    Content, Distribution, InstantSample, METRIC_NAME, STALE, SampleRange, Times, forward_source,
+};
 
 use rewrite::{Rewriter, step_ms};
 
@@ -38,14 +41,30 @@ fn marker() -> &'static str {
     names.next().expect("the mapping reads a metric")
 }
 
-/// If the metrics in `names` need the mapping, adds those that it records, and returns its rules.
-pub(crate) fn extend(names: &mut BTreeSet<&str>) -> Option<&'static RuleFile> {
-    names.contains(marker()).then(|| {
-        for rule in rules() {
-            names.insert(rule.name());
-        }
-        &*FILE
-    })
+/// Adds the names of the mapped metrics to `names`, if those need the mapping. Returns whether they do.
+pub(crate) fn add_names<'a, N: Ord + Borrow<str> + From<&'a str>>(names: &mut BTreeSet<N>) -> bool {
+    let is_needed = names.contains(marker());
+    if is_needed {
+        names.extend(rules().map(|rule| N::from(rule.name())));
+    }
+    is_needed
+}
+
+/// Returns the recording rules. They must be evaluated before the rules that read their results.
+pub(crate) fn rule_file() -> RuleFile {
+    FILE.clone()
+}
+
+/// Returns the current samples of `metrics` that the rules have recorded in `source`. A failure is
+/// reported by the rules, which read the same source.
+pub(crate) fn recorded(source: &dyn Source, metrics: &[&str], time_ms: i64) -> Vec<InstantSample> {
+    let read =
+        |name: &&str| match Query::parse(name).ok()?.instant(source, time_ms, &Settings::default())
+        {
+            Ok(Answer::Vector(samples)) => Some(samples),
+            _ => None,
+        };
+    metrics.iter().filter_map(read).flatten().collect()
 }
 
 /// A source with the series that the mapping would have recorded in it. Queries reach a source that
@@ -103,7 +122,7 @@ impl Mapped {
 
 impl Source for Mapped {
     /// Serves the queries that are evaluated above this source, such as those that also read the
-    /// results of rules. A mapped series has a sample at regular steps that end at `to_ms`.
+    /// results of rules. A mapped series has the samples that are visible at regular steps.
     fn select(
         &self,
         matchers: &[Matcher],
@@ -116,29 +135,56 @@ impl Source for Mapped {
         }
         let mut selector = Selector::default();
         selector.matchers = matchers.into();
-        let query = Query::parse(&Node::Selector(selector).to_string())?;
         let range_ms = to_ms.saturating_sub(from_ms).max(0);
         let step_ms = step_ms(range_ms);
         let start_ms = to_ms - range_ms / step_ms * step_ms;
-        let times = Times::Range { start_ms, end_ms: to_ms, step_ms };
-        let Some(Answer::Matrix(ranges)) =
-            self.evaluate_rewritten(&query, times, &Settings::default())?
-        else {
-            return Ok(all);
+        let at_steps = |text: String| -> Result<_, QueryError> {
+            let steps = Times::Range { start_ms, end_ms: to_ms, step_ms };
+            Ok(
+                match self.evaluate_rewritten(&Query::parse(&text)?, steps, &Settings::default())? {
+                    Some(Answer::Matrix(ranges)) => ranges,
+                    _ => Vec::new(),
+                },
+            )
         };
+        let mut sample_times = BTreeMap::new();
+        for range in at_steps(format!("timestamp({selector})"))? {
+            sample_times.insert(range.labels, BTreeMap::from_iter(range.floats));
+        }
         let stored: BTreeSet<Labels> = all.iter().map(|series| series.labels().clone()).collect();
-        for range in ranges.into_iter().filter(|range| !stored.contains(&range.labels)) {
-            let mut samples = Vec::new();
-            for (index, &(time_ms, value)) in range.floats.iter().enumerate() {
-                samples.push((time_ms, value));
-                let next_ms = time_ms + step_ms;
-                if range.floats.get(index + 1).is_none_or(|next| next.0 > next_ms) {
-                    samples.push((next_ms, STALE));
+        for SampleRange { labels, floats, .. } in at_steps(selector.to_string())? {
+            let Some(times) = sample_times.get(&labels.without_name()) else { continue };
+            let mut samples = BTreeMap::new();
+            for (at_ms, value) in floats {
+                let Some(seconds) = times.get(&at_ms) else { continue };
+                samples.insert((seconds * 1e3).round() as i64, value);
+                if !times.contains_key(&(at_ms + step_ms)) {
+                    samples.insert(at_ms + step_ms, STALE);
                 }
             }
-            all.push(Arc::new(Evaluated { labels: range.labels, samples }));
+            if !stored.contains(&labels) {
+                all.push(Arc::new(Evaluated { labels, samples: samples.into_iter().collect() }));
+            }
         }
         Ok(all)
+    }
+
+    fn label_values(
+        &self,
+        name: &str,
+        matchers: &[Matcher],
+        from_ms: i64,
+        to_ms: i64,
+    ) -> Result<Vec<String>, QueryError> {
+        let stored = self.source.label_values(name, matchers, from_ms, to_ms)?;
+        let mut values = BTreeSet::from_iter(stored);
+        if name == METRIC_NAME && matchers.is_empty() {
+            add_names(&mut values);
+        } else if REWRITER.rule(matchers).is_some() {
+            let all = self.select(matchers, from_ms, to_ms)?;
+            values.extend(all.iter().filter_map(|one| one.labels().get(name)).map(str::to_owned));
+        }
+        Ok(values.into_iter().collect())
     }
 
     fn evaluate(
@@ -155,7 +201,7 @@ impl Source for Mapped {
         true
     }
 
-    forward_source!(self => self.source; label_names, label_values, metadata, slowest_operations);
+    forward_source!(self => self.source; label_names, metadata, slowest_operations);
 }
 
 /// The results of a rule over a range, with a staleness marker wherever they end.

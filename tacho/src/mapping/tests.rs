@@ -49,6 +49,12 @@ fn cluster() -> MemorySource {
     source
 }
 
+/// Leaves the evaluation to the caller, which then selects series.
+struct Selecting<'a>(&'a Mapped);
+impl Source for Selecting<'_> {
+    forward_source!(self => self.0; select);
+}
+
 fn evaluate(source: &dyn Source, query: &str, second: i64) -> Vec<(Labels, f64)> {
     let (parsed, time_ms) = (Query::parse(query).expect(query), START_MS + second * 1_000);
     let answer = parsed.instant(source, time_ms, &Settings::default()).expect(query);
@@ -81,20 +87,16 @@ fn mapped_series_follow_the_cluster() {
         ("count_over_time(raft_node_info{node='a'}[50s])", SILENT, &[4.0]),
         ("rate(raft_commit_index[1m])", SILENT + 1, &[7.0, 7.0, 1.0]),
     ] {
-        let actual = evaluate(&mapped, &format!("round({query}, 0.5)"), second);
-        let values: Vec<_> = actual.iter().map(|(_, value)| *value).collect();
-        assert_eq!(values, expected, "{query} at {second}: {actual:?}");
+        for source in [&mapped as &dyn Source, &Selecting(&mapped)] {
+            let actual = evaluate(source, &format!("round({query}, 0.5)"), second);
+            let values: Vec<_> = actual.iter().map(|(_, value)| *value).collect();
+            assert_eq!(values, expected, "{query} at {second}: {actual:?}");
+        }
     }
 }
 
 #[test]
 fn expanded_rules_give_the_results_of_recorded_rules() {
-    /// Leaves the evaluation to the caller, which then selects series.
-    struct Selecting<'a>(&'a Mapped);
-    impl Source for Selecting<'_> {
-        forward_source!(self => self.0; select);
-    }
-
     let source = Arc::new(cluster());
     let mapped = Mapped::new(source.clone());
     let mut queries = Vec::from_iter(rules().map(|rule| rule.name().to_owned()));
