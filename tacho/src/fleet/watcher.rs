@@ -250,7 +250,6 @@ impl Watcher {
         if !uses_built_in_rules {
             return;
         }
-        let Some(manager) = monitor.rules() else { return };
 
         let previous_state = (self.inactive_bundles.len(), self.rules_interval, self.is_mapping);
         if !self.inactive_bundles.is_empty() {
@@ -270,7 +269,7 @@ impl Watcher {
         let active_bundles = catalogue::declarations().into_iter().filter(is_active);
         let mapping = self.is_mapping.then(mapping::rule_file);
         match bundle_rules(active_bundles, self.rules_interval) {
-            Ok(rules) => manager.replace(mapping.into_iter().chain(rules).collect::<Vec<_>>()),
+            Ok(rules) => monitor.replace_default_rules(mapping.into_iter().chain(rules).collect()),
             Err(error) => terminal::log(format_args!("tacho: {}", terminal::describe(&error))),
         }
     }

@@ -1,11 +1,11 @@
 //! In-process evaluation of Prometheus recording and alerting rules.
 //!
 //! Applications use this module through `tachometer::rules`, which has the overview. The [`status`]
-//! module is only for the other tachometer crates.
+//! and [`built_in`] modules are only for the other tachometer crates.
 
 mod alert;
 mod binding;
-mod cause;
+pub mod built_in;
 mod changed;
 mod confirmation;
 mod diagnosis;
@@ -48,7 +48,7 @@ mod yaml;
 pub const RAFT_RULES: &str = include_str!("raft.yml");
 
 pub use alert::{Alert, AlertState, Transition};
-pub use cause::{Cause, causes, causes_by_state};
+pub use diagnosis::by_labels::{Cause, causes, causes_by_state};
 pub use engine::{Evaluation, RuleObserver, RuleSettings, RuleStatus, Rules};
 pub use error::{RuleError, RuleErrors};
 pub use file::{Group, Rule, RuleFile};
