@@ -1,9 +1,12 @@
 //! Measures the time for which the process did not run.
 //!
 //! A thread does nothing but wake up every [`TICK`]. If it is more than [`TOLERANCE`] late, the
-//! process was paused since the time at which the thread was due. The pause may have begun up to
-//! one tick earlier. The aggregator's lateness cannot serve instead, because a snapshot also waits
+//! process was paused. The aggregator's lateness cannot serve instead, because a snapshot also waits
 //! for the application's threads and callbacks.
+//!
+//! A pause began at some time in the tick before the thread was due, so it is counted from the middle
+//! of that tick. That is right on average only if the pauses do not keep step with the ticks, as
+//! periodic ones would. Each pause therefore shifts the ticks by another fraction of their length.
 //!
 //! After a pause, a scrape can run before the thread does. A reader therefore makes the same check
 //! as the thread, under the same lock, and whichever comes first counts the pause.
@@ -22,6 +25,8 @@ use tachometer_support::worker::{Mailbox, Worker};
 const TICK: Duration = Duration::from_millis(100);
 /// The lateness that ordinary scheduling can cause.
 const TOLERANCE: Duration = Duration::from_millis(100);
+/// The fractional parts of the multiples of this number, the golden ratio, are spread evenly.
+const PHASE_STEP: f64 = 0.618_033_988_749_895;
 
 /// The time of the last check in nanoseconds since boot, or 0 while no thread watches.
 static CHECKED_AT: AtomicU64 = AtomicU64::new(0);
@@ -78,11 +83,11 @@ impl Pauses {
         let run = |mailbox: &Mailbox<Ticks>| {
             let mut ticks = mailbox.lock();
             while !mailbox.is_stopping() {
-                ticks.check_now();
-                ticks = mailbox.wait_timeout(ticks, TICK);
+                let sleep = ticks.check_now();
+                ticks = mailbox.wait_timeout(ticks, sleep);
             }
         };
-        let ticks = Ticks { due: time_since_boot() + TICK, paused: Duration::ZERO };
+        let ticks = Ticks::new(time_since_boot());
         match Worker::spawn("tachometer-pause", "measure pauses", Mailbox::new(ticks), run) {
             Ok(worker) => {
                 let watcher = Arc::new(Watcher(worker));
@@ -115,24 +120,34 @@ struct Ticks {
     due: Duration,
     /// The time paused that no reader has taken yet.
     paused: Duration,
+    /// The fraction of a tick after which the next check was due after the last pause.
+    phase: f64,
 }
 
 impl Ticks {
-    fn check_now(&mut self) {
+    fn new(now: Duration) -> Ticks {
+        Ticks { due: now + TICK, paused: Duration::ZERO, phase: 0.0 }
+    }
+
+    /// Returns the time until the next check is due.
+    fn check_now(&mut self) -> Duration {
         let (recent, now) = (&*RECENT, time_since_boot());
         if now.saturating_sub(self.due) > TOLERANCE {
             recent.push([self.due - TICK, now].map(|time| time.as_nanos() as u64));
         }
         CHECKED_AT.store(now.as_nanos() as u64, Ordering::Release);
         self.check(now);
+        self.due - now
     }
 
     fn check(&mut self, now: Duration) {
-        let late = now.saturating_sub(self.due);
-        if late > TOLERANCE {
-            self.paused += late;
-        }
+        let Some(late) = now.checked_sub(self.due) else { return };
         self.due = now + TICK;
+        if late > TOLERANCE {
+            self.paused += late + TICK / 2;
+            self.phase = (self.phase + PHASE_STEP).fract();
+            self.due = now + TICK.mul_f64(self.phase);
+        }
     }
 }
 
@@ -142,14 +157,36 @@ mod tests {
 
     #[test]
     fn a_pause_counts_once_and_a_small_delay_does_not_count() {
-        let mut ticks = Ticks { due: TICK, paused: Duration::ZERO };
+        let mut ticks = Ticks::new(Duration::ZERO);
         let paused_at = |millis| {
             ticks.check(Duration::from_millis(millis));
             ticks.paused.as_millis()
         };
         assert_eq!(
-            [100, 290, 300, 5_400, 5_401, 5_501].map(paused_at),
-            [0, 0, 0, 5_000, 5_000, 5_000]
+            [100, 290, 300, 5_390, 5_391, 5_491].map(paused_at),
+            [0, 0, 0, 5_050, 5_050, 5_050]
         );
+    }
+
+    #[test]
+    fn periodic_pauses_are_measured_without_bias_or_more_checks() {
+        const PAUSES: u64 = 60;
+        let cases = [(700, 300), (701, 300), (750, 250), (799, 201), (50, 450), (4_000, 1_000)];
+        for ((running, stopped), is_scraped) in
+            cases.into_iter().flat_map(|it| [(it, false), (it, true)])
+        {
+            let (mut ticks, mut wakes) = (Ticks::new(Duration::ZERO), 0);
+            let period = running + stopped;
+            for millis in (0..=PAUSES * period).filter(|millis| millis % period < running) {
+                let now = Duration::from_millis(millis);
+                wakes += u64::from(now >= ticks.due);
+                if now >= ticks.due || is_scraped && millis % period == running - 1 {
+                    ticks.check(now);
+                }
+            }
+            let mean = ticks.paused.as_millis() as u64 / PAUSES;
+            assert!(mean.abs_diff(stopped) <= 3, "{stopped} ms after {running} ms: {mean} ms");
+            assert!(wakes <= PAUSES * period / TICK.as_millis() as u64);
+        }
     }
 }
