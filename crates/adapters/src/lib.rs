@@ -25,6 +25,8 @@
 mod cache;
 #[cfg(feature = "consensus")]
 pub mod consensus;
+#[cfg(all(feature = "process", unix))]
+mod cpu_wait;
 pub mod limits;
 #[cfg(feature = "metrics")]
 pub mod metrics;

@@ -23,18 +23,21 @@
 //! | `process_disk_read_bytes_total`, `process_disk_written_bytes_total` | `io`; counts only I/O that reached a device |
 //! | `process_network_receive_bytes_total`, `process_network_transmit_bytes_total` | `net/netstat`; counts the IP traffic of the whole network namespace |
 //! | `process_cgroup_cpu_throttled_seconds_total`, `process_cgroup_memory_limit_bytes` | `cgroup`, and the files of that group and its ancestors under `/sys/fs/cgroup`, in version 1, version 2 or hybrid mode. Of the ancestors that a container cannot see, only the memory limit of version 1 is known |
+//! | `process_cpu_wait_seconds_total` | `task/*/schedstat`; lacks what a thread waits between the last reading and its end |
 //! | `process_paused_seconds_total` | The lateness of a thread that wakes every 100 ms while an engine runs; not available for another process. A pause of a virtual machine counts only if the guest's clock includes it |
 //!
 //! Reading the files takes about twice as long as taking a snapshot, so the engine's periodic
 //! snapshots read them only every 15 seconds. A snapshot taken on request, such as for a scrape,
-//! always reads them. `net/netstat` is the slowest file and is read at most every 5 seconds.
+//! always reads them. `net/netstat` is the slowest file and is read at most every 5 seconds. The
+//! threads' files are read about once a second, and with hundreds of threads every 3 seconds.
 //!
 //! A value that is missing or unreadable at registration has no series. If a later read fails, the
 //! affected gauges become NaN and the counters keep their values.
 //!
-//! If the application has its own metric with the name of a series in the last two rows, that series
+//! If the application has its own metric with the name of a series in the last three rows, that series
 //! is left out, with a warning in the log.
 
+use crate::cpu_wait::CpuWait;
 use crate::pauses::Pauses;
 use crate::usage::usage;
 use rustix::param::{clock_ticks_per_second, page_size};
@@ -177,7 +180,7 @@ struct ProcessSeries {
 /// The values of all series, in a fixed order. Each element holds the series' name, its label value
 /// if it has a label, and the value if it could be read. Counters of time are in nanoseconds,
 /// although they are exported in seconds.
-type Reading = [(&'static str, Option<&'static str>, Option<f64>); 19];
+type Reading = [(&'static str, Option<&'static str>, Option<f64>); 20];
 
 impl ProcessSeries {
     /// Adds the latest pauses to their counter, which is the last handle.
@@ -195,7 +198,7 @@ impl ProcessSeries {
         let pid = std::process::id();
         let has_forked = std::mem::replace(&mut self.pid, pid) != pid;
         if has_forked {
-            self.procfs.last_reading = None;
+            (self.procfs.last_reading, self.procfs.cpu_wait) = Default::default();
         }
         let reading = self.procfs.read();
         for (handle, (.., value)) in self.handles.iter_mut().zip(reading) {
@@ -228,6 +231,7 @@ struct Procfs {
     /// The bytes received and sent over the network, and when they were read.
     network: Option<([Option<f64>; 2], Instant)>,
     throttling: Throttling,
+    cpu_wait: CpuWait,
     /// A reusable buffer with the contents of the last file.
     buffer: Vec<u8>,
 }
@@ -244,6 +248,7 @@ impl Procfs {
             last_reading: None,
             network: None,
             throttling: Throttling::default(),
+            cpu_wait: CpuWait::default(),
             buffer,
         }
     }
@@ -270,16 +275,19 @@ impl Procfs {
 
     fn read(&mut self) -> Reading {
         let rusage = if self.is_self { usage() } else { None };
+        let cpu_wait_ns = self.cpu_wait.total_ns(&self.directory, is_periodic_snapshot());
+        let cpu_wait_ns = cpu_wait_ns.map(|ns| ns as f64);
         if let Some((mut reading, read_at)) = self.last_reading
             && let Some(rusage) = rusage
             && is_periodic_snapshot()
             && read_at.elapsed() < FILES_INTERVAL
         {
-            // Reuse the last reading. Update only its first three entries, which come from
-            // `getrusage` instead of a file.
+            // Reuse the last reading. Update only its first four entries, which come from
+            // `getrusage` or have their own interval.
             let values = [rusage.cpu_ns, rusage.voluntary_switches, rusage.involuntary_switches];
+            let values = values.map(Some).into_iter().chain([cpu_wait_ns]);
             for ((.., cached_value), value) in reading.iter_mut().zip(values) {
-                *cached_value = Some(value);
+                *cached_value = value;
             }
             return reading;
         }
@@ -307,6 +315,7 @@ impl Procfs {
             ("cpu_seconds_total", None, cpu_ns),
             (switches, Some("voluntary"), rusage.map(|rusage| rusage.voluntary_switches)),
             (switches, Some("involuntary"), rusage.map(|rusage| rusage.involuntary_switches)),
+            ("cpu_wait_seconds_total", None, cpu_wait_ns),
             ("minor_page_faults_total", None, stat.map(|stat| stat.minflt as f64)),
             ("major_page_faults_total", None, stat.map(|stat| stat.majflt as f64)),
             ("disk_read_bytes_total", None, read_bytes),

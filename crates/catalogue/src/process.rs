@@ -86,11 +86,11 @@ bundle! {
 }
 
 bundle! {
-    /// What keeps a process from running: pauses, and the limits of its control group.
+    /// What keeps a process from running: pauses, waits for a CPU, and the limits of its control group.
     #[non_exhaustive]
     pub struct StarvationMetrics("process_", "Process starvation") {
         /// Time for which the process did not run, for example because it was stopped or frozen.
-        /// Only pauses of more than 100 ms count.
+        /// Pauses of under 100 ms do not count, and those of under 200 ms only in part.
         pub paused: Counter = "paused_seconds_total", unit(Unit::Nanoseconds)
             => asks("Was the process stopped, frozen or suspended?"), titled("Time paused, per second"),
                plots("rate(process_paused_seconds_total[1m])", ""),
@@ -115,5 +115,9 @@ bundle! {
         /// is none.
         pub memory_limit: Gauge = "cgroup_memory_limit_bytes", unit(Unit::Bytes)
             => asks("How much memory may the process's control group use?"), titled("Memory limit");
+        /// Time for which threads were ready to run but waited for a CPU, summed over the threads.
+        pub cpu_wait: Counter = "cpu_wait_seconds_total", unit(Unit::Nanoseconds)
+            => asks("Does the process get the CPU time that it needs?"), titled("Time waited for a CPU, per second"),
+               plots("rate(process_cpu_wait_seconds_total[1m])", "");
     }
 }

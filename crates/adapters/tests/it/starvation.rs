@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 use tachometer::{Engine, Registry, facade::process};
-use test_support::loopback::{NEVER, wait_until};
+use test_support::loopback::{NEVER, wait_for, wait_until};
 use test_support::process::{current_test_command, signal};
 use test_support::{manual_engine, run_isolated};
 
+const CPU_WAIT: &str = "process_cpu_wait_seconds_total";
 const PAUSED: &str = "process_paused_seconds_total";
 
 /// The files of a process, in a temporary directory, and an engine that reads them.
@@ -168,6 +169,61 @@ fn throttling_is_counted_once_if_a_file_is_unreadable_or_the_process_moves() {
     fs::write(container.directory.join("cgroup"), "0::/other\n").unwrap();
     assert_eq!(micros_after(&[("other/cpu.stat", &cpu_stat(50, 9_000))]), 123);
     assert_eq!(micros_after(&[("other/cpu.stat", &cpu_stat(60, 9_005))]), 128);
+}
+
+#[test]
+fn the_wait_for_a_cpu_is_counted_once_while_threads_come_and_go() {
+    let container = Container::new("0::/\n", &[("cpu.stat", "usage_usec 0\n")]);
+    assert!(container.engine.refresh().counter(CPU_WAIT).is_err());
+    let write = |thread: u32, text: &str| {
+        let directory = container.directory.join(format!("task/{thread}"));
+        fs::create_dir_all(&directory).unwrap();
+        fs::write(directory.join("schedstat"), text).unwrap();
+    };
+    let start = || {
+        let registry = Registry::new();
+        process::register_at(&registry, &container.directory).unwrap();
+        manual_engine(&registry)
+    };
+    write(1, "0 0 0\n");
+    assert!(start().refresh().counter(CPU_WAIT).is_err(), "the kernel keeps no statistics");
+
+    write(1, "7 100 1\n");
+    write(2, "7 2000 1\n");
+    let engine = start();
+    let mut previous = 0;
+    let mut next_total = || {
+        let total = || engine.refresh().counter(CPU_WAIT).ok().filter(|total| *total != previous);
+        previous = wait_for("another reading", total);
+        previous
+    };
+    assert_eq!(next_total(), 2_100);
+    fs::remove_dir_all(container.directory.join("task/2")).unwrap();
+    write(3, "7 30 1\n");
+    assert_eq!(next_total(), 2_130, "a thread has ended, and another has begun");
+    write(1, "");
+    write(3, "7 4 1\n");
+    assert_eq!(next_total(), 2_134, "a file is unreadable, and an ID is used again");
+    write(1, "9 105 2\n");
+    assert_eq!(next_total(), 2_139);
+}
+
+#[test]
+fn the_wait_for_a_cpu_matches_the_kernel() {
+    run_isolated(|| {
+        let waited = || -> u64 {
+            let files = fs::read_dir("/proc/self/task")
+                .unwrap()
+                .map(|task| fs::read_to_string(task.unwrap().path().join("schedstat")).unwrap());
+            files.map(|text| text.split(' ').nth(1).unwrap().parse::<u64>().unwrap()).sum()
+        };
+        let before = waited();
+        let registry = Registry::new();
+        process::register(&registry).unwrap();
+        let engine = manual_engine(&registry);
+        let total = engine.refresh().counter(CPU_WAIT).unwrap();
+        assert!((before..=waited()).contains(&total), "{total} after {before}");
+    });
 }
 
 #[test]

@@ -250,6 +250,7 @@ pub fn record_all(registry: &Registry, recording: &mut Recording) {
             serving_time,
             failure_cause,
             loop_stalled,
+            loop_silence,
             follower_silence,
             reads,
             read_duration,
@@ -435,7 +436,11 @@ pub fn record_all(registry: &Registry, recording: &mut Recording) {
             network_transmit
         }
     );
-    drive!(recording, registry, StarvationMetrics { paused, cpu_throttled, memory_limit });
+    drive!(
+        recording,
+        registry,
+        StarvationMetrics { paused, cpu_throttled, memory_limit, cpu_wait }
+    );
     drive!(
         recording,
         registry,
