@@ -116,6 +116,7 @@ struct State {
 impl Condition {
     pub fn register(registry: &Registry) -> Result<Condition, Error> {
         let metrics = RaftConditionMetrics::register(&giving_way(registry))?;
+        metrics.loop_silence.set(f64::NAN);
         Ok(Condition { metrics, state: Mutex::default() })
     }
 
@@ -191,6 +192,7 @@ impl Condition {
         for gauge in [quorum_absent, serving, unflushed_age, loop_stalled] {
             gauge.set(0.0);
         }
+        self.metrics.loop_silence.set(f64::NAN);
     }
 
     pub fn unregister(&self) {

@@ -78,7 +78,14 @@ impl Presence {
         self.on_seen(now, u64::MAX);
     }
 
-    /// Returns `None` if the loop has never ticked.
+    /// Returns the time since the task was last seen, or `None` if the loop has never ticked.
+    pub fn last_seen(&self, now: u64) -> Option<Duration> {
+        let ticks = now.saturating_sub(self.seen_at.load(Relaxed));
+        let has_ticked = self.expectation.load(Relaxed) != Expectation::None as u8;
+        has_ticked.then(|| Duration::from_nanos(to_ns(ticks)))
+    }
+
+    /// Like [`Presence::last_seen`], but without the pauses of the process.
     pub fn silence(&self, now: u64) -> Option<Silence> {
         let expectation = self.expectation.load(Relaxed);
         // A loop has not stopped just because its whole process was paused.

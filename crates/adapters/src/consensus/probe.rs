@@ -4,6 +4,7 @@ use super::clients::{Reads, Writes};
 use super::link::Link;
 use super::member::Peer;
 use super::node::Node;
+use super::now;
 use super::operations::READY;
 use super::replica::{Liveness, Replica, Status};
 use std::sync::Arc;
@@ -110,6 +111,9 @@ impl Shared {
         let mut state = self.state.lock();
         if state.running.is_some() {
             self.update(&mut state);
+            let silence = self.replica.timeline.presence.last_seen(now());
+            let seconds = silence.map_or(f64::NAN, |silence| silence.as_secs_f64());
+            self.replica.condition.metrics.loop_silence.set(seconds);
             let is_in_turn = self.replica.timeline.read_turn().0 > 0;
             self.replica.publish(is_in_turn || self.words.is_blocked.load(Relaxed));
         } else {

@@ -14,6 +14,7 @@ use openraft::{
     RaftTypeConfig, StorageError, StoredMembership,
 };
 use std::sync::Arc;
+use tachometer_support::sync::Mutex;
 
 pub(super) type StorageResult<C, T> = Result<T, StorageError<<C as RaftTypeConfig>::NodeId>>;
 
@@ -124,5 +125,7 @@ pub(super) fn start_gauge_updates<C: RaftTypeConfig, K: Contents<C>>(
             snapshot_index: index_of(&metrics.snapshot).unwrap_or(0),
         }
     };
-    update_gauges_from::<C, K>(state, raft.config(), identity, read);
+    let rounds = Mutex::new(raft.metrics());
+    let has_run = move || rounds.lock().borrow_and_update().has_changed();
+    update_gauges_from::<C, K>(state, raft.config(), identity, read, has_run);
 }

@@ -16,6 +16,7 @@ use openraft_0_10::{Membership, Raft, RaftMetrics, RaftTypeConfig};
 use std::any::Any;
 use std::sync::Arc;
 use tachometer_catalogue::raft::RpcError;
+use tachometer_support::sync::Mutex;
 
 pub(super) fn index_of<C: RaftTypeConfig>(id: &Option<LogIdOf<C>>) -> Option<u64> {
     id.as_ref().map(|id| id.index())
@@ -127,5 +128,7 @@ pub(super) fn start_gauge_updates<C: RaftTypeConfig, M: RaftStateMachine<C>, K: 
         let snapshot_index = index_of::<C>(&metrics.snapshot).unwrap_or(0);
         Report { failure, status, flushed: Some(flushed), snapshot_index }
     };
-    update_gauges_from::<C, K>(state, raft.config(), identity, read);
+    let rounds = Mutex::new(raft.metrics());
+    let has_run = move || matches!(rounds.lock().changed().now_or_never(), Some(Ok(())));
+    update_gauges_from::<C, K>(state, raft.config(), identity, read, has_run);
 }

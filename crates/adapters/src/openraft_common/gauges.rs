@@ -78,6 +78,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
 
     fn publish_stopped(&self) {
         self.elections.on_stopped();
+        self.pulse.stop();
         self.replica.publish_stopped();
     }
 

@@ -86,6 +86,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
             // A log completes its writes in order, so the earlier appends are durable too.
             shared.replica.append_history.lock().mark_durable();
             shared.on_vote_saved(vote);
+            self.is_busy = self.is_busy.take().or_else(|| start_ticker(shared));
         }
         self.prepare_to_lead();
     }
@@ -191,7 +192,8 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
 #[cold]
 fn start_ticker<Id, K>(shared: &ProbeState<Id, K>) -> Option<Arc<AtomicBool>> {
     let (spawn, is_busy) = (shared.spawn_ticker.get()?, Arc::default());
-    spawn(Ticker { timeline: shared.replica.timeline.clone(), is_busy: Arc::downgrade(&is_busy) });
+    let (timeline, pulse) = (shared.replica.timeline.clone(), shared.pulse.clone());
+    spawn(Ticker { timeline, pulse, is_busy: Arc::downgrade(&is_busy) });
     Some(is_busy)
 }
 

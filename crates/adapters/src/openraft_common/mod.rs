@@ -13,6 +13,7 @@ mod elections;
 mod flushes;
 mod gauges;
 mod hooks;
+mod pulse;
 mod state;
 #[cfg(test)]
 mod tests;

@@ -168,15 +168,28 @@ trait Updater: Fn() -> bool + OptionalSend + OptionalSync {}
 impl<F: Fn() -> bool + OptionalSend + OptionalSync> Updater for F {}
 
 /// Keeps the gauges up to date with what `read` reports, until the node stops or the probe follows
-/// another node. `identity` distinguishes the node from all other running nodes.
+/// another node. `identity` distinguishes the node from all other running nodes. `has_run` returns
+/// whether the node has sent its metrics since the last call.
 pub(super) fn update_gauges_from<C: RaftTypeConfig, K: Contents<C>>(
     state: &Arc<ProbeState<C::NodeId, K>>,
     config: &Config,
     identity: usize,
     read: impl Fn() -> Report<C::NodeId> + OptionalSend + OptionalSync + 'static,
+    has_run: impl Fn() -> bool + OptionalSend + OptionalSync + 'static,
 ) {
     let heartbeat = Duration::from_millis(config.heartbeat_interval);
     let election_timeout = Duration::from_millis(config.election_timeout_max);
+    // What the node has sent so far may be old.
+    has_run();
+    let has_run: Arc<dyn Updater> = Arc::new(has_run);
+    let for_any_thread = MaybeSend(&has_run).for_any_thread();
+    let local_pulse = for_any_thread.is_none().then(|| state.pulse.clone());
+    let read = move || {
+        if let Some(pulse) = &local_pulse {
+            pulse.record(has_run());
+        }
+        read()
+    };
     let updater: Arc<dyn Updater> =
         Arc::new(state.updater(heartbeat, election_timeout, identity, read));
     // The updater is not `Send` in a single-threaded build of openraft, so it must then run in a
@@ -188,6 +201,7 @@ pub(super) fn update_gauges_from<C: RaftTypeConfig, K: Contents<C>>(
             drop(C::AsyncRuntime::spawn(task));
         }
     }
+    state.pulse.start(for_any_thread);
     state
         .spawn_ticker
         .get_or_init(|| |ticker| drop(C::AsyncRuntime::spawn(ticker.run(C::AsyncRuntime::sleep))));

@@ -4,6 +4,7 @@
 use super::NodeId;
 use super::elections::Elections;
 use super::flushes::Flushes;
+use super::pulse::Pulse;
 use super::ticker::Ticker;
 use super::updater::GaugeUpdates;
 use super::writes::DirectWrites;
@@ -61,8 +62,9 @@ pub(crate) struct ProbeState<Id, K> {
     pub next_snapshot_trigger: Mutex<Option<SnapshotTrigger>>,
     /// Copies the metrics that the node reports into the gauges.
     pub gauge_updates: Arc<GaugeUpdates>,
-    /// Runs `gauge_updates` before each metrics snapshot.
-    pub collector: Collector,
+    pub pulse: Arc<Pulse>,
+    /// Run `gauge_updates` and `pulse` before each metrics snapshot.
+    collectors: [Collector; 2],
 }
 
 impl<Id: NodeId, K> ProbeState<Id, K> {
@@ -81,6 +83,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             (replica.timeline.clone(), replica.metrics.log_append_duration.clone());
         let log_writes = replica.operations.tracker(LOG_WRITE).clone();
         let gauge_updates = Arc::<GaugeUpdates>::default();
+        let pulse = Arc::new(Pulse::new(replica.condition.metrics.loop_silence.clone()));
         Ok(Self {
             replica,
             flushes: Arc::new(Flushes::new(flush_blocks_node, timeline, log_writes, durations)),
@@ -100,7 +103,11 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             counted_commits: attached(registry, "", CountedCommits::default),
             next_snapshot_trigger: Mutex::default(),
             is_paused: AtomicBool::new(false),
-            collector: add_weak_collector(registry, &gauge_updates, GaugeUpdates::update),
+            collectors: [
+                add_weak_collector(registry, &gauge_updates, GaugeUpdates::update),
+                add_weak_collector(registry, &pulse, Pulse::publish),
+            ],
+            pulse,
             gauge_updates,
         })
     }
@@ -108,8 +115,11 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// Updates the gauges a last time, and unregisters all series.
     pub fn unregister(&self) {
         self.gauge_updates.update();
+        self.pulse.stop();
         self.gauge_updates.stop(|| self.replica.unregister());
-        self.collector.unregister();
+        for collector in &self.collectors {
+            collector.unregister();
+        }
     }
 
     /// Returns the size that `bytes` computes, or 0 without calling it if sizes are unknown.

@@ -263,7 +263,11 @@ fn a_blocked_executor_is_not_charged_to_the_followers() {
             let mut leader = Node::start(registry, 1);
             let (state, is_busy) = (leader.state.clone(), Arc::default());
             let timeline = state.replica.timeline.clone();
-            let ticker = ticker::Ticker { timeline, is_busy: Arc::downgrade(&is_busy) };
+            let ticker = ticker::Ticker {
+                timeline,
+                pulse: state.pulse.clone(),
+                is_busy: Arc::downgrade(&is_busy),
+            };
             // The task runs once, and its timer never fires.
             let mut task = std::pin::pin!(ticker.run(|_| std::future::pending::<()>()));
             assert!(

@@ -3,6 +3,7 @@
 //! openraft's own ticks cannot be observed. While the executor is blocked, responses wait for the node,
 //! and that time must not be charged to its peers.
 
+use super::pulse::Pulse;
 use crate::consensus::presence::Expectation;
 use crate::consensus::timeline::Timeline;
 use crate::consensus::{now, to_ticks};
@@ -20,6 +21,7 @@ const TOLERANCE: Duration = Duration::from_millis(20);
 /// Runs until the node's log is dropped.
 pub(crate) struct Ticker {
     pub(super) timeline: Arc<Timeline>,
+    pub(super) pulse: Arc<Pulse>,
     /// The log owns this, and sets it when the node appends as the leader. Relaxed: it only decides how
     /// long the task sleeps.
     pub(super) is_busy: Weak<AtomicBool>,
@@ -36,6 +38,7 @@ impl Ticker {
             presence.on_seen(now, to_ticks((period + TOLERANCE).as_nanos() as u64));
             presence.add_held(overdue);
             presence.expect(Expectation::Ticks);
+            self.pulse.look();
             sleep(period).await;
         }
     }

@@ -20,7 +20,7 @@ use tachometer_support::sync::Mutex;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Updates the gauges of a node from any thread, and returns `false` once the node has stopped.
-type SendUpdater = Box<dyn Fn() -> bool + Send + Sync>;
+pub(super) type SendUpdater = Box<dyn Fn() -> bool + Send + Sync>;
 
 /// Holds a node's updater while the node is running. Locked while the gauges are set.
 #[derive(Default)]

@@ -370,6 +370,7 @@ fn a_silent_loop_is_stuck_only_if_it_should_tick_or_work_waits() {
                 let is_stuck = always_ticks && !is_idle || has_work;
                 lab.assert_fired(if is_stuck { &stuck } else { &[] });
                 assert_eq!(lab.gauge("raft_serving").is_nan(), !is_stuck);
+                assert_eq!(lab.gauge("raft_loop_silence_seconds"), 22.0);
                 lab.beat(&mut node, &[2, 3]);
                 assert_eq!(
                     ["raft_serving", "raft_loop_stalled_seconds"].map(|it| lab.gauge(it)),
@@ -377,6 +378,31 @@ fn a_silent_loop_is_stuck_only_if_it_should_tick_or_work_waits() {
                 );
             });
         }
+    });
+}
+
+#[test]
+fn the_silence_of_a_loop_is_known_from_its_first_tick_until_it_stops() {
+    run_isolated(|| {
+        Lab::run(|lab| {
+            let silence = |lab: &Lab| lab.gauge("raft_loop_silence_seconds");
+            let probe = Probe::register(&lab.registry).unwrap();
+            assert!(silence(lab).is_nan());
+            let (mut node, writes) = (probe.start(1), probe.writes());
+            node.set_role(1, Role::Leaderless);
+            lab.wait(5_000);
+            assert!(silence(lab).is_nan());
+            node.tick();
+            for seconds in 1..=5 {
+                lab.wait(1_000);
+                drop(writes.start());
+                assert_eq!(silence(lab), f64::from(seconds));
+            }
+            node.tick();
+            assert_eq!(silence(lab), 0.0);
+            drop(node);
+            assert!(silence(lab).is_nan());
+        });
     });
 }
 

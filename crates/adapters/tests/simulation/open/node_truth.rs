@@ -63,6 +63,8 @@ pub struct NodeTruth {
     links: Links,
     quorum: QuorumHistory,
     operations: Vec<Operation>,
+    /// When the last slow operation ended.
+    slow_until: Duration,
     /// When each client write in progress began, oldest first.
     pub open_writes: VecDeque<Duration>,
     pub open_reads: u64,
@@ -118,6 +120,9 @@ impl NodeTruth {
 
     pub fn end(&mut self, operation: Operation) {
         self.operations.remove(self.operations.iter().position(|it| *it == operation).unwrap());
+        if now() - operation.2 > ms(50) {
+            self.slow_until = now();
+        }
         if let (_, Some(activity), _) = operation {
             self.writes.timeline.end(activity, now());
         }

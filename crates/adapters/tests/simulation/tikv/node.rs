@@ -80,6 +80,8 @@ pub struct Node {
     pub truth: NodeTruth,
     /// When the loop last ran, while it is stopped.
     stopped_at: Option<Duration>,
+    /// When the node last ticked, if it has since it started.
+    ticked_at: Option<Duration>,
 }
 
 impl Node {
@@ -99,6 +101,7 @@ impl Node {
             reads: 0,
             truth,
             stopped_at: None,
+            ticked_at: None,
         }
     }
 
@@ -113,6 +116,7 @@ impl Node {
         self.stop(environment);
         // Give each node its own fixed election timeout, because the seed does not control the
         // random timeouts of `raft`.
+        self.ticked_at = None;
         let timeout = (ELECTION_TICKS + (self.id + self.setup.seed) % 10) as usize;
         let config = Config {
             election_tick: ELECTION_TICKS as usize,
@@ -230,6 +234,7 @@ impl Node {
             Input::Tick => {
                 raw.tick();
                 truth.ticked(now);
+                self.ticked_at = Some(now);
             }
             Input::Message(envelope) => {
                 truth.receiving(&raw.raft, &envelope, now);
@@ -421,6 +426,14 @@ impl Node {
             silence.filter(|seconds| *seconds > 3.0).unwrap_or(0.0)
         });
         check.within("loop_stalled_seconds", "", stalled[0], stalled[1]);
+        match self.ticked_at.filter(|_| self.raw.is_some()) {
+            Some(ticked_at) => {
+                let [least, most] = [self.stopped_at.unwrap_or(check.now), ticked_at - ms(20)]
+                    .map(|since| (check.now - since).as_secs_f64());
+                check.within("loop_silence_seconds", "", least, most);
+            }
+            None => check.has_no_value("loop_silence_seconds"),
+        }
         let raft = self.raw.as_ref().map(|raw| &raw.raft);
         self.truth.check(raft, ready.max(log_write).max(apply), self.setup, environment, check);
     }

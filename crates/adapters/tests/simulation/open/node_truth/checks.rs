@@ -33,6 +33,7 @@ impl NodeTruth {
         let leadership = match status {
             Some(status) => self.check_running(status, disk, setup, operations, check),
             None => {
+                check.has_no_value("loop_silence_seconds");
                 check.leader_gauges_are_reset(&disk.members);
                 None
             }
@@ -102,6 +103,7 @@ impl NodeTruth {
             members.values().filter(|is_voter| **is_voter).count() as u64,
         );
         self.check_roles(status, members, check);
+        self.check_loop_silence(longest_operation, check);
         self.record_quorum(status, check.now);
         check.condition(Condition {
             is_member: (status.configs.len() < 2).then(|| members.contains_key(&status.id)),
@@ -128,6 +130,20 @@ impl NodeTruth {
         let followers = members.keys().copied().filter(|id| *id != status.id);
         self.links.check(&Vec::from_iter(followers), leadership.as_ref(), check);
         leadership
+    }
+
+    /// The core ticks every 1.5 heartbeats, unless it waits for its log. The adapter is off by up to
+    /// half the time between two snapshots.
+    fn check_loop_silence(&self, longest_operation: Duration, check: &mut Check<'_>) {
+        let in_log = self
+            .operations
+            .iter()
+            .filter(|(name, activity, _)| *name == "log_write" && activity.is_some());
+        let blocked = in_log.map(|(.., since)| check.now - *since).max().unwrap_or_default();
+        let is_fast = longest_operation <= ms(50) && check.now - self.slow_until > 3 * SECOND;
+        let most = if is_fast { ms(3 * HEARTBEAT_MS / 2 + 600) } else { check.now };
+        let least = blocked.saturating_sub(SECOND / 2);
+        check.within("loop_silence_seconds", "", least.as_secs_f64(), most.as_secs_f64());
     }
 
     fn record_quorum(&mut self, status: &Status, now: Duration) {

@@ -1,0 +1,80 @@
+//! Measures the time since an openraft node's core task last ran.
+//!
+//! The core sends its metrics after each round of its loop, and its timer causes a round even on a
+//! node that hears from nobody. Subscribing to the channel would cost a wake-up for each entry, so the
+//! collector and the [ticker](super::ticker) only look whether it has changed.
+
+use super::updater::SendUpdater;
+use crate::consensus::{MS, now, to_ns};
+use tachometer_engine::Gauge;
+use tachometer_support::sync::Mutex;
+
+/// Two looks that are further apart do not show whether the core has run recently.
+const MAX_GAP_NS: u64 = 2_000 * MS;
+
+pub(crate) struct Pulse {
+    silence: Gauge,
+    /// `None` unless the probe follows a running node.
+    watch: Mutex<Option<Watch>>,
+}
+
+struct Watch {
+    /// Returns whether the core has run since the last call. `None` if only the node's thread can tell.
+    has_run: Option<SendUpdater>,
+    looked_at: u64,
+    /// When the core last ran. Unless `is_known`, it may have been much earlier.
+    ran_at: u64,
+    is_known: bool,
+}
+
+impl Watch {
+    fn record(&mut self, has_run: bool) {
+        let now = now();
+        let gap = now.saturating_sub(std::mem::replace(&mut self.looked_at, now));
+        if has_run {
+            self.is_known = to_ns(gap) <= MAX_GAP_NS;
+            self.ran_at = if self.is_known { now - gap / 2 } else { now };
+        }
+    }
+}
+
+impl Pulse {
+    pub fn new(silence: Gauge) -> Pulse {
+        Pulse { silence, watch: Mutex::default() }
+    }
+
+    /// Watches a node. Without `has_run`, the node's thread must call [`Pulse::record`].
+    pub fn start(&self, has_run: Option<SendUpdater>) {
+        let now = now();
+        *self.watch.lock() = Some(Watch { has_run, looked_at: now, ran_at: now, is_known: false });
+    }
+
+    pub fn stop(&self) {
+        let mut watch = self.watch.lock();
+        *watch = None;
+        self.silence.set(f64::NAN);
+    }
+
+    pub fn record(&self, has_run: bool) {
+        if let Some(watch) = &mut *self.watch.lock() {
+            watch.record(has_run);
+        }
+    }
+
+    pub fn look(&self) {
+        if let Some(watch) = &mut *self.watch.lock()
+            && let Some(has_run) = watch.has_run.as_ref().map(|has_run| has_run())
+        {
+            watch.record(has_run);
+        }
+    }
+
+    /// Called before each metrics snapshot, on whichever thread takes it.
+    pub fn publish(&self) {
+        self.look();
+        let Some(watch) = &*self.watch.lock() else { return };
+        let silence_ns = to_ns(now().saturating_sub(watch.ran_at));
+        let is_known = watch.is_known || silence_ns > MAX_GAP_NS;
+        self.silence.set(if is_known { silence_ns as f64 / 1e9 } else { f64::NAN });
+    }
+}
