@@ -1,10 +1,11 @@
 use super::*;
-use crate::consensus::now;
+use crate::consensus::{now, to_ns};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tachometer_catalogue::raft::Rpc;
-use tachometer_engine::{Engine, ManualClock, Registry};
+use tachometer_engine::{Engine, ManualClock, Registry, Stamp};
 use tachometer_support::sync::locks_taken;
 use test_support::counting::{CountingAllocator, allocations};
 
@@ -227,7 +228,7 @@ fn a_leader_that_resumes_from_its_saved_vote_times_stamped_commits() {
             log.on_state_read(None, None);
             assert!(!log.is_starting());
 
-            let proposed_at = tachometer_engine::Stamp::now();
+            let proposed_at = Stamp::now();
             clock.advance(Duration::from_millis(7));
             let mut machine = MachineHooks::new(Some(state));
             let mut apply = machine.start_apply().unwrap();
@@ -270,11 +271,7 @@ fn a_blocked_executor_is_not_charged_to_the_followers() {
             };
             // The task runs once, and its timer never fires.
             let mut task = std::pin::pin!(ticker.run(|_| std::future::pending::<()>()));
-            assert!(
-                task.as_mut()
-                    .poll(&mut std::task::Context::from_waker(std::task::Waker::noop()))
-                    .is_pending()
-            );
+            assert!(task.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
             let connection = Connection::new(&state, &2);
             connection.link.is_voter.store(true, Relaxed);
 
@@ -295,6 +292,54 @@ fn a_blocked_executor_is_not_charged_to_the_followers() {
             assert_eq!(round_trips.unwrap().sum(), 120_000_000);
             let stages = snapshot.slowest()[0].stages().map(|(_, time)| time.as_millis());
             assert_eq!(Vec::from_iter(stages), [12_880, 0, 120, 0, 0]);
+        });
+    });
+}
+
+#[test]
+fn repeated_stalls_of_an_idle_leader_do_not_make_a_follower_slow() {
+    test_support::run_isolated(|| {
+        with_clock(|registry, clock, _| {
+            let (state, is_busy) = (Node::start(registry, 1).state, Arc::default());
+            let (timeline, pulse) = (state.replica.timeline.clone(), state.pulse.clone());
+            let ticker = ticker::Ticker { timeline, pulse, is_busy: Arc::downgrade(&is_busy) };
+            let mut task = std::pin::pin!(ticker.run(|period| {
+                let start = Stamp::now();
+                let is_due = move || Duration::from_nanos(start.elapsed_ns()) >= period;
+                std::future::poll_fn(
+                    move |_| if is_due() { Poll::Ready(()) } else { Poll::Pending },
+                )
+            }));
+            // Returns the milliseconds that a request is charged with if it spans the executor's next turn.
+            let mut turn = |millis| {
+                assert!(task.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+                let start = state.replica.running();
+                clock.advance(Duration::from_millis(millis));
+                to_ns(state.replica.running() - start) / 1_000_000
+            };
+            assert!((0..500).all(|_| turn(10) == 10));
+            let charged = Vec::from_iter((0..40).map(|_| turn(400)));
+            assert!(charged[3..].iter().all(|millis| *millis <= 120), "{charged:?}");
+        });
+    });
+}
+
+#[test]
+fn the_core_counts_as_running_only_if_it_is_known_to_have_run_recently() {
+    test_support::run_isolated(|| {
+        with_clock(|registry, clock, engine| {
+            let (state, rounds) =
+                (Node::start(registry, 1).state, Arc::new(AtomicBool::new(false)));
+            let has_run = rounds.clone();
+            state.pulse.start(Some(Box::new(move || has_run.swap(false, Relaxed))));
+            let steps =
+                [(1, false), (1, true), (1, false), (5, false), (15, true), (15, false), (1, true)];
+            let silences = steps.map(|(seconds, has_run)| {
+                rounds.store(has_run, Relaxed);
+                clock.advance(Duration::from_secs(seconds));
+                engine.refresh().gauge("raft_loop_silence_seconds").unwrap().to_string()
+            });
+            assert_eq!(silences, ["NaN", "0.5", "1.5", "6.5", "NaN", "15", "0.5"]);
         });
     });
 }

@@ -1,7 +1,8 @@
 //! A task that shows whether an openraft node's executor runs.
 //!
 //! openraft's own ticks cannot be observed. While the executor is blocked, responses wait for the node,
-//! and that time must not be charged to its peers.
+//! and that time must not be charged to its peers. The task notices a stall only once it is due, so the
+//! rest of its sleep is still charged. It therefore sleeps less while that can add up to an alert.
 
 use super::pulse::Pulse;
 use crate::consensus::presence::Expectation;
@@ -11,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-/// How long the task sleeps on a leader that has appended within [`IDLE_PERIOD`], and otherwise.
+/// How long the task sleeps on a leader that has appended or stalled within [`IDLE_PERIOD`], and otherwise.
 const BUSY_PERIOD: Duration = Duration::from_millis(100);
 const IDLE_PERIOD: Duration = Duration::from_secs(1);
 
@@ -31,10 +32,11 @@ impl Ticker {
     pub async fn run<S: Future>(self, sleep: fn(Duration) -> S) {
         let (presence, mut quiet) = (&self.timeline.presence, Duration::ZERO);
         while let Some(is_busy) = self.is_busy.upgrade().map(|flag| flag.swap(false, Relaxed)) {
-            quiet = if is_busy { Duration::ZERO } else { quiet + BUSY_PERIOD };
-            let period = if quiet < IDLE_PERIOD { BUSY_PERIOD } else { IDLE_PERIOD };
             let now = now();
             let overdue = presence.overdue(now);
+            let has_stalled = overdue > 0 && self.timeline.has_led();
+            quiet = if is_busy || has_stalled { Duration::ZERO } else { quiet + BUSY_PERIOD };
+            let period = if quiet < IDLE_PERIOD { BUSY_PERIOD } else { IDLE_PERIOD };
             presence.on_seen(now, to_ticks((period + TOLERANCE).as_nanos() as u64));
             presence.add_held(overdue);
             presence.expect(Expectation::Ticks);
