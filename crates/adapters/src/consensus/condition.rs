@@ -10,7 +10,7 @@ use tachometer_engine::{Error, Gauge, Registry, Stamp, Unregister as _};
 use tachometer_support::sync::Mutex;
 
 /// A leader does not serve while a commit, an operation or its loop has been outstanding for longer.
-const STALL_LIMIT: Duration = Duration::from_secs(3);
+pub(super) const STALL_LIMIT: Duration = Duration::from_secs(3);
 
 /// What made a node stop. The values are those of `raft_failure_cause`.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -36,7 +36,7 @@ pub(crate) struct Standing<'a, Id> {
 pub(crate) struct Leading<'a, Id> {
     /// Returns how long the leader has waited for a follower, or `None` if the follower responds.
     pub silence: &'a dyn Fn(&Id) -> Option<Duration>,
-    /// If entries wait for their commit, the commit index.
+    /// If entries wait, the index that they wait behind.
     pub waiting_at: Option<u64>,
     pub accepts_proposals: bool,
     /// The last applied index, and the last one in the log.
@@ -101,7 +101,7 @@ struct State {
     can_commit: bool,
     /// When the node was first seen without a quorum, and for how long it had had none by then.
     quorum_lost: Option<(Stamp, Duration)>,
-    /// On a leader with uncommitted entries, its commit index, and since when.
+    /// A leader's [`Leading::waiting_at`], and since when it has been the same.
     commit_wait: Option<(u64, Stamp)>,
     /// A leader's [`Leading::indexes`].
     indexes: (u64, u64),
@@ -192,6 +192,7 @@ impl Condition {
         for gauge in [quorum_absent, serving, unflushed_age, loop_stalled] {
             gauge.set(0.0);
         }
+        self.metrics.reads_overdue.set(0.0);
         self.metrics.loop_silence.set(f64::NAN);
     }
 

@@ -6,9 +6,14 @@ use super::member::{Member, Peer};
 use super::timeline::QuorumWait;
 use arc_swap::ArcSwap;
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 use tachometer_catalogue::raft::{ConfigChange, RaftMetrics};
+use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_support::sync::Mutex;
+
+/// The number of nodes that keep their series although no membership lists them. Beyond it, the series
+/// of the earliest end, and a warning is logged.
+pub(crate) const MAX_UNLISTED: usize = 16;
 
 /// The known members of this node's Raft group.
 pub(crate) struct Members<Id> {
@@ -16,11 +21,12 @@ pub(crate) struct Members<Id> {
     list: ArcSwap<Vec<(Id, Arc<Member>)>>,
     /// Held while `list` is replaced.
     changing: Mutex<()>,
+    warning: Once,
 }
 
 impl<Id> Default for Members<Id> {
     fn default() -> Self {
-        Self { list: ArcSwap::default(), changing: Mutex::default() }
+        Self { list: ArcSwap::default(), changing: Mutex::default(), warning: Once::new() }
     }
 }
 
@@ -64,18 +70,37 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
         charge_quorum_wait(peers.map(|peer| &*peer.link), wait);
     }
 
+    /// Removes all but the latest [`MAX_UNLISTED`] nodes other than `own`, like [`Members::retain`].
+    pub fn retain_latest(&self, own: &Id) {
+        let mut others = Vec::from_iter(self.list.load().iter().map(|(id, _)| id.clone()));
+        others.retain(|id| id != own);
+        others.truncate(others.len().saturating_sub(MAX_UNLISTED));
+        if !others.is_empty() && self.retain(|id| !others.contains(id)) {
+            self.warning.call_once(|| {
+                let message = format!(
+                    "Raft node {} has heard from over {MAX_UNLISTED} nodes without knowing its group, and \
+                     keeps only the series of the latest; report its members and its role",
+                    own.to_string()
+                );
+                log_message(Level::Warn, message);
+            });
+        }
+    }
+
     /// Removes each node for which `is_member` returns `false`, unless there is an open connection
     /// to that node. Such a node may be about to join, because a connection can be opened before
-    /// the node appears in the membership.
-    pub fn retain(&self, is_member: impl Fn(&Id) -> bool) {
+    /// the node appears in the membership. Returns `true` if a node was removed.
+    pub fn retain(&self, is_member: impl Fn(&Id) -> bool) -> bool {
         // An open connection holds a clone of the `Arc`, so a count of 1 means no connection.
         let has_left = |(id, member): &(_, _)| !is_member(id) && Arc::strong_count(member) == 1;
         let _changing = self.changing.lock();
         let list = self.list.load();
-        if list.iter().any(has_left) {
+        let is_changed = list.iter().any(has_left);
+        if is_changed {
             self.list
                 .store(Arc::new(list.iter().filter(|entry| !has_left(entry)).cloned().collect()));
         }
+        is_changed
     }
 }
 

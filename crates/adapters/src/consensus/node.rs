@@ -92,10 +92,11 @@ pub struct Node {
     log: Log,
     entries: Entries,
     ticked_at: u64,
-    /// The usual time between two ticks.
+    /// The usual time between two ticks. It rises when the loop is slow in every turn, so that such a loop
+    /// still counts as running, and notices a silent peer.
     tick_interval: u64,
-    /// The lowest mean of all intervals since the first tick. Unlike `tick_interval`, it does not rise
-    /// when the loop is slow in every turn. It is 0 before the first tick, when any gap may be a stall.
+    /// The lowest mean of all intervals since the first tick. It does not rise, so that slow turns are not
+    /// charged to round trips. It is 0 before the first tick, when any gap may be a stall.
     tick_period: u64,
     first_ticked_at: u64,
     always_ticks: bool,
@@ -120,6 +121,7 @@ impl Node {
             last_index: 0,
             durable: 0,
             committed: None,
+            waiting_at: None,
             last_applied: 0,
             purged_index: 0,
             roles: Default::default(),

@@ -85,6 +85,7 @@ impl Shared {
         let (words, replica) = (&self.words, &self.replica);
         status.committed = Some(words.committed.load(Relaxed)).filter(|index| *index != UNKNOWN);
         status.last_index = words.log_end.load(Relaxed).saturating_sub(1);
+        status.waiting_at = status.committed.filter(|index| *index < status.last_index);
         status.durable = words.durable.load(Relaxed);
         status.last_applied = words.applied.load(Relaxed);
         status.knows_progress = words.knows_progress.load(Relaxed);

@@ -1,7 +1,7 @@
 //! The series of one replica, and the collector that sets its gauges from its [`Status`].
 
 use super::append_history::SharedHistory;
-use super::clients::{ReadSeries, Reads, WriteState, Writes};
+use super::clients::{ReadState, Reads, WriteState, Writes};
 use super::condition::{Activity, Condition, Leading, Standing};
 use super::link::Link;
 use super::member::{Member, Peer};
@@ -31,6 +31,8 @@ pub(crate) struct Status<Id> {
     pub durable: u64,
     /// `None` if commits are not reported.
     pub committed: Option<u64>,
+    /// If entries wait, the index that they wait behind.
+    pub waiting_at: Option<u64>,
     pub last_applied: u64,
     pub purged_index: u64,
     pub roles: Roles<Id>,
@@ -115,7 +117,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
     }
 
     pub fn reads(&self) -> &Reads {
-        self.reads.get_or_init(|| Reads(Some(Arc::new(ReadSeries::new(&self.condition.metrics)))))
+        self.reads.get_or_init(|| Reads(Some(Arc::new(ReadState::new(&self.condition.metrics)))))
     }
 
     /// Returns the node's [running time](super::presence).
@@ -162,10 +164,12 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         for member in roles.keys() {
             self.members.get_or_register(metrics, member);
         }
-        // Keep all nodes while the membership is empty, because a new node receives requests from its
-        // leader before it learns the membership.
-        self.members
-            .retain(|member| roles.is_empty() || member == id || roles.contains_key(member));
+        // A new node receives requests from its leader before it learns the membership.
+        if roles.is_empty() {
+            self.members.retain_latest(id);
+        } else {
+            self.members.retain(|member| member == id || roles.contains_key(member));
+        }
         let (members, running) = (self.members.all(), self.running());
         // Returns how long the leader has waited for a member that is down.
         let silence = |member: &Id| {
@@ -196,7 +200,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
             has_leader: status.leader.is_some(),
             leading: status.replication.is_some().then(|| Leading {
                 silence: &silence,
-                waiting_at: status.committed.filter(|index| *index < status.last_index),
+                waiting_at: status.waiting_at,
                 accepts_proposals: status.accepts_proposals,
                 indexes: (status.last_applied, status.last_index),
             }),
@@ -281,6 +285,9 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
             is_blocked,
             open_writes: self.writes.get().and_then(|writes| writes.open()),
         });
+        if let Some(Reads(Some(reads))) = self.reads.get() {
+            self.condition.metrics.reads_overdue.set(reads.count_overdue() as f64);
+        }
         self.publish_links_and_writes();
     }
 

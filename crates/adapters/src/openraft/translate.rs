@@ -90,6 +90,7 @@ fn status<Id: NodeId, N: Node>(metrics: &RaftMetrics<Id, N>) -> Option<Status<Id
         accepts_proposals: true,
         // openraft 0.9 does not report the commit index in its metrics.
         committed: None,
+        waiting_at: None,
         last_applied: index_of(&metrics.last_applied).unwrap_or(0),
         purged_index: index_of(&metrics.purged).unwrap_or(0),
         roles: roles(membership),

@@ -86,6 +86,7 @@ fn status<C: RaftTypeConfig>(metrics: &RaftMetrics<C>) -> Option<Status<C::NodeI
         knows_progress: true,
         accepts_proposals: true,
         committed: index_of::<C>(&metrics.local_committed),
+        waiting_at: None,
         last_applied: index(&metrics.last_applied),
         purged_index: index(&metrics.purged),
         roles,

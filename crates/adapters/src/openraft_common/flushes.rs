@@ -24,7 +24,7 @@ pub(crate) struct Flushes {
     /// 0 if there is none. The log's busy clock then runs until that flush ends.
     awaited: AtomicU64,
     /// Whether the node does nothing else until an append is durable, as openraft 0.9 does.
-    blocks_node: bool,
+    pub blocks_node: bool,
     timeline: Arc<Timeline>,
     in_progress: Operations,
     durations: Histogram,

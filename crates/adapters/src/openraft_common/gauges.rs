@@ -98,6 +98,12 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             self.commit_index().max(status.committed.unwrap_or(0)).max(status.last_applied);
         status.committed = Some(committed);
         self.count_committed(committed, counted_index);
+        // The core reports its status only between two rounds of its loop, and a round lasts for as long
+        // as proposals queue for the log. Only the hooks see the entries of that round. A core that waits
+        // for its log also answers no client during the round, however much it commits.
+        let done = if self.flushes.blocks_node { status.last_applied } else { committed };
+        let has_more = replica.append_history.lock().appends_from(done + 1).next().is_some();
+        status.waiting_at = (has_more || done < status.last_index.max(committed)).then_some(done);
         let is_responsive = |link: &Link, silence| link.has_responded() && silence <= timeout;
         replica.update(&self.node, &status, Liveness { timeout, is_responsive: &is_responsive });
 

@@ -13,7 +13,7 @@ pub struct Lab {
     pub registry: Registry,
     pub engine: Engine,
     clock: ManualClock,
-    rules: RuleManager,
+    pub rules: RuleManager,
     /// The alerts that have fired, and the diagnoses that they have had.
     pub fired: BTreeSet<String>,
     pub diagnoses: BTreeSet<String>,
@@ -483,6 +483,86 @@ fn slow_and_failing_reads_page() {
                 assert_eq!(seconds, if succeeds { [50, 25] } else { [0, 0] });
             });
         }
+    });
+}
+
+#[test]
+fn reads_that_never_end_page_unless_they_are_few() {
+    run_isolated(|| {
+        // The reads that hang at first, and those that hang and that succeed in each later beat.
+        for (stuck, hanging, succeeding, pages) in
+            [(8, 0, 0, true), (0, 1, 0, true), (0, 1, 3, true), (1, 0, 3, false)]
+        {
+            Lab::run(|lab| {
+                let probe = Probe::register(&lab.registry).unwrap();
+                let (mut node, reads) = (lab.leader(&probe), probe.reads());
+                let mut open = Vec::from_iter((0..stuck).map(|_| reads.start()));
+                for _ in 0..170 {
+                    open.extend((0..hanging).map(|_| reads.start()));
+                    (0..succeeding).for_each(|_| reads.start().succeeded());
+                    lab.beat(&mut node, &[2, 3]);
+                }
+                lab.assert_fired(if pages { &["RaftReadsFailing"] } else { &[] });
+                assert_eq!(lab.gauge("raft_reads_overdue"), f64::from(stuck + 130 * hanging));
+                drop(open);
+                assert_eq!(lab.gauge("raft_reads_overdue"), 0.0);
+            });
+        }
+    });
+}
+
+#[test]
+fn only_the_latest_senders_that_are_not_members_keep_their_series() {
+    run_isolated(|| {
+        for calls in 0..8 {
+            Lab::run(|lab| {
+                let mut node = Probe::register(&lab.registry).unwrap().start(1);
+                if calls & 1 > 0 {
+                    node.set_members(&[&[1, 2, 3]], &[]);
+                }
+                node.received(2);
+                for sender in 10..60 {
+                    if calls & 2 > 0 {
+                        node.set_role(sender, Role::Follower(sender));
+                    }
+                    node.received(sender);
+                    if calls & 4 > 0 {
+                        node.tick();
+                    }
+                    lab.wait(100);
+                }
+                lab.wait(2_000);
+                let snapshot = lab.engine.refresh();
+                let has_series = |peer: &u64| {
+                    let labels = [("peer", &*peer.to_string())];
+                    snapshot.counter_with("raft_append_entries_received_total", &labels) == Ok(1)
+                };
+                let kept = Vec::from_iter((10..60).filter(has_series));
+                assert!(kept.len() <= 16 && kept.contains(&59), "{calls:03b}: {kept:?}");
+                assert_eq!(has_series(&2), calls & 1 > 0, "{calls:03b}");
+            });
+        }
+    });
+}
+
+#[test]
+fn a_leader_with_a_very_slow_log_still_misses_its_quorum() {
+    run_isolated(|| {
+        Lab::run(|lab| {
+            let mut node = lab.leader(&Probe::register(&lab.registry).unwrap());
+            for index in 1..=20 {
+                node.tick();
+                let up = if index <= 15 { &[2, 3][..] } else { &[] };
+                for peer in [2, 3] {
+                    node.sent(peer, Rpc::AppendEntries, 1);
+                }
+                node.append_began(index..index + 1, 1);
+                lab.wait(1_000);
+                node.append_ended();
+                up.iter().for_each(|peer| node.answered(*peer, None));
+            }
+            assert!(lab.gauge("raft_quorum_absent_seconds") >= 4.0);
+        });
     });
 }
 

@@ -57,7 +57,7 @@ pub fn explains(episode: Episode, name: &str) -> bool {
         }
         SlowApply => &[&["RaftApplySlow", "RaftWritesSlow"]],
         HungDisk => &[UNRESPONSIVE, STUCK, &["RaftOperationStalled", "RaftDiskSlow"]],
-        HungApply => &[&["RaftOperationStalled", "RaftWritesFailing"]],
+        HungApply => &[&["RaftOperationStalled", "RaftWritesFailing", "RaftReadsFailing"]],
         StoppedLoop => &[UNRESPONSIVE, &["RaftLoopStalled"]],
         SlowReads => {
             &[&["RaftReadsSlow", "RaftFollowerSlow", "RaftWritesSlow", "RaftCommitLatencyHigh"]]

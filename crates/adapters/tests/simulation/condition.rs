@@ -5,7 +5,7 @@ use crate::truth::Check;
 use std::time::Duration;
 
 /// A leader does not serve while a commit or a storage operation has been outstanding for longer.
-const STALL_LIMIT: Duration = ms(3_000);
+pub const STALL_LIMIT: Duration = ms(3_000);
 
 /// When a node had a quorum, since it last started.
 #[derive(Default)]
@@ -46,7 +46,7 @@ pub struct Condition<'a> {
     pub longest_operation: Duration,
     /// The same without a log write that followers can make up for.
     pub blocking_operation: Duration,
-    /// When the oldest uncommitted entry was appended.
+    /// When the oldest entry was appended that is not committed, or whose client the node keeps waiting.
     pub uncommitted_since: Option<Duration>,
 }
 

@@ -163,6 +163,9 @@ runs! {
     slow_disks_fire_the_commit_latency_alert:
         Setup { writes_in_background: true, ..DEFAULT_SETUP },
         [SlowDisks] => "RaftCommitLatencyHigh", "RaftWritesSlow", "RaftDiskSlow";
+    a_leader_that_commits_but_answers_nobody_does_not_serve:
+        Setup { seed: 778, voters: 1, load: Load::Heavy, writes_in_background: true, ..DEFAULT_SETUP },
+        [Steady, Steady, SlowDisks, Steady];
     a_removed_peer_fires_no_alert:
         Setup { seed: 5, voters: 5, ..DEFAULT_SETUP },
         [ShortOutage, ReplaceMember, Steady];

@@ -1,5 +1,6 @@
 //! The true course of a node's linearizable reads, and the checks of their series.
 
+use crate::condition::STALL_LIMIT;
 use crate::tally::Tally;
 use crate::truth::Check;
 use std::time::Duration;
@@ -55,5 +56,18 @@ impl Reads {
         check.matches_tally(&self.tally, "reads_total", &["ok", "error"]);
         check.matches_tally(&self.tally, "read_stage_seconds_total", &["quorum", "apply"]);
         check.histogram("read_duration_seconds", "ok", self.tally.take("ok"));
+        check.overdue_reads(self.open.iter().map(|read| read.requested));
+    }
+}
+
+impl Check<'_> {
+    /// Checks the overdue reads, given when each open read began. The adapter counts a read's age from the
+    /// next snapshot.
+    pub fn overdue_reads(&mut self, open: impl Iterator<Item = Duration> + Clone) {
+        let older_than =
+            |limit| open.clone().filter(|start| self.now - *start > limit).count() as f64;
+        let interval = self.now - self.previous_at;
+        let [low, high] = [STALL_LIMIT + interval, STALL_LIMIT].map(older_than);
+        self.within("reads_overdue", "", low, high);
     }
 }

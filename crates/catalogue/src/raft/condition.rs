@@ -24,15 +24,27 @@ pub(super) fn unless_served(condition: &str) -> String {
     format!("{condition} unless ignoring ({}) raft_serving == 1", node_labels())
 }
 
+/// Restricts `condition` to leaders. One that is not known to serve has NaN for `raft_serving` or has
+/// in-sync replicas, and may have been replaced.
+fn on_leader(condition: &str) -> String {
+    let unreplaced = unless_served("(raft_serving != 0 or raft_isr_size > 0)");
+    format!("{condition} and (raft_serving == 1 or {unreplaced})")
+}
+
 /// Returns the condition that over a tenth of the requests in `counter` fail on a leader. Followers
-/// refuse requests in order to redirect their clients, so their errors do not count. A leader that is
-/// not known to serve has NaN for `raft_serving` or has in-sync replicas, and may have been replaced.
+/// refuse requests in order to redirect their clients, so their errors do not count.
 fn failing_on_leader(counter: &str) -> String {
-    format!(
+    on_leader(&format!(
         "sum without (result) (rate({counter}{{result=\"error\"}}[5s])) \
-         > 0.1 * sum without (result) (rate({counter}[5s])) and (raft_serving == 1 or {})",
-        unless_served("(raft_serving != 0 or raft_isr_size > 0)"),
-    )
+         > 0.1 * sum without (result) (rate({counter}[5s]))"
+    ))
+}
+
+/// Returns the condition of `RaftReadsFailing`. Reads that hang are compared with a tenth of those that
+/// end in 5 s, so that one lost read does not page on a busy leader.
+fn reads_failing() -> String {
+    let hanging = "raft_reads_overdue > 0.5 * sum without (result) (rate(raft_reads_total[5s]))";
+    format!("{} or {}", failing_on_leader("raft_reads_total"), on_leader(hanging))
 }
 
 /// The time for which a leader has waited for each follower. A node that does not export that age has
@@ -174,12 +186,12 @@ bundle! {
         /// Linearizable reads, by result. The series of reads begin with the first one.
         pub reads: Family<Counter, 1> = "reads_total", keys(["result"])
             => asks("Do linearizable reads succeed, and how many are there?"), titled("Reads per second"),
-               alert(Alert::when("RaftReadsFailing", failing_on_leader("raft_reads_total"))
+               alert(Alert::when("RaftReadsFailing", reads_failing())
                    .hold(Duration::from_secs(10))
                    .severity(Severity::Critical)
                    .component("consensus")
                    .summary("Raft reads are failing")
-                   .description("For 10 s, over a tenth of this leader's linearizable reads have failed.")
+                   .description("For 10 s, over a tenth of this leader's linearizable reads have failed or have not ended.")
                    .action("Check the other alerts of this group for a stuck or failed node, and the timeouts of its clients."));
         /// Time of a linearizable read, from its arrival until it may be served or has failed.
         pub read_duration: Family<Histogram, 1> = "read_duration_seconds", unit(Unit::Nanoseconds), keys(["result"])
@@ -200,6 +212,9 @@ bundle! {
         /// state machine to `apply` the committed entries.
         pub read_stages: Family<Counter, 1> = "read_stage_seconds_total", unit(Unit::Nanoseconds), keys(["stage"])
             => asks("What do reads wait for?"), titled("Time in each stage of reads, per second");
+        /// Linearizable reads that have been in progress for over 3 s.
+        pub reads_overdue: Gauge = "reads_overdue"
+            => asks("Do reads hang?"), titled("Overdue reads");
 
         "Slowness":
         /// Time in each stage, for only the slowest write between two metrics snapshots.

@@ -255,6 +255,7 @@ pub fn record_all(registry: &Registry, recording: &mut Recording) {
             reads,
             read_duration,
             read_stages,
+            reads_overdue,
             slowest_write_stages,
             unflushed_age,
             append_or_apply,

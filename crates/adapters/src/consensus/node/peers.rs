@@ -3,6 +3,7 @@
 use super::Node;
 use crate::consensus::link::{Link, Traffic};
 use crate::consensus::member::Member;
+use crate::consensus::members::MAX_UNLISTED;
 use crate::consensus::replica::Replica;
 use crate::consensus::to_ns;
 use std::ops::Range;
@@ -129,7 +130,8 @@ impl Node {
         }
     }
 
-    /// Reports entries or a heartbeat from `leader`, which need not be a known member yet.
+    /// Reports entries or a heartbeat from `leader`, which need not be a known member yet. Of the senders
+    /// that are not, only the latest 16 keep their series.
     #[inline(always)]
     pub fn received(&mut self, leader: u64) {
         self.on_event();
@@ -142,6 +144,12 @@ impl Node {
     #[cold]
     fn add_sender(&mut self, id: u64) {
         if id != self.standing.id {
+            // The next tick would forget the earlier senders, but a loop need not tick.
+            if self.peers.iter().filter(|peer| !self.standing.lists(peer.id)).count()
+                >= MAX_UNLISTED
+            {
+                self.publish_standing();
+            }
             let peer = PeerState::new(&self.shared.replica, id);
             peer.link.count(Traffic::Received, 1);
             self.peers.push(peer);

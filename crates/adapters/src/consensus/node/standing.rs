@@ -56,6 +56,10 @@ impl Standing {
         }
     }
 
+    pub fn lists(&self, id: u64) -> bool {
+        self.roles.as_ref().is_some_and(|roles| roles.contains_key(&id))
+    }
+
     fn leader(&self) -> Option<u64> {
         match self.role? {
             (_, Role::Leader) => Some(self.id),

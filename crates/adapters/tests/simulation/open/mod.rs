@@ -137,7 +137,7 @@ impl<V: Version> Handle<V> {
         let handle = self.clone();
         self.spawn(|node| async move {
             let started_at = runtime::now();
-            handle.with(|node| node.truth.open_reads += 1);
+            handle.with(|node| node.truth.open_reads.push_back(started_at));
             let is_ok = V::execute(node, Command::Read).await;
             handle.with(|node| node.truth.read_ended(started_at, is_ok));
         });

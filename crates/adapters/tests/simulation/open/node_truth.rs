@@ -65,9 +65,9 @@ pub struct NodeTruth {
     operations: Vec<Operation>,
     /// When the last slow operation ended.
     slow_until: Duration,
-    /// When each client write in progress began, oldest first.
+    /// When each client write and each read in progress began, oldest first.
     pub open_writes: VecDeque<Duration>,
-    pub open_reads: u64,
+    pub open_reads: VecDeque<Duration>,
     /// The fault whose error has stopped the node.
     pub failure: Option<NodeFault>,
     /// Whether the next snapshot was requested explicitly, rather than caused by the log's size.
@@ -101,7 +101,7 @@ impl NodeTruth {
         while let Some(started_at) = self.open_writes.front() {
             self.write_ended(*started_at, None);
         }
-        self.tally.add("reads_total", "error", std::mem::take(&mut self.open_reads));
+        self.tally.add("reads_total", "error", std::mem::take(&mut self.open_reads).len() as u64);
         while let Some(operation) = self.operations.first() {
             self.end(*operation);
         }
@@ -139,7 +139,7 @@ impl NodeTruth {
     }
 
     pub fn read_ended(&mut self, started_at: Duration, is_ok: bool) {
-        self.open_reads -= 1;
+        self.open_reads.remove(self.open_reads.partition_point(|other| *other < started_at));
         self.tally.add("reads_total", if is_ok { "ok" } else { "error" }, 1);
         if is_ok {
             self.tally.time("reads", now() - started_at);

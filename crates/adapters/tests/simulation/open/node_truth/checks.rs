@@ -103,8 +103,11 @@ impl NodeTruth {
             members.values().filter(|is_voter| **is_voter).count() as u64,
         );
         self.check_roles(status, members, check);
+        check.overdue_reads(self.open_reads.iter().copied());
         self.check_loop_silence(longest_operation, check);
         self.record_quorum(status, check.now);
+        // openraft 0.9 answers a client only when it reports the entry as applied.
+        let done = if V::WORKS_DURING_FLUSH { self.current_committed } else { status.last_applied };
         check.condition(Condition {
             is_member: (status.configs.len() < 2).then(|| members.contains_key(&status.id)),
             leads: status.replication.is_some(),
@@ -112,7 +115,7 @@ impl NodeTruth {
             quorum: &self.quorum,
             longest_operation,
             blocking_operation,
-            uncommitted_since: self.writes.appended_after(self.current_committed),
+            uncommitted_since: self.writes.appended_after(done),
         });
         if status.replication.is_none() {
             check.leader_gauges_are_reset(members);
