@@ -1,0 +1,157 @@
+//! What a diagnosis finds, and how the findings of many groups become one for each faulty node.
+
+use super::cause::{FaultCause, UNKNOWN};
+use super::evidence::{Evidence, Replica};
+use std::collections::{BTreeMap, HashMap};
+
+/// How much a finding explains, in ascending order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Strength {
+    Undecided,
+    Recovered,
+    Slow,
+    Unreachable,
+    Stuck,
+    Gone,
+}
+
+/// A cause, its strength, and the rest of a sentence that begins with a node's name.
+pub(super) type Verdict = (FaultCause, Strength, String);
+
+/// A faulty node.
+#[derive(Clone, Debug)]
+pub(super) struct Node {
+    pub id: String,
+    /// The `instance` label of its process, or an empty string.
+    pub instance: String,
+    /// Identifies the node across groups: its process, or else its cluster, process and ID.
+    pub key: Vec<String>,
+    cluster: Vec<String>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Finding {
+    pub node: Option<Node>,
+    /// The values of the labels that identify its cluster.
+    pub cluster: Vec<String>,
+    pub cause: FaultCause,
+    pub strength: Strength,
+    pub text: String,
+}
+
+impl Node {
+    pub fn new(evidence: &Evidence, cluster: &[String], id: &str, instance: &str) -> Node {
+        let (id, instance) = (id.to_owned(), instance.to_owned());
+        let key = if instance.is_empty() || evidence.topology.shared_processes.contains(&instance) {
+            [cluster, &[instance.clone(), id.clone()]].concat()
+        } else {
+            vec![instance.clone()]
+        };
+        Node { id, instance, key, cluster: cluster.to_vec() }
+    }
+
+    pub fn of(evidence: &Evidence, replica: &Replica) -> Node {
+        Node::new(evidence, &replica.cluster, &replica.id, &replica.instance)
+    }
+
+    pub fn finding(self, (cause, strength, predicate): Verdict) -> Finding {
+        let text = match &*self.instance {
+            "" => format!("Node {} {predicate}.", self.id),
+            instance => format!("Node {} ({instance}) {predicate}.", self.id),
+        };
+        Finding { cluster: self.cluster.clone(), node: Some(self), cause, strength, text }
+    }
+}
+
+/// What a finding is about. Findings with the same subject are shown as one.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Subject {
+    Node(Vec<String>),
+    Cluster(Vec<String>, FaultCause),
+    Sentence(Vec<String>, String),
+}
+
+impl Finding {
+    /// Returns a finding that blames no single node of the cluster of `replica`.
+    pub fn without_node(replica: &Replica, cause: FaultCause, text: String) -> Finding {
+        let strength = if cause == UNKNOWN { Strength::Undecided } else { Strength::Slow };
+        Finding { node: None, cluster: replica.cluster.clone(), cause, strength, text }
+    }
+
+    pub fn subject(&self) -> Subject {
+        match &self.node {
+            Some(node) => Subject::Node(node.key.clone()),
+            None if self.strength == Strength::Undecided => {
+                Subject::Sentence(self.cluster.clone(), self.text.clone())
+            }
+            None => Subject::Cluster(self.cluster.clone(), self.cause),
+        }
+    }
+}
+
+/// Returns the finding to show for each subject: the strongest one, or one for the whole cluster if all
+/// of its nodes have the same.
+pub(super) fn merge<'a>(
+    evidence: &Evidence,
+    findings: impl Iterator<Item = &'a Finding>,
+) -> HashMap<Subject, Finding> {
+    let mut shown: HashMap<Subject, Finding> = HashMap::new();
+    for finding in findings {
+        let best = shown.entry(finding.subject()).or_insert_with(|| finding.clone());
+        if finding.strength > best.strength {
+            *best = finding.clone();
+        }
+    }
+
+    /// The nodes of a cluster with their findings, and the number of voters in its largest group.
+    type Nodes<'a> = (BTreeMap<Vec<String>, Option<&'a Finding>>, f64);
+    let mut clusters: HashMap<&[String], Nodes<'_>> = HashMap::new();
+    for replica in evidence.replicas.iter().filter(|replica| !replica.is_outsider) {
+        let (nodes, voters) = clusters.entry(&replica.cluster).or_default();
+        nodes.insert(Node::of(evidence, replica).key, None);
+        *voters = voters.max(replica.voters);
+    }
+    for finding in shown.values() {
+        if let Some(node) = &finding.node {
+            let (nodes, _) = clusters.entry(&finding.cluster).or_default();
+            nodes.insert(node.key.clone(), Some(finding));
+        }
+    }
+
+    let mut of_all = Vec::new();
+    for (cluster, (nodes, voters)) in clusters {
+        let Some(&Some(first)) = nodes.values().next() else { continue };
+        let is_same = |other: &Option<&Finding>| other.is_some_and(|it| it.cause == first.cause);
+        // A dead process may belong to replicas that were not read, or that have other labels.
+        let is_complete = if voters > 0.0 {
+            nodes.len() as f64 >= voters
+        } else {
+            !evidence.topology.may_have_replicas(cluster)
+        };
+        if is_complete && nodes.len() > 1 && nodes.values().all(is_same) {
+            let example = first.text.replacen("Node", "node", 1);
+            let text =
+                format!("All {} nodes {}. For example, {example}", nodes.len(), first.cause.of_all);
+            let strength = first.strength.max(Strength::Recovered);
+            let finding = Finding { node: None, strength, text, ..first.clone() };
+            let subjects = nodes.into_keys().map(Subject::Node).chain([finding.subject()]);
+            of_all.extend(subjects.map(|subject| (subject, finding.clone())));
+        }
+    }
+    shown.extend(of_all);
+    shown
+}
+
+pub(super) fn duration(seconds: f64) -> String {
+    match seconds {
+        ..0.000_999_5 => format!("{:.0} µs", seconds * 1e6),
+        ..0.009_95 => format!("{:.1} ms", seconds * 1e3),
+        ..0.9995 => format!("{:.0} ms", seconds * 1e3),
+        ..9.95 => format!("{seconds:.1} s"),
+        _ => format!("{seconds:.0} s"),
+    }
+}
+
+pub(super) fn percent(share: f64) -> String {
+    format!("{:.0} %", share.min(1.0) * 100.0)
+}
