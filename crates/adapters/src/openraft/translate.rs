@@ -127,6 +127,6 @@ pub(super) fn start_gauge_updates<C: RaftTypeConfig, K: Contents<C>>(
         }
     };
     let rounds = Mutex::new(raft.metrics());
-    let has_run = move || rounds.lock().borrow_and_update().has_changed();
-    update_gauges_from::<C, K>(state, raft.config(), identity, read, has_run);
+    let has_sent = move || rounds.lock().borrow_and_update().has_changed();
+    update_gauges_from::<C, K>(state, raft.config(), identity, read, has_sent);
 }

@@ -130,6 +130,6 @@ pub(super) fn start_gauge_updates<C: RaftTypeConfig, M: RaftStateMachine<C>, K: 
         Report { failure, status, flushed: Some(flushed), snapshot_index }
     };
     let rounds = Mutex::new(raft.metrics());
-    let has_run = move || matches!(rounds.lock().changed().now_or_never(), Some(Ok(())));
-    update_gauges_from::<C, K>(state, raft.config(), identity, read, has_run);
+    let has_sent = move || matches!(rounds.lock().changed().now_or_never(), Some(Ok(())));
+    update_gauges_from::<C, K>(state, raft.config(), identity, read, has_sent);
 }

@@ -14,7 +14,7 @@ use crate::openraft_common::ThreadBound as _;
 use crate::openraft_common::{MaybeSend, ProbeState, Report, knows_sizes, state_if_recording};
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tachometer_catalogue::raft::{NodeState, RaftMetrics};
 use tachometer_engine::{Error, Registry};
@@ -168,18 +168,25 @@ trait Updater: Fn() -> bool + OptionalSend + OptionalSync {}
 impl<F: Fn() -> bool + OptionalSend + OptionalSync> Updater for F {}
 
 /// Keeps the gauges up to date with what `read` reports, until the node stops or the probe follows
-/// another node. `identity` distinguishes the node from all other running nodes. `has_run` returns
+/// another node. `identity` distinguishes the node from all other running nodes. `has_sent` returns
 /// whether the node has sent its metrics since the last call.
 pub(super) fn update_gauges_from<C: RaftTypeConfig, K: Contents<C>>(
     state: &Arc<ProbeState<C::NodeId, K>>,
     config: &Config,
     identity: usize,
     read: impl Fn() -> Report<C::NodeId> + OptionalSend + OptionalSync + 'static,
-    has_run: impl Fn() -> bool + OptionalSend + OptionalSync + 'static,
+    has_sent: impl Fn() -> bool + OptionalSend + OptionalSync + 'static,
 ) {
     let heartbeat = Duration::from_millis(config.heartbeat_interval);
     let election_timeout = Duration::from_millis(config.election_timeout_max);
-    // What the node has sent so far may be old.
+    let (weak_state, seen_entries) = (Arc::downgrade(state), AtomicU64::new(0));
+    let has_run = move || {
+        let state = weak_state.upgrade();
+        let entries = state.map_or(0, |state| state.replica.append_history.total_entries());
+        // Relaxed: the value guards no other data.
+        has_sent() | (seen_entries.swap(entries, Relaxed) != entries)
+    };
+    // What the node has done so far may be old.
     has_run();
     let has_run: Arc<dyn Updater> = Arc::new(has_run);
     let for_any_thread = MaybeSend(&has_run).for_any_thread();

@@ -1,8 +1,9 @@
 //! Measures the time since an openraft node's core task last ran.
 //!
 //! The core sends its metrics after each round of its loop, and its timer causes a round even on a
-//! node that hears from nobody. Subscribing to the channel would cost a wake-up for each entry, so the
-//! collector and the [ticker](super::ticker) only look whether it has changed.
+//! node that hears from nobody. In a long round, its appends show that it runs. Subscribing to the channel
+//! would cost a wake-up for each entry, so the collector and the [ticker](super::ticker) only look whether
+//! the channel or the log has changed.
 
 use super::updater::SendUpdater;
 use crate::consensus::{MS, now, to_ns};

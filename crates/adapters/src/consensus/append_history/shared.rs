@@ -15,7 +15,7 @@ const SPACING_NS: u64 = 16_000_000;
 
 /// An [`AppendHistory`] with one appending task.
 ///
-/// The atomics are relaxed, because only that task uses them.
+/// The atomics are relaxed, because only that task writes them, and they publish no other data.
 #[derive(Debug)]
 #[repr(C)]
 pub(crate) struct SharedHistory {
@@ -64,6 +64,11 @@ impl SharedHistory {
             self.last_spaced_at.store(now.to_bits(), Relaxed);
             self.spaced.push(record);
         }
+    }
+
+    /// Returns the number of entries that were ever appended.
+    pub fn total_entries(&self) -> u64 {
+        self.total_entries.load(Relaxed)
     }
 
     /// Locks the history, and brings it up to date.
