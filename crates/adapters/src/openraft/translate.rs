@@ -14,6 +14,7 @@ use openraft::{
     RaftTypeConfig, StorageError, StoredMembership,
 };
 use std::sync::Arc;
+use tachometer_support::sync::Mutex;
 
 pub(super) type StorageResult<C, T> = Result<T, StorageError<<C as RaftTypeConfig>::NodeId>>;
 
@@ -89,6 +90,7 @@ fn status<Id: NodeId, N: Node>(metrics: &RaftMetrics<Id, N>) -> Option<Status<Id
         accepts_proposals: true,
         // openraft 0.9 does not report the commit index in its metrics.
         committed: None,
+        waiting_at: None,
         last_applied: index_of(&metrics.last_applied).unwrap_or(0),
         purged_index: index_of(&metrics.purged).unwrap_or(0),
         roles: roles(membership),
@@ -124,5 +126,7 @@ pub(super) fn start_gauge_updates<C: RaftTypeConfig, K: Contents<C>>(
             snapshot_index: index_of(&metrics.snapshot).unwrap_or(0),
         }
     };
-    update_gauges_from::<C, K>(state, raft.config(), identity, read);
+    let rounds = Mutex::new(raft.metrics());
+    let has_sent = move || rounds.lock().borrow_and_update().has_changed();
+    update_gauges_from::<C, K>(state, raft.config(), identity, read, has_sent);
 }

@@ -250,10 +250,12 @@ pub fn record_all(registry: &Registry, recording: &mut Recording) {
             serving_time,
             failure_cause,
             loop_stalled,
+            loop_silence,
             follower_silence,
             reads,
             read_duration,
             read_stages,
+            reads_overdue,
             slowest_write_stages,
             unflushed_age,
             append_or_apply,
@@ -435,7 +437,11 @@ pub fn record_all(registry: &Registry, recording: &mut Recording) {
             network_transmit
         }
     );
-    drive!(recording, registry, StarvationMetrics { paused, cpu_throttled, memory_limit });
+    drive!(
+        recording,
+        registry,
+        StarvationMetrics { paused, cpu_throttled, memory_limit, cpu_wait }
+    );
     drive!(
         recording,
         registry,
