@@ -1,6 +1,7 @@
 //! One node of a key-value service on `openraft` 0.10. See README.md.
 //!
-//! All of the instrumentation is in `main`. The other modules are what any openraft application has.
+//! The probe is set up in `main`, and `server` tells it about requests. The other modules are what any
+//! openraft application has.
 
 mod journal;
 mod log;
@@ -63,7 +64,7 @@ struct Args {
     #[arg(long, default_value_t = 1_000)]
     keep_entries: u64,
     /// Serve requests with openraft's own `Raft` instead of tachometer's wrapper, like an
-    /// application that passes its `Raft` to other crates.
+    /// application that passes its `Raft` to other crates, and do not report them to the probe.
     #[arg(long)]
     plain_raft: bool,
 }
@@ -103,6 +104,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let (network, log) = (probe.network(network), probe.log(log));
     let raft = Raft::new(id, config, network, log, probe.state_machine(machine)).await?;
     let probed = probe.follow(raft.clone());
+    let (writes, reads) = (!args.plain_raft).then(|| (probe.writes(), probe.reads())).unzip();
 
     let listener = TcpListener::bind(args.listen).await?;
     if !args.bootstrap.is_empty() && !raft.is_initialized().await? {
@@ -110,5 +112,5 @@ async fn main() -> Result<(), Box<dyn Error>> {
         raft.initialize(voters).await?;
     }
     let plain = args.plain_raft.then_some(raft);
-    Ok(Server { raft: probed, plain, values }.serve(listener).await?)
+    Ok(Server { raft: probed, plain, writes, reads, values }.serve(listener).await?)
 }

@@ -9,6 +9,7 @@ use std::error::Error;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
+use tachometer::facade::consensus::{Reads, Writes};
 use tachometer::facade::openraft_0_10::{Plain, ProbedRaft, ProbedStateMachine};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
@@ -21,6 +22,9 @@ pub struct Server {
     pub raft: ProbedRaft<Types, Machine>,
     /// With `--plain-raft`, this gets the requests that the wrapper would count.
     pub plain: Option<Raft<Types, ProbedStateMachine<Types, Machine, Plain>>>,
+    /// Report when requests arrive and how they end. Both are `None` with `--plain-raft`.
+    pub writes: Option<Writes>,
+    pub reads: Option<Reads>,
     pub values: Machine,
 }
 
@@ -50,14 +54,18 @@ impl Server {
         let raft = &self.raft;
         Ok(match request {
             Request::Put(put) => {
+                let write = self.writes.as_ref().map(Writes::start);
                 let written = match &self.plain {
                     Some(plain) => timeout(CLIENT_TIMEOUT, plain.client_write(put)).await??,
                     None => timeout(CLIENT_TIMEOUT, raft.client_write(put)).await??,
                 };
+                if let Some(write) = write {
+                    write.succeeded(written.log_id.index);
+                }
                 json!(written.log_id.index)
             }
             Request::Get(key) => {
-                timeout(CLIENT_TIMEOUT, raft.ensure_linearizable(ReadPolicy::ReadIndex)).await??;
+                timeout(CLIENT_TIMEOUT, self.linearize()).await??;
                 json!(self.values.get(&key))
             }
             Request::Status => self.status(),
@@ -78,6 +86,20 @@ impl Server {
                 to_value(raft.install_full_snapshot(vote, Snapshot { meta, snapshot }).await?)?
             }
         })
+    }
+
+    /// Waits until the state machine has all writes that have been acknowledged.
+    async fn linearize(&self) -> Result<(), Box<dyn Error + Send + Sync>> {
+        let Some(reads) = &self.reads else {
+            self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await?;
+            return Ok(());
+        };
+        let mut read = reads.start();
+        let linearizer = self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await?;
+        read.confirmed();
+        linearizer.await_ready(&self.raft).await?;
+        read.succeeded();
+        Ok(())
     }
 
     fn status(&self) -> Value {
