@@ -1,0 +1,118 @@
+//! Passes the requests of clients, administrators and peers to the loop, and answers them.
+
+use crate::node::{Event, Job};
+use crate::protocol::{Request, Status, to_line};
+use crate::store::State;
+use serde_json::{Value, json};
+use std::error::Error;
+use std::io;
+use std::sync::mpsc::SyncSender;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+use tachometer::facade::consensus::{Reads, Writes};
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::task::JoinHandle;
+use tokio::time::{sleep, timeout};
+
+/// The time after which a request fails.
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(3);
+/// The most unanswered requests of one connection. Later ones wait in its socket.
+const MAX_PIPELINED: usize = 1 << 14;
+
+type Failure = Box<dyn Error + Send + Sync>;
+
+#[derive(Debug)]
+pub struct Server {
+    pub events: SyncSender<Event>,
+    pub status: watch::Receiver<Status>,
+    pub state: Arc<Mutex<State>>,
+    /// Both are `None` with `--probe basic`.
+    pub writes: Option<Writes>,
+    pub reads: Option<Reads>,
+}
+
+impl Server {
+    pub async fn serve(self: Arc<Self>, listener: TcpListener) {
+        loop {
+            match listener.accept().await {
+                Ok((stream, _)) => drop(tokio::spawn(self.clone().converse(stream))),
+                Err(error) => {
+                    eprintln!("cannot accept a connection: {error}");
+                    sleep(Duration::from_millis(100)).await;
+                }
+            }
+        }
+    }
+
+    /// Starts each request when it arrives, and sends the responses in the same order.
+    async fn converse(self: Arc<Self>, stream: TcpStream) -> io::Result<()> {
+        stream.set_nodelay(true)?;
+        let (reader, mut writer) = stream.into_split();
+        let (started, mut answers) =
+            mpsc::channel::<JoinHandle<Result<Value, Failure>>>(MAX_PIPELINED);
+        tokio::spawn(async move {
+            while let Some(answer) = answers.recv().await {
+                let response = answer.await?.map_err(|error| error.to_string());
+                writer.write_all(&to_line(&response)?).await?;
+            }
+            Ok::<(), io::Error>(())
+        });
+        let mut lines = BufReader::new(reader).split(b'\n');
+        while let Some(line) = lines.next_segment().await? {
+            match serde_json::from_slice(&line) {
+                // `raft` repeats what a full queue loses.
+                Ok(Request::Raft(message)) => drop(self.events.try_send(Event::Message(message))),
+                request => {
+                    let server = self.clone();
+                    let answer =
+                        async move { timeout(CLIENT_TIMEOUT, server.answer(request?)).await? };
+                    if started.send(tokio::spawn(answer)).await.is_err() {
+                        break;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn answer(&self, request: Request) -> Result<Value, Failure> {
+        Ok(match request {
+            Request::Put(_) => {
+                let write = self.writes.as_ref().map(Writes::start);
+                let index = self.ask(request).await?;
+                if let (Some(write), Some(index)) = (write, index) {
+                    write.succeeded(index);
+                }
+                json!(index)
+            }
+            Request::Get(key) => {
+                let mut read = self.reads.as_ref().map(Reads::start);
+                let index = self.ask(Request::Get(key.clone())).await?;
+                if let Some(read) = &mut read {
+                    read.confirmed();
+                }
+                self.status.clone().wait_for(|status| status.applied >= index).await?;
+                if let Some(read) = read {
+                    read.succeeded();
+                }
+                json!(self.state.lock().map_err(|_| "the node has stopped")?.values.get(&key))
+            }
+            Request::Status => json!(*self.status.borrow()),
+            Request::Raft(message) | Request::InstallSnapshot(message) => {
+                self.events.try_send(Event::Message(message)).map_err(|_| "the queue is full")?;
+                Value::Null
+            }
+            request => json!(self.ask(request).await?),
+        })
+    }
+
+    /// Returns the log index that the loop answers with, if the request has one.
+    async fn ask(&self, request: Request) -> Result<Option<u64>, Failure> {
+        let (reply, answer) = oneshot::channel();
+        let job = Job { request, arrived: Instant::now(), reply };
+        self.events.try_send(Event::Job(job)).map_err(|_| "the queue is full")?;
+        Ok(answer.await.map_err(|_| "the leader has changed")??)
+    }
+}
