@@ -301,8 +301,6 @@ impl Node {
             if entry.get_entry_type() == EntryType::EntryConfChangeV2 {
                 let members = ConfChangeV2::parse_from_bytes(&entry.data)?;
                 change.members = Some(Packed(self.raft.apply_conf_change(&members)?));
-                // A new member needs a snapshot that lists it.
-                self.wants_snapshot = true;
             } else if !entry.data.is_empty() {
                 let Put { key, value } = serde_json::from_slice(&entry.data)?;
                 change.values.insert(key, value);
@@ -320,7 +318,9 @@ impl Node {
     }
 
     fn take_snapshot_if_due(&mut self) -> Fallible {
-        let is_wanted = std::mem::take(&mut self.wants_snapshot);
+        // A new member needs a snapshot that lists it.
+        let is_wanted =
+            std::mem::take(&mut self.wants_snapshot) || self.raft.store().has_new_members();
         let (store, start) = (self.raft.mut_store(), Instant::now());
         let index = store.applied();
         let trigger = match index - store.snapshot_index() {

@@ -111,6 +111,11 @@ impl Store {
         self.snapshot.get_metadata().index
     }
 
+    /// Whether the membership has changed since the snapshot.
+    pub fn has_new_members(&self) -> bool {
+        self.lock().conf_state() != *self.snapshot.get_metadata().get_conf_state()
+    }
+
     fn replay(&mut self, record: Record) {
         match record {
             Record::Purged(index, term) => self.purged = (index, term),
@@ -270,6 +275,7 @@ mod tests {
         assert_eq!(store.hard_state, HardState { commit: 4, ..hard_state });
         assert_eq!(store.lock().conf_state().voters, [1, 2, 3]);
         assert_eq!(Vec::from_iter(store.lock().values.keys()), ["a", "b"]);
+        assert!(!store.has_new_members());
         Ok(())
     }
 
