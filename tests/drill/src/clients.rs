@@ -2,9 +2,9 @@
 
 use anyhow::{Context as _, bail};
 use serde_json::{Value, json};
-use std::io::{BufRead as _, BufReader, Write as _};
-use std::net::{SocketAddr, TcpStream};
-use std::thread::sleep;
+use std::io::{self, BufRead as _, BufReader, Write as _};
+use std::net::{Shutdown, SocketAddr, TcpStream};
+use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
 /// A write fails if no node has accepted it after this long.
@@ -32,6 +32,34 @@ impl Connection {
     }
 }
 
+/// Sends writes at a fixed rate, however slow the service is, until it is dropped.
+pub struct Flood(TcpStream);
+
+impl Flood {
+    pub fn start(address: SocketAddr, per_second: u32) -> io::Result<Self> {
+        let stream = TcpStream::connect(address)?;
+        stream.set_nodelay(true)?;
+        let (mut requests, mut responses) = (stream.try_clone()?, stream.try_clone()?);
+        thread::spawn(move || io::copy(&mut responses, &mut io::sink()));
+        thread::spawn(move || {
+            let request = format!("{}\n", json!({ "put": { "key": "flood", "value": "" } }));
+            let mut next = Instant::now();
+            while requests.write_all(request.as_bytes()).is_ok() {
+                next += Duration::from_secs(1) / per_second;
+                sleep(next.saturating_duration_since(Instant::now()));
+            }
+        });
+        Ok(Self(stream))
+    }
+}
+
+impl Drop for Flood {
+    fn drop(&mut self) {
+        // This ends both threads. It fails only if the connection has already ended.
+        let _ = self.0.shutdown(Shutdown::Both);
+    }
+}
+
 /// Writes to one node for as long as that works, and then tries the others in turn.
 pub struct Client {
     nodes: Vec<SocketAddr>,
@@ -45,8 +73,8 @@ impl Client {
         Self { nodes, current: 0, connection: None, writes: 0 }
     }
 
-    /// Returns whether the write succeeded.
-    pub fn write(&mut self) -> bool {
+    /// Returns the node that accepted the write, if one did.
+    pub fn write(&mut self) -> Option<usize> {
         self.writes += 1;
         let (key, value) = (format!("key{}", self.writes % 50), self.writes.to_string());
         let request = json!({ "put": { "key": key, "value": value } });
@@ -54,13 +82,13 @@ impl Client {
         while start.elapsed() < GIVE_UP {
             for _ in 0..self.nodes.len() {
                 if self.attempt(&request).is_ok() {
-                    return true;
+                    return Some(self.current);
                 }
                 self.current = (self.current + 1) % self.nodes.len();
             }
             sleep(Duration::from_millis(300));
         }
-        false
+        None
     }
 
     fn attempt(&mut self, request: &Value) -> anyhow::Result<()> {

@@ -1,18 +1,23 @@
-//! The processes of one run: the nodes and the fleet, with the proxies between them.
+//! The processes of one run: the nodes and their monitoring, with the proxies between them.
 
 use crate::clients::Connection;
-use crate::plan::{Fault, Kind, LEADER, Plan};
-use crate::process::{Process, wait_until};
-use crate::proxy::{self, Acceptor, Flow, Valve};
-use crate::{Programs, operator};
+use crate::fault::Answer;
+use crate::plan::{Application, Kind, LEADER, Plan};
+use crate::process::{Process, sleep, wait_until};
+use crate::proxy::{self, Acceptor, Valve};
+use crate::run::Recorder;
+use crate::{Setup, monitor};
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
-use std::time::Duration;
+
+/// The heartbeat interval and the election timeout of an election storm. Writes must be rare, because
+/// they also keep followers from campaigning.
+const SHORT_TIMEOUTS_MS: (u64, u64) = (1_000, 300);
 
 /// The addresses of one run.
 ///
@@ -32,7 +37,8 @@ impl Addresses {
         (host, 21_000 + 100 * self.slot + offset as u16).into()
     }
 
-    pub fn fleet(self) -> SocketAddr {
+    /// The fleet, or Prometheus.
+    pub fn monitor(self) -> SocketAddr {
         self.at(0)
     }
 
@@ -42,6 +48,10 @@ impl Addresses {
 
     fn scrape_proxy(self) -> SocketAddr {
         self.at(2)
+    }
+
+    pub fn alertmanager(self) -> SocketAddr {
+        self.at(3)
     }
 
     pub fn service(self, node: usize) -> SocketAddr {
@@ -70,11 +80,16 @@ pub struct Cluster<'a> {
     pub plan: &'a Plan,
     pub addresses: Addresses,
     pub nodes: Vec<Node>,
-    pub fleet: Option<Process>,
+    pub monitors: Vec<Process>,
     /// The fleet's requests to the plan's subject, in the kinds that disturb them.
     pub scrapes: Arc<Valve>,
-    programs: &'a Programs,
-    directory: &'a Path,
+    /// The Raft traffic between the plan's subject and the first leader.
+    pub link: Arc<Valve>,
+    /// Whether nodes start with an election timeout that is too short.
+    pub has_short_timeouts: bool,
+    pub recorder: &'a Recorder,
+    pub setup: &'a Setup,
+    pub directory: &'a Path,
     _proxies: Vec<Acceptor>,
 }
 
@@ -82,18 +97,23 @@ impl<'a> Cluster<'a> {
     /// Starts the nodes, and waits until they have formed a cluster.
     pub fn start(
         plan: &'a Plan,
-        programs: &'a Programs,
+        setup: &'a Setup,
+        recorder: &'a Recorder,
         addresses: Addresses,
         directory: &'a Path,
     ) -> anyhow::Result<Self> {
         let nodes: Vec<Node> = plan.nodes.iter().map(|_| Node::default()).collect();
-        let scrapes = Arc::<Valve>::default();
+        let (scrapes, link) = (Arc::<Valve>::default(), Arc::<Valve>::default());
         let (address, metrics) = (addresses.scrape_proxy(), addresses.metrics(plan.subject));
         let mut proxies = vec![proxy::start(address, metrics, vec![scrapes.clone()], Vec::new())?];
         for (from, to) in (0..nodes.len()).flat_map(|a| (0..nodes.len()).map(move |b| (a, b))) {
             if from != to && (plan.has_proxied_links(from) || plan.has_proxied_links(to)) {
-                let path =
-                    |a: usize, b: usize| vec![nodes[a].outbound.clone(), nodes[b].inbound.clone()];
+                let path = |a: usize, b: usize| {
+                    let mut valves = vec![nodes[a].outbound.clone(), nodes[b].inbound.clone()];
+                    let is_link = (a.min(b), a.max(b)) == (LEADER, plan.subject);
+                    valves.extend(is_link.then(|| link.clone()));
+                    valves
+                };
                 let (address, server) = (addresses.link(from, to), addresses.service(to));
                 proxies.push(proxy::start(address, server, path(from, to), path(to, from))?);
             }
@@ -102,9 +122,12 @@ impl<'a> Cluster<'a> {
             plan,
             addresses,
             nodes,
-            fleet: None,
+            monitors: Vec::new(),
             scrapes,
-            programs,
+            link,
+            has_short_timeouts: false,
+            recorder,
+            setup,
             directory,
             _proxies: proxies,
         };
@@ -120,22 +143,76 @@ impl<'a> Cluster<'a> {
         Ok(cluster)
     }
 
+    pub fn data(&self, node: usize) -> PathBuf {
+        self.directory.join(format!("node-{}", self.id(node)))
+    }
+
+    pub fn process(&self, node: usize) -> anyhow::Result<&Process> {
+        self.nodes[node].process.as_ref().context("the node is not running")
+    }
+
+    pub fn has_exited(&mut self, node: usize) -> bool {
+        self.nodes[node].process.as_mut().is_some_and(Process::has_exited)
+    }
+
+    pub fn kill(&mut self, node: usize) {
+        self.recorder.add_truth("down", vec![node], Answer::Aside);
+        self.nodes[node].process = None;
+    }
+
+    /// Kills the node, and starts it again after some seconds.
+    pub fn restart(&mut self, node: usize, seconds: f64) -> anyhow::Result<()> {
+        self.recorder.note(format!("restart {}", self.plan.describe(node)));
+        self.kill(node);
+        sleep(seconds)?;
+        self.start_node(node)
+    }
+
+    /// Starts the node, and waits until it answers.
     pub fn start_node(&mut self, node: usize) -> anyhow::Result<()> {
+        let log = self.data(node).with_extension("log");
+        let is_up = || self.ask(node, &json!("status")).is_ok();
+        self.nodes[node].process = Some(start(&mut self.command(node), &log, is_up)?);
+        self.recorder.record().note_start(node, self.recorder.now());
+        Ok(())
+    }
+
+    /// Starts a node that may exit at once.
+    pub fn spawn_node(&mut self, node: usize) -> anyhow::Result<()> {
+        let log = self.data(node).with_extension("log");
+        self.nodes[node].process = Some(Process::start(&mut self.command(node), &log)?);
+        self.recorder.record().note_start(node, self.recorder.now());
+        Ok(())
+    }
+
+    fn command(&self, node: usize) -> Command {
         let (plan, addresses) = (self.plan, self.addresses);
-        let id = plan.nodes[node].id;
-        let mut command = Command::new(&self.programs.node);
-        command.env_clear().env("LD_PRELOAD", &self.programs.preload);
-        command.arg("--data").arg(self.directory.join(format!("node-{id}")));
+        let (program, probe) = match plan.application {
+            Application::Openraft => (&self.setup.node, None),
+            Application::RaftBasic => (&self.setup.raft_node, Some("--probe=basic")),
+            Application::RaftFull => (&self.setup.raft_node, Some("--probe=full")),
+        };
+        let mut command = Command::new(program);
+        command.env_clear().env("LD_PRELOAD", &self.setup.preload);
+        if let Some((_, offset)) = plan.wrong_clock.filter(|(wrong, _)| *wrong == node) {
+            command.env("DRILL_CLOCK_OFFSET", offset.to_string());
+        }
+        let (heartbeat_ms, election_ms) = match self.has_short_timeouts {
+            true => SHORT_TIMEOUTS_MS,
+            false => (plan.heartbeat_ms, plan.election_ms),
+        };
+        command.args(probe).arg("--data").arg(self.data(node));
         command.args([
-            format!("--id={id}"),
+            format!("--id={}", self.id(node)),
             format!("--listen={}", addresses.service(node)),
             format!("--metrics={}", addresses.metrics(node)),
-            format!("--heartbeat-ms={}", plan.heartbeat_ms),
-            format!("--election-ms={}", plan.election_ms),
+            format!("--heartbeat-ms={heartbeat_ms}"),
+            format!("--election-ms={election_ms}"),
             format!("--rpc-timeout-ms={}", plan.rpc_timeout_ms),
         ]);
-        command.args(plan.pre_vote.then_some("--pre-vote"));
+        command.args((plan.pre_vote && !self.has_short_timeouts).then_some("--pre-vote"));
         command.args(plan.plain_raft.then_some("--plain-raft"));
+        command.args((plan.work_ms > 0).then(|| format!("--work-us={}", 1_000 * plan.work_ms)));
         let keeps_nothing = plan.kind == Kind::SnapshotTransfer;
         command.arg(if keeps_nothing { "--keep-entries=0" } else { "--keep-entries=200" });
         for peer in (0..plan.nodes.len()).filter(|peer| *peer != node) {
@@ -148,30 +225,19 @@ impl<'a> Cluster<'a> {
             let voters = plan.nodes[..plan.voters].iter();
             command.args(voters.map(|voter| format!("--bootstrap={}", voter.id)));
         }
-        let log = self.directory.join(format!("node-{id}.log"));
-        let is_up = || self.ask(node, &json!("status")).is_ok();
-        self.nodes[node].process = Some(start(&mut command, &log, is_up)?);
+        command
+    }
+
+    pub fn start_monitors(&mut self) -> anyhow::Result<()> {
+        self.monitors = if self.setup.prometheus {
+            monitor::start_prometheus(self)?
+        } else {
+            vec![monitor::start_fleet(self)?]
+        };
         Ok(())
     }
 
-    /// Starts a fleet with default settings and a webhook.
-    pub fn start_fleet(&mut self) -> anyhow::Result<()> {
-        let (config, webhook) = (self.directory.join("fleet.toml"), self.addresses.webhook());
-        let text = format!("[notify.pager]\ntype = \"webhook\"\nurls = [\"http://{webhook}/\"]\n");
-        fs::write(&config, text + "[notify.log]\ntype = \"log\"\n")?;
-        let mut command = Command::new(&self.programs.tacho);
-        command.env_clear().arg("fleet").arg("--config").arg(config);
-        command.arg(format!("--listen={}", self.addresses.fleet()));
-        for (index, node) in self.plan.nodes.iter().enumerate() {
-            let name = node.name.as_ref().map(|name| format!("{name}=")).unwrap_or_default();
-            command.arg(format!("--target={name}{}", self.scrape_address(index)));
-        }
-        let is_up = || operator::get(self.addresses.fleet(), "/health").is_ok();
-        self.fleet = Some(start(&mut command, &self.directory.join("fleet.log"), is_up)?);
-        Ok(())
-    }
-
-    fn scrape_address(&self, node: usize) -> SocketAddr {
+    pub fn scrape_address(&self, node: usize) -> SocketAddr {
         let is_proxied = matches!(self.plan.kind, Kind::FailedScrape | Kind::LateSnapshot);
         if is_proxied && node == self.plan.subject {
             self.addresses.scrape_proxy()
@@ -180,9 +246,10 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// The name that the fleet has for `node`.
+    /// The name that the monitoring has for `node`.
     pub fn instance(&self, node: usize) -> String {
-        self.plan.nodes[node].name.clone().unwrap_or(self.scrape_address(node).to_string())
+        let name = self.plan.nodes[node].name.clone().filter(|_| !self.setup.prometheus);
+        name.unwrap_or(self.scrape_address(node).to_string())
     }
 
     pub fn ask(&self, node: usize, request: &Value) -> anyhow::Result<Value> {
@@ -233,49 +300,24 @@ impl<'a> Cluster<'a> {
 
     /// Sets the fault of one of the node's files. See `preload/disk.rs`.
     pub fn set_file_fault(&self, node: usize, file: &str, fault: &str) -> anyhow::Result<()> {
-        let path = self.directory.join(format!("node-{}/{file}.fault", self.id(node)));
-        Ok(fs::write(path, fault)?)
-    }
-
-    pub fn inject(&mut self, node: usize, fault: Fault) -> anyhow::Result<()> {
-        let Node { process, inbound, outbound } = &mut self.nodes[node];
-        match fault {
-            Fault::Kill => *process = None,
-            Fault::Pause => process.as_ref().context("the node is not running")?.pause(),
-            Fault::SlowDisk(delay) => self.set_file_fault(node, "log", &delay.to_string())?,
-            Fault::HungDisk => self.set_file_fault(node, "log", "hang")?,
-            Fault::FullDisk => self.set_file_fault(node, "log", "full")?,
-            Fault::SlowApply(delay) => self.set_file_fault(node, "state", &delay.to_string())?,
-            Fault::HungApply => self.set_file_fault(node, "state", "hang")?,
-            Fault::HungSnapshot => {
-                self.set_file_fault(node, "snapshot", "hang")?;
-                self.ask(node, &json!("take_snapshot"))?;
-            }
-            Fault::SlowLink(delay) => {
-                inbound.set(Flow::Delayed(Duration::from_millis(delay / 2)));
-                outbound.set(Flow::Delayed(Duration::from_millis(delay / 2)));
-            }
-            Fault::Partition => {
-                inbound.set(Flow::Lost);
-                outbound.set(Flow::Lost);
-            }
-            Fault::CannotSend => outbound.set(Flow::Lost),
-            Fault::CannotReceive => inbound.set(Flow::Lost),
-        }
-        Ok(())
+        Ok(fs::write(self.data(node).join(format!("{file}.fault")), fault)?)
     }
 
     /// Fails if a process has ended although the drill did not kill it.
     pub fn check_processes(&mut self) -> anyhow::Result<()> {
-        let nodes = self.nodes.iter_mut().map(|node| &mut node.process);
-        let has_crashed = nodes.chain([&mut self.fleet]).flatten().any(Process::has_exited);
+        let nodes = self.nodes.iter_mut().flat_map(|node| &mut node.process);
+        let has_crashed = nodes.chain(&mut self.monitors).any(Process::has_exited);
         ensure!(!has_crashed, "a process has exited; run this seed with --verbose for its log");
         Ok(())
     }
 }
 
 /// Starts a process, and waits until it `is_up`.
-fn start(command: &mut Command, log: &Path, is_up: impl Fn() -> bool) -> anyhow::Result<Process> {
+pub fn start(
+    command: &mut Command,
+    log: &Path,
+    is_up: impl Fn() -> bool,
+) -> anyhow::Result<Process> {
     let mut process = Process::start(command, log)?;
     wait_until("a process has started", || process.has_exited() || is_up())?;
     ensure!(!process.has_exited(), "a process failed: {}", fs::read_to_string(log)?.trim());

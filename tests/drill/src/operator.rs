@@ -1,7 +1,8 @@
-//! Reads what an operator can see: the HTTP APIs of the fleet and the nodes, and a webhook.
+//! Reads what an operator can see: the HTTP APIs of the fleet and the nodes, the output of
+//! `tacho diagnose`, and a webhook.
 
 use crate::proxy::Acceptor;
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, Write as _};
@@ -29,6 +30,20 @@ impl Alert {
 
     pub fn is_critical(&self) -> bool {
         self.label("severity") == "critical"
+    }
+
+    pub fn is_firing(&self) -> bool {
+        self.state == "firing"
+    }
+
+    pub fn diagnosis(&self) -> Option<Diagnosis> {
+        let part = |name: &str| self.annotations.get(name).cloned();
+        Some(Diagnosis {
+            node: part("diagnosis_node"),
+            instance: part("diagnosis_instance"),
+            cause: part("diagnosis_cause")?,
+            text: part("diagnosis")?,
+        })
     }
 }
 
@@ -85,10 +100,24 @@ impl View {
         let Update { health, alerts, causes } = serde_json::from_str::<Response>(text)?.data;
         let rows = causes.into_iter().filter(|cause| cause.state == "firing").map(|cause| {
             let alerts = cause.alerts.iter().filter_map(|index| alerts.get(*index));
-            let alerts = alerts.filter(|alert| alert.state == "firing").cloned().collect();
+            let alerts = alerts.filter(|alert| alert.is_firing()).cloned().collect();
             Row { node: cause.node, diagnosis: cause.diagnosis, alerts }
         });
         Ok(Self { health: health.status, rows: rows.collect() })
+    }
+
+    /// Reads the output and the exit code of `tacho diagnose --json`. Each fault is a row.
+    pub fn of_diagnose(json: &[u8], code: Option<i32>) -> anyhow::Result<Self> {
+        #[derive(Deserialize)]
+        struct Report {
+            status: String,
+            faults: Vec<Diagnosis>,
+        }
+        let Report { status, faults } = serde_json::from_slice(json)?;
+        let expected = ["healthy", "faulty", "unknown"].iter().position(|name| *name == status);
+        ensure!(expected.map(|code| code as i32) == code, "{status} has the exit code {code:?}");
+        let row = |fault| Row { node: None, diagnosis: Some(fault), alerts: Vec::new() };
+        Ok(Self { health: status, rows: faults.into_iter().map(row).collect() })
     }
 
     pub fn alerts(&self) -> impl Iterator<Item = &Alert> {
@@ -103,7 +132,8 @@ impl View {
                 row.alerts.iter().map(|a| a.name().to_owned() + mark(a)).collect();
             names.dedup();
             let cause = row.diagnosis.as_ref().map(|diagnosis| format!(" {}", diagnosis.cause));
-            let node = row.node.as_deref().unwrap_or("-");
+            let diagnosed = row.diagnosis.as_ref().map(|diagnosis| &diagnosis.node);
+            let node = diagnosed.unwrap_or(&row.node).as_deref().unwrap_or("-");
             format!(" [{node}{}: {}]", cause.unwrap_or_default(), names.join(" "))
         });
         self.health.clone() + &rows.collect::<String>()
@@ -134,7 +164,7 @@ pub fn update(address: SocketAddr) -> anyhow::Result<String> {
     anyhow::bail!("the dashboard sent no update")
 }
 
-/// Starts a webhook that calls `receive` for each firing alert.
+/// Starts a webhook that calls `receive` for each alert, firing or resolved.
 pub fn webhook(
     address: SocketAddr,
     receive: impl Fn(Alert) + Clone + Send + 'static,
@@ -145,7 +175,7 @@ pub fn webhook(
     }
     Acceptor::start(address, move |mut stream| {
         let message: Message = serde_json::from_slice(&read_body(BufReader::new(&stream))?)?;
-        message.alerts.into_iter().filter(|alert| alert.state == "firing").for_each(&receive);
+        message.alerts.into_iter().for_each(&receive);
         stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
     })
 }
@@ -177,6 +207,14 @@ mod tests {
             "causes": [{"node": "n1", "state": "pending", "alerts": [0]},
                        {"node": "n2", "state": "firing", "alerts": [1, 0],
                         "diagnosis": {"node": "2", "instance": null, "cause": "disk", "text": ""}}]}}"#;
-        assert_eq!(View::parse(text).unwrap().outline(), "failing [n2 disk: B!]");
+        assert_eq!(View::parse(text).unwrap().outline(), "failing [2 disk: B!]");
+    }
+
+    #[test]
+    fn the_exit_code_of_a_diagnosis_must_agree_with_its_status() {
+        let json =
+            br#"{"status": "faulty", "faults": [{"node": "2", "cause": "cpu", "text": ""}]}"#;
+        assert_eq!(View::of_diagnose(json, Some(1)).unwrap().outline(), "faulty [2 cpu: ]");
+        assert!(View::of_diagnose(json, Some(0)).is_err());
     }
 }

@@ -1,5 +1,6 @@
 //! Derives a run's cluster, load and faults from its seed.
 
+use crate::fault::Fault;
 use clap::ValueEnum;
 use fastrand::Rng;
 use std::fmt;
@@ -21,6 +22,20 @@ pub enum Kind {
     Partition,
     OneWay,
     TwoFaults,
+    KillAll,
+    CrashLoop,
+    Wipe,
+    ElectionStorm,
+    Deadlock,
+    DeadlockAll,
+    Overload,
+    ShortPauses,
+    Starvation,
+    CutLink,
+    FailingSnapshots,
+    ClockAndKill,
+    AllDisksSlow,
+    SlowerDisk,
     // Routine operations.
     RollingRestart,
     Join,
@@ -30,11 +45,25 @@ pub enum Kind {
     FailedScrape,
     LateSnapshot,
     FleetRestart,
+    // Controls.
+    WrongClock,
+    UnequalDisks,
+    Distant,
 }
 
 impl Kind {
     pub fn of(seed: u64) -> Self {
         Self::value_variants()[seed as usize % Self::value_variants().len()]
+    }
+
+    /// Whether all nodes have the same fault.
+    pub fn strikes_all(self) -> bool {
+        matches!(self, Self::KillAll | Self::DeadlockAll | Self::AllDisksSlow)
+    }
+
+    /// Whether the operation is on the fleet or on its scrapes.
+    pub fn needs_fleet(self) -> bool {
+        matches!(self, Self::FailedScrape | Self::LateSnapshot | Self::FleetRestart)
     }
 }
 
@@ -44,53 +73,25 @@ impl fmt::Display for Kind {
     }
 }
 
-/// A fault of one node. Delays are in milliseconds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fault {
-    Kill,
-    Pause,
-    SlowDisk(u64),
-    HungDisk,
-    FullDisk,
-    SlowApply(u64),
-    HungApply,
-    HungSnapshot,
-    /// Adds this much to the round trip to each peer.
-    SlowLink(u64),
-    Partition,
-    CannotSend,
-    CannotReceive,
+/// The program that the nodes run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+pub enum Application {
+    /// `examples/cluster`, whose probe sees everything by itself.
+    Openraft,
+    /// `tests/raft-node`, without the probe's optional calls.
+    RaftBasic,
+    /// `tests/raft-node`, with them.
+    RaftFull,
 }
 
-impl Fault {
-    /// The cause that a diagnosis must give.
-    pub fn cause(self) -> &'static str {
-        match self {
-            Self::Kill => "down",
-            Self::Pause => "paused",
-            Self::SlowDisk(_) | Self::HungDisk | Self::FullDisk => "disk",
-            Self::SlowApply(_) | Self::HungApply | Self::HungSnapshot => "state_machine",
-            Self::SlowLink(_) | Self::Partition | Self::CannotSend | Self::CannotReceive => {
-                "network"
-            }
-        }
-    }
-
-    /// Whether the node can no longer be part of a quorum.
-    fn disables(self) -> bool {
-        use Fault::*;
-        matches!(self, Kill | Pause | HungDisk | FullDisk | Partition | CannotSend | CannotReceive)
-    }
-
-    /// Whether the fault, or its effect on clients, shows only if there are writes.
-    fn needs_writes(self, on_leader: bool) -> bool {
-        match self {
-            Self::Kill | Self::Pause | Self::Partition | Self::HungSnapshot => false,
-            Self::SlowLink(_) | Self::CannotSend | Self::CannotReceive => on_leader,
-            _ => true,
-        }
+impl fmt::Display for Application {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.to_possible_value().ok_or(fmt::Error)?.get_name())
     }
 }
+
+/// The seconds within which clients expect a write, unless the nodes are far apart.
+pub const DEFAULT_LATENCY: f64 = 0.25;
 
 #[derive(Clone, Debug)]
 pub struct Node {
@@ -107,6 +108,7 @@ pub const LEADER: usize = 0;
 pub struct Plan {
     pub seed: u64,
     pub kind: Kind,
+    pub application: Application,
     /// The voters, then the learner, then the newcomer.
     pub nodes: Vec<Node>,
     pub voters: usize,
@@ -117,6 +119,12 @@ pub struct Plan {
     pub subject: usize,
     /// Empty for a routine operation.
     pub faults: Vec<(usize, Fault)>,
+    /// Whether the faults last for three minutes, however soon they are diagnosed.
+    pub is_long: bool,
+    /// A node whose wall clock is wrong from the start, and by how many seconds.
+    pub wrong_clock: Option<(usize, i64)>,
+    /// The time that each node takes to apply a command.
+    pub work_ms: u32,
     pub writes_per_second: u32,
     pub heartbeat_ms: u64,
     pub election_ms: u64,
@@ -131,6 +139,7 @@ pub struct Plan {
 
 impl Plan {
     pub fn new(seed: u64) -> Self {
+        use Kind::*;
         let kind = Kind::of(seed);
         let mut random = Rng::with_seed(seed.wrapping_mul(0xd6e8_feb8_6659_fd93).rotate_left(29));
         let voters = if kind == Kind::KillMinority || random.u8(..3) == 0 { 5 } else { 3 };
@@ -140,17 +149,27 @@ impl Plan {
         let has_newcomer = kind == Kind::Join || (kind == Kind::SnapshotTransfer && random.bool());
         let newcomer = has_newcomer.then_some(members);
 
-        // Each kind strikes the leader in every other round of seeds.
-        let round = seed / Kind::value_variants().len() as u64;
-        let needs_voter = matches!(
-            kind,
-            Kind::KillMajority | Kind::Removal | Kind::LeaderTransfer | Kind::LateSnapshot
-        );
-        let needs_follower =
-            matches!(kind, Kind::SnapshotTransfer | Kind::LeaderTransfer | Kind::LateSnapshot);
+        // Each kind strikes the leader in every other round of seeds, and takes the applications in
+        // turn. So six rounds have every combination.
+        let turn = seed / Kind::value_variants().len() as u64 + kind as u64;
+        // Only `tests/raft-node` has the hooks for these. A wiped follower stops openraft's leader.
+        let needs_raft = matches!(kind, Deadlock | DeadlockAll | Overload | Wipe)
+            || (kind == ElectionStorm && !variant);
+        let application = match turn % 3 {
+            // To the other application, this is only another way to exit.
+            _ if kind == FailingSnapshots => Application::Openraft,
+            0 if !needs_raft => Application::Openraft,
+            1 => Application::RaftBasic,
+            _ => Application::RaftFull,
+        };
+        let needs_follower = matches!(kind, SnapshotTransfer | LeaderTransfer | LateSnapshot)
+            || matches!(kind, Wipe | CutLink | ClockAndKill | UnequalDisks);
+        let needs_leader = matches!(kind, Overload | SlowerDisk | ElectionStorm);
+        let needs_voter = matches!(kind, KillMajority | Removal | LeaderTransfer | LateSnapshot)
+            || kind == UnequalDisks;
         let subject = match (newcomer, learner) {
             (Some(newcomer), _) => newcomer,
-            _ if (round + kind as u64).is_multiple_of(2) && !needs_follower => LEADER,
+            _ if needs_leader || (turn.is_multiple_of(2) && !needs_follower) => LEADER,
             (_, Some(learner)) if !needs_voter && random.bool() => learner,
             _ => random.usize(1..voters),
         };
@@ -159,32 +178,50 @@ impl Plan {
         // The leader comes last, so that it survives a majority's death unless it is the subject.
         victims.sort_by_key(|node| *node == LEADER && kind != Kind::TwoFaults);
         victims.insert(0, subject);
-        let faults = faults_of(kind, voters, &mut random);
-        let faults: Vec<_> = victims.into_iter().zip(faults).collect();
+        // The wrong clock is the leader's, or that of a follower that stays healthy.
+        let bystander = if turn.is_multiple_of(2) { LEADER } else { victims[1] };
+        let offset = [-3_600, -120, -20, 20, 120, 3_600][random.usize(..6)];
+        let work_ms = if kind == Overload { 10 * random.u32(2..=4) } else { 0 };
+        let faults = match kind {
+            Overload => vec![Fault::Overload(random.u32(2_000..=3_000) / work_ms)],
+            ElectionStorm if variant => vec![Fault::RestlessLeaders],
+            _ => faults_of(kind, voters, &mut random),
+        };
+        let faults: Vec<_> = if kind.strikes_all() {
+            (0..members).map(|node| (node, faults[0])).collect()
+        } else {
+            victims.into_iter().zip(faults).collect()
+        };
 
-        let needs_writes = matches!(kind, Kind::SnapshotTransfer | Kind::TwoFaults)
+        let needs_writes = matches!(kind, SnapshotTransfer | TwoFaults | UnequalDisks | Distant)
             || faults.iter().any(|(node, fault)| fault.needs_writes(*node == LEADER));
         let writes_per_second = match random.u8(..5) {
-            0 | 1 => random.u32(20..=30),
+            _ if kind == Overload || (kind == ElectionStorm && !variant) => 2,
+            _ if matches!(kind, SlowerDisk | UnequalDisks | ElectionStorm) => random.u32(10..=20),
+            0 | 1 => random.u32(10..=20),
             2 | 3 if !needs_writes => 0,
             _ => 2,
         };
-        let heartbeat_ms = 50 * random.u64(2..=5);
+        let heartbeat_ms = if kind == Distant { 400 } else { 50 * random.u64(2..=5) };
         Self {
             seed,
             kind,
-            nodes: name_nodes(members + usize::from(has_newcomer), &mut random),
+            application,
+            nodes: name_nodes(members + usize::from(has_newcomer), application, &mut random),
             voters,
             learner,
             newcomer,
             subject,
+            is_long: !faults.is_empty() && random.u8(..10) == 0,
             faults,
+            wrong_clock: matches!(kind, ClockAndKill | WrongClock).then_some((bystander, offset)),
+            work_ms,
             writes_per_second,
             heartbeat_ms,
             election_ms: 4 * heartbeat_ms + 100 * random.u64(2..=4),
             rpc_timeout_ms: 1_000 * random.u64(2..=5),
             pre_vote: random.bool(),
-            plain_raft: random.u8(..4) == 0,
+            plain_raft: random.u8(..4) == 0 && application == Application::Openraft,
             variant,
             random,
         }
@@ -196,10 +233,16 @@ impl Plan {
         2 * lost.count() > self.voters
     }
 
+    /// The seconds after which clients call a write slow.
+    pub fn expected_latency(&self) -> f64 {
+        if self.kind == Kind::Distant { 1.0 } else { DEFAULT_LATENCY }
+    }
+
     /// Whether the node's Raft traffic must go through proxies.
     pub fn has_proxied_links(&self, node: usize) -> bool {
         let is_subject = matches!(self.kind, Kind::SnapshotTransfer | Kind::LateSnapshot);
         (is_subject && node == self.subject)
+            || self.kind == Kind::Distant
             || self.faults.iter().any(|(victim, f)| *victim == node && f.cause() == "network")
     }
 
@@ -218,7 +261,18 @@ impl Plan {
 fn faults_of(kind: Kind, voters: usize, random: &mut Rng) -> Vec<Fault> {
     let delay = 50 * random.u64(6..=16);
     vec![match kind {
-        Kind::Kill => Fault::Kill,
+        Kind::Kill | Kind::KillAll | Kind::ClockAndKill => Fault::Kill,
+        Kind::CrashLoop => Fault::CrashLoop(1_000 * random.u64(5..=10)),
+        Kind::Wipe => Fault::Wipe,
+        Kind::ElectionStorm => Fault::ShortTimeouts,
+        Kind::Deadlock | Kind::DeadlockAll => Fault::Deadlock,
+        Kind::ShortPauses => Fault::ShortPauses(50 * random.u64(6..=9)),
+        Kind::Starvation => Fault::Starvation,
+        Kind::CutLink => Fault::CutLink,
+        Kind::FailingSnapshots => Fault::FailingSnapshots,
+        Kind::SlowerDisk => Fault::SlowDisk(random.u64(18..=25)),
+        // Longer delays would also be too long for the election timeouts.
+        Kind::AllDisksSlow => Fault::SlowDisk(delay.min(400) - 100),
         Kind::KillMinority => return vec![Fault::Kill; voters / 2],
         Kind::KillMajority => return vec![Fault::Kill; voters / 2 + 1],
         Kind::Pause => Fault::Pause,
@@ -246,9 +300,11 @@ fn faults_of(kind: Kind, voters: usize, random: &mut Rng) -> Vec<Fault> {
 }
 
 /// Chooses IDs and target names. In some clusters, a name contains another node's ID.
-fn name_nodes(count: usize, random: &mut Rng) -> Vec<Node> {
+fn name_nodes(count: usize, application: Application, random: &mut Rng) -> Vec<Node> {
     const WORDS: [&str; 7] = ["ash", "beech", "cedar", "elm", "fir", "oak", "pine"];
-    let (first, step) = [(1, 1), (1, 1), (0, 1), (101, 17)][random.usize(..4)];
+    let (first, step): (u64, u64) = [(1, 1), (1, 1), (0, 1), (101, 17)][random.usize(..4)];
+    // `raft` reserves the ID 0.
+    let first = if application == Application::Openraft { first } else { first.max(1) };
     let mut ids: Vec<u64> = (0..count as u64).map(|index| first + step * index).collect();
     random.shuffle(&mut ids);
     let style = random.u8(..4);
@@ -266,9 +322,10 @@ impl fmt::Display for Plan {
         let flag = |is_set, text| if is_set { text } else { "" };
         write!(
             f,
-            "{:>4} {:<17} {}{} {}/s {}/{}ms{}{} |",
+            "{:>4} {:<17} {:<10} {}{} {}/s {}/{}ms{}{}{} |",
             self.seed,
             self.kind,
+            self.application,
             self.voters,
             flag(self.learner.is_some(), "+1"),
             self.writes_per_second,
@@ -276,7 +333,14 @@ impl fmt::Display for Plan {
             self.election_ms,
             flag(self.pre_vote, " pre-vote"),
             flag(self.plain_raft, " plain"),
+            flag(self.is_long, " long"),
         )?;
+        if let Some((node, offset)) = self.wrong_clock {
+            write!(f, " Clock({offset:+})@{}", self.describe(node))?;
+        }
+        if self.kind.strikes_all() {
+            return write!(f, " {:?}@all", self.faults[0].1);
+        }
         if self.faults.is_empty() {
             write!(f, " {}{}", self.describe(self.subject), flag(self.variant, " variant"))?;
         }
@@ -293,8 +357,16 @@ mod tests {
     #[test]
     fn only_a_majority_of_the_voters_loses_the_quorum() {
         for plan in (0..2_000).map(Plan::new).filter(|plan| plan.kind != Kind::TwoFaults) {
-            assert_eq!(plan.loses_quorum(), plan.kind == Kind::KillMajority, "{plan}");
+            let loses = matches!(plan.kind, Kind::KillMajority | Kind::KillAll | Kind::DeadlockAll);
+            assert_eq!(plan.loses_quorum(), loses, "{plan}");
             assert_eq!(plan.faults.is_empty(), plan.kind >= Kind::RollingRestart, "{plan}");
+        }
+    }
+
+    #[test]
+    fn a_wrong_clock_is_never_on_the_faulty_node() {
+        for plan in (0..2_000).map(Plan::new).filter(|plan| plan.kind == Kind::ClockAndKill) {
+            assert_ne!(plan.wrong_clock.unwrap().0, plan.faults[0].0, "{plan}");
         }
     }
 }

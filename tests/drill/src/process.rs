@@ -82,9 +82,60 @@ impl Process {
         !matches!(self.0.try_wait(), Ok(None))
     }
 
-    pub fn pause(&self) {
+    pub fn signal(&self, signal: libc::c_int) {
         // SAFETY: This call takes no pointer.
-        unsafe { libc::kill(self.0.id() as libc::pid_t, libc::SIGSTOP) };
+        unsafe { libc::kill(self.0.id() as libc::pid_t, signal) };
+    }
+
+    /// Gives this process the lowest priority, and confines it to one CPU with a busy process,
+    /// which is returned. Other processes compete with that one as equals.
+    pub fn starve(&self, log: &Path) -> anyhow::Result<Self> {
+        let spinner = Self::start(Command::new("sh").args(["-c", "while :; do :; done"]), log)?;
+        spinner.schedule(true, 0)?;
+        self.schedule(true, 19)?;
+        Ok(spinner)
+    }
+
+    pub fn stop_starving(&self) -> anyhow::Result<()> {
+        self.schedule(false, 0)
+    }
+
+    /// Sets the niceness of all threads, and lets them use the drill's last CPU or all of them.
+    #[cfg(target_os = "linux")]
+    fn schedule(&self, is_confined: bool, nice: libc::c_int) -> anyhow::Result<()> {
+        let size = size_of::<libc::cpu_set_t>();
+        // SAFETY: The set consists of integers, and has `size` bytes. The indices are within it.
+        let cpus = unsafe {
+            let mut cpus: libc::cpu_set_t = mem::zeroed();
+            libc::sched_getaffinity(0, size, &mut cpus);
+            let last = (0..8 * size).rfind(|cpu| libc::CPU_ISSET(*cpu, &cpus));
+            if let Some(last) = last.filter(|_| is_confined) {
+                libc::CPU_ZERO(&mut cpus);
+                libc::CPU_SET(last, &mut cpus);
+            }
+            cpus
+        };
+        let directory = Path::new("/proc").join(self.0.id().to_string());
+        for task in fs::read_dir(directory.join("task"))? {
+            let thread: libc::pid_t = task?.file_name().to_string_lossy().parse()?;
+            // These fail for a thread that has ended, and only root may lower the niceness again.
+            // SAFETY: The set has `size` bytes.
+            unsafe {
+                libc::sched_setaffinity(thread, size, &cpus);
+                libc::setpriority(libc::PRIO_PROCESS, thread as libc::id_t, nice);
+            }
+        }
+        // If Linux shares the CPUs between sessions, it is the session's niceness that counts.
+        let session = directory.join("autogroup");
+        if session.exists() {
+            wait_until("the niceness is set", || fs::write(&session, nice.to_string()).is_ok())?;
+        }
+        Ok(())
+    }
+
+    #[cfg(not(target_os = "linux"))]
+    fn schedule(&self, _: bool, _: libc::c_int) -> anyhow::Result<()> {
+        bail!("only Linux can confine a process to one CPU")
     }
 
     /// Stops the thread called `name` while `meanwhile` runs. The other threads continue.

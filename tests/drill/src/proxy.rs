@@ -5,9 +5,9 @@ use std::io::{self, Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::os::fd::AsRawFd as _;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Handles each connection on its own thread, until it is dropped.
 pub struct Acceptor(Arc<TcpListener>);
@@ -67,20 +67,19 @@ impl Valve {
         self.has_blocked.load(Ordering::Relaxed)
     }
 
-    /// Waits for any delay, and returns whether to deliver `data`.
-    fn pass(&self, data: &[u8]) -> io::Result<bool> {
+    /// Returns how long `data` is delayed, or `None` if it is lost.
+    fn pass(&self, data: &[u8]) -> io::Result<Option<Duration>> {
         let flow = *self.flow.lock().unwrap();
         self.has_blocked.fetch_or(matches!(flow, Flow::Lost | Flow::Closed), Ordering::Relaxed);
-        match flow {
-            Flow::Delayed(delay) => thread::sleep(delay),
+        Ok(match flow {
+            Flow::Delayed(delay) => Some(delay),
             Flow::SnapshotDelayed(delay) if data.starts_with(br#"{"install_snapshot""#) => {
-                thread::sleep(delay);
+                Some(delay)
             }
-            Flow::Open | Flow::SnapshotDelayed(_) => {}
-            Flow::Lost => return Ok(false),
+            Flow::Open | Flow::SnapshotDelayed(_) => Some(Duration::ZERO),
+            Flow::Lost => None,
             Flow::Closed => return Err(io::ErrorKind::ConnectionReset.into()),
-        }
-        Ok(true)
+        })
     }
 }
 
@@ -106,16 +105,25 @@ pub fn start(
     })
 }
 
+/// Keeps reading while data is delayed, so that the delays of a stream's messages do not add up.
 fn copy(mut from: &TcpStream, mut to: &TcpStream, valves: &[Arc<Valve>]) -> io::Result<()> {
     to.set_nodelay(true)?;
-    let mut buffer = vec![0; 1 << 18];
-    'data: while let count @ 1.. = from.read(&mut buffer)? {
-        for valve in valves {
-            if !valve.pass(&buffer[..count])? {
-                continue 'data;
+    let (sender, in_flight) = mpsc::channel::<(Instant, Vec<u8>)>();
+    thread::scope(move |scope| {
+        scope.spawn(move || {
+            in_flight.into_iter().try_for_each(|(due, data)| {
+                thread::sleep(due.saturating_duration_since(Instant::now()));
+                to.write_all(&data)
+            })
+        });
+        let mut buffer = vec![0; 1 << 18];
+        while let count @ 1.. = from.read(&mut buffer)? {
+            let (now, data) = (Instant::now(), &buffer[..count]);
+            let delays = valves.iter().map(|valve| valve.pass(data));
+            if let Some(delay) = delays.sum::<io::Result<Option<Duration>>>()? {
+                sender.send((now + delay, data.to_vec())).map_err(io::Error::other)?;
             }
         }
-        to.write_all(&buffer[..count])?;
-    }
-    Ok(())
+        Ok(())
+    })
 }

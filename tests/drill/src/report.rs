@@ -1,8 +1,10 @@
 //! Formats scores, and decides whether they meet the targets.
 
-use crate::plan::Kind;
+use crate::plan::{Application, Kind};
 use crate::score::{Check, Score};
 use std::collections::BTreeMap;
+
+pub type Run = (Kind, Application, Score);
 
 /// Returns the verdicts and times of one run.
 pub fn line(score: &Score) -> String {
@@ -18,7 +20,9 @@ pub fn line(score: &Score) -> String {
         ("clients suffered", Some(score.suffered)),
     ];
     let times = times.iter().filter_map(|(name, time)| Some(format!("{name} {:.0} s", (*time)?)));
-    format!("{verdict} | {} | {}", times.collect::<Vec<_>>().join(", "), score.sentence)
+    let leaders = (score.new_leaders > 1).then(|| format!("{} new leaders", score.new_leaders));
+    let figures: Vec<_> = times.chain(leaders).collect();
+    format!("{verdict} | {} | {}", figures.join(", "), score.sentence)
 }
 
 /// Returns how many of the scores passed `check`, and to how many it applies.
@@ -27,36 +31,62 @@ fn count(scores: &[&Score], check: Check) -> (usize, usize) {
     (verdicts().filter(|verdict| verdict.is_ok()).count(), verdicts().count())
 }
 
-/// Returns a table with a row for each kind, and the median and longest time until the diagnosis.
-pub fn table(scores: &[(Kind, Score)]) -> String {
+/// Returns the scores of the applications that give the monitoring all that it can use.
+fn with_optional_calls(runs: &[Run]) -> Vec<&Score> {
+    let runs = runs.iter().filter(|(_, application, _)| *application != Application::RaftBasic);
+    runs.map(|(_, _, score)| score).collect()
+}
+
+/// Returns a table with a row for each kind and each application. The last columns are the median
+/// and the longest time until the right sentence, and until the first page.
+pub fn table(runs: &[Run]) -> String {
     let mut by_kind = BTreeMap::<Kind, Vec<&Score>>::new();
-    for (kind, score) in scores {
+    let mut by_application = BTreeMap::<Application, Vec<&Score>>::new();
+    for (kind, application, score) in runs {
         by_kind.entry(*kind).or_default().push(score);
+        by_application.entry(*application).or_default().push(score);
     }
-    let all = ("all".to_owned(), scores.iter().map(|(_, score)| score).collect());
-    let headings: String = Check::ALL.map(|check| format!("{:>9}", format!("{check:?}"))).concat();
-    let mut table = format!("{:17}{headings}   median  longest\n", "");
-    for (name, scores) in by_kind.into_iter().map(|(k, s)| (k.to_string(), s)).chain([all]) {
-        let cells = Check::ALL.map(|check| match count(&scores, check) {
+    let all: Vec<&Score> = runs.iter().map(|(_, _, score)| score).collect();
+    let checks: Vec<_> = Check::ALL.into_iter().filter(|check| count(&all, *check).1 > 0).collect();
+    let rows = by_kind.into_iter().map(|(kind, scores)| (kind.to_string(), scores));
+    let rows = rows
+        .chain(by_application.into_iter().map(|(name, scores)| (name.to_string(), scores)))
+        .chain([("optional calls".to_owned(), with_optional_calls(runs)), ("all".to_owned(), all)]);
+
+    let headings: String = checks.iter().map(|c| format!("{:>9}", format!("{c:?}"))).collect();
+    let mut table = format!("{:17}{headings}{:>11}{:>11}\n", "", "diagnosed", "paged");
+    for (name, scores) in rows {
+        let cells = checks.iter().map(|check| match count(&scores, *check) {
             (_, 0) => "-".to_owned(),
             (passed, total) => format!("{passed}/{total}"),
         });
-        let mut times: Vec<f64> = scores.iter().filter_map(|score| score.diagnosed).collect();
-        times.sort_by(f64::total_cmp);
-        let times = [times.get(times.len() / 2), times.last()];
-        let times = times.map(|time| time.map_or("-".to_owned(), |time| format!("{time:.0} s")));
-        let cells: String = cells.iter().chain(&times).map(|cell| format!("{cell:>9}")).collect();
-        table += &format!("{name:17}{cells}\n");
+        let cells: String = cells.map(|cell| format!("{cell:>9}")).collect();
+        let diagnosed = spread(scores.iter().filter_map(|score| score.diagnosed).collect());
+        let paged = spread(scores.iter().filter_map(|score| score.paged).collect());
+        table += &format!("{name:17}{cells}{diagnosed:>11}{paged:>11}\n");
     }
     table
 }
 
-/// Returns the checks that miss their target: 95 % for the node and the cause, and otherwise all.
-pub fn missed_targets(scores: &[(Kind, Score)]) -> Vec<Check> {
-    let scores: Vec<&Score> = scores.iter().map(|(_, score)| score).collect();
+/// Returns the median and the longest of `times`.
+fn spread(mut times: Vec<f64>) -> String {
+    times.sort_by(f64::total_cmp);
+    let format = |longest| format!("{:.0}, {longest:.0} s", times[times.len() / 2]);
+    times.last().map_or("-".to_owned(), format)
+}
+
+/// Returns the checks that miss their target.
+pub fn missed_targets(runs: &[Run], uses_prometheus: bool) -> Vec<Check> {
+    let (all, informed) = (runs.iter().map(|run| &run.2).collect(), with_optional_calls(runs));
+    let right = if uses_prometheus { 90 } else { 95 };
     let is_missed = |check: &Check| {
-        let (passed, total) = count(&scores, *check);
-        let percent = if matches!(check, Check::Node | Check::Cause) { 95 } else { 100 };
+        let (scores, percent) = match check {
+            Check::Node | Check::Cause | Check::Past => (&informed, right),
+            Check::Pages => (&informed, 100),
+            Check::Truthful => (&all, 99),
+            _ => (&all, 100),
+        };
+        let (passed, total) = count(scores, *check);
         100 * passed < percent * total
     };
     Check::ALL.into_iter().filter(is_missed).collect()
@@ -66,17 +96,33 @@ pub fn missed_targets(scores: &[(Kind, Score)]) -> Vec<Check> {
 mod tests {
     use super::*;
 
+    /// Whether `check` misses its target if it fails in one of `runs`.
+    fn misses(check: Check, runs: usize, application: Application, uses_prometheus: bool) -> bool {
+        let verdict = |run| if run == 0 { Err(String::new()) } else { Ok(()) };
+        let score = |run| Score { verdicts: [(check, verdict(run))].into(), ..Score::default() };
+        let runs = Vec::from_iter((0..runs).map(|run| (Kind::Kill, application, score(run))));
+        missed_targets(&runs, uses_prometheus) == [check]
+    }
+
     #[test]
-    fn only_the_node_and_the_cause_may_fail_in_one_run_of_twenty() {
+    fn each_check_has_its_share_of_failures() {
         for check in Check::ALL {
-            let missed = |runs| {
-                let verdict = |run| if run == 0 { Err(String::new()) } else { Ok(()) };
-                let score =
-                    |run| Score { verdicts: [(check, verdict(run))].into(), ..Score::default() };
-                missed_targets(&Vec::from_iter((0..runs).map(|run| (Kind::Kill, score(run)))))
+            let passes_in = |uses_prometheus| {
+                (1..=200).find(|runs| !misses(check, *runs, Application::RaftFull, uses_prometheus))
             };
-            assert_eq!(missed(19), [check]);
-            assert_eq!(missed(20).is_empty(), matches!(check, Check::Node | Check::Cause));
+            let expected = match check {
+                Check::Node | Check::Cause | Check::Past => [Some(20), Some(10)],
+                Check::Truthful => [Some(100); 2],
+                _ => [None; 2],
+            };
+            assert_eq!([false, true].map(passes_in), expected, "{check:?}");
         }
+    }
+
+    #[test]
+    fn without_the_optional_calls_a_fault_may_be_missed_but_not_misreported() {
+        let is_excused = |check: &Check| !misses(*check, 1, Application::RaftBasic, false);
+        let excused = Vec::from_iter(Check::ALL.into_iter().filter(is_excused));
+        assert_eq!(excused, [Check::Node, Check::Cause, Check::Past, Check::Pages]);
     }
 }

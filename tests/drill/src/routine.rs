@@ -1,8 +1,9 @@
-//! The routine operations, none of which may page.
+//! The routine operations and the controls, none of which may page.
 
 use crate::cluster::Cluster;
+use crate::fault::Answer;
 use crate::operator;
-use crate::plan::{Fault, Kind};
+use crate::plan::Kind;
 use crate::process::{sleep, wait_until};
 use crate::proxy::Flow;
 use crate::run::Recorder;
@@ -24,10 +25,7 @@ pub fn perform(cluster: &mut Cluster<'_>, recorder: &Recorder) -> anyhow::Result
                 if plan.variant && cluster.leader()?.0 == node {
                     cluster.make_leader((node + 1) % plan.voters)?;
                 }
-                recorder.note(format!("restart {}", plan.describe(node)));
-                cluster.inject(node, Fault::Kill)?;
-                sleep(1.0 + 2.0 * random.f64())?;
-                cluster.start_node(node)?;
+                cluster.restart(node, 1.0 + 2.0 * random.f64())?;
                 cluster.wait_until_caught_up(node)?;
                 sleep(2.0 * random.f64())?;
             }
@@ -67,10 +65,21 @@ pub fn perform(cluster: &mut Cluster<'_>, recorder: &Recorder) -> anyhow::Result
         }
         Kind::LateSnapshot => delay_snapshot(cluster, recorder, 6.0 + 1.5 * random.f64())?,
         Kind::FleetRestart => {
-            cluster.fleet = None;
+            cluster.monitors.clear();
             sleep(1.0 + 4.0 * random.f64())?;
-            cluster.start_fleet()?;
+            cluster.start_monitors()?;
             return Ok(20.0);
+        }
+        Kind::WrongClock => return Ok(25.0),
+        // The other followers make a quorum without this one.
+        Kind::UnequalDisks => {
+            cluster.set_file_fault(subject, "log", &random.u64(15..=30).to_string())?;
+            return Ok(45.0);
+        }
+        Kind::Distant => {
+            let one_way = Flow::Delayed(Duration::from_millis(100));
+            cluster.nodes.iter().for_each(|node| node.outbound.set(one_way));
+            return Ok(45.0);
         }
         kind => bail!("{kind} is not a routine operation"),
     }
@@ -92,7 +101,7 @@ fn transfer_snapshot(
 ) -> anyhow::Result<()> {
     let (subject, is_new) = (cluster.plan.subject, cluster.plan.newcomer.is_some());
     if !is_new {
-        cluster.inject(subject, Fault::Kill)?;
+        cluster.kill(subject);
     }
     let (leader, committed) = cluster.leader()?;
     wait_until("the leader has purged its log", || {
@@ -108,6 +117,8 @@ fn transfer_snapshot(
     if cluster.plan.variant {
         cluster.set_file_fault(subject, "snapshot", &duration.as_millis().to_string())?;
     }
+    let cause = if cluster.plan.variant { "state_machine" } else { "network" };
+    recorder.add_truth(cause, vec![subject], Answer::Aside);
     let start = Instant::now();
     inbound.set(if cluster.plan.variant { Flow::Open } else { Flow::SnapshotDelayed(duration) });
     if is_new {
@@ -128,6 +139,9 @@ fn delay_snapshot(cluster: &Cluster<'_>, recorder: &Recorder, seconds: f64) -> a
     let node = &cluster.nodes[cluster.plan.subject];
     let process = if cluster.plan.variant {
         let metrics = cluster.addresses.metrics(cluster.plan.subject);
+        for cause in ["network", "paused"] {
+            recorder.add_truth(cause, vec![cluster.plan.subject], Answer::Aside);
+        }
         node.inbound.set(Flow::Closed);
         wait_until("the node reports that it has no leader", || {
             let text = operator::get(metrics, "/metrics").unwrap_or_default();
@@ -135,23 +149,20 @@ fn delay_snapshot(cluster: &Cluster<'_>, recorder: &Recorder, seconds: f64) -> a
         })?;
         // Let the rules see a periodic snapshot of that.
         sleep(1.3)?;
-        &node.process
+        node.process.as_ref()
     } else {
-        &cluster.fleet
+        cluster.monitors.first()
     };
-    process.as_ref().context("the process is not running")?.with_thread_stopped(
-        "tachometer",
-        || {
-            recorder.note(format!("the engine stops for {seconds:.1} s"));
-            node.inbound.set(Flow::Open);
-            let start = Instant::now();
-            if cluster.plan.variant {
-                // A scrape takes its own snapshot, so one scrape must be held up too.
-                cluster.scrapes.set(Flow::Lost);
-                wait_until("the fleet scrapes", || cluster.scrapes.has_blocked())?;
-                cluster.scrapes.set(Flow::Open);
-            }
-            sleep((seconds - start.elapsed().as_secs_f64()).max(0.0))
-        },
-    )
+    process.context("the process is not running")?.with_thread_stopped("tachometer", || {
+        recorder.note(format!("the engine stops for {seconds:.1} s"));
+        node.inbound.set(Flow::Open);
+        let start = Instant::now();
+        if cluster.plan.variant {
+            // A scrape takes its own snapshot, so one scrape must be held up too.
+            cluster.scrapes.set(Flow::Lost);
+            wait_until("the fleet scrapes", || cluster.scrapes.has_blocked())?;
+            cluster.scrapes.set(Flow::Open);
+        }
+        sleep((seconds - start.elapsed().as_secs_f64()).max(0.0))
+    })
 }

@@ -2,22 +2,26 @@
 
 use crate::clients::Client;
 use crate::cluster::{Addresses, Cluster};
+use crate::fault::{Answer, Fault, Truth};
+use crate::inject::{self, Injection};
 use crate::operator::{self, View};
-use crate::plan::{Fault, LEADER, Plan};
+use crate::plan::{DEFAULT_LATENCY, LEADER, Plan};
 use crate::process::sleep;
-use crate::score::{Identity, Record, Sample, Score};
-use crate::{Programs, routine};
+use crate::record::{Identity, Pace, Record, Sample};
+use crate::score::Score;
+use crate::{Setup, monitor, routine};
 use anyhow::ensure;
 use std::fs;
-use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
-use std::time::Instant;
+use std::time::{Instant, SystemTime};
 
-/// A write that takes longer than this many seconds is slow.
-const SLOW_WRITE: f64 = 0.25;
+/// The seconds for which the faults of a long run last.
+const LONG_WATCH: f64 = 180.0;
+/// The seconds for which a cluster is watched after it has recovered.
+const RECOVERY_WATCH: f64 = 30.0;
 
 /// Collects the [`Record`] of a run from its threads.
 pub struct Recorder {
@@ -39,17 +43,22 @@ impl Recorder {
         })
     }
 
-    fn now(&self) -> f64 {
+    pub fn now(&self) -> f64 {
         self.start.elapsed().as_secs_f64()
     }
 
-    fn record(&self) -> MutexGuard<'_, Record> {
+    pub fn record(&self) -> MutexGuard<'_, Record> {
         self.record.lock().unwrap()
     }
 
     /// Adds a line to the timeline.
     pub fn note(&self, text: String) {
         self.notes.lock().unwrap().push((self.now(), text));
+    }
+
+    /// Records something that is true from now on.
+    pub fn add_truth(&self, cause: &'static str, nodes: Vec<usize>, answer: Answer) {
+        self.record().truths.push(Truth::new(cause, nodes, answer, self.now()));
     }
 
     /// Sets the node that runs outside the membership.
@@ -75,16 +84,24 @@ impl Recorder {
         }
     }
 
-    /// Polls the dashboard of `node`, or of the fleet.
-    fn watch(&self, node: Option<usize>, name: &str, address: SocketAddr) {
+    /// Polls the dashboard of `node`, or the view of the whole cluster.
+    fn watch(
+        &self,
+        node: Option<usize>,
+        name: &str,
+        period: f64,
+        read: impl Fn() -> anyhow::Result<View>,
+    ) {
         let mut last_outline = "healthy".to_owned();
-        self.repeat(1.0, || {
+        self.repeat(period, || {
             let outsider = *self.outsider.lock().unwrap();
-            let view = View::read(address);
+            let view = read();
             let outline = view.as_ref().map_or_else(|error| format!("({error})"), View::outline);
             if outline != last_outline {
-                let first = view.iter().flat_map(|view| view.rows.first()?.diagnosis.as_ref());
-                let text: String = first.map(|diagnosis| format!(" {}", diagnosis.text)).collect();
+                let rows = view.iter().flat_map(|view| &view.rows);
+                let sentences = rows.flat_map(|row| &row.diagnosis);
+                let text: String =
+                    sentences.map(|sentence| format!(" {}", sentence.text)).collect();
                 self.note(format!("{name}: {outline}{text}"));
                 last_outline = outline;
             }
@@ -94,12 +111,16 @@ impl Recorder {
         });
     }
 
-    fn write(&self, mut client: Client, period: f64) {
+    fn write(&self, mut client: Client, period: f64, expected_latency: f64) {
         self.repeat(period, || {
             let start = self.now();
-            if !client.write() || self.now() - start > SLOW_WRITE {
-                self.record().bad_writes.push((start, self.now()));
+            let leader = client.write();
+            let (end, mut record) = (self.now(), self.record());
+            if leader.is_none() || end - start > expected_latency {
+                record.bad_writes.push((start, end));
             }
+            let last = record.leaders.last().map(|(_, leader)| *leader);
+            record.leaders.extend(leader.filter(|_| leader != last).map(|leader| (end, leader)));
         });
     }
 }
@@ -114,10 +135,10 @@ impl Drop for Finish<'_> {
 }
 
 /// Runs `plan` with its files in `directory`. With `save_metrics`, also saves there what each
-/// process serves at the end.
+/// process serves at the end of the fault or the operation.
 pub fn run(
     plan: &Plan,
-    programs: &Programs,
+    setup: &Setup,
     addresses: Addresses,
     directory: &Path,
     recorder: &Arc<Recorder>,
@@ -126,84 +147,119 @@ pub fn run(
     let receiver = recorder.clone();
     let _webhook = operator::webhook(addresses.webhook(), move |alert| {
         let diagnosis = alert.annotations.get("diagnosis").map_or("", String::as_str);
-        receiver.note(format!("webhook: {} {} {diagnosis}", alert.label("severity"), alert.name()));
+        let level = if alert.is_firing() { alert.label("severity") } else { "resolved" };
+        receiver.note(format!("webhook: {level} {} {diagnosis}", alert.name()));
         receiver.record().notifications.push((receiver.now(), alert));
     })?;
     let nodes = 0..plan.nodes.len();
     let name = |node: usize| format!("node-{}", plan.nodes[node].id);
-    let dashboards = nodes.clone().map(|node| (Some(node), name(node), addresses.metrics(node)));
-    let dashboards: Vec<_> =
-        dashboards.chain([(None, "fleet".to_owned(), addresses.fleet())]).collect();
+    // Reading a node's own dashboard takes much of a run's CPU time, and few checks need it. Only
+    // the monitoring is told an expected latency.
+    let watches_nodes = plan.loses_quorum()
+        || (plan.faults.is_empty() && plan.expected_latency() == DEFAULT_LATENCY);
+    let pace = if setup.prometheus { Pace::PROMETHEUS } else { Pace::FLEET };
+    recorder.record().pace = pace;
     thread::scope(|scope| {
-        let mut cluster = Cluster::start(plan, programs, addresses, directory)?;
+        let mut cluster = Cluster::start(plan, setup, recorder, addresses, directory)?;
         let _finish = Finish(recorder);
-        cluster.start_fleet()?;
+        cluster.start_monitors()?;
         let identity =
             |node| Identity { id: cluster.id(node).to_string(), instance: cluster.instance(node) };
         recorder.record().nodes = nodes.clone().map(identity).collect();
         recorder.set_outsider(plan.newcomer);
-        for (node, name, address) in &dashboards {
-            scope.spawn(|| recorder.watch(*node, name, *address));
+        let read_cluster = move || match setup.prometheus {
+            true => monitor::diagnose(setup, addresses.monitor(), None),
+            false => View::read(addresses.monitor()),
+        };
+        scope.spawn(move || recorder.watch(None, "cluster", pace.poll, read_cluster));
+        for node in nodes.clone().filter(|_| watches_nodes) {
+            let read = move || View::read(addresses.metrics(node));
+            scope.spawn(move || recorder.watch(Some(node), &name(node), 1.0, read));
         }
         let clients = plan.writes_per_second.min(4);
         for _ in 0..clients {
             let client = Client::new(nodes.clone().map(|node| addresses.service(node)).collect());
             let period = f64::from(clients) / f64::from(plan.writes_per_second);
-            scope.spawn(move || recorder.write(client, period));
+            scope.spawn(move || recorder.write(client, period, plan.expected_latency()));
             sleep(period / f64::from(clients))?;
         }
 
-        let score = perform(&mut cluster, recorder)?;
-        cluster.check_processes()?;
-        for (_, name, address) in dashboards.iter().filter(|_| save_metrics) {
-            // A faulty node may not answer.
-            if let Ok(metrics) = operator::get(*address, "/metrics") {
-                fs::write(directory.join(format!("{name}.metrics")), metrics)?;
-                fs::write(directory.join(format!("{name}.json")), operator::update(*address)?)?;
+        warm_up(&cluster, watches_nodes)?;
+        let save = || {
+            let dashboards = nodes.clone().map(|node| (name(node), addresses.metrics(node)));
+            let fleet = (!setup.prometheus).then(|| ("fleet".to_owned(), addresses.monitor()));
+            for (name, address) in dashboards.chain(fleet).filter(|_| save_metrics) {
+                // A faulty node may not answer.
+                if let Ok(metrics) = operator::get(address, "/metrics") {
+                    let update = operator::update(address).unwrap_or_default();
+                    fs::write(directory.join(format!("{name}.metrics")), metrics)?;
+                    fs::write(directory.join(format!("{name}.json")), update)?;
+                }
             }
+            Ok(())
+        };
+        if plan.faults.is_empty() {
+            recorder.note(format!("{} begins", plan.kind));
+            let seconds = routine::perform(&mut cluster, recorder)?;
+            recorder.note(format!("{} ends", plan.kind));
+            sleep(seconds + pace.extra_watch)?;
+            save()?;
+        } else {
+            endure(&mut cluster, save)?;
         }
-        Ok(score)
+        cluster.check_processes()?;
+        Ok(Score::new(&recorder.record(), recorder.now()))
     })
 }
 
-fn perform(cluster: &mut Cluster<'_>, recorder: &Recorder) -> anyhow::Result<Score> {
-    let plan = cluster.plan;
-    let mut random = plan.random.clone().fork();
+/// Lets the monitoring see a healthy cluster, and marks the beginning of the run.
+fn warm_up(cluster: &Cluster<'_>, watches_nodes: bool) -> anyhow::Result<()> {
+    let (plan, recorder) = (cluster.plan, cluster.recorder);
+    let pace = recorder.record().pace;
     // The fault can begin at any point between two scrapes.
-    sleep(10.0 + 5.0 * random.f64())?;
+    sleep(pace.warm_up + pace.scrape * plan.random.clone().fork().f64())?;
     if cluster.status(LEADER, "leader") != Some(cluster.id(LEADER)) {
         recorder.note("the leader has changed by itself".to_owned());
         cluster.make_leader(LEADER)?;
     }
-    let began = recorder.now();
-    recorder.record().began = began;
+    recorder.record().began = recorder.now();
     let has_samples = |node| recorder.record().samples.iter().any(|sample| sample.node == node);
-    let mut dashboards = (0..plan.nodes.len()).map(Some).chain([None]);
-    ensure!(dashboards.all(has_samples), "cannot read a dashboard:\n{}", recorder.timeline());
-    let score = || Score::new(&recorder.record(), recorder.now());
+    let mut views = (0..plan.nodes.len()).filter(|_| watches_nodes).map(Some).chain([None]);
+    ensure!(views.all(has_samples), "cannot read a view:\n{}", recorder.timeline());
+    Ok(())
+}
 
-    if plan.faults.is_empty() {
-        recorder.note(format!("{} begins", plan.kind));
-        let seconds = routine::perform(cluster, recorder)?;
-        recorder.note(format!("{} ends", plan.kind));
-        sleep(seconds)?;
-        return Ok(score());
-    }
-    for (index, (node, fault)) in plan.faults.iter().enumerate() {
-        if index > 0 && plan.variant {
-            sleep(2.0 * random.f64())?;
-        }
-        recorder.note(format!("{fault:?} on {}", plan.describe(*node)));
-        cluster.inject(*node, *fault)?;
-        recorder.record().faults.push((*node, fault.cause()));
-    }
+/// Injects the plan's faults, watches them, calls `at_worst`, heals them, and watches the recovery.
+fn endure(
+    cluster: &mut Cluster<'_>,
+    at_worst: impl Fn() -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let (plan, recorder) = (cluster.plan, cluster.recorder);
+    let mut injection = Injection::begin(cluster)?;
     recorder.record().quorum_lost = plan.loses_quorum().then(|| recorder.now());
-    let limit = if plan.faults[0].1 == Fault::HungSnapshot { 90.0 } else { 60.0 };
-    loop {
-        sleep(1.0)?;
-        let score = score();
-        if score.is_settled || recorder.now() - began >= limit {
-            return Ok(score);
-        }
+    let (start, longest) = (recorder.now(), recorder.record().pace.longest_watch);
+    let limit = match plan.faults[0].1 {
+        _ if plan.is_long => LONG_WATCH,
+        // A snapshot may take 30 s.
+        Fault::HungSnapshot => longest + 30.0,
+        _ => longest,
+    };
+    let is_settled = || !plan.is_long && Score::new(&recorder.record(), recorder.now()).is_settled;
+    while recorder.now() - start < limit && !is_settled() {
+        injection.sustain(cluster)?;
     }
+    let incident = SystemTime::now();
+    recorder.record().ended = Some(recorder.now());
+    inject::check_effect(cluster)?;
+    at_worst()?;
+    recorder.note("healing".to_owned());
+    injection.heal(cluster)?;
+    recorder.note("recovered".to_owned());
+    sleep(RECOVERY_WATCH)?;
+    if cluster.setup.prometheus {
+        let view = monitor::diagnose(cluster.setup, cluster.addresses.monitor(), Some(incident))?;
+        recorder.note(format!("afterwards: {}", view.outline()));
+        recorder.record().hindsight = Some(view);
+    }
+    Ok(())
 }

@@ -3,90 +3,17 @@
 #[cfg(test)]
 mod tests;
 
-use crate::operator::{Alert, View};
-use crate::reading::{first_cause, named_nodes};
+use crate::fault::{Answer, Truth};
+use crate::operator::{Alert, Diagnosis, Row, View};
+use crate::record::Record;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Writes that fail or are slow for this long are an outage, which must page.
-const OUTAGE: f64 = 15.0;
+pub const OUTAGE: f64 = 15.0;
 /// If clients suffer for less than this, as in an election, one lost replica must not page.
 const BLIP: f64 = 8.0;
-/// Bad writes that are at most this far apart belong to one period of suffering.
-const GAP: f64 = 1.5;
 /// The time in which a surviving node must report a lost quorum.
 const QUORUM_DEADLINE: f64 = 15.0;
-/// A fault is watched for at least this long, and for [`STABLE`] after a right diagnosis.
-const SHORTEST_WATCH: f64 = 22.0;
-const STABLE: f64 = 10.0;
-
-#[derive(Clone, Debug)]
-pub struct Identity {
-    pub id: String,
-    pub instance: String,
-}
-
-#[derive(Clone, Debug)]
-pub struct Sample {
-    pub at: f64,
-    /// The node that served the view, or `None` for the fleet.
-    pub node: Option<usize>,
-    /// The node that was running outside the membership.
-    pub outsider: Option<usize>,
-    pub view: View,
-}
-
-/// What happened in a run. Nodes are referred to by their index in `nodes`.
-#[derive(Clone, Debug, Default)]
-pub struct Record {
-    pub nodes: Vec<Identity>,
-    /// When the first fault or the routine operation began.
-    pub began: f64,
-    /// Each faulty node, with the right cause. Empty for a routine operation.
-    pub faults: Vec<(usize, &'static str)>,
-    /// When the drill's actions left no quorum.
-    pub quorum_lost: Option<f64>,
-    /// The start and end of each write that failed or was slow.
-    pub bad_writes: Vec<(f64, f64)>,
-    pub samples: Vec<Sample>,
-    /// The firing alerts that the webhook received.
-    pub notifications: Vec<(f64, Alert)>,
-}
-
-impl Record {
-    fn fleet(&self) -> impl DoubleEndedIterator<Item = &Sample> {
-        self.samples.iter().filter(|sample| sample.node.is_none())
-    }
-
-    fn is_faulty(&self, node: usize) -> bool {
-        self.faults.iter().any(|(faulty, _)| *faulty == node)
-    }
-
-    fn first_named(&self, view: &View) -> Vec<usize> {
-        view.rows.first().map(|row| named_nodes(row, &self.nodes)).unwrap_or_default()
-    }
-
-    fn is_right(&self, view: &View) -> bool {
-        let (named, cause) = (self.first_named(view), first_cause(view, &self.nodes));
-        self.faults.iter().any(|(node, right)| named == [*node] && cause == Some(right))
-    }
-
-    /// Returns the length of the longest period in which clients suffered between two times, and
-    /// when the last such period ended.
-    fn suffering(&self, since: f64, until: f64) -> (f64, f64) {
-        let writes = self.bad_writes.iter().map(|(start, end)| (start.max(since), end.min(until)));
-        let mut writes: Vec<_> = writes.filter(|(start, end)| start < end).collect();
-        writes.sort_by(|a, b| a.0.total_cmp(&b.0));
-        let (mut longest, mut from, mut to) = (0.0_f64, 0.0, f64::NEG_INFINITY);
-        for (start, end) in writes {
-            if start > to + GAP {
-                from = start;
-            }
-            to = to.max(end);
-            longest = longest.max(to - from);
-        }
-        (longest, to)
-    }
-}
 
 /// A requirement on a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -95,13 +22,17 @@ pub enum Check {
     Fair,
     /// Before the fault, the fleet is healthy and nothing pages.
     Before,
-    /// At the end, the first row names a faulty node.
+    /// At the end of the fault, the first row names a faulty node, or none if none is at fault.
     Node,
-    /// At the end, the first row names a faulty node and its cause.
+    /// It also gives the right cause.
     Cause,
-    /// The first row never names a healthy node.
+    /// So does `tacho diagnose --at`, after the recovery.
+    Past,
+    /// No sentence ever names a healthy node.
     Innocent,
-    /// No faulty node ever has two rows.
+    /// No wrong cause stands for long.
+    Truthful,
+    /// No fault ever has two rows.
     OneRow,
     /// An outage pages.
     Pages,
@@ -116,9 +47,12 @@ pub enum Check {
 }
 
 impl Check {
-    pub const ALL: [Self; 11] = {
+    pub const ALL: [Self; 13] = {
         use Check::*;
-        [Fair, Before, Node, Cause, Innocent, OneRow, Pages, Quorum, Warns, Quiet, Outsider]
+        [
+            Fair, Before, Node, Cause, Past, Innocent, Truthful, OneRow, Pages, Quorum, Warns,
+            Quiet, Outsider,
+        ]
     };
 }
 
@@ -132,9 +66,11 @@ pub struct Score {
     pub quorum_reported: Option<f64>,
     /// The longest period of failed or slow writes.
     pub suffered: f64,
-    /// What the fleet's first row says at the end.
+    /// How often another node began to accept the writes.
+    pub new_leaders: usize,
+    /// What the first row says at the end of the fault or the operation.
     pub sentence: String,
-    /// Whether the run can end before its time limit.
+    /// Whether the fault can end before its time limit.
     pub is_settled: bool,
 }
 
@@ -150,19 +86,18 @@ fn require(holds: bool, otherwise: &str) -> Result<(), String> {
 
 impl Score {
     pub fn new(record: &Record, now: f64) -> Self {
-        let began = record.began;
-        let (suffered, last_suffered) = record.suffering(began, now);
-        let pages = record.notifications.iter().filter(|(_, alert)| alert.is_critical());
+        let (began, ended, pace) = (record.began, record.ended.unwrap_or(now), record.pace);
+        let (suffered, last_suffered) = record.suffering(began, ended);
+        let pages = record.notifications.iter();
+        let pages = pages.filter(|(_, alert)| alert.is_firing() && alert.is_critical());
         let (early_pages, pages): (Vec<_>, Vec<_>) = pages.partition(|(at, _)| *at < began);
         let page_names = || pages.iter().map(|(_, alert)| alert.name());
+        let last = record.fleet().rfind(|sample| sample.at <= ended);
         let mut score = Self {
             suffered,
             paged: pages.first().map(|(at, _)| at - began),
-            sentence: record
-                .fleet()
-                .next_back()
-                .map(|last| sentence(&last.view))
-                .unwrap_or_default(),
+            new_leaders: record.leaders_since(began).len(),
+            sentence: last.map(|last| sentence(&last.view)).unwrap_or_default(),
             ..Self::default()
         };
 
@@ -172,67 +107,131 @@ impl Score {
         let problems = early_pages.chain((outline != "healthy").then_some(outline.as_str()));
         score.verdicts.insert(Check::Before, unless(problems));
         score.judge_outsider(record);
+        score.judge_sentences(record, now);
 
+        let faults: Vec<&Truth> = record.faults().collect();
         let is_outage = suffered >= OUTAGE || record.quorum_lost.is_some();
-        let is_starved =
-            record.suffering(0.0, began).0 >= BLIP || (is_outage && record.faults.is_empty());
+        let is_starved = record.suffering(0.0, began).0 >= BLIP || (is_outage && faults.is_empty());
         score.verdicts.insert(Check::Fair, require(!is_starved, "use fewer jobs"));
-        if record.faults.is_empty() {
+        if faults.is_empty() {
             let samples = record.samples.iter().filter(|sample| sample.at >= began);
             let alerts = samples.flat_map(|sample| sample.view.alerts());
             let critical = alerts.filter(|alert| alert.is_critical()).map(Alert::name);
             score.verdicts.insert(Check::Quiet, unless(critical.chain(page_names())));
         } else if is_outage {
-            score.verdicts.insert(Check::Pages, require(!pages.is_empty(), "no page"));
-        } else if record.faults.len() == 1 && suffered < BLIP {
+            let has_paged = score.paged.is_some_and(|after| began + after <= ended);
+            score.verdicts.insert(Check::Pages, require(has_paged, "no page"));
+        } else if matches!(faults[..], [fault] if fault.answer != Answer::NoNode)
+            && record.suffering(began, now).0 < BLIP
+        {
             score.verdicts.insert(Check::Warns, unless(page_names()));
         }
-        if !record.faults.is_empty() {
-            score.judge_rows(record);
+        if !faults.is_empty() {
+            score.judge_rows(record, ended);
             score.judge_quorum(record);
         }
 
         // A failing write is recorded only when its client gives up.
         let may_need_page = is_outage || now - last_suffered < 5.0;
-        score.is_settled = now - began >= SHORTEST_WATCH
-            && score.diagnosed.is_some_and(|after| now - began - after >= STABLE)
+        score.is_settled = now - began >= pace.shortest_watch
+            && score.diagnosed.is_some_and(|after| now - began - after >= pace.stable)
             && (score.paged.is_some() || !may_need_page);
         score
     }
 
-    fn judge_rows(&mut self, record: &Record) {
-        let samples: Vec<_> = record.fleet().filter(|sample| sample.at >= record.began).collect();
-        let right = samples.iter().rev().take_while(|sample| record.is_right(&sample.view));
-        self.diagnosed = right.last().map(|sample| sample.at - record.began);
-        let last = samples.last().map(|sample| &sample.view);
-        let named = last.map(|view| record.first_named(view)).unwrap_or_default();
-        let is_faulty = matches!(named[..], [node] if record.is_faulty(node));
-        let cause = last.and_then(|view| first_cause(view, &record.nodes)).unwrap_or("no row");
+    /// Judges all that was said, in any row and any notification.
+    fn judge_sentences(&mut self, record: &Record, now: f64) {
+        let (mut accused, mut wrong) = (Vec::new(), Vec::new());
+        let mut judge = |sentence: &Diagnosis, at: f64, stood: f64| {
+            let named = record.named_by(sentence);
+            let healthy = named.iter().filter(|node| record.is_healthy(**node, at));
+            accused.extend(healthy.map(|node| record.name(*node)));
+            let is_wrong = sentence.cause != "unknown" && !record.is_true(sentence, at);
+            if is_wrong && stood > record.pace.tolerance {
+                wrong.push(sentence.cause.clone());
+            }
+            is_wrong
+        };
 
-        let ever_first = samples.iter().flat_map(|sample| record.first_named(&sample.view));
-        let innocent = ever_first.filter(|node| !record.is_faulty(*node));
-        let is_split = |node: &usize| {
-            samples.iter().any(|sample| {
-                let rows = sample.view.rows.iter();
-                rows.filter(|row| named_nodes(row, &record.nodes).contains(node)).count() > 1
+        // One wrong cause that replaces another does not restart the time.
+        let mut wrong_since = None;
+        for sample in record.fleet() {
+            let (since, mut is_wrong) = (wrong_since.unwrap_or(sample.at), false);
+            for sentence in sample.view.rows.iter().flat_map(|row| &row.diagnosis) {
+                is_wrong |= judge(sentence, sample.at, sample.at - since);
+            }
+            wrong_since = is_wrong.then_some(since);
+        }
+        // A notification stands until the next one about its alert.
+        for (index, (at, alert)) in record.notifications.iter().enumerate() {
+            let Some(sentence) = alert.diagnosis().filter(|_| alert.is_firing()) else { continue };
+            let corrects = |other: &Alert| {
+                let cause = other.diagnosis().map(|other| other.cause);
+                other.labels == alert.labels
+                    && (!other.is_firing() || cause.as_ref() != Some(&sentence.cause))
+            };
+            let next = record.notifications[index..].iter().find(|(_, other)| corrects(other));
+            judge(&sentence, *at, next.map_or(now, |(at, _)| *at) - at);
+        }
+        let past = record.hindsight.iter().flat_map(|view| &view.rows);
+        for sentence in past.flat_map(|row| &row.diagnosis) {
+            judge(sentence, record.ended.unwrap_or(now), 0.0);
+        }
+
+        // Without a sentence, the first row of a fault still points to a node.
+        let during = record.fleet().filter(|sample| record.is_during_fault(sample.at));
+        for (at, row) in during.filter_map(|sample| Some((sample.at, sample.view.rows.first()?))) {
+            let healthy = record.named_in(row).into_iter().filter(|n| record.is_healthy(*n, at));
+            accused.extend(healthy.map(|node| record.name(node)));
+        }
+        self.verdicts.insert(Check::Innocent, unless(accused.into_iter()));
+        self.verdicts.insert(Check::Truthful, unless(wrong.into_iter()));
+    }
+
+    fn judge_rows(&mut self, record: &Record, ended: f64) {
+        let samples: Vec<_> = record.fleet().filter(|sample| sample.at >= record.began).collect();
+        let during = || samples.iter().rev().filter(|sample| sample.at <= ended);
+        let right = during().take_while(|sample| record.is_right(&sample.view));
+        self.diagnosed = right.last().map(|sample| sample.at - record.began);
+        let first = during().next().and_then(|sample| sample.view.rows.first());
+        let named = first.map(|row| record.named_in(row));
+        let is_located =
+            named.as_ref().is_some_and(|named| record.faults().any(|f| f.is_located_by(named)));
+        let names = named.iter().flatten().map(|node| record.name(*node)).collect::<Vec<_>>();
+        let names = if names.is_empty() { "none".to_owned() } else { names.join(",") };
+
+        let is_about = |fault: &Truth, row: &Row| {
+            let named = record.named_in(row);
+            named.iter().any(|node| fault.nodes.contains(node))
+                || (named.is_empty() && fault.answer != Answer::Node)
+        };
+        let is_split = |fault: &&Truth| {
+            // The nodes of a shared fault recover one by one.
+            let lasts = |at: f64| fault.answer == Answer::Node || at <= ended;
+            samples.iter().filter(|sample| lasts(sample.at)).any(|sample| {
+                sample.view.rows.iter().filter(|row| is_about(fault, row)).count() > 1
             })
         };
-        let split = record.faults.iter().map(|(node, _)| *node).filter(is_split);
-        let name = |node: usize| format!("node {}", record.nodes[node].id);
-        let wrong_node = named.iter().map(|node| name(*node)).collect::<Vec<_>>().join(",");
         self.verdicts.extend([
-            (Check::Node, require(is_faulty, if named.is_empty() { "none" } else { &wrong_node })),
-            (Check::Cause, require(self.diagnosed.is_some(), cause)),
-            (Check::Innocent, unless(innocent.map(name))),
-            (Check::OneRow, unless(split.map(name))),
+            (Check::Node, require(is_located, &names)),
+            (Check::Cause, require(self.diagnosed.is_some(), cause_in(first))),
+            (Check::OneRow, unless(record.faults().filter(is_split).map(|fault| fault.cause))),
         ]);
+        if let Some(view) = &record.hindsight {
+            let verdict = require(record.is_right(view), cause_in(view.rows.first()));
+            self.verdicts.insert(Check::Past, verdict);
+        }
     }
 
     fn judge_quorum(&mut self, record: &Record) {
         let Some(lost) = record.quorum_lost else { return };
+        let survives = |node| record.faults().all(|fault| !fault.nodes.contains(&node));
+        if !(0..record.nodes.len()).any(survives) {
+            return;
+        }
         let report = record.samples.iter().find(|sample| {
             sample.at >= lost
-                && sample.node.is_some_and(|node| !record.is_faulty(node))
+                && sample.node.is_some_and(survives)
                 && sample.view.alerts().any(|alert| alert.name() == "RaftNoQuorum")
         });
         self.quorum_reported = report.map(|sample| sample.at - lost);
@@ -249,12 +248,16 @@ impl Score {
         let rows = samples.flat_map(|sample| {
             sample.view.rows.iter().filter(|row| match sample.node {
                 Some(node) => node == outsider,
-                None => named_nodes(row, &record.nodes).contains(&outsider),
+                None => record.named_in(row).contains(&outsider),
             })
         });
         let alerts = rows.flat_map(|row| &row.alerts).map(Alert::name);
         self.verdicts.insert(Check::Outsider, unless(alerts));
     }
+}
+
+fn cause_in(row: Option<&Row>) -> &str {
+    row.map_or("no row", |row| row.diagnosis.as_ref().map_or("no sentence", |found| &found.cause))
 }
 
 fn sentence(view: &View) -> String {

@@ -1,13 +1,14 @@
 //! Shows that each verdict can pass and fail.
 
 use super::*;
-use crate::operator::{Diagnosis, Row};
+use crate::record::{Identity, Sample};
 
 const FLEET: Option<usize> = None;
 
 fn alert(name: &str, severity: &str) -> Alert {
     let labels = [("alertname", name), ("severity", severity)];
-    Alert { labels: labels.map(|(k, v)| (k.to_owned(), v.to_owned())).into(), ..Alert::default() }
+    let labels = labels.map(|(k, v)| (k.to_owned(), v.to_owned())).into();
+    Alert { state: "firing".to_owned(), labels, ..Alert::default() }
 }
 
 /// A row without a diagnosis.
@@ -35,7 +36,21 @@ impl Record {
 
     /// Node 3 is killed.
     fn kill() -> Self {
-        Self { faults: vec![(2, "down")], ..Self::routine() }
+        Self::routine().has("down", &[2], Answer::Node)
+    }
+
+    fn has(mut self, cause: &'static str, nodes: &[usize], answer: Answer) -> Self {
+        self.truths.push(Truth::new(cause, nodes.to_vec(), answer, 10.0));
+        self
+    }
+
+    /// The webhook receives a sentence about the node `id`.
+    fn posts(mut self, at: f64, state: &str, id: &str, cause: &str) -> Self {
+        let parts = [("diagnosis", ""), ("diagnosis_node", id), ("diagnosis_cause", cause)];
+        let annotations = parts.map(|(k, v)| (k.to_owned(), v.to_owned())).into();
+        let alert = Alert { state: state.to_owned(), annotations, ..alert("A", "warning") };
+        self.notifications.push((at, alert));
+        self
     }
 
     fn shows(mut self, at: f64, node: Option<usize>, rows: impl Into<Vec<Row>>) -> Self {
@@ -80,7 +95,7 @@ fn the_last_first_row_must_name_the_node_and_the_cause() {
 
 #[test]
 fn each_faulty_node_needs_its_own_cause() {
-    let both = || Record { faults: vec![(2, "down"), (0, "disk")], ..Record::routine() };
+    let both = || Record::kill().has("disk", &[0], Answer::Node);
     assert_eq!(both().shows(20.0, FLEET, [blames("1", "disk")]).passes(Check::Cause), Some(true));
     assert_eq!(both().shows(20.0, FLEET, [blames("1", "down")]).passes(Check::Cause), Some(false));
 }
@@ -99,23 +114,82 @@ fn a_diagnosis_counts_from_when_it_stays_right() {
 }
 
 #[test]
-fn a_healthy_node_is_never_first() {
-    let judge = |rows: [Row; 2]| {
-        let record = Record::kill().shows(15.0, FLEET, rows);
-        record.shows(30.0, FLEET, [blames("3", "down")]).passes(Check::Innocent)
-    };
-    assert_eq!(judge([blames("3", "down"), blames("1", "disk")]), Some(true));
-    assert_eq!(judge([blames("1", "disk"), blames("3", "down")]), Some(false));
+fn no_sentence_names_a_healthy_node() {
+    let is_innocent = |record: Record| record.passes(Check::Innocent).unwrap();
+    let healed = || Record { ended: Some(30.0), ..Record::kill() };
+    assert!(is_innocent(healed().shows(50.0, FLEET, [blames("3", "unknown")])));
+    assert!(!is_innocent(healed().shows(50.0, FLEET, [blames("3", "down"), blames("1", "disk")])));
+    assert!(!is_innocent(healed().posts(50.0, "firing", "1", "unknown")));
+    assert!(!is_innocent(healed().shows(20.0, FLEET, [row("a", alert("A", "warning"))])));
+    assert!(!is_innocent(Record::routine().shows(20.0, FLEET, [blames("3", "down")])));
 }
 
 #[test]
-fn rows_without_a_diagnosis_are_read_from_their_alerts() {
-    let silent = || row("node 3", alert("RaftFollowerSilent", "critical"));
-    let one_row = Record::kill().shows(20.0, FLEET, [silent()]);
-    assert_eq!([Check::Cause, Check::OneRow].map(|c| one_row.passes(c)), [Some(false), Some(true)]);
-    let rows = [silent(), row("c", alert("FleetTargetDown", "critical"))];
-    let two = Record::kill().shows(20.0, FLEET, rows);
-    assert_eq!([Check::Cause, Check::OneRow].map(|c| two.passes(c)), [Some(true), Some(false)]);
+fn a_restarted_node_may_be_named_for_a_while() {
+    let judge = |at| {
+        let mut record = Record::routine().has("down", &[2], Answer::Aside);
+        record.note_start(2, 12.0);
+        record.shows(at, FLEET, [blames("3", "unknown")]).passes(Check::Innocent).unwrap()
+    };
+    assert_eq!([9.5, 11.0, 40.0, 55.0].map(judge), [false, true, true, false]);
+}
+
+#[test]
+fn a_wrong_cause_may_not_stand_for_long() {
+    let judge = |causes: [&str; 3]| {
+        let show = |record: Record, (at, cause)| record.shows(at, FLEET, [blames("3", cause)]);
+        let record = [20.0, 26.0, 32.0].into_iter().zip(causes).fold(Record::kill(), show);
+        record.passes(Check::Truthful).unwrap()
+    };
+    assert!(judge(["network", "network", "down"]) && judge(["network", "unknown", "network"]));
+    assert!(!judge(["network", "disk", "network"]));
+
+    let posted = || Record::kill().posts(20.0, "firing", "3", "network");
+    let judge = |at, state, cause| posted().posts(at, state, "3", cause).passes(Check::Truthful);
+    assert_eq!(judge(25.0, "firing", "down"), Some(true));
+    assert_eq!(judge(25.0, "resolved", "network"), Some(true));
+    assert_eq!(judge(25.0, "firing", "network"), Some(false));
+    assert_eq!(judge(31.0, "firing", "down"), Some(false));
+}
+
+#[test]
+fn a_node_that_runs_again_is_not_down() {
+    let judge = |start| {
+        let mut record = Record::kill();
+        record.note_start(2, start);
+        let show = |record: Record, at| record.shows(at, FLEET, [blames("3", "down")]);
+        [40.0, 52.0].into_iter().fold(record, show).passes(Check::Truthful).unwrap()
+    };
+    assert_eq!([20.0, 45.0].map(judge), [false, true]);
+}
+
+#[test]
+fn the_cause_is_judged_before_the_recovery_and_in_hindsight() {
+    let record = Record { ended: Some(30.0), ..Record::kill() };
+    let mut record = record.shows(29.0, FLEET, [blames("3", "down")]).shows(50.0, FLEET, []);
+    assert_eq!([Check::Cause, Check::Past].map(|check| record.passes(check)), [Some(true), None]);
+    for (id, is_right) in [("3", true), ("2", false)] {
+        record.hindsight = Some(View { health: String::new(), rows: vec![blames(id, "down")] });
+        assert_eq!([Check::Past, Check::Innocent].map(|c| record.passes(c)), [Some(is_right); 2]);
+    }
+    let late = Record { quorum_lost: Some(10.0), ..record }.notifies(40.0, "critical");
+    assert_eq!(late.passes(Check::Pages), Some(false));
+}
+
+#[test]
+fn a_fault_has_one_row_and_a_shared_one_has_no_node() {
+    let judge = |answer, rows: &[Row]| {
+        let record = Record::routine().has("disk", &[0, 2], answer).shows(20.0, FLEET, rows);
+        [Check::Cause, Check::OneRow].map(|check| record.passes(check).unwrap())
+    };
+    let (all, one) = (|| diagnosed(None, None, "disk"), || blames("3", "disk"));
+    assert_eq!(judge(Answer::NoNode, &[all()]), [true, true]);
+    assert_eq!(judge(Answer::NoNode, &[one()]), [false, true]);
+    assert_eq!(judge(Answer::NoNode, &[all(), one()]), [true, false]);
+    assert_eq!(judge(Answer::NodeOrNone, &[all()]), [true, true]);
+    assert_eq!(judge(Answer::NodeOrNone, &[one(), blames("1", "disk")]), [true, false]);
+    assert_eq!(judge(Answer::Node, &[one(), all()]), [true, true]);
+    assert_eq!(judge(Answer::Node, &[one(), row("c", alert("A", "warning"))]), [true, false]);
 }
 
 #[test]
