@@ -42,6 +42,10 @@ impl Injection {
                 let answer = if exits { Answer::Node } else { Answer::Aside };
                 recorder.add_truth("down", vec![node], answer);
             }
+            // The snapshots fail because their disk is full.
+            if fault == Fault::FailingSnapshots {
+                recorder.add_truth("disk", vec![node], Answer::Node);
+            }
             let (nodes, answer) = match fault {
                 _ if exits || plan.kind.strikes_all() => (vec![node], Answer::Aside),
                 // A wiped node is faulty only if it exits.
@@ -116,7 +120,9 @@ impl Injection {
                 cluster.kill(node);
                 self.exits += 1;
                 if self.exits == 2 {
+                    // It lives for too short a time to be scraped.
                     recorder.add_truth("restarts", vec![node], Answer::Node);
+                    recorder.add_truth("down", vec![node], Answer::Node);
                 }
                 sleep(if plan.variant { 5.0 } else { 2.0 })?;
                 cluster.spawn_node(node)?;

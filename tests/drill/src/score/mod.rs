@@ -121,7 +121,7 @@ impl Score {
         } else if is_outage {
             let has_paged = score.paged.is_some_and(|after| began + after <= ended);
             score.verdicts.insert(Check::Pages, require(has_paged, "no page"));
-        } else if matches!(faults[..], [fault] if fault.answer != Answer::NoNode)
+        } else if faults.iter().all(|f| f.answer != Answer::NoNode && f.nodes == faults[0].nodes)
             && record.suffering(began, now).0 < BLIP
         {
             score.verdicts.insert(Check::Warns, unless(page_names()));
