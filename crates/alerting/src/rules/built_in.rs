@@ -1,8 +1,8 @@
 //! Adapts the rules of bundles to the operator's settings: to the latency that clients expect, and
 //! to the operator's own rules. This module is only for the other tachometer crates.
 
-use super::engine::GroupState;
 use super::file::{Group, Rule, RuleFile};
+use super::rule_state::GroupState;
 use super::sampling::visit;
 use std::collections::HashSet;
 use std::time::Duration;
@@ -15,7 +15,9 @@ use tachometer_support::thresholds::{DEFAULT_LATENCY, EXPECTED_LATENCY_SERIES, L
 fn limit(alert: &str, latency: f64) -> Option<f64> {
     let limits = Latencies::expecting(latency);
     let seconds = match alert {
-        "RaftWritesSlow" | "RaftReadsSlow" | "RaftCommitLatencyHigh" => limits.request,
+        "RaftWritesSlow" | "RaftReadsSlow" | "RaftCommitLatencyHigh" | "RaftLeaderUnstable" => {
+            limits.request
+        }
         "RaftApplySlow" => limits.apply,
         "RaftDiskSlow" | "RaftTurnsSlow" => limits.append,
         "RaftFollowerSlow" => limits.round_trip,

@@ -12,7 +12,9 @@ use tachometer_engine::Combine::{Max, Min, Omit};
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
 use tachometer_support::labels::{PROCESS_LABELS, REPLICA_LABELS};
-use tachometer_support::thresholds::{FAILED_SHARE, Latencies, PEER_RATIO, WAITED_SHARE};
+use tachometer_support::thresholds::{
+    FAILED_SHARE, LEADER_CHANGES, Latencies, PEER_RATIO, WAITED_SHARE,
+};
 
 const LIMITS: Latencies = Latencies::DEFAULT;
 
@@ -69,6 +71,22 @@ fn often_unavailable() -> String {
          and 2 * count {nodes} (raft_member offset 1m == 1 and last_over_time(raft_member[20s] offset 40s)) \
          > max {nodes} (raft_cluster_size offset 1m) and count {nodes} (last_over_time(raft_member[20s])) \
          and max {nodes} (raft_isr_size > 0 and raft_isr_size offset 1m > 0 or changes(raft_current_term[1m]) > 0)"
+    )
+}
+
+/// Returns the condition that the leader keeps changing while the group's clients suffer. The alerts of
+/// one leader miss that, because it is replaced before their holds have passed.
+fn unstable_leader() -> String {
+    let nodes = node_labels();
+    format!(
+        "raft_leader_changes_total{{remainder=\"\"}} - min_over_time(raft_leader_changes_total[1m]) > {changes} \
+         and changes(raft_leader_changes_total[15s]) > 0 \
+         and ignoring ({nodes}) (({writes}) > {limit} \
+         or sum without ({nodes}) (rate(raft_serving_seconds_total[20s])) < {served})",
+        changes = 2.0 * LEADER_CHANGES,
+        writes = quantile_query("0.99", "raft_write_duration_seconds", "15s"),
+        limit = LIMITS.request,
+        served = 1.0 - FAILED_SHARE,
     )
 }
 
@@ -203,17 +221,12 @@ bundle! {
                    .summary("The Raft group is often unavailable")
                    .description("A leader served the group for only {{ $value | humanizePercentage }} of the last minute.")
                    .action("Check for nodes that restart, pause or lose their network again and again.")),
-               // Slow writes fire no alert if the leader changes before its hold has passed.
-               alert(Alert::when(
-                       "RaftLeaderUnstable",
-                       "raft_leader_changes_total{remainder=\"\"} - min_over_time(raft_leader_changes_total[1m]) > 10 \
-                        and changes(raft_leader_changes_total[15s]) > 0",
-                   )
+               alert(Alert::when("RaftLeaderUnstable", unstable_leader())
                    .hold(Duration::from_secs(5))
                    .severity(Severity::Critical)
                    .component("consensus")
                    .summary("The Raft leader changes constantly")
-                   .description("The leader has changed {{ $value }} times in the last minute. Each election delays or fails writes.")
+                   .description("The leader has changed {{ $value }} times in the last minute. Writes are slow, or often find no leader.")
                    .action("Check for lost heartbeats, slow disks, and election timeouts that are too short."));
         /// What made the node stop with a fatal error: 0 nothing, 1 its disk, 2 its state machine,
         /// 3 something else, such as a panic.

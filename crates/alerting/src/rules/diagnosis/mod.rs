@@ -37,6 +37,7 @@ use reader::{Reader, Reading};
 use std::collections::{BTreeMap, HashMap};
 use symptom::Symptom;
 use tachometer_query::Labels;
+use tachometer_support::labels::CLUSTER_LABELS;
 
 /// The annotations that hold a diagnosis: its sentence, its cause, the Raft ID and the process.
 const TEXT: &str = "diagnosis";
@@ -94,6 +95,14 @@ fn name_of(alert: &Labels) -> &str {
 fn process_of(alert: &Labels) -> Option<&str> {
     let is_local = name_of(alert).starts_with("Process") || name_of(alert) == "RaftNodeRestarting";
     alert.get("instance").or(alert.get("source")).or(is_local.then_some(""))
+}
+
+/// Returns a process that cannot be scraped, for an alert about its whole cluster.
+fn lost_process<'a>(evidence: &'a Evidence, alert: &Labels) -> Option<&'a str> {
+    let cluster = topology::values::<&str>(alert, CLUSTER_LABELS);
+    let mut lost = evidence.processes.iter().filter(|(_, process)| process.failure.is_some());
+    let (instance, _) = lost.find(|(_, process)| process.cluster == cluster)?;
+    (name_of(alert) == "RaftClusterDown").then_some(instance)
 }
 
 /// Annotates the active alerts of `groups`, and their copies in `transitions`.
@@ -164,9 +173,8 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
                 .entry(replica.group)
                 .or_insert_with(|| GroupFindings::new(evidence, replica.group))
                 .explain(Symptom::of(alert), replica),
-            None => {
-                process_of(alert).and_then(|instance| node::of_process(evidence, instance, None))
-            }
+            None => (process_of(alert).or_else(|| lost_process(evidence, alert)))
+                .and_then(|instance| node::of_process(evidence, instance, None)),
         };
         explained.extend(finding.map(|finding| (alert, finding)));
     }

@@ -43,17 +43,24 @@ fn a_crash_loop_is_not_a_network_problem_and_one_restart_fires_nothing() {
 }
 
 #[test]
-fn an_election_storm_pages_and_blames_no_node() {
-    let fleet = Fleet::new(3);
-    for _ in 0..40 {
-        fleet.run(1, [true; 2], |nodes| {
-            nodes.iter().for_each(|node| node.raft.leader_changes.add(3));
-            (0..2).for_each(|follower| lose_requests(&fleet, follower));
-        });
-        assert!(fleet.diagnoses().iter().all(|it| it == "- - elections"), "{}", fleet.sentences());
+fn an_election_storm_blames_no_node_and_pages_if_clients_suffer() {
+    for (served_ms, pages) in [(700, true), (1_000, false)] {
+        let fleet = Fleet::new(3);
+        for _ in 0..40 {
+            fleet.run(1, [true; 2], |nodes| {
+                nodes[0].condition.serving_time.add(served_ms * MS);
+                nodes.iter().for_each(|node| node.raft.leader_changes.add(3));
+                (0..2).for_each(|follower| lose_requests(&fleet, follower));
+            });
+            assert!(
+                fleet.diagnoses().iter().all(|it| it == "- - elections"),
+                "{}",
+                fleet.sentences()
+            );
+        }
+        assert_eq!(fleet.diagnoses(), ["- - elections"]);
+        assert_eq!(fleet.health.report().ok, !pages);
     }
-    assert_eq!(fleet.diagnoses(), ["- - elections"]);
-    assert!(!fleet.health.report().ok);
 }
 
 #[test]
