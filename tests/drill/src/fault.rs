@@ -11,7 +11,8 @@ pub enum Fault {
     Pause,
     /// Stops the process for this long in each second.
     ShortPauses(u64),
-    Starvation,
+    /// Gives the process this niceness, beside a busy one.
+    Starvation(i32),
     Deadlock,
     SlowDisk(u64),
     HungDisk,
@@ -43,7 +44,7 @@ impl Fault {
             Kill => "down",
             CrashLoop(_) | Wipe => "restarts",
             Pause | ShortPauses(_) => "paused",
-            Starvation => "cpu",
+            Starvation(_) => "cpu",
             Deadlock => "stuck_loop",
             SlowDisk(_) | HungDisk | FullDisk => "disk",
             SlowApply(_) | HungApply | HungSnapshot | FailingSnapshots => "state_machine",

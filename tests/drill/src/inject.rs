@@ -36,26 +36,7 @@ impl Injection {
                 sleep(2.0 * random.f64())?;
             }
             recorder.note(format!("{fault:?} on {}", plan.describe(node)));
-            // After an error of its storage, `openraft` stops its node, and the other process exits.
-            let exits = fault.is_fatal() && plan.application != Application::Openraft;
-            if fault.is_fatal() {
-                let answer = if exits { Answer::Node } else { Answer::Aside };
-                recorder.add_truth("down", vec![node], answer);
-            }
-            // The snapshots fail because their disk is full.
-            if fault == Fault::FailingSnapshots {
-                recorder.add_truth("disk", vec![node], Answer::Node);
-            }
-            let (nodes, answer) = match fault {
-                _ if exits || plan.kind.strikes_all() => (vec![node], Answer::Aside),
-                // A wiped node is faulty only if it exits.
-                Fault::Wipe => (vec![node], Answer::Aside),
-                Fault::ShortTimeouts | Fault::RestlessLeaders => (Vec::new(), Answer::NoNode),
-                Fault::CutLink => (vec![LEADER, node], Answer::NodeOrNone),
-                Fault::Overload(_) => (vec![node], Answer::NodeOrNone),
-                _ => (vec![node], Answer::Node),
-            };
-            recorder.add_truth(fault.cause(), nodes, answer);
+            record_truths(cluster, node, fault);
             injection.inject(cluster, node, fault)?;
         }
         injection.repeated = recorder.now();
@@ -81,9 +62,9 @@ impl Injection {
                 cluster.spawn_node(node)?;
             }
             Fault::Pause => cluster.process(node)?.signal(libc::SIGSTOP),
-            Fault::Starvation => {
+            Fault::Starvation(nice) => {
                 let log = cluster.data(node).with_extension("spinner");
-                self.spinner = Some(cluster.process(node)?.starve(&log)?);
+                self.spinner = Some(cluster.process(node)?.starve(nice, &log)?);
             }
             Fault::Deadlock => drop(cluster.ask(node, &json!("deadlock"))?),
             Fault::HungSnapshot => drop(cluster.ask(node, &json!("take_snapshot"))?),
@@ -159,7 +140,7 @@ impl Injection {
             match fault {
                 Fault::Kill => cluster.start_node(node)?,
                 Fault::Pause => cluster.process(node)?.signal(libc::SIGCONT),
-                Fault::Starvation => cluster.process(node)?.stop_starving()?,
+                Fault::Starvation(_) => cluster.process(node)?.stop_starving()?,
                 Fault::ShortTimeouts => reconfigure(cluster, false)?,
                 // A new leader does not believe that the node still has its entries.
                 Fault::Wipe if self.exits > 0 => {
@@ -177,6 +158,36 @@ impl Injection {
     }
 }
 
+/// Records what becomes true when `node` gets `fault`.
+fn record_truths(cluster: &Cluster<'_>, node: usize, fault: Fault) {
+    let (plan, recorder) = (cluster.plan, cluster.recorder);
+    // After an error of its storage, `openraft` stops its node, and the other process exits.
+    let exits = fault.is_fatal() && plan.application != Application::Openraft;
+    if fault.is_fatal() {
+        let answer = if exits { Answer::Node } else { Answer::Aside };
+        recorder.add_truth("down", vec![node], answer);
+    }
+    // The other application writes its files in its loop.
+    let hangs = matches!(fault, Fault::HungDisk | Fault::HungApply | Fault::HungSnapshot);
+    if hangs && plan.application != Application::Openraft {
+        recorder.add_truth("stuck_loop", vec![node], Answer::Aside);
+    }
+    // The snapshots fail because their disk is full.
+    if fault == Fault::FailingSnapshots {
+        recorder.add_truth("disk", vec![node], Answer::Node);
+    }
+    let (nodes, answer) = match fault {
+        _ if exits || plan.kind.strikes_all() => (vec![node], Answer::Aside),
+        // A wiped node is faulty only if it exits.
+        Fault::Wipe => (vec![node], Answer::Aside),
+        Fault::ShortTimeouts | Fault::RestlessLeaders => (Vec::new(), Answer::NoNode),
+        Fault::CutLink => (vec![LEADER, node], Answer::NodeOrNone),
+        Fault::Overload(_) => (vec![node], Answer::NodeOrNone),
+        _ => (vec![node], Answer::Node),
+    };
+    recorder.add_truth(fault.cause(), nodes, answer);
+}
+
 /// Fails if a fault that depends on the cluster's reaction has not had its effect.
 pub fn check_effect(cluster: &mut Cluster<'_>) -> anyhow::Result<()> {
     let (plan, recorder) = (cluster.plan, cluster.recorder);
@@ -187,6 +198,11 @@ pub fn check_effect(cluster: &mut Cluster<'_>) -> anyhow::Result<()> {
         let has_effect = match fault {
             Fault::ShortTimeouts | Fault::RestlessLeaders => leaders.len() >= 5 || is_outage,
             Fault::Overload(_) => is_outage,
+            Fault::Starvation(_) => {
+                let share = cluster.process(node)?.waited()? / (recorder.now() - began);
+                recorder.note(format!("the threads waited for a CPU for {share:.2} s per second"));
+                share > 0.25
+            }
             // Raft does not use a link between two followers.
             Fault::CutLink => leaders.last().is_none_or(|last| [LEADER, node].contains(last)),
             // Beside another fault, the node may have nothing to write.

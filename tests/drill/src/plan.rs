@@ -196,7 +196,7 @@ impl Plan {
         let needs_writes = matches!(kind, SnapshotTransfer | TwoFaults | UnequalDisks | Distant)
             || faults.iter().any(|(node, fault)| fault.needs_writes(*node == LEADER));
         let writes_per_second = match random.u8(..5) {
-            _ if kind == Overload || (kind == ElectionStorm && !variant) => 2,
+            _ if matches!(kind, Overload | Starvation) || (kind == ElectionStorm && !variant) => 2,
             _ if matches!(kind, SlowerDisk | UnequalDisks | ElectionStorm) => random.u32(10..=20),
             0 | 1 => random.u32(10..=20),
             2 | 3 if !needs_writes => 0,
@@ -267,7 +267,8 @@ fn faults_of(kind: Kind, voters: usize, random: &mut Rng) -> Vec<Fault> {
         Kind::ElectionStorm => Fault::ShortTimeouts,
         Kind::Deadlock | Kind::DeadlockAll => Fault::Deadlock,
         Kind::ShortPauses => Fault::ShortPauses(50 * random.u64(6..=9)),
-        Kind::Starvation => Fault::Starvation,
+        // With less CPU time, the node could not even answer a scrape.
+        Kind::Starvation => Fault::Starvation(random.i32(16..=17)),
         Kind::CutLink => Fault::CutLink,
         Kind::FailingSnapshots => Fault::FailingSnapshots,
         Kind::SlowerDisk => Fault::SlowDisk(random.u64(18..=25)),

@@ -87,13 +87,23 @@ impl Process {
         unsafe { libc::kill(self.0.id() as libc::pid_t, signal) };
     }
 
-    /// Gives this process the lowest priority, and confines it to one CPU with a busy process,
+    /// Gives this process a low priority, and confines it to one CPU with a busy process,
     /// which is returned. Other processes compete with that one as equals.
-    pub fn starve(&self, log: &Path) -> anyhow::Result<Self> {
+    pub fn starve(&self, nice: libc::c_int, log: &Path) -> anyhow::Result<Self> {
         let spinner = Self::start(Command::new("sh").args(["-c", "while :; do :; done"]), log)?;
         spinner.schedule(true, 0)?;
-        self.schedule(true, 19)?;
+        self.schedule(true, nice)?;
         Ok(spinner)
+    }
+
+    /// Returns the seconds for which the threads have waited for a CPU.
+    pub fn waited(&self) -> anyhow::Result<f64> {
+        let waited = |task: fs::DirEntry| {
+            let statistics = fs::read_to_string(task.path().join("schedstat")).ok()?;
+            statistics.split(' ').nth(1)?.parse::<f64>().ok()
+        };
+        let tasks = fs::read_dir(format!("/proc/{}/task", self.0.id()))?.flatten();
+        Ok(tasks.filter_map(waited).sum::<f64>() / 1e9)
     }
 
     pub fn stop_starving(&self) -> anyhow::Result<()> {

@@ -92,17 +92,16 @@ pub struct Record {
 }
 
 impl Record {
-    /// Records that a process has started. If it was down, that may be said for two more scrapes,
-    /// and that it has restarted for seven.
+    /// Records that a process has started. If it was down, that and the restart explain the alerts
+    /// that linger for seven more scrapes.
     pub fn note_start(&mut self, node: usize, at: f64) {
-        let mut was_down = false;
+        let (until, mut was_down) = (at + 7.0 * self.pace.scrape, false);
         for truth in self.truths.iter_mut().filter(|truth| truth.nodes.contains(&node)) {
             if truth.cause == "down" && truth.until.is_infinite() {
-                (truth.until, was_down) = (at + 2.0 * self.pace.scrape, true);
+                (truth.until, was_down) = (until, true);
             }
         }
         let restarted = Truth::new("restarts", vec![node], Answer::Aside, at);
-        let until = at + 7.0 * self.pace.scrape;
         self.truths.extend(was_down.then_some(Truth { until, ..restarted }));
     }
 

@@ -153,14 +153,14 @@ fn a_wrong_cause_may_not_stand_for_long() {
 }
 
 #[test]
-fn a_node_that_runs_again_is_not_down() {
+fn a_node_that_has_long_been_running_is_not_down() {
     let judge = |start| {
         let mut record = Record::kill();
         record.note_start(2, start);
         let show = |record: Record, at| record.shows(at, FLEET, [blames("3", "down")]);
-        [40.0, 52.0].into_iter().fold(record, show).passes(Check::Truthful).unwrap()
+        [48.0, 59.0].into_iter().fold(record, show).passes(Check::Truthful).unwrap()
     };
-    assert_eq!([20.0, 45.0].map(judge), [false, true]);
+    assert_eq!([12.0, 45.0].map(judge), [false, true]);
 }
 
 #[test]
