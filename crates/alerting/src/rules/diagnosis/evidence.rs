@@ -104,6 +104,8 @@ pub(super) struct Follower {
     pub silence: f64,
     pub lag: f64,
     pub round_trip: f64,
+    /// The fastest round trip of the last half minute.
+    pub steady_round_trip: f64,
     /// Whether round trips were already slow one sample ago.
     pub was_slow: bool,
     /// The share of the latest requests that failed.

@@ -1,6 +1,6 @@
 //! What a diagnosis finds, and how the findings of many groups become one for each faulty node.
 
-use super::cause::{FaultCause, UNKNOWN};
+use super::cause::FaultCause;
 use super::evidence::{Evidence, Replica};
 use std::collections::{BTreeMap, HashMap};
 
@@ -68,22 +68,18 @@ impl Node {
 pub(super) enum Subject {
     Node(Vec<String>),
     Cluster(Vec<String>, FaultCause),
-    Sentence(Vec<String>, String),
 }
 
 impl Finding {
     /// Returns a finding that blames no single node of the cluster of `replica`.
     pub fn without_node(replica: &Replica, cause: FaultCause, text: String) -> Finding {
-        let strength = if cause == UNKNOWN { Strength::Undecided } else { Strength::Slow };
+        let strength = Strength::Slow;
         Finding { node: None, cluster: replica.cluster.clone(), cause, strength, text }
     }
 
     pub fn subject(&self) -> Subject {
         match &self.node {
             Some(node) => Subject::Node(node.key.clone()),
-            None if self.strength == Strength::Undecided => {
-                Subject::Sentence(self.cluster.clone(), self.text.clone())
-            }
             None => Subject::Cluster(self.cluster.clone(), self.cause),
         }
     }

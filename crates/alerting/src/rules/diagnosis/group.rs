@@ -13,7 +13,9 @@ use std::collections::BTreeMap;
 use tachometer_support::thresholds::{ERROR_SHARE, FAILED_SHARE, LEADER_CHANGES, PEER_RATIO};
 
 /// The share of the time for which a node that can take no more is busy.
-const SATURATED_SHARE: f64 = 0.7;
+const SATURATED_SHARE: f64 = 0.5;
+/// The CPUs that a loop uses if it computes all the time.
+const SATURATED_CPUS: f64 = 0.8;
 /// The seconds without a quorum that no election accounts for.
 const LONG_ABSENCE: f64 = 10.0;
 
@@ -142,7 +144,7 @@ impl<'a> GroupFindings<'a> {
             format!("appends or applies for {} of the time", percent(storage))
         } else if is_queued && has_fast_commits && queued > 1.0 {
             format!("has about {queued:.0} writes in its queue")
-        } else if cpu > SATURATED_SHARE && has_fast_commits {
+        } else if cpu > SATURATED_CPUS && has_fast_commits {
             format!("uses {cpu:.1} CPUs")
         } else {
             return None;
@@ -190,17 +192,17 @@ impl<'a> GroupFindings<'a> {
         let (round_trip, time) = (follower.round_trip, duration(follower.round_trip));
         let others =
             leader.followers.iter().filter(|(other, it)| *other != id && it.round_trip > 0.0);
+        // A response may wait for the follower's log and its state machine.
+        let work = self.replicas.get(id).map_or(0.0, |it| it.appends.median + it.applies.median);
         let usual = mean(others.map(|(_, other)| other.round_trip)).filter(|usual| {
-            round_trip > limits.noticeable.max(PEER_RATIO * usual)
-                && waits_for(leader, id, round_trip)
+            let least = limits.noticeable.max(PEER_RATIO * usual).max(2.0 * work);
+            follower.steady_round_trip > least && waits_for(leader, id, round_trip)
         });
-        // A response waits for the follower's log.
-        let append = self.replicas.get(id).map_or(0.0, |replica| replica.appends.median);
         if follower.is_silent() {
             Some(format!("no response for {}", duration(follower.silence)))
         } else if round_trip > limits.round_trip {
             Some(format!("round trips of at least {time}"))
-        } else if let Some(usual) = usual.filter(|_| round_trip > 2.0 * append) {
+        } else if let Some(usual) = usual {
             Some(format!(
                 "round trips of at least {time}, against {} to the others",
                 duration(usual)

@@ -148,15 +148,25 @@ pub(super) fn starvation(process: &Process) -> Option<String> {
     }
 }
 
+/// Returns the mean of a value over the other processes of the cluster that can be scraped.
+fn usual(evidence: &Evidence, process: &Process, value: fn(&Process) -> f64) -> Option<f64> {
+    let is_peer = |other: &&Process| {
+        !std::ptr::eq(*other, process)
+            && other.cluster == process.cluster
+            && other.failure.is_none()
+    };
+    mean(evidence.processes.values().filter(is_peer).map(value))
+}
+
 fn is_starved(evidence: &Evidence, process: &Process) -> Option<Verdict> {
     let how = starvation(process)?;
     // On a busy machine, all threads wait a little. That matters only if it pauses them.
-    let peers = evidence.processes.values().filter(|other| !std::ptr::eq(*other, process));
-    let usual = mean(peers.map(|other| other.cpu_wait));
+    let usual = usual(evidence, process, |other| other.cpu_wait);
     let stands_out = usual.is_some_and(|usual| process.cpu_wait > PEER_RATIO * usual);
     // A process that is stopped does not wait for a CPU.
-    let explains_pauses = process.paused > PAUSED_SHARE && process.cpu_wait > 2.0 * process.paused;
-    (process.throttled > STARVED_SHARE || stands_out || (usual.is_none() && explains_pauses))
+    let explains_pauses = process.paused > PAUSED_SHARE
+        && process.cpu_wait > 2.0 * process.paused.max(usual.unwrap_or_default());
+    (process.throttled > STARVED_SHARE || stands_out || explains_pauses)
         .then(|| (CPU, Slow, format!("is starved of CPU: {how}")))
 }
 
@@ -171,9 +181,10 @@ fn is_paused(_: &Evidence, process: &Process) -> Option<Verdict> {
     })
 }
 
-fn was_paused(_: &Evidence, process: &Process) -> Option<Verdict> {
+fn was_paused(evidence: &Evidence, process: &Process) -> Option<Verdict> {
     let share = percent(process.paused_in_minute);
-    let waited = process.cpu_wait_in_minute > 2.0 * process.paused_in_minute;
+    let usual = usual(evidence, process, |other| other.cpu_wait_in_minute).unwrap_or_default();
+    let waited = process.cpu_wait_in_minute > 2.0 * process.paused_in_minute.max(usual);
     let cause = if waited { CPU } else { PAUSED };
     (process.paused_in_minute > PAUSED_SHARE).then(|| {
         (

@@ -66,7 +66,8 @@ impl Evidence {
         for (labels, value) in run(query)? {
             // Another job may have a target with the same name. A fleet's series have the fleet's job.
             let is_same_job = |process: &&mut Process| {
-                query.contains("fleet_target")
+                query.starts_with("fleet_target")
+                    || labels.get("job").is_none()
                     || process.job.is_empty()
                     || process.job == label(&labels, "job")
             };
@@ -116,13 +117,16 @@ impl Evidence {
     pub fn read_processes(&mut self, run: Run<'_>) -> Result<(), QueryError> {
         let mut read = |query: &str, set: fn(&mut Process, f64)| self.of_process(run, query, set);
         read("fleet_target_age_seconds", |process, value| process.age = value)?;
-        read("max_over_time(fleet_target_failure[15s]) == 1", |process, _| {
-            process.was_down = true
-        })?;
+        // A process that has kept its start time was not down, whatever became of its scrapes.
+        let start = "process_start_time_seconds";
         read(
-            "changes(process_start_time_seconds[35s]) > 0 or min_over_time(up[35s]) == 0",
+            &format!(
+                "(max_over_time(fleet_target_failure[15s]) == 1 or min_over_time(up[35s]) == 0) \
+                 unless on (instance) ({start} == last_over_time({start}[10m] offset 35s))"
+            ),
             |process, _| process.was_down = true,
         )?;
+        read(&format!("changes({start}[35s]) > 0"), |process, _| process.was_down = true)?;
         read("changes(process_start_time_seconds[2m])", |process, value| process.restarts = value)?;
         read(&rate("process_paused_seconds_total"), |process, value| process.paused = value)?;
         read("rate(process_paused_seconds_total[1m])", |process, value| {
@@ -323,6 +327,9 @@ impl Evidence {
         })?;
         read("raft_follower_round_trip_seconds > 0", |follower, value| {
             follower.round_trip = value
+        })?;
+        read("min_over_time(raft_follower_round_trip_seconds[30s])", |follower, value| {
+            follower.steady_round_trip = value
         })?;
         let earlier = "max_over_time(raft_follower_round_trip_seconds[20s] offset 12s)";
         read(&format!("{earlier} > {}", limits.round_trip), |follower, _| {

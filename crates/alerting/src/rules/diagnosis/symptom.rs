@@ -2,7 +2,7 @@
 
 use super::cause::{CPU, DISK, OVERLOAD, STATE_MACHINE, UNKNOWN};
 use super::evidence::{Replica, SILENCE, dominant};
-use super::finding::Strength::{Recovered, Slow};
+use super::finding::Strength::{Recovered, Slow, Undecided};
 use super::finding::{Finding, Node, duration};
 use super::group::GroupFindings;
 use super::node::{has_slow_turns, starvation};
@@ -59,6 +59,11 @@ fn unexplained(replica: &Replica, symptom: &str) -> Finding {
     )
 }
 
+/// Like [`unexplained`], for an alert that may have outlasted its cause. Any other finding says more.
+fn lingering(replica: &Replica, symptom: &str) -> Finding {
+    Finding { strength: Undecided, ..unexplained(replica, symptom) }
+}
+
 impl GroupFindings<'_> {
     /// Returns the finding that explains a symptom of the replica `origin`.
     pub fn explain(&self, symptom: Symptom<'_>, origin: &Replica) -> Option<Finding> {
@@ -75,11 +80,11 @@ impl GroupFindings<'_> {
             Symptom::Own => own
                 .cloned()
                 .or(shared.cloned())
-                .unwrap_or_else(|| unexplained(origin, "An alert about a node is still active")),
+                .unwrap_or_else(|| lingering(origin, "An alert about a node is still active")),
             Symptom::Peer(peer) => {
                 let finding = self.faulty.get(peer).or(current).or(shared).or(any);
                 finding.cloned().unwrap_or_else(|| {
-                    unexplained(origin, "A leader has had trouble with a follower")
+                    lingering(origin, "A leader has had trouble with a follower")
                 })
             }
             Symptom::SlowWrites => {
@@ -96,18 +101,19 @@ impl GroupFindings<'_> {
             }
             Symptom::FailingWrites | Symptom::FailingReads => (overload.or(any).cloned())
                 .or_else(|| self.explain_missing_leader(origin))
+                .or_else(|| (origin.writes.slow > 0.0).then(|| self.explain_slow_writes(origin)))
                 .unwrap_or_else(|| unexplained(origin, &format!("Writes fail on node {id}"))),
             Symptom::SlowStage(stage) => {
                 own.cloned().or_else(|| self.occasionally_slow(origin, stage))?
             }
             Symptom::SlowTurns => (own.cloned().or_else(|| self.slow_turns(origin)))
-                .unwrap_or_else(|| unexplained(origin, "A loop has had slow turns")),
+                .unwrap_or_else(|| lingering(origin, "A loop has had slow turns")),
             Symptom::LeaderChanges => (any.cloned()).unwrap_or_else(|| {
-                unexplained(origin, "The leader has changed often in the last minutes")
+                lingering(origin, "The leader has changed often in the last minutes")
             }),
             Symptom::Consensus => (any.cloned().or_else(|| self.explain_missing_leader(origin)))
                 .unwrap_or_else(|| {
-                    unexplained(origin, "The group has not been making steady progress")
+                    lingering(origin, "The group has not been making steady progress")
                 }),
         })
     }
