@@ -33,6 +33,9 @@ use tachometer_support::limits::DEFAULT_NOTIFY_RESEND_DELAY;
 /// external URL of `RuleSettings`. It contains the rule's expression as written, whereas Prometheus
 /// reformats the expression.
 ///
+/// The diagnosis of a Raft cluster becomes the first line of the annotation `summary`. An alert is
+/// resent at once if its diagnosis names another node or cause.
+///
 /// ```
 /// use std::time::Duration;
 /// use tachometer::notify::Alertmanager;

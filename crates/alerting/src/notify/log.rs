@@ -3,6 +3,7 @@
 use super::notification::{Notice, Notification};
 use super::settings::DeliverySettings;
 use crate::rules::AlertState;
+use crate::rules::status::Diagnosis;
 use std::fmt::Write as _;
 use std::io::{self, ErrorKind, Write};
 use std::sync::Arc;
@@ -18,6 +19,8 @@ use tachometer_support::limits::MAX_NOTIFY_LINE_BYTES;
 /// ```text
 /// time=2026-11-21T16:47:01.000Z alert=NoLeader state=firing from=pending group=raft since=2026-11-21T16:46:51.000Z value=0 labels.group=orders annotations.summary="orders has had no leader for 10 s"
 /// ```
+///
+/// If the alert has the diagnosis of a Raft cluster, the field `diagnosis` follows the time.
 ///
 /// Control characters in labels and annotations are escaped, so each entry is exactly one line.
 /// Lines are written on the handler's own thread, so a writer that blocks delays nothing else. A
@@ -123,6 +126,7 @@ fn format_line(notice: &Notice) -> String {
     let value = number_text(alert.value);
     let fields = [
         ("time", Some(&*time)),
+        ("diagnosis", Diagnosis::of(&alert.annotations).map(|diagnosis| diagnosis.text)),
         ("alert", Some(name)),
         ("state", Some(notice.to.as_str())),
         ("from", Some(notice.from.as_str())),

@@ -9,6 +9,7 @@ mod builder;
 mod callback;
 mod client;
 mod endpoint;
+mod faults;
 mod log;
 mod metrics;
 mod notification;
@@ -95,6 +96,12 @@ impl Notifier {
             return Flush::default();
         }
         let deadline = Deadline::after(timeout);
+        let mut tracker = self.tracker.lock();
+        let held = tracker.flush();
+        for endpoint in &self.endpoints {
+            endpoint.enqueue(&held);
+        }
+        drop(tracker);
         for endpoint in &self.endpoints {
             endpoint.worker.mailbox().update(|delivery| delivery.begin_flush(deadline));
         }

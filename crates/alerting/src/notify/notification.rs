@@ -2,7 +2,9 @@
 //! [`GroupMessage`], and Alertmanager receives a [`PostableAlert`].
 
 use super::alertmanager::{serialize_labels, serialize_time};
+use super::faults::FaultId;
 use crate::rules::incidents::Incident;
+use crate::rules::status::Diagnosis;
 use crate::rules::{Alert, AlertState};
 use serde::{Serialize, Serializer};
 use std::ops::Range;
@@ -130,20 +132,49 @@ pub(super) struct ReportedAlert {
     pub(super) incident: Arc<Incident>,
     /// Whether an earlier process may have delivered the same report.
     pub(super) is_repeat: bool,
+    /// The fault of the alert's latest diagnosis, even if the alert no longer has one.
+    pub(super) fault: Option<FaultId>,
+    /// Whether the alert is firing, and was silenced at the latest evaluation.
+    pub(super) is_silenced: bool,
 }
 
 impl ReportedAlert {
     pub(super) fn is_firing(&self) -> bool {
         self.alert.state == AlertState::Firing
     }
+
+    /// Returns the rank of the alert's severity. Lower is worse.
+    pub(super) fn rank(&self) -> usize {
+        crate::severity::rank(self.alert.labels.get("severity").unwrap_or("warning"))
+    }
 }
 
-/// The changes to one rule group in one evaluation.
+/// The lines about one fault with which the text of a message begins.
+#[derive(Clone, Debug)]
+pub(super) struct Headline {
+    pub(super) text: String,
+    pub(super) advice: Option<&'static str>,
+    /// The rank of the fault's severity. A fault that has ended comes last.
+    pub(super) rank: usize,
+}
+
+impl Headline {
+    pub(super) fn firing(diagnosis: Diagnosis<'_>, rank: usize) -> Headline {
+        Headline { text: diagnosis.text.to_owned(), advice: diagnosis.advice(), rank }
+    }
+
+    pub(super) fn resolved(text: &str) -> Headline {
+        Headline { text: format!("[RESOLVED] {text}"), advice: None, rank: usize::MAX }
+    }
+}
+
+/// The changes to one rule group since its previous message.
 #[derive(Clone, Debug)]
 pub(super) struct GroupChange {
     pub(super) file: Arc<str>,
     pub(super) group: Arc<str>,
-    /// The alerts that started firing or resolved in this evaluation.
+    pub(super) headlines: Vec<Headline>,
+    /// The alerts that started firing or resolved, or whose diagnosis is news.
     pub(super) changed: Vec<ReportedAlert>,
     /// The alerts that were already firing and still are.
     pub(super) still_firing: Vec<ReportedAlert>,
@@ -170,6 +201,16 @@ pub(super) struct PostableAlert {
 
 fn serialize_text<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_str(text)
+}
+
+/// Returns the annotations for Alertmanager, whose receivers show the `summary`. Its first line is
+/// the diagnosis, if there is one.
+pub(super) fn with_diagnosis_in_summary(annotations: &Labels) -> Labels {
+    let Some(Diagnosis { text, .. }) = Diagnosis::of(annotations) else {
+        return annotations.clone();
+    };
+    let lines: Vec<_> = [text].into_iter().chain(annotations.get("summary")).collect();
+    annotations.with("summary", &lines.join("\n"))
 }
 
 /// Returns the time at which an alert started firing.

@@ -8,14 +8,17 @@
 //! Alertmanager handlers follow Prometheus's `rules/alerting.go`: an alert is sent as soon as it
 //! fires or resolves, and again after each resend delay until the rule manager discards it. Other
 //! handlers receive only state changes. Silenced alerts are not sent. When a silence ends, the
-//! alerts that it held back are sent to every handler if they are still firing.
+//! alerts that it held back are sent to every handler if they are still firing. [`Faults`] decides
+//! when webhooks get the changes of alerts that have a diagnosis.
 
+use super::faults::{Changes, FaultId, Faults};
 use super::notification::{
-    GroupChange, Notice, PostableAlert, ReportedAlert, fired_ms, starts_ms, with_external_labels,
+    GroupChange, Notice, PostableAlert, ReportedAlert, fired_ms, starts_ms,
+    with_diagnosis_in_summary, with_external_labels,
 };
 use super::pending;
-use crate::rules::incidents::{Identity, Incident, Ledger, Leftover, Progress};
-use crate::rules::status::GroupState;
+use crate::rules::incidents::{GroupName, Identity, Incident, Ledger, Leftover, Progress};
+use crate::rules::status::{Diagnosis, GroupState};
 use crate::rules::{Alert, AlertState, Evaluation, Rule, Rules, duration_to_ms};
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -56,6 +59,9 @@ pub(super) struct Tracker {
     alerts: BTreeMap<Labels, TrackedAlert>,
     /// Holds the incident of each entry in `alerts`. `None` before the first evaluation.
     ledger: Option<Arc<Ledger>>,
+    faults: Faults,
+    /// The base URL for links, as of the latest evaluation.
+    external_url: Arc<str>,
 }
 
 /// The notification state of one alert.
@@ -69,6 +75,30 @@ struct TrackedAlert {
     reported: Option<ReportedAlert>,
     /// When the alert was last queued for each Alertmanager handler.
     last_queued_ms: Vec<Option<i64>>,
+    /// The fault and the cause of the alert's latest diagnosis.
+    diagnosed: Option<(FaultId, String)>,
+}
+
+impl TrackedAlert {
+    /// Takes over the diagnosis of `alert`, and returns whether its fault or its cause is new.
+    fn follow_diagnosis(&mut self, alert: &Alert) -> bool {
+        // An alert stays with its fault if the evidence fades so far that nothing is named.
+        let replaces = |new: &Diagnosis<'_>| {
+            self.diagnosed.is_none() || new.node.is_some() || new.cause != "unknown"
+        };
+        let cause =
+            Diagnosis::of(&alert.annotations).filter(replaces).map(|new| new.cause.to_owned());
+        let latest = FaultId::of(alert).zip(cause);
+        let is_new = latest.is_some() && latest != self.diagnosed;
+        if is_new {
+            self.diagnosed = latest;
+        }
+        if let (Some(reported), Some((fault, _))) = (&mut self.reported, &self.diagnosed) {
+            reported.alert.annotations = alert.annotations.clone();
+            reported.fault = Some(fault.clone());
+        }
+        is_new
+    }
 }
 
 impl Tracker {
@@ -81,7 +111,7 @@ impl Tracker {
         rules: &Rules,
         dropped_alerts: &HashSet<Labels>,
     ) -> DueNotifications {
-        let Tracker { subscriptions, alerts, ledger } = self;
+        let Tracker { subscriptions, alerts, ledger, faults, .. } = self;
         let ledger = ledger.get_or_insert_with(|| rules.ledgers.claim());
         let mut round = Round {
             now_ms,
@@ -90,7 +120,8 @@ impl Tracker {
             subscriptions,
             ledger,
             due: DueNotifications::default(),
-            changed: BTreeMap::new(),
+            faults,
+            changed: Vec::new(),
         };
         round.due.postable_alerts.resize_with(subscriptions.resend_delays_ms.len(), Vec::new);
         let mut later_notices = Vec::new();
@@ -140,7 +171,50 @@ impl Tracker {
         round.resolve_leftovers(alerts);
 
         round.due.notices.extend(later_notices);
-        round.into_due(alerts)
+        let Round { mut due, changed, .. } = round;
+        if self.subscriptions.needs_groups {
+            for reported in self.alerts.values_mut().filter_map(|one| one.reported.as_mut()) {
+                reported.is_silenced = rules.is_silenced(&reported.alert, now_ms);
+            }
+            self.external_url = rules.settings().external_url.trim_end_matches('/').into();
+            let firing = self.alerts.values().filter_map(|tracked| tracked.reported.as_ref());
+            let changes = self.faults.select(now_ms, changed, firing, dropped_alerts);
+            due.group_changes = self.group_changes(changes);
+        }
+        due
+    }
+
+    /// Returns the notifications that are due because the notifier stops.
+    pub(super) fn flush(&mut self) -> DueNotifications {
+        let changes = self.faults.flush();
+        DueNotifications {
+            postable_alerts: vec![Vec::new(); self.subscriptions.resend_delays_ms.len()],
+            notices: Vec::new(),
+            group_changes: self.group_changes(changes),
+        }
+    }
+
+    /// Adds each group's other firing alerts to its changes.
+    fn group_changes(&self, changes: Changes) -> Vec<Arc<GroupChange>> {
+        let complete = |(name, changed): (GroupName, Vec<ReportedAlert>)| {
+            let changed_labels: HashSet<_> = changed.iter().map(|one| &one.alert.labels).collect();
+            let is_other = |reported: &&ReportedAlert| {
+                reported.incident.identity.is_sent_in(&name)
+                    && !changed_labels.contains(&reported.alert.labels)
+                    && !reported.is_silenced
+            };
+            let firing = self.alerts.values().filter_map(|tracked| tracked.reported.as_ref());
+            let still_firing: Vec<_> = firing.filter(is_other).cloned().collect();
+            Arc::new(GroupChange {
+                file: name.0.into(),
+                group: name.1.into(),
+                headlines: self.faults.headlines(&changed, &still_firing),
+                changed,
+                still_firing,
+                external_url: self.external_url.clone(),
+            })
+        };
+        changes.into_iter().map(complete).collect()
     }
 }
 
@@ -165,7 +239,14 @@ fn recall(incident: &Arc<Incident>) -> ReportedAlert {
     let Identity { labels, starts_ms, .. } = &incident.identity;
     let mut alert = Alert::new(labels.clone(), AlertState::Firing, *starts_ms);
     alert.fired_at_ms = Some(*starts_ms);
-    ReportedAlert { alert, generator_url: "".into(), incident: incident.clone(), is_repeat: true }
+    ReportedAlert {
+        alert,
+        generator_url: "".into(),
+        incident: incident.clone(),
+        is_repeat: true,
+        fault: None,
+        is_silenced: false,
+    }
 }
 
 /// The rule whose alerts are being processed.
@@ -184,14 +265,15 @@ struct Round<'a> {
     subscriptions: &'a Subscriptions,
     ledger: &'a Ledger,
     due: DueNotifications,
-    /// The changed alerts for webhooks, by the file and group of their incidents.
-    changed: BTreeMap<(String, String), Vec<ReportedAlert>>,
+    faults: &'a mut Faults,
+    /// The changed alerts for webhooks.
+    changed: Vec<ReportedAlert>,
 }
 
 impl Round<'_> {
     fn track(&self, incident: Arc<Incident>, is_inherited: bool) -> TrackedAlert {
         let last_queued_ms = vec![None; self.subscriptions.resend_delays_ms.len()];
-        TrackedAlert { incident, is_inherited, reported: None, last_queued_ms }
+        TrackedAlert { incident, is_inherited, reported: None, last_queued_ms, diagnosed: None }
     }
 
     /// Starts tracking the incidents that were loaded from a state file.
@@ -204,15 +286,18 @@ impl Round<'_> {
         }
     }
 
-    fn open_incident(&self, rule: &RuleContext<'_>, alert: &Alert) -> TrackedAlert {
+    fn open_incident(&mut self, rule: &RuleContext<'_>, alert: &Alert) -> TrackedAlert {
+        let own = (rule.group.file.clone(), rule.group.group.name().to_owned());
+        let joined = self.subscriptions.needs_groups.then(|| self.faults.group_for(alert, &own));
         let identity = Identity {
             labels: alert.labels.clone(),
             sender: with_external_labels(
                 &self.rules.settings().external_labels,
                 &self.subscriptions.default_external_labels,
             ),
-            file: rule.group.file.clone(),
-            group: rule.group.group.name().to_owned(),
+            joined_group: joined.filter(|joined| *joined != own),
+            file: own.0,
+            group: own.1,
             starts_ms: fired_ms(alert),
         };
         // An alert that is already resolved was restored without its incident. If it has only just
@@ -238,6 +323,7 @@ impl Round<'_> {
         }
 
         let is_inherited = tracked.is_inherited;
+        let has_new_diagnosis = (is_firing || is_inherited) && tracked.follow_diagnosis(alert);
         // Check the alert against the silences at most once, and only if a notification is due.
         let (rules, now_ms, silenced) = (self.rules, self.now_ms, OnceCell::new());
         let is_silenced = || *silenced.get_or_init(|| rules.is_silenced(alert, now_ms));
@@ -264,11 +350,13 @@ impl Round<'_> {
             let is_due = match *queued_ms {
                 None => is_firing || is_inherited,
                 // Resend if the alert has resolved since it was last sent, if the clock went
-                // backwards so that the elapsed time is unknown, or if the delay has passed.
+                // backwards so that the elapsed time is unknown, if the delay has passed, or if
+                // the diagnosis has changed.
                 Some(queued_ms) => {
                     alert.resolved_at_ms.is_some_and(|resolved| resolved > queued_ms)
                         || now_ms < queued_ms
                         || now_ms - queued_ms > resend_delay_ms
+                        || has_new_diagnosis
                 }
             };
             if is_due && !is_silenced() {
@@ -322,7 +410,7 @@ impl Round<'_> {
         last.alert.state = AlertState::Resolved;
         last.alert.resolved_at_ms = Some(self.now_ms);
         if !self.rules.is_silenced(&last.alert, self.now_ms) {
-            self.push_change(ReportedAlert { is_repeat, ..last });
+            self.push_change(ReportedAlert { is_repeat, is_silenced: false, ..last });
         }
     }
 
@@ -355,32 +443,8 @@ impl Round<'_> {
 
     fn push_change(&mut self, reported: ReportedAlert) {
         if self.subscriptions.needs_groups {
-            let Identity { file, group, .. } = &reported.incident.identity;
-            self.changed.entry((file.clone(), group.clone())).or_default().push(reported);
+            self.changed.push(reported);
         }
-    }
-
-    /// Adds a change for each group in `changed`, with the group's other firing alerts.
-    fn into_due(mut self, alerts: &BTreeMap<Labels, TrackedAlert>) -> DueNotifications {
-        for ((file, group), changed) in self.changed {
-            let changed_labels: HashSet<_> = changed.iter().map(|one| &one.alert.labels).collect();
-            let is_other = |reported: &&ReportedAlert| {
-                let identity = &reported.incident.identity;
-                (identity.file == file && identity.group == group)
-                    && !changed_labels.contains(&identity.labels)
-                    && !self.rules.is_silenced(&reported.alert, self.now_ms)
-            };
-            let firing = alerts.values().filter_map(|tracked| tracked.reported.as_ref());
-            let still_firing = firing.filter(is_other).cloned().collect();
-            self.due.group_changes.push(Arc::new(GroupChange {
-                file: file.into(),
-                group: group.into(),
-                changed,
-                still_firing,
-                external_url: self.rules.settings().external_url.trim_end_matches('/').into(),
-            }));
-        }
-        self.due
     }
 
     /// Returns the link to the rule's expression, in the format of Prometheus's graph page.
@@ -402,7 +466,9 @@ impl Round<'_> {
         is_repeat: bool,
     ) -> ReportedAlert {
         let (alert, incident) = (alert.clone(), tracked.incident.clone());
-        ReportedAlert { alert, generator_url: self.generator_url(rule), incident, is_repeat }
+        let fault = tracked.diagnosed.as_ref().map(|(fault, _)| fault.clone());
+        let generator_url = self.generator_url(rule);
+        ReportedAlert { alert, generator_url, incident, is_repeat, fault, is_silenced: false }
     }
 
     fn to_postable(
@@ -419,7 +485,7 @@ impl Round<'_> {
         let ends_ms = alert.resolved_at_ms.unwrap_or(self.now_ms.saturating_add(validity_ms));
         PostableAlert {
             labels: with_external_labels(&alert.labels, &incident.identity.sender),
-            annotations: alert.annotations.clone(),
+            annotations: with_diagnosis_in_summary(&alert.annotations),
             starts_ms: starts_ms(alert, incident, Some(ends_ms)),
             ends_ms,
             generator_url: self.generator_url(rule),

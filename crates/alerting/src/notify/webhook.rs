@@ -8,6 +8,7 @@ use super::notification::{
 };
 use super::settings::DeliverySettings;
 use serde::Serialize;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use tachometer_net::client::Client;
 use tachometer_net::delivery::Outcome;
@@ -32,6 +33,11 @@ use tachometer_support::limits::MAX_WEBHOOK_ALERTS;
 /// - `truncatedAlerts` is the number of unchanged firing alerts that did not fit in the message.
 /// - `text` is a human-readable summary. It is not part of Alertmanager's format. Slack and
 ///   Mattermost display this field, so you can use their incoming webhooks directly.
+///
+/// The alerts that share the diagnosis of a Raft cluster are sent together, in the group of the
+/// first of them, and `text` begins with the diagnosis. Their later changes wait for the group's next
+/// message. That is sent when the severity rises, the cause changes or the last of them resolves, or
+/// once the severity has been lower for five minutes, and at shutdown.
 ///
 /// If more than [`MAX_WEBHOOK_ALERTS`] alerts changed, they are split across several messages.
 ///
@@ -177,7 +183,7 @@ impl<'a> Body<'a> {
             group_key: format!("{{}}:{group_labels}"),
             group_labels,
             truncated_alerts: change.still_firing.len() - message.still_firing_count,
-            text: summary(&alerts),
+            text: summary(message, &alerts),
             alerts,
         }
     }
@@ -200,34 +206,50 @@ impl<'a> WebhookAlert<'a> {
     }
 }
 
-/// Returns a summary in Slack's message format, with one line per alert, up to a fixed limit.
-fn summary(alerts: &[WebhookAlert<'_>]) -> String {
+/// Returns a summary in Slack's message format, up to a fixed number of lines: the diagnoses with
+/// their advice, one line for each rule whose alerts they explain, and one for each other alert.
+/// `alerts` are those of `message`.
+fn summary(message: &GroupMessage, alerts: &[WebhookAlert<'_>]) -> String {
     // Slack truncates messages at 40,000 characters. These limits keep the summary shorter, even if
     // escaping makes each line five times as long (`&` becomes `&amp;`).
     const MAX_LINES: usize = 20;
     const MAX_LINE_BYTES: usize = 380;
-    let format_line = |alert: &WebhookAlert<'_>| {
-        let name = alert.labels.get("alertname").unwrap_or_default();
-        let description =
-            ["summary", "description"].into_iter().find_map(|key| alert.annotations.get(key));
-        let labels = alert.labels.iter().filter(|(label, _)| *label != "alertname");
-        let labels: Vec<_> = labels.map(|(label, value)| format!("{label}={value}")).collect();
-        let description =
-            description.map_or(String::new(), |description| format!(": {description}"));
-        let line = format!(
-            "[{}] {name}{description} ({})",
-            alert.status.to_uppercase(),
-            labels.join(", ")
-        );
-        // Escape Slack's markup, so that a label cannot notify a whole channel or forge a link.
-        let line = truncate(&line, MAX_LINE_BYTES).replace(char::is_control, " ");
+    let (mut explained, mut others) = (BTreeMap::new(), Vec::new());
+    for (reported, alert) in message.alerts().zip(alerts) {
+        if let Some(fault) = &reported.fault {
+            let key = (alert.status, reported.rank(), fault, alert.labels.get("alertname"));
+            explained.entry(key).and_modify(|(_, more)| *more += 1).or_insert((alert, 0));
+        } else {
+            others.push((alert, 0));
+        }
+    }
+    let headlines = message.change.headlines.iter();
+    let headlines = headlines.flat_map(|headline| [Some(&*headline.text), headline.advice]);
+    let mut lines: Vec<_> = headlines.flatten().take(MAX_LINES).map(str::to_owned).collect();
+    let mut entries = explained.into_values().chain(others);
+    lines.extend(entries.by_ref().take(MAX_LINES - lines.len()).map(alert_line));
+    let omitted: usize = entries.map(|(_, more)| more + 1).sum();
+    if omitted > 0 {
+        lines.push(format!("and {omitted} more"));
+    }
+    // Escape Slack's markup, so that a label cannot notify a whole channel or forge a link.
+    let escape = |line: &String| {
+        let line = truncate(line, MAX_LINE_BYTES).replace(char::is_control, " ");
         line.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
     };
-    let mut lines: Vec<_> = alerts.iter().take(MAX_LINES).map(format_line).collect();
-    if alerts.len() > MAX_LINES {
-        lines.push(format!("and {} more", alerts.len() - MAX_LINES));
-    }
-    lines.join("\n")
+    lines.iter().map(escape).collect::<Vec<_>>().join("\n")
+}
+
+/// Describes an alert that stands for `more` others too.
+fn alert_line((alert, more): (&WebhookAlert<'_>, usize)) -> String {
+    let name = alert.labels.get("alertname").unwrap_or_default();
+    let description =
+        ["summary", "description"].into_iter().find_map(|key| alert.annotations.get(key));
+    let description = description.map_or(String::new(), |description| format!(": {description}"));
+    let labels = alert.labels.iter().filter(|(label, _)| *label != "alertname");
+    let labels: Vec<_> = labels.map(|(label, value)| format!("{label}={value}")).collect();
+    let more = if more > 0 { format!(" and {more} more") } else { String::new() };
+    format!("[{}] {name}{description} ({}){more}", alert.status.to_uppercase(), labels.join(", "))
 }
 
 /// Returns the labels that all the sets have in common.

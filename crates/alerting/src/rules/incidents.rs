@@ -15,6 +15,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer_query::Labels;
 use tachometer_support::sync::Mutex;
 
+/// The file and the name of a rule group.
+pub(crate) type GroupName = (String, String);
+
 /// What receivers identify an incident by. It stays the same if the rule moves to another file or
 /// group, or the process gets other labels.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -28,6 +31,22 @@ pub(crate) struct Identity {
     pub(crate) group: String,
     /// When the alert began firing, in milliseconds since the Unix epoch.
     pub(crate) starts_ms: i64,
+    /// The group of an earlier alert with the same diagnosis, if that is another group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) joined_group: Option<GroupName>,
+}
+
+impl Identity {
+    /// Returns the group in whose messages webhooks receive the alert.
+    pub(crate) fn webhook_group(&self) -> GroupName {
+        self.joined_group.clone().unwrap_or_else(|| (self.file.clone(), self.group.clone()))
+    }
+
+    /// Returns whether [`Identity::webhook_group`] is `name`.
+    pub(crate) fn is_sent_in(&self, name: &GroupName) -> bool {
+        let own = || self.file == name.0 && self.group == name.1;
+        self.joined_group.as_ref().map_or_else(own, |joined| joined == name)
+    }
 }
 
 /// The part of an incident that changes.

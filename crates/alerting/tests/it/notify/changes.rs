@@ -14,7 +14,7 @@ use test_support::loopback::WAIT_TIMEOUT;
 use test_support::push::fake::FakeServer;
 
 /// Silences the alerts with the given `group` label for the next `seconds`.
-fn silence(node: &mut Node, group: &str, seconds: i64) {
+pub fn silence(node: &mut Node, group: &str, seconds: i64) {
     let silence = Silence {
         matchers: vec![Matcher::new("group", MatchOp::Equal, group).unwrap()],
         starts_ms: node.now_ms,

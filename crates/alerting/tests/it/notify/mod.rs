@@ -6,6 +6,7 @@ mod capacity;
 mod changes;
 mod delivery;
 mod exit;
+mod faults;
 mod log;
 mod node;
 mod prometheus;
