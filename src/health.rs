@@ -59,6 +59,9 @@
 //! component belong to `other`. A component has the state of its worst issue, and the overall
 //! status is the state of the worst component.
 //!
+//! The diagnosis of a Raft cluster is an issue of the component at fault, with the state of the worst
+//! alert that it explains. Its `network` alerts about a peer belong to that component too.
+//!
 //! A component's state is unknown if it has no checks and no alerts, and each of its alerting rules
 //! fails or lacks data. Such a component does not affect the overall status.
 //!

@@ -19,7 +19,8 @@ use tachometer_support::limits::{MAX_HEALTH_COMPONENTS, MAX_HEALTH_ISSUES, MAX_H
 /// file name, its group name, and its index in the group.
 pub(super) type FailingSince = HashMap<(String, String, usize), i64>;
 
-/// An alert or a failing rule, which becomes an [`Issue`] if it fits in the report.
+/// An alert, a diagnosis or a failing rule, which becomes an [`Issue`] if it fits in the report.
+#[derive(Clone, Copy)]
 struct Candidate<'a> {
     state: HealthState,
     since_ms: i64,
@@ -30,11 +31,21 @@ struct Candidate<'a> {
     kind: CandidateKind<'a>,
 }
 
+impl Candidate<'_> {
+    /// Returns the key that sorts the worst first, and then the oldest. A diagnosis precedes its alerts.
+    fn order(&self) -> (Reverse<HealthState>, i64, bool, usize) {
+        let is_diagnosis = matches!(self.kind, CandidateKind::Diagnosis(_));
+        (Reverse(self.state), self.since_ms, !is_diagnosis, self.position)
+    }
+}
+
 #[derive(Clone, Copy)]
 enum CandidateKind<'a> {
     Alert(&'a Alert),
     /// The rule's evaluation failed with this error.
     Failure(&'a str),
+    /// The sentence of a diagnosis, on behalf of the worst alert that it explains.
+    Diagnosis(&'a str),
 }
 
 /// The candidates of one component.
@@ -96,6 +107,8 @@ pub(super) fn summarize(
     let mut components =
         Components { declared_components, by_name: BTreeMap::new(), undeclared_count: 0 };
     let mut still_failing = FailingSince::new();
+    // The worst alert of each diagnosis that names a component, separately for pending alerts.
+    let mut diagnosed: BTreeMap<_, Candidate<'_>> = BTreeMap::new();
     let has_silences = rules.silences().next().is_some();
 
     for group_state in &rules.groups {
@@ -131,7 +144,7 @@ pub(super) fn summarize(
             }
 
             for alert in rule_state.alerts.values() {
-                let (component, fits) = components.get_or_insert(alert.labels.get("component"));
+                let (component, fits) = components.get_or_insert(component_of(alert));
                 counts.components_left_out += usize::from(!fits);
                 let severity_state = state_for_severity(alert.labels.get("severity"));
                 let state = severity_state.unwrap_or(HealthState::Warning);
@@ -156,10 +169,30 @@ pub(super) fn summarize(
                 *count += 1;
                 counts.unknown_severities += usize::from(severity_state.is_none());
                 let since_ms = alert.active_at_ms;
+                let is_pending = alert.state == AlertState::Pending;
+                if let Some(diagnosis) = Diagnosis::of(&alert.annotations)
+                    && let Some(name) = diagnosis.component()
+                    && state != HealthState::Healthy
+                    && !is_silenced()
+                {
+                    let kind = CandidateKind::Diagnosis(diagnosis.text);
+                    let candidate = Candidate { state, since_ms, position: 0, group, rule, kind };
+                    let worst =
+                        diagnosed.entry((name, diagnosis.text, is_pending)).or_insert(candidate);
+                    if candidate.order() < worst.order() {
+                        *worst = candidate;
+                    }
+                }
                 let kind = CandidateKind::Alert(alert);
                 list.push(Candidate { state, since_ms, position: list.len(), group, rule, kind });
             }
         }
+    }
+
+    for ((name, _, is_pending), candidate) in diagnosed {
+        let (component, _) = components.get_or_insert(Some(name));
+        let list = if is_pending { &mut component.pending } else { &mut component.issues };
+        list.push(candidate);
     }
 
     *failing_since = still_failing;
@@ -168,6 +201,17 @@ pub(super) fn summarize(
         summary.components.push(candidates.into_report(name));
     }
     summary
+}
+
+/// Returns the component of an alert. A peer's late or missing responses are the network's fault
+/// only until a diagnosis names another component.
+fn component_of(alert: &Alert) -> Option<&str> {
+    let own = alert.labels.get("component");
+    let is_about_peer = || ["peer", "follower"].iter().any(|name| alert.labels.get(name).is_some());
+    if own == Some("network") && alert.is_active() && is_about_peer() {
+        return Diagnosis::of(&alert.annotations).and_then(|found| found.component()).or(own);
+    }
+    own
 }
 
 /// Returns the diagnoses of the firing alerts that are not silenced, as many as fit in a report.
@@ -213,15 +257,12 @@ impl Candidates<'_> {
 /// Returns the issues that fit in a report, worst first and then oldest first, and the number
 /// omitted.
 fn worst_issues(mut candidates: Vec<Candidate<'_>>) -> (Vec<Issue>, usize) {
-    let order = |candidate: &Candidate<'_>| {
-        (Reverse(candidate.state), candidate.since_ms, candidate.position)
-    };
     let omitted = candidates.len().saturating_sub(MAX_HEALTH_ISSUES);
     if omitted > 0 {
-        candidates.select_nth_unstable_by_key(MAX_HEALTH_ISSUES, order);
+        candidates.select_nth_unstable_by_key(MAX_HEALTH_ISSUES, Candidate::order);
         candidates.truncate(MAX_HEALTH_ISSUES);
     }
-    candidates.sort_unstable_by_key(order);
+    candidates.sort_unstable_by_key(Candidate::order);
     (candidates.iter().map(build_issue).collect(), omitted)
 }
 
@@ -235,6 +276,9 @@ fn build_issue(candidate: &Candidate<'_>) -> Issue {
     };
     let alert = match candidate.kind {
         CandidateKind::Alert(alert) => alert,
+        CandidateKind::Diagnosis(text) => {
+            return Issue::new(text, candidate.state, candidate.since_ms);
+        }
         CandidateKind::Failure(error) => {
             let (rule, group) = (rule.name(), group.name());
             let description =

@@ -278,3 +278,37 @@ fn the_final_snapshot_does_not_record_the_stop_as_a_failure() {
         fixture.engine.stop().gauge_with("tachometer_health_state", &[("component", "metrics")]);
     assert_eq!(state, Ok(0.0));
 }
+
+#[test]
+fn the_component_at_fault_has_the_diagnosis_as_an_issue() {
+    let rules = "
+groups:
+- name: raft
+  rules:
+  - alert: FollowerSlow
+    expr: latency > 0.25
+    for: 2s
+    labels: {severity: warning, component: network, follower: '2'}
+    annotations: &disk {diagnosis: Node 1 has a slow disk., diagnosis_cause: disk, diagnosis_node: '1'}
+  - alert: WritesSlow
+    expr: latency > 0.25
+    for: 4s
+    labels: {severity: critical, component: consensus}
+    annotations: *disk
+  - {alert: DiskSlow, expr: latency > 9, labels: {component: storage}}
+";
+    let mut fixture = Fixture::new(rules).series("latency", &[0.5, 0.5, 0.5, 0.5, 0.5, 0.1]);
+    let states = |report: &tachometer::health::HealthReport| {
+        ["consensus", "network", "storage"].map(|name| component_of(report, name).state)
+    };
+    let report = fixture.step_until(1);
+    assert_eq!(states(&report), [Healthy; 3]);
+    let pending = &component_of(&report, "storage").pending;
+    assert!(pending.iter().any(|issue| issue.what == "Node 1 has a slow disk."), "{pending:?}");
+    assert_eq!(states(&fixture.step_until(2)), [Healthy, Healthy, Warning]);
+    let report = fixture.step_until(4);
+    assert_eq!(states(&report), [Critical, Healthy, Critical]);
+    assert_eq!(issue_texts(&report, "storage"), ["Node 1 has a slow disk.", "FollowerSlow"]);
+    assert_eq!(report.rules.unwrap().firing, 2);
+    assert_eq!(states(&fixture.step_until(5)), [Healthy; 3]);
+}
