@@ -45,6 +45,7 @@ struct RuleCounts {
 #[derive(Debug, Deserialize)]
 struct Diagnosis {
     text: String,
+    advice: Option<String>,
 }
 
 impl Update {
@@ -59,7 +60,9 @@ impl Update {
             row.other_alerts = cause.rules.iter().map(count).sum::<usize>().saturating_sub(1);
             row.has_pending = cause.rules.iter().any(|rule| rule.pending > 0);
             row.age = age(&cause.since, now);
-            row.diagnosis = cause.diagnosis.map(|diagnosis| diagnosis.text);
+            if let Some(Diagnosis { text, advice }) = cause.diagnosis {
+                (row.diagnosis, row.advice) = (Some(text), advice);
+            }
             Some(row)
         };
         let mut rows: Vec<Alert> = self.causes.into_iter().filter_map(row).collect();
@@ -158,6 +161,7 @@ fn merge_alerts(
         summary: annotation("summary"),
         description: annotation("description"),
         diagnosis: None,
+        advice: None,
         state: worst.state.clone(),
         age: members.iter().filter_map(|alert| age(alert.active_at.as_deref()?, now)).max(),
     })

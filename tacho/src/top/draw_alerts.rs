@@ -59,7 +59,7 @@ fn alert_rows(alerts: &[Alert], width: u16) -> Vec<Row<'_>> {
     rows
 }
 
-/// The rows of one alert: its diagnosis, its summary and its description. `width` excludes the
+/// The rows of one alert: its diagnosis, summary, description and advice. `width` excludes the
 /// indentation.
 fn rows_of(alert: &Alert, is_described: bool, width: usize) -> Vec<Row<'_>> {
     let diagnosis = wrap(alert.diagnosis.as_deref().unwrap_or_default(), width);
@@ -68,6 +68,8 @@ fn rows_of(alert: &Alert, is_described: bool, width: usize) -> Vec<Row<'_>> {
         diagnosis.into_iter().map(|text| vec![Span::from(text).bold()]).collect();
     rows.push(summary(alert));
     rows.extend(description.into_iter().map(|text| vec![Span::from(text).dim()]));
+    let advice = wrap(alert.advice.as_deref().filter(|_| is_described).unwrap_or_default(), width);
+    rows.extend(advice.into_iter().map(|text| vec![Span::from(text)]));
 
     let style =
         if alert.state == "firing" { severity_style(&alert.severity) } else { Style::new().dim() };

@@ -51,7 +51,7 @@ fn view() -> View {
             components: vec![Component {
                 name: "consensus".into(),
                 status: "critical".into(),
-                no_data: false,
+                ..Component::default()
             }],
             ..Health::default()
         },
@@ -66,6 +66,7 @@ fn view() -> View {
             summary: "Raft follower 2 lags".into(),
             description: String::new(),
             diagnosis: None,
+            advice: None,
             labels: String::new(),
             age: Some(Duration::from_secs(12)),
         }],

@@ -139,13 +139,19 @@ pub struct Component {
     /// Whether the component's rules have no data. Earlier releases report such a component as
     /// healthy rather than unknown.
     pub no_data: bool,
+    /// The pending alerts.
+    pub pending: Vec<serde::de::IgnoredAny>,
 }
 
 impl Component {
     /// Returns the status, or `unknown` if the component is healthy only because its rules have no
-    /// data.
+    /// data, or `pending` if it is healthy only until an alert fires.
     pub fn display_status(&self) -> &str {
-        if self.no_data && self.status == "healthy" { "unknown" } else { &self.status }
+        match &*self.status {
+            "healthy" if self.no_data => "unknown",
+            "healthy" if !self.pending.is_empty() => "pending",
+            status => status,
+        }
     }
 }
 
@@ -167,6 +173,8 @@ pub struct Alert {
     pub description: String,
     /// The process's sentence about the node and the cause, if it has one.
     pub diagnosis: Option<String>,
+    /// What to do about the diagnosed cause.
+    pub advice: Option<String>,
     /// The labels that all the alerts share, apart from name, severity and component. Empty if
     /// `node` is set.
     pub labels: String,

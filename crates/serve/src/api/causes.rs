@@ -3,7 +3,7 @@
 //! ```json
 //! [{"node":"node 3","state":"firing","severity":"critical","since":"2023-11-14T22:13:20Z","groups":334,
 //!   "rules":[{"name":"RaftFollowerSilent","firing":334,"pending":0}],"alerts":[0,1,2],
-//!   "diagnosis":{"node":"3","instance":null,"cause":"down","text":"Node 3 is down: …"}}]
+//!   "diagnosis":{"node":"3","instance":null,"cause":"down","text":"Node 3 is down: …","advice":"…"}}]
 //! ```
 //!
 //! The most important cause comes first. `diagnosis` is `null` unless the cause is about a Raft
@@ -89,8 +89,9 @@ pub(super) fn summarize<V: Value>(
     Ok(ActiveAlerts { causes, alerts: to_json(list(listed_indices.into_iter().map(alert_json)))? })
 }
 
-fn diagnosis_json(Diagnosis { node, instance, cause, text }: Diagnosis<'_>) -> impl Value {
-    object! { "node": node, "instance": instance, "cause": cause, "text": text }
+fn diagnosis_json(diagnosis: Diagnosis<'_>) -> impl Value {
+    let (Diagnosis { node, instance, cause, text }, advice) = (diagnosis, diagnosis.advice());
+    object! { "node": node, "instance": instance, "cause": cause, "text": text, "advice": advice }
 }
 
 /// Splits a cause's alerts by rule, in the order of each rule's first alert.

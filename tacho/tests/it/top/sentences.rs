@@ -27,10 +27,13 @@ fn response(request: &str) -> Value {
         })
     };
     if request.contains("/health") {
-        json!({ "status": "critical", "generated_at": 1_700_000_012, "diagnoses": [] })
+        json!({ "status": "critical", "generated_at": 1_700_000_012, "diagnoses": [],
+                "components": [{ "name": "storage", "state": "healthy", "pending": [{ "what": DIAGNOSIS }] }] })
     } else if request.contains("/live?stream=false") {
-        let causes =
-            [cause("node 3", 0, json!({ "text": DIAGNOSIS })), cause("node 1", 1, Value::Null)];
+        let causes = [
+            cause("node 3", 0, json!({ "text": DIAGNOSIS, "advice": "Check the disk." })),
+            cause("node 1", 1, Value::Null),
+        ];
         json!({ "data": { "alerts": [alert("warning"), alert("critical")], "causes": causes } })
     } else if request.contains("/slowest") {
         let stages = json!([{ "name": "queue", "duration": 0.125 }, { "name": "replication", "duration": 2.0 }]);
@@ -53,8 +56,9 @@ fn a_row_leads_with_its_diagnosis_and_an_operation_has_its_note() {
         // The server's order stands, although the second row is more severe.
         &*format!(
             "firing warning {DIAGNOSIS} node 3 Commits are slow for 12s Slow +7 \
-             The longest stage is apply. firing critical node 1 Commits are slow"
+             The longest stage is apply. Check the disk. firing critical node 1 Commits are slow"
         ),
+        "storage pending",
         "replication 2.00 s, queue 125 ms instance=n1 id 7 write_seconds The quorum waited for node 3.",
     ] {
         assert!(words.contains(expected), "{expected:?} is missing in\n{text}");
