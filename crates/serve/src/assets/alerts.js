@@ -51,7 +51,7 @@ function sentences({ state, diagnosis, alerts: [{ labels, annotations = {} }] })
   // A description may say that the condition has lasted, which is not yet true of a pending alert.
   const description = state === "firing" && annotations.description || "";
   if (!diagnosis?.text) return { lead: summary || labels.alertname, description, action };
-  return { lead: diagnosis.text, description: [summary || labels.alertname, description].filter(Boolean).join(": "), action };
+  return { lead: diagnosis.text, description: [summary || labels.alertname, description].filter(Boolean).join(": "), action: diagnosis.advice ?? action };
 }
 
 /** Writes the sentences of a cause into its row. */

@@ -97,7 +97,7 @@ function soon() {
 
 /** Updates what has queries of its own instead of a part in the stream. */
 async function updateOverview() {
-  nodeTable?.update(last.time);
+  nodeTable?.update(last.time, last.causes ?? []);
   if (await findOperations(view(last.time, interval))) for (const panel of panels.values()) panel.arrange();
 }
 

@@ -3,7 +3,7 @@
 
 import { ask } from "./api.js";
 import { failure, make } from "./dom.js";
-import { inUnit } from "./format.js";
+import { inUnit, usualSeverity } from "./format.js";
 import { factsQuery, membersOf, replicasOf } from "./members.js";
 import { GROUPS, learnIds } from "./nodes.js";
 import { filtered } from "./promql.js";
@@ -11,14 +11,16 @@ import { state } from "./state.js";
 import { MANY, RELOAD } from "./worst.js";
 
 /** @typedef {import("./members.js").Member} Member */
+/** @typedef {{ node: string | null, instance: string | null, cause: string, text: string }} Diagnosis */
+/** @typedef {{ state: string, severity: string | null, diagnosis: Diagnosis | null }} Cause A row of alerts. */
 
-/** The approximate period over which the disk's latency is measured, in seconds. */
-const DISK_WINDOW = 15;
+/** The approximate period over which the disk's latency is measured if the last 15 s have too few samples, in seconds. */
+const DISK_WINDOW = 120;
 /** A log write that has been in progress for this many seconds is shown instead of the latency of finished writes. */
 const STUCK = 1;
 const HEADINGS = [
   ["Node"], ["State"], ["Leads", "The number of groups that the node leads"],
-  ["Lag", "The age of the oldest entry that the node is missing"], ["Disk p99", "The 99th percentile of the time to append to the log"],
+  ["Lag", "The age of the oldest entry that the node is missing"], ["Disk max", "The longest recent append to the log"],
 ];
 
 /**
@@ -45,20 +47,52 @@ export function throughput(prefix) {
 }
 
 /**
+ * The most important cause whose diagnosis names a node. An ID without an instance names a node only if no other has that ID.
+ * @param {Member} member
+ * @param {Member[]} members
+ * @param {Cause[]} causes
+ */
+function causeOf(member, members, causes) {
+  return causes.find(({ diagnosis }) => {
+    if (!diagnosis?.node) return false;
+    const named = members.filter(({ id, instance }) => {
+      return diagnosis.instance ? instance === diagnosis.instance && [diagnosis.node, ""].includes(id) : id === diagnosis.node;
+    });
+    return named.length === 1 && named[0] === member;
+  });
+}
+
+/**
+ * The mark of a node that a diagnosis names, in the colour of the diagnosis's row.
+ * @param {Cause} [cause]
+ */
+function mark(cause) {
+  if (!cause?.diagnosis) return null;
+  const { cause: name, text } = cause.diagnosis;
+  const tone = cause.state === "firing" ? usualSeverity(cause.severity) : "pending";
+  return make("span", { class: `badge fault ${tone}`, title: text }, name === "unknown" ? "at fault" : `at fault: ${name.replaceAll("_", " ")}`);
+}
+
+/**
  * @param {Member} member
  * @param {boolean} hasSeveralClusters
+ * @param {Cause} [cause] The cause that names the node.
  * @returns {HTMLElement}
  */
-function row({ cluster, id, instance, state: word, tone, note, leads, lag, disk, writing = 0 }, hasSeveralClusters) {
+function row({ cluster, id, instance, state: own, tone, note, leads, lag, disk, median, writing = 0 }, hasSeveralClusters, cause) {
   const name = id ? `node ${id}` : instance || "this node";
   const place = [id && instance, hasSeveralClusters && cluster].filter(Boolean).join(" · ");
+  // The diagnosis knows better why a target cannot be scraped.
+  const word = own === "down" && cause && cause.diagnosis?.cause !== "down" ? "not scraped" : own;
   const isStuck = writing >= STUCK;
   return make("tr", { "data-node": name },
     make("th", { scope: "row" }, make("bdi", {}, name), place ? make("bdi", { class: "quiet" }, ` ${place}`) : null),
-    make("td", {}, make("span", { class: `badge ${tone}` }, word), note ? make("span", { class: "quiet" }, ` ${note}`) : null),
+    make("td", {}, make("span", { class: `badge ${cause && tone === "good" ? "" : tone}` }, word), mark(cause),
+      note ? make("span", { class: "quiet" }, ` ${note}`) : null),
     make("td", { class: "number" }, leads?.toLocaleString("en") ?? "–"),
     make("td", { class: "number" }, inUnit(lag, "seconds")),
-    make("td", { class: isStuck ? "number error" : "number" }, isStuck ? `stuck ${inUnit(writing, "seconds")}` : inUnit(disk, "seconds")));
+    make("td", { class: isStuck ? "number error" : "number" }, isStuck ? `stuck ${inUnit(writing, "seconds")}` : inUnit(disk, "seconds"),
+      median === undefined ? null : make("span", { class: "quiet" }, `median ${inUnit(median, "seconds")}`)));
 }
 
 export class NodeTable {
@@ -67,7 +101,7 @@ export class NodeTable {
    * @param {() => void} onNewIds Called when the table has learned which node runs on an instance.
    */
   constructor(prefix, onNewIds) {
-    this.query = factsQuery(prefix);
+    this.prefix = prefix;
     this.onNewIds = onNewIds;
     /** The time and the filter of the rows. */
     this.shown = "";
@@ -75,6 +109,10 @@ export class NodeTable {
     this.restsUntil = 0;
     /** A table of many groups waits until `until` for newer data, unless the user changes the `selection`. */
     this.kept = { selection: "", until: 0 };
+    /** @type {Member[]} */
+    this.members = [];
+    /** The causes to mark. @type {Cause[]} */
+    this.causes = [];
     /** @type {HTMLElement} */
     this.rows = make("tbody");
     /** @type {HTMLElement} */
@@ -89,19 +127,25 @@ export class NodeTable {
   /**
    * Shows the nodes at the end of the time range.
    * @param {number} now The time of the newest data.
+   * @param {Cause[]} causes The current causes.
    */
-  async update(now) {
+  async update(now, causes) {
+    // The marks change with the rows of alerts, even while the table rests.
+    this.causes = state.to === null ? causes : [];
+    this.draw();
     const time = state.to ?? now;
     // A filter for one node would hide what its peers report about it.
     const filter = Object.fromEntries(Object.entries(state.filter).filter(([name]) => GROUPS.includes(name)));
-    const wanted = JSON.stringify([time, filter]);
+    // The diagnosis of a disk may compare the nodes' medians.
+    const hasMedian = this.causes.some(({ diagnosis }) => diagnosis?.cause === "disk");
+    const wanted = JSON.stringify([time, filter, hasMedian]);
     const selection = JSON.stringify([state.to, filter]);
     const started = performance.now();
     if (selection === this.kept.selection && started < this.kept.until) return;
     if (wanted === this.shown || started < this.restsUntil) return;
     this.restsUntil = Infinity;
     try {
-      const { result } = await ask("query", { query: filtered(this.query, filter), time, step: DISK_WINDOW });
+      const { result } = await ask("query", { query: filtered(factsQuery(this.prefix, hasMedian), filter), time, step: DISK_WINDOW });
       this.show(membersOf(result));
       this.shown = wanted;
       this.kept = { selection, until: replicasOf(result) > MANY ? started + 1000 * RELOAD : 0 };
@@ -115,9 +159,15 @@ export class NodeTable {
 
   /** @param {Member[]} members */
   show(members) {
-    const hasSeveralClusters = members.some(({ cluster }) => cluster !== members[0].cluster);
-    this.rows.replaceChildren(...members.map((member) => row(member, hasSeveralClusters)));
+    this.members = members;
+    this.draw();
     this.problem.replaceChildren(members.length ? "" : make("p", { class: "empty" }, "No node has data at this time"));
     if (learnIds(members)) this.onNewIds();
+  }
+
+  draw() {
+    const { members, causes } = this;
+    const hasSeveralClusters = members.some(({ cluster }) => cluster !== members[0].cluster);
+    this.rows.replaceChildren(...members.map((member) => row(member, hasSeveralClusters, causeOf(member, members, causes))));
   }
 }

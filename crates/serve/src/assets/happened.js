@@ -1,6 +1,6 @@
 // What happened: which alerts fired from when to when, where a process began anew, and which version runs since then.
 
-import { clock, counted, lasting } from "./format.js";
+import { clock, counted, lasting, usualSeverity } from "./format.js";
 import { PEERS, REPORTERS, nodesOf } from "./nodes.js";
 
 /** Metrics that tell a version, in the conventions of Prometheus and OpenTelemetry, and the label that has it. */
@@ -12,6 +12,10 @@ const VERSIONS = [
 const TOGETHER = 60;
 /** If more nodes than this report an alert, they are counted instead of named. */
 const NAMED_REPORTERS = 3;
+
+/** The states of a lane, from the least severe. An alert of any other severity is a warning, as it is for health. */
+const STATES = [[1, "info"], [2, "warning"], [3, "critical"]];
+const LEVELS = new Map([["info", 1], ["critical", 3], ["page", 3]]);
 
 /** What a process is called where a page shows several. */
 const of = ({ instance }) => instance ?? "";
@@ -32,7 +36,7 @@ export function happened(names) {
   const by = ["alertname", "severity", "instance", ...REPORTERS, ...PEERS].join(", ");
   return {
     metric: "ALERTS", title: "Event log", question: "Which alerts fired, and when did a process restart or change its version?",
-    kind: "timeline", unit: "number", thresholds: [], states: [[1, "firing"]], histogram: null, gutter: 190,
+    kind: "timeline", unit: "number", thresholds: [], states: STATES, histogram: null, gutter: 190,
     isQuiet: true, isUnranked: true, points: 2880, tell, lanes,
     // One that was shorter than a step fired, too.
     targets: [{ expression: `max by (${by}) (${fired} or max_over_time(${fired}[$step]))`, legend: "{{alertname}}" }],
@@ -40,19 +44,24 @@ export function happened(names) {
   };
 }
 
-/** Merges the alerts that have the same key into one row, which has a value whenever one of its `parts` has. */
+/** Merges the alerts that have the same key into one row, which has the highest value of its `parts`. */
 function merged(rows, keyOf) {
   const all = new Map();
   for (const row of rows) {
     const key = keyOf(row.labels);
     const { values = [], parts = [] } = all.get(key) ?? {};
-    all.set(key, { ...row, key, values: row.values.map((value, at) => value ?? values[at] ?? null), parts: [...parts, row] });
+    const highest = row.values.map((value, at) => Math.max(value ?? 0, values[at] ?? 0) || null);
+    all.set(key, { ...row, key, values: highest, parts: [...parts, row] });
   }
   return [...all.values()];
 }
 
-/** One lane for each rule, however many nodes raise its alerts. */
-const lanes = (rows) => merged(rows, ({ alertname }) => alertname).map((row) => ({ ...row, labels: { alertname: row.key } }));
+/** One lane for each rule, however many nodes raise its alerts, in the colour of the worst. */
+function lanes(rows) {
+  const level = ({ severity }) => LEVELS.get(usualSeverity(severity)) ?? 2;
+  const levelled = rows.map((row) => ({ ...row, values: row.values.map((value) => value && level(row.labels)) }));
+  return merged(levelled, ({ alertname }) => alertname).map((row) => ({ ...row, labels: { alertname: row.key } }));
+}
 
 /** The node that an alert is about. */
 function subject(labels) {
@@ -131,7 +140,8 @@ function tell(frame, { reported, changes: [started, ...told] }) {
   const events = [];
   for (const { time, who, what } of all) {
     const same = events.findLast((event) => event.who === who && time - event.time <= Math.max(TOGETHER, 2 * step));
-    if (same) same.what.push(...what);
+    // A new version belongs to its start, but each start is an event.
+    if (same && !same.what.includes(what[0])) same.what.push(...what);
     else events.push({ time, who, what: [...what] });
   }
   const others = events.map(({ time, who, what }) => ({ time, node: who, text: `process ${what.join(" · ")}` }));

@@ -5,7 +5,7 @@
 // `node` or `follower` names the node that it is about. The queries aggregate over groups, so the size of the result depends only on
 // the number of nodes.
 
-import { CLUSTERS } from "./nodes.js";
+import { CLUSTERS, PLACES } from "./nodes.js";
 
 /** @typedef {{ labels: Record<string, string>, value: number }} Fact */
 /**
@@ -18,25 +18,41 @@ import { CLUSTERS } from "./nodes.js";
  * @property {string} [note] A detail of its state.
  * @property {number} [leads] The number of groups that it leads.
  * @property {number} [lag] The age of the oldest entry that it is missing, in seconds.
- * @property {number} [disk] The 99th percentile of its log appends, in seconds.
+ * @property {number} [disk] Its longest recent log append, in seconds.
+ * @property {number} [median] The median of its recent log appends, in seconds.
  * @property {number} [writing] The age of its oldest unfinished log write, in seconds.
  */
 
 /** The values of `raft_node_state`. */
 const ROLES = ["none", "leader", "candidate", "follower", "learner"];
+/** A loop that has not run for this many seconds is stuck. */
+const STALLED = 2;
 /** The label that tells the results of the combined query apart. */
 const FACT = "fact";
 
 /**
  * One query for all facts.
  * @param {string} prefix The prefix of the Raft bundle's metrics.
+ * @param {boolean} hasMedian Whether to read the median of the appends too.
  */
-export function factsQuery(prefix) {
+export function factsQuery(prefix, hasMedian) {
   const process = [...CLUSTERS, "instance", "replica"].join(", ");
   const appends = `${prefix}log_append_duration_seconds`;
+  /** A quantile of the appends, over the windows of the diagnosis. @param {number} quantile */
+  const recent = (quantile) => ["15s", "$window"].map((window) => {
+    return `histogram_quantile(${quantile}, sum by (${process}) (rate(${appends}[${window}]))) >= 0 `
+      + `or histogram_quantile(${quantile}, sum by (le, ${process}) (rate(${appends}_bucket[${window}]))) >= 0`;
+  }).join(" or ");
+  const unflushed = `${prefix}unflushed_age_seconds`;
+  const leading = `${prefix}isr_size > 0`;
+  const stalled = `${prefix}loop_stalled_seconds > ${STALLED}`;
+  // Only the terms of leaders count, because a candidate that is cut off raises its term without deposing anyone.
+  const terms = `(${prefix}current_term and ${leading})`;
+  const places = PLACES.join(", ");
   const facts = {
     id: `count by (${process}, node) (${prefix}node_info)`,
     replicas: `count(${prefix}running)`,
+    groups: `count by (${process}) (${prefix}running)`,
     running: `max by (${process}) (${prefix}running)`,
     failed: `max by (${process}) (${prefix}failed)`,
     // A node that is starting or has stopped reports that no node has a role, which says nothing about the others.
@@ -44,11 +60,16 @@ export function factsQuery(prefix) {
       + `(${prefix}node_state == 0 and ignoring (node) ${prefix}current_leader < 0))`,
     // An export of only the worst groups has the roles of those groups, but counts the leaders of all.
     leads: `sum by (${process}, node) (${prefix}leader_partitions)`,
-    leading: `count by (${process}) (${prefix}isr_size > 0)`,
+    leading: `count by (${process}) (${leading})`,
+    deposed: `count by (${process}) (${terms} < ignoring (${places}) group_left () max without (${places}) ${terms} `
+      + `or (${stalled} and ${leading}))`,
+    stalled: `count by (${process}) (${stalled})`,
     lag: `max by (${CLUSTERS.join(", ")}, follower) (${prefix}follower_lag_seconds)`,
-    disk: `histogram_quantile(0.99, sum by (${process}) (rate(${appends}[$window]))) `
-      + `or histogram_quantile(0.99, sum by (le, ${process}) (rate(${appends}_bucket[$window])))`,
-    writing: `max by (${process}) (${prefix}operations_oldest_age_seconds{operation="log_write"})`,
+    disk: recent(1),
+    ...hasMedian ? { median: recent(0.5) } : {},
+    // A log that flushes in the background reports the wait as an age.
+    flush: `max by (${process}) (max_over_time(${unflushed}[15s]) > 0)`,
+    writing: `max by (${process}) (${prefix}operations_oldest_age_seconds{operation="log_write"} or ${unflushed})`,
     target: "max by (instance, node) (fleet_target_node)",
     up: "max by (instance) (fleet_target_up)",
   };
@@ -108,11 +129,18 @@ export function membersOf(result) {
     const leads = [...own("leads").filter(({ labels }) => labels.node === id), ...roles.filter((fact) => roleOf(fact) === "leader")];
     let state = stateOfRoles(roles);
     if (ids.has(processOf(running)) && roles.every((fact) => roleOf(fact) === "none")) state = { state: "not a member", tone: "" };
+    const claimed = highest(id ? leads : own("leading")) ?? 0;
+    const deposed = Math.min(highest(own("deposed")) ?? 0, claimed);
+    if (deposed && deposed === claimed && state.state === "leader") state = { state: "former leader", tone: "warning" };
+    const stalled = highest(own("stalled"));
+    if (stalled) state = { ...state, tone: "warning", note: `stuck in ${stalled.toLocaleString("en")} of its groups` };
+    if (stalled && stalled === highest(own("groups"))) state = { state: "stuck", tone: "critical" };
     if (running.value === 0) state = { state: "stopped", tone: "critical" };
     if (highest(own("failed"))) state = { state: "failed", tone: "critical" };
     return {
       cluster: clusterOf(running), id, instance: running.labels.instance ?? "", ...state,
-      leads: highest(id ? leads : own("leading")) ?? 0, disk: highest(own("disk")), writing: highest(own("writing")),
+      leads: claimed - deposed, disk: highest([...own("disk"), ...own("flush")]),
+      median: highest(own("median")), writing: highest(own("writing")),
     };
   });
 

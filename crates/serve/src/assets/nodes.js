@@ -11,6 +11,8 @@ export const PEERS = ["peer", "follower", "validator"];
 export const CLUSTERS = ["cluster", "job", "namespace", "region"];
 /** Labels that together identify a consensus group. */
 export const GROUPS = [...CLUSTERS, "group", "shard", "partition"];
+/** Labels in which the replicas of a group can differ. `labels.rs` in the support crate has the same. */
+export const PLACES = ["instance", "exported_instance", "pod", "host", "rack", "zone", "replica", "node_id"];
 
 let isReplicaCalledNode = false;
 /** The ID of the node on each instance that runs only one. @type {Map<string, string>} */

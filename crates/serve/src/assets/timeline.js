@@ -20,7 +20,7 @@ export const LANES = 12;
 const KNOWN = {
   leader: "role-leader", primary: "role-leader", candidate: "role-candidate", follower: "role-follower", replica: "role-follower",
   learner: "role-learner", none: "role-none", stopped: "role-none", running: "role-follower", healthy: "good",
-  up: "good", down: "bad", firing: "bad", warning: "warn", critical: "bad", failing: "bad",
+  up: "good", down: "bad", firing: "bad", info: "role-follower", warning: "warn", critical: "bad", failing: "bad",
 };
 
 /** States whose colour is dark. */

@@ -8,7 +8,9 @@ use tachometer::{Family, Gauge, Registry, Unregister as _};
 
 use crate::browser::driver::{Browser, LEFT};
 use crate::browser::history::StoreMetrics;
-use crate::browser::{TIMELINE, check_phone_layout, save_screenshot, scroll_to, wait_for_nodes};
+use crate::browser::{
+    TIMELINE, check_phone_layout, pixels, save_screenshot, scroll_to, wait_for_nodes,
+};
 use crate::common::broker::Process;
 
 const THROUGHPUT: &str = "[data-metric=throughput]";
@@ -241,4 +243,74 @@ fn one_node_shows_itself_and_what_it_knows_of_its_peers() {
     nodes[0].roles.iter().for_each(|role| role.set(NodeState::None.value()));
     process.advance(1);
     wait_for_nodes(&browser, &json!([["node 1", "stopped", "0", "–", "1 ms"]]));
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn the_overview_agrees_with_the_diagnosis() {
+    let rules = "groups: [{name: g, rules: [{alert: Slow, expr: vector(1), labels: {severity: warning}, annotations: {\
+                 action: Check the RPCs., diagnosis: Node 2 (n2) has a slow disk., diagnosis_cause: disk, \
+                 diagnosis_node: '2', diagnosis_instance: n2}}]}]";
+    let registry = Registry::new();
+    let (nodes, _up) = fleet(&registry);
+    let ids = gauges(&registry, "raft_node_info", ["instance", "node"]);
+    for id in ["1", "2", "3"] {
+        ids.at([&format!("n{id}"), id]).set(1.0);
+    }
+    let has_health = true;
+    let rules = RuleFile::parse("rules.yml", rules).expect("rules");
+    let mut process = Process::start(&registry, rules, has_health);
+    run(&mut process, &nodes, 30);
+    // One append in a thousand is slow.
+    (0..1_000).for_each(|_| nodes[1].raft.log_append_duration.record(2_000_000));
+    nodes[1].raft.log_append_duration.record(16_000_000);
+    // A candidate's higher term does not depose the leader.
+    for (node, term) in nodes.iter().zip([2.0, 2.0, 9.0]) {
+        node.raft.current_term.set(term);
+    }
+    run(&mut process, &nodes, 2);
+    let browser = Browser::start(1440, 1000);
+    browser.go(&process.url());
+    let mut expected = json!([
+        ["node 1 n1", "leader", "1", "–", "1 msmedian 1 ms"],
+        ["node 2 n2", "followerat fault: disk", "0", "2 s", "16 msmedian 2 ms"],
+        ["node 3 n3", "follower", "0", "3 s", "3 msmedian 3 ms"],
+    ]);
+    wait_for_nodes(&browser, &expected);
+    wait_for_text(&browser, ".chip.warning:last-child", "storage warning");
+    let advice = browser.text(".alert .action").expect("a row");
+    assert!(advice.starts_with("Check the disk"), "{advice}");
+    let log = "[data-metric=ALERTS]";
+    browser.wait("a warning", |browser| (pixels(browser, log, "warn") > 100).then_some(()));
+    assert_eq!(pixels(&browser, log, "bad"), 0);
+
+    // Node 3 wins, and node 1 does not notice.
+    nodes[2].raft.isr_size.set(2.0);
+    nodes[2].roles[2].set(NodeState::Leader.value());
+    process.advance(1);
+    expected[0] = json!(["node 1 n1", "former leader", "0", "–", "1 msmedian 1 ms"]);
+    expected[2] = json!(["node 3 n3", "leader", "1", "3 s", "3 msmedian 3 ms"]);
+    wait_for_nodes(&browser, &expected);
+    gauges(&registry, "raft_loop_stalled_seconds", ["instance"]).at(["n1"]).set(9.0);
+    nodes[0].raft.current_term.set(9.0);
+    process.advance(1);
+    expected[0][1] = json!("stuck");
+    wait_for_nodes(&browser, &expected);
+    save_screenshot(&browser, "diagnosed.png");
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn each_restart_of_a_crash_loop_is_an_event() {
+    let registry = Registry::new();
+    let started = gauges(&registry, "process_start_time_seconds", ["instance"]);
+    let mut process = serve(&registry);
+    for _ in 0..7 {
+        started.at(["n3"]).set(process.now() as f64);
+        (0..10).for_each(|_| process.advance(1));
+    }
+    let browser = Browser::start(1440, 1000);
+    browser.go(&process.url());
+    browser.wait("an event", |browser| browser.text("#happened .events li"));
+    assert_eq!(browser.count("#happened .events li[data-time]"), 6);
 }

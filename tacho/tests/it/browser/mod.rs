@@ -54,7 +54,7 @@ fn scroll_to(browser: &Browser, selector: &str) {
 /// rounded, because they come from a histogram.
 fn wait_for_nodes(browser: &Browser, expected: &Value) {
     let script = "return [...document.querySelectorAll('#nodes tbody tr')].map((row) => [...row.children].map((cell) => \
-                  cell.textContent.replace(/[\\d.]+(?= ms)/, Math.round)))";
+                  cell.textContent.replace(/[\\d.]+(?= ms)/g, Math.round)))";
     browser.wait(&expected.to_string(), |browser| (browser.run(script) == *expected).then_some(()));
 }
 
