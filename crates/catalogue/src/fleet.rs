@@ -31,6 +31,17 @@ labels! {
 /// The display names of the values of `fleet_target_up`.
 const UP_STATES: &[(f64, &str)] = &[(0.0, "down"), (1.0, "up")];
 
+/// Returns the condition of `FleetTargetStale`. A Raft group reports a lost quorum itself, for as long
+/// as one voter can be scraped. But only its leader reports slow writes, so a leader that is too starved
+/// to answer a scrape and has not been replaced is not redundant.
+fn stale_target() -> String {
+    format!(
+        "fleet_target_stale > 0 unless (fleet_target_redundant == 1 unless (fleet_target_failure == 2 \
+         and on (instance) (fleet_target_node and on (node) count_values(\"node\", {}))))",
+        crate::raft::unless_served("raft_current_leader >= 0"),
+    )
+}
+
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts. `plots`
 // takes a PromQL query and a legend, which may be empty.
 bundle! {
@@ -60,8 +71,7 @@ bundle! {
         /// Whether a target's series have ended and it has had no successful scrape for three intervals: 1 or 0.
         pub target_stale: Family<Gauge, 1> = "target_stale", keys(["instance"])
             => asks("Which targets have no recent data?"), titled("Stale targets"), combined(Combine::Max),
-               // A Raft group reports a lost quorum itself, for as long as one voter can be scraped.
-               alert(Alert::when("FleetTargetStale", "fleet_target_stale > 0 unless fleet_target_redundant == 1")
+               alert(Alert::when("FleetTargetStale", stale_target())
                    .hold(Duration::from_secs(5))
                    .severity(Severity::Critical)
                    .component("fleet")

@@ -25,7 +25,7 @@ fn node_labels() -> String {
 }
 
 /// Restricts `condition` to the replicas whose group is not known to have a serving leader.
-pub(super) fn unless_served(condition: &str) -> String {
+pub(crate) fn unless_served(condition: &str) -> String {
     format!("{condition} unless ignoring ({}) raft_serving == 1", node_labels())
 }
 

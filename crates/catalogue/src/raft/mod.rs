@@ -52,7 +52,8 @@ pub use labels::{
 pub use operations::RaftOperationMetrics;
 pub use peer::{PeerMetrics, RequestCounters};
 
-use condition::{FOLLOWER_SILENCE, slow_writes_description, unless_served};
+pub(crate) use condition::unless_served;
+use condition::{FOLLOWER_SILENCE, slow_writes_description};
 use labels::NODE_STATES;
 use std::time::Duration;
 use tachometer_engine::Combine::{Max, Min, Omit, Sum};

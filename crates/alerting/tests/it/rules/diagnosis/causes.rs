@@ -198,3 +198,19 @@ fn the_advice_and_the_description_agree_with_the_sentence() {
         }
     });
 }
+
+#[test]
+fn a_process_that_answers_no_scrape_pages_only_while_it_leads() {
+    for (leader, failure, pages) in [(3.0, 2.0, true), (3.0, 1.0, false), (1.0, 2.0, false)] {
+        let fleet = Fleet::new(2);
+        fleet.about_n3("fleet_target_node", &[("node", "3")]).set(1.0);
+        fleet.about_n3("fleet_target_failure", &[]).set(failure);
+        fleet.about_n3("fleet_target_stale", &[]).set(1.0);
+        fleet.about_n3("fleet_target_redundant", &[]).set(1.0);
+        fleet.run(8, [true; 2], |nodes| {
+            nodes.iter().for_each(|node| node.raft.current_leader.set(leader));
+            nodes[0].condition.serving.set((leader == 1.0).into());
+        });
+        assert_eq!(fleet.firing() == ["FleetTargetStale"], pages, "{leader}, {failure}");
+    }
+}
