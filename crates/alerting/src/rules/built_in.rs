@@ -20,6 +20,7 @@ fn limit(alert: &str, latency: f64) -> Option<f64> {
         "RaftDiskSlow" | "RaftTurnsSlow" => limits.append,
         "RaftFollowerSlow" => limits.round_trip,
         "RaftFollowerLag" => limits.lag,
+        "RaftNodeSlowerThanPeers" => limits.noticeable,
         _ => return None,
     };
     // Rule files and panels show the number, so remove the rounding error.
