@@ -50,19 +50,19 @@ groups:
           or process_start_time_seconds
         ), 0, 300)
 
-  # A leader without a quorum steps down. A leader whose loop is stuck does not, but it sends its
-  # peers only keep-alives, which are at most 60 bytes a second, and no heartbeats.
+  # A leader without a quorum steps down. A leader whose loop is stuck does not, but it sends no
+  # heartbeats, only as many keep-alives as it receives. Those are counted as coming from the ID 0.
   - record: raft_serving
     expr: |
-      0 * (
-        max without (To) (irate(etcd_network_peer_sent_bytes_total[5m])) < 75
-        and max without (Local, Remote) (etcd_network_active_peers) > 0
+      etcd_server_is_leader unless (
+        sum without (To) (irate(etcd_network_peer_sent_bytes_total[5m]))
+        < 2 * sum without (From) (irate(etcd_network_peer_received_bytes_total{From="0"}[5m]))
       )
-      or etcd_server_is_leader
+      or 0 * etcd_server_is_leader
 
   # A member's own role, and the peers that it tries to reach. etcd keeps the series of a removed
-  # peer, so their presence does not count. A follower responds only to its leader. The other peers
-  # are taken to be followers.
+  # peer, so their presence does not count. A follower sends its leader more than the 60 bytes a
+  # second that keep-alives can take. The other peers are taken to be followers.
   - record: raft_node_state
     expr: |
       raft_node_info * ignoring (node) group_left () (

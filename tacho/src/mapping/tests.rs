@@ -31,7 +31,7 @@ fn cluster() -> MemorySource {
         add(id, "etcd_server_has_leader", none, &|at| (id == "a" || at < LEADERLESS).into());
         add(id, "etcd_server_leader_changes_seen_total", none, &|at| 1 + at / 100);
         add(id, "etcd_server_proposals_committed_total", none, &|at| at * 7);
-        add(id, "etcd_network_active_peers", ("Remote", "c"), &|_| 1);
+        add(id, "etcd_network_peer_received_bytes_total", ("From", "0"), &|at| 72 * at);
         add(id, "process_start_time_seconds", none, &|_| START_MS / 1_000 - 1_000);
     }
     let [sent, received] =
