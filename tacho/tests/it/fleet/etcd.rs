@@ -8,18 +8,16 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
-use std::process::{Command, Stdio};
 use std::time::SystemTime;
 
 use serde_json::Value;
 use tacho::fleet::Fleet;
-use test_support::loopback::{free_addresses, wait, wait_for};
-use test_support::servers::{Server, ServerProcess, http_request, percent_encoded};
+use test_support::loopback::{wait, wait_for};
+use test_support::servers::{http_request, percent_encoded};
 
+use super::etcd_cluster::{INTERVAL, Member, start_members, start_prometheus};
 use super::fixtures::{Listening, args, wait_for_number};
 
-/// The scrape interval, in seconds.
-const INTERVAL: f64 = 2.0;
 /// The resolution at which the states of alerts are read, in seconds.
 const STEP: f64 = 0.05;
 
@@ -43,38 +41,6 @@ groups:
 /// The fleet and Prometheus scrape each member once per interval, so this counter rises steadily
 /// for as long as the member runs.
 const SCRAPES: &str = r#"promhttp_metric_handler_requests_total{code="200"}"#;
-
-struct Member {
-    name: String,
-    peer: SocketAddr,
-    client: SocketAddr,
-    metrics: SocketAddr,
-    process: Option<ServerProcess>,
-}
-
-impl Member {
-    fn new(number: usize) -> Member {
-        let [peer, client, metrics] = free_addresses(3)[..] else { panic!("three addresses") };
-        Member { name: format!("m{number}"), peer, client, metrics, process: None }
-    }
-
-    fn start(&mut self, folder: &Path, cluster: &str) {
-        let mut command = Command::new("etcd");
-        command
-            .args(["--name", &self.name, "--initial-cluster", cluster])
-            .arg(format!("--data-dir={}", folder.join(&self.name).display()))
-            .arg(format!("--listen-peer-urls=http://{}", self.peer))
-            .arg(format!("--initial-advertise-peer-urls=http://{}", self.peer))
-            .arg(format!("--listen-client-urls=http://{}", self.client))
-            .arg(format!("--advertise-client-urls=http://{}", self.client))
-            .arg(format!("--listen-metrics-urls=http://{}", self.metrics))
-            .args(["--heartbeat-interval=100", "--election-timeout=2000"])
-            .stdout(Stdio::null())
-            .stderr(Stdio::null());
-        self.process =
-            Some(ServerProcess::start(&mut command, &[self.peer], "").expect("etcd starts"));
-    }
-}
 
 fn now() -> f64 {
     SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs_f64()
@@ -241,38 +207,14 @@ fn start_fleet(folder: &Path, members: &[Member]) -> Fleet {
     Fleet::start(&args).expect("the fleet starts")
 }
 
-fn start_prometheus(folder: &Path, members: &[Member]) -> Server {
-    let mut config = format!(
-        "global: {{scrape_interval: {INTERVAL}s, scrape_timeout: {INTERVAL}s}}\n\
-         rule_files: [rules.yml]\nscrape_configs:\n- job_name: etcd\n  static_configs:\n"
-    );
-    for Member { name, metrics, .. } in members {
-        config += &format!("  - {{targets: ['{metrics}'], labels: {{instance: {name}}}}}\n");
-    }
-    fs::write(folder.join("prometheus.yml"), config).expect("the file is written");
-    Server::start_with_ready_path("prometheus", 1, "/-/ready", |data_dir, ports| {
-        let mut command = Command::new("prometheus");
-        command
-            .arg(format!("--config.file={}", folder.join("prometheus.yml").display()))
-            .arg(format!("--storage.tsdb.path={}", data_dir.join("data").display()))
-            .arg(format!("--web.listen-address={}", ports[0]));
-        command
-    })
-}
-
 #[test]
 #[ignore = "needs etcd and Prometheus"]
 fn alerts_and_rates_match_prometheus_through_a_leader_kill_quorum_loss_and_restart() {
     let folder = tempfile::tempdir().expect("a folder");
     let folder = folder.path();
     fs::write(folder.join("rules.yml"), RULES).expect("the file is written");
-    let mut members = [1, 2, 3].map(Member::new);
-    let cluster = members.each_ref().map(|item| format!("{}=http://{}", item.name, item.peer));
-    let cluster = cluster.join(",");
-    for member in &mut members {
-        member.start(folder, &cluster);
-    }
-    let prometheus = start_prometheus(folder, &members);
+    let mut members = start_members(folder);
+    let prometheus = start_prometheus(folder, &members, "rules.yml");
     let (theirs, all_have_leaders) = (Api(prometheus.address), "sum(etcd_server_has_leader)");
     wait_for("Prometheus", || theirs.number(all_have_leaders, now()).filter(|sum| *sum == 3.0));
     let fleet = start_fleet(folder, &members);
@@ -314,7 +256,7 @@ fn alerts_and_rates_match_prometheus_through_a_leader_kill_quorum_loss_and_resta
 
     both.expect(&[], || {
         for index in [first, second] {
-            members[index].start(folder, &cluster);
+            members[index].start();
         }
     });
     both.expect_rates(&rates(&members));

@@ -3,6 +3,8 @@
 
 mod backend;
 mod etcd;
+mod etcd_cluster;
+mod etcd_diagnosis;
 mod fixtures;
 mod nodes;
 mod process;

@@ -1,0 +1,200 @@
+//! Faults of a real etcd cluster are diagnosed without any rule or setting about etcd: by a fleet
+//! that scrapes it, by a fleet on a Prometheus that scrapes it, and by `tacho diagnose`.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::thread::sleep;
+use std::time::Duration;
+
+use serde_json::Value;
+use tempfile::TempDir;
+use test_support::loopback::{wait, wait_for};
+use test_support::servers::{Server, http_request, unix_time};
+
+use super::etcd_cluster::{INTERVAL, Member, start_members, start_prometheus};
+use super::fixtures::{get_json, number, wait_for_number};
+use crate::common::command::{output, tacho};
+use crate::common::process::Process;
+
+/// The ID, the instance and the cause of each member that is blamed.
+type Blamed = BTreeSet<[String; 3]>;
+
+/// `fields` are the keys of the ID, the instance and the cause in each of `items`.
+fn blamed<'a>(items: impl IntoIterator<Item = &'a Value>, fields: [&str; 3]) -> Blamed {
+    let named = items.into_iter().filter(|item| item[fields[0]].is_string());
+    named.map(|item| fields.map(|key| item[key].as_str().unwrap_or("").to_owned())).collect()
+}
+
+/// Runs `tacho diagnose`, and returns its exit code, whom it blames, and its report.
+fn diagnose(arguments: &str) -> (Option<i32>, Blamed, Value) {
+    let (output, text, errors) = output(tacho(&format!("diagnose --json {arguments}")));
+    let report: Value = serde_json::from_str(&text).expect(&errors);
+    let faults = report["faults"].as_array().expect("a list");
+    (output.status.code(), blamed(faults, ["node", "instance", "cause"]), report)
+}
+
+fn firing(fleet: SocketAddr) -> Vec<Value> {
+    let (_, response) = get_json(&fleet, "/api/v1/alerts");
+    let alerts = response["data"]["alerts"].as_array().expect("a list").iter();
+    alerts.filter(|alert| alert["state"] == "firing").cloned().collect()
+}
+
+struct Cluster {
+    /// The fleet that scrapes the members, and the fleet that reads Prometheus.
+    fleets: [(Process, SocketAddr); 2],
+    prometheus: Server,
+    members: [Member; 3],
+    ids: [String; 3],
+    /// The times that `tacho diagnose` has reported on, and whom it blamed.
+    past: Vec<(f64, Blamed)>,
+    folder: TempDir,
+}
+
+impl Cluster {
+    fn start() -> Cluster {
+        let folder = tempfile::tempdir().expect("a folder");
+        let members = start_members(folder.path());
+        let prometheus = start_prometheus(folder.path(), &members, "");
+        let ids = members.each_ref().map(Member::wait_until_joined);
+        std::fs::write(folder.path().join("fleet.toml"), "history.directory = 'history'")
+            .expect("the file is written");
+        let targets =
+            members.each_ref().map(|one| format!("--target {}={}", one.name, one.metrics));
+        let backend = format!("--backend http://{}", prometheus.address);
+        let fleets = [targets.join(" ") + " --config fleet.toml", backend].map(|arguments| {
+            let line = format!("fleet --interval {INTERVAL}s --listen 127.0.0.1:0 {arguments}");
+            let mut process = Process::spawn(tacho(&line).current_dir(folder.path()));
+            let address = process.wait_for_address();
+            (process, address)
+        });
+        for (_, fleet) in &fleets {
+            wait_for_number(fleet, "count(count_over_time(raft_node_info[1m]) > 2)", 3.0);
+        }
+        let mut cluster = Cluster { fleets, prometheus, members, ids, past: Vec::new(), folder };
+        cluster.expect(&[], "");
+        cluster
+    }
+
+    fn leader(&self) -> usize {
+        let leads = |member: &Member| member.page().contains("\netcd_server_is_leader 1");
+        wait_for("a leader", || self.members.iter().position(leads))
+    }
+
+    /// Waits until every diagnosis blames exactly the `faulty` members, for `cause`.
+    fn expect(&mut self, faulty: &[usize], cause: &str) {
+        let entry = |&at: &usize| [&self.ids[at], &self.members[at].name, cause].map(str::to_owned);
+        let expected: Blamed = faulty.iter().map(entry).collect();
+        for (_, fleet) in &self.fleets {
+            wait(|| {
+                let alerts = firing(*fleet);
+                let annotations = alerts.iter().map(|alert| &alert["annotations"]);
+                let fields = ["diagnosis_node", "diagnosis_instance", "diagnosis_cause"];
+                let is_expected = blamed(annotations, fields) == expected;
+                is_expected.then_some(()).ok_or_else(|| format!("not {expected:?}: {alerts:#?}"))
+            });
+        }
+        let servers = [
+            format!("--prometheus http://{}", self.prometheus.address),
+            format!("--url http://{}", self.fleets[0].1),
+        ];
+        // One time serves for both, so that it can be asked of each again.
+        let time = wait(|| {
+            sleep(Duration::from_secs(1));
+            let time = unix_time().as_secs_f64().floor() - INTERVAL;
+            for server in &servers {
+                let (code, blamed, report) = diagnose(&format!("{server} --at {time}"));
+                if code != Some(i32::from(!faulty.is_empty())) || blamed != expected {
+                    return Err(format!("{server}: not {expected:?}: {report:#}"));
+                }
+            }
+            Ok(time)
+        });
+        self.past.push((time, expected));
+    }
+
+    fn assert_never_paged(&self) {
+        for (_, fleet) in &self.fleets {
+            let ever = |severity| {
+                let alerts = format!(r#"ALERTS{{alertstate="firing",severity="{severity}"}}"#);
+                number(fleet, &format!("count(last_over_time({alerts}[1h]))"))
+            };
+            assert!(ever("warning").is_some(), "the fleet keeps no record of its alerts");
+            assert_eq!(ever("critical"), None, "{:#?}", firing(*fleet));
+        }
+    }
+
+    /// Stops everything, and asks Prometheus and the fleet's history about each earlier time.
+    fn assert_past_is_unchanged(mut self) {
+        assert!(self.fleets[0].0.stop_with(libc::SIGTERM).success());
+        drop(self.members);
+        let history = self.folder.path().join("history").display().to_string();
+        for source in [format!("--prometheus http://{}", self.prometheus.address), history] {
+            for (time, expected) in &self.past {
+                let (_, blamed, report) = diagnose(&format!("{source} --at {time}"));
+                assert_eq!(&blamed, expected, "{source}: {report:#}");
+            }
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs etcd and Prometheus"]
+fn a_dead_member_warns_and_a_lost_quorum_pages() {
+    let mut cluster = Cluster::start();
+    let first = cluster.leader();
+    cluster.members[first].process = None;
+    cluster.expect(&[first], "down");
+    // This alert is later than any that would page for the dead member.
+    for (_, fleet) in &cluster.fleets {
+        let silent = format!(r#"alertname="RaftFollowerSilent",follower="{}""#, cluster.ids[first]);
+        wait_for_number(fleet, &format!(r#"ALERTS{{alertstate="firing",{silent}}}"#), 1.0);
+    }
+    cluster.assert_never_paged();
+
+    // The leader is left alone, so it has to notice that its quorum is gone.
+    let second = 3 - first - cluster.leader();
+    cluster.members[second].process = None;
+    for (_, fleet) in &cluster.fleets {
+        let page = r#"ALERTS{alertstate="firing",alertname="RaftNoQuorum",severity="critical"}"#;
+        wait_for_number(fleet, page, 1.0);
+    }
+    cluster.expect(&[first, second], "down");
+    cluster.assert_past_is_unchanged();
+}
+
+#[test]
+#[ignore = "needs etcd, Prometheus and strace"]
+fn a_rolling_restart_does_not_page_and_a_slow_disk_is_named() {
+    let mut cluster = Cluster::start();
+    // Without writes, etcd does not sync its log.
+    let is_running = Arc::new(());
+    let (test, client) = (Arc::downgrade(&is_running), cluster.members[0].client);
+    std::thread::spawn(move || {
+        while test.strong_count() > 0 {
+            let _ = http_request(client, "POST", "/v3/kv/put", "", br#"{"key":"YQ=="}"#);
+            sleep(Duration::from_millis(300));
+        }
+    });
+
+    // The leader goes first. The last member comes back with a slow disk.
+    let leader = cluster.leader();
+    let order = [0, 1, 2].map(|step| (leader + step) % 3);
+    for index in order {
+        let member = &mut cluster.members[index];
+        member.process.take().expect("it runs").stop();
+        let up = format!(r#"up{{instance="{}"}}"#, member.name);
+        for (_, fleet) in &cluster.fleets {
+            wait_for_number(fleet, &up, 0.0);
+        }
+        if index == order[2] {
+            member.start_with_slow_disk();
+        } else {
+            member.start();
+        }
+        member.wait_until_joined();
+    }
+    cluster.expect(&[order[2]], "disk");
+    cluster.assert_never_paged();
+    cluster.assert_past_is_unchanged();
+}
