@@ -1,6 +1,7 @@
 //! What the visible replicas and processes say about themselves and about each other.
 //! [`queries`](super::queries) fills it in. Durations are in seconds.
 
+use super::relays::Relays;
 use super::topology::{Topology, is_node_label, values};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -157,6 +158,7 @@ pub(super) struct Evidence {
     /// The processes of Raft nodes by their `instance` label, which is empty for the local process.
     pub processes: BTreeMap<String, Process>,
     pub topology: Arc<Topology>,
+    pub relays: Relays,
     /// The index of each replica, by the values of [`Topology::replica_labels`]. The first replica of
     /// a group also stands for labels that name the group but no replica.
     by_labels: HashMap<Vec<String>, usize>,
@@ -196,9 +198,10 @@ impl Replica {
 }
 
 impl Evidence {
-    pub fn new(topology: Arc<Topology>, limits: Latencies) -> Evidence {
+    pub fn new(topology: Arc<Topology>, relays: Relays, limits: Latencies) -> Evidence {
         let (replicas, groups, processes, by_labels) = Default::default();
-        let mut evidence = Evidence { limits, replicas, groups, processes, topology, by_labels };
+        let mut evidence =
+            Evidence { limits, replicas, groups, processes, topology, relays, by_labels };
         for labels in &Arc::clone(&evidence.topology).processes {
             evidence.add_process(labels);
         }
@@ -235,7 +238,8 @@ impl Evidence {
 
     /// Adds the process of a series whose label `node` has one of its Raft IDs.
     pub fn add_process(&mut self, labels: &Labels) {
-        let process = self.processes.entry(label(labels, "instance")).or_insert_with(|| Process {
+        let instance = self.relays.process(labels).unwrap_or_default().to_owned();
+        let process = self.processes.entry(instance).or_insert_with(|| Process {
             cluster: values(labels, CLUSTER_LABELS),
             job: label(labels, "job"),
             ..Process::default()
@@ -252,7 +256,7 @@ impl Evidence {
                 self.groups.push(Vec::new());
                 self.groups.len() - 1
             });
-            let instance = label(labels, "instance");
+            let instance = self.relays.process(labels).unwrap_or_default().to_owned();
             self.groups[group].push(self.replicas.len());
             self.by_labels.insert(values(labels, names), self.replicas.len());
             let of_group = names

@@ -21,6 +21,7 @@ mod group;
 mod node;
 mod queries;
 pub(super) mod reader;
+mod relays;
 pub(super) mod rows;
 pub(super) mod survey;
 mod symptom;
@@ -164,9 +165,8 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
                 .entry(replica.group)
                 .or_insert_with(|| GroupFindings::new(evidence, replica.group))
                 .explain(Symptom::of(alert), replica),
-            None => {
-                process_of(alert).and_then(|instance| node::of_process(evidence, instance, None))
-            }
+            None => (evidence.relays.process(alert).or(process_of(alert)))
+                .and_then(|instance| node::of_process(evidence, instance, None)),
         };
         explained.extend(finding.map(|finding| (alert, finding)));
     }

@@ -70,7 +70,7 @@ impl Evidence {
                     || process.job.is_empty()
                     || process.job == label(&labels, "job")
             };
-            let process = self.processes.get_mut(labels.get("instance").unwrap_or_default());
+            let process = self.processes.get_mut(self.relays.process(&labels).unwrap_or_default());
             if let Some(process) = process.filter(is_same_job) {
                 set(process, value);
             }

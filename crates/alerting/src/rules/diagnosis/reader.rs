@@ -5,6 +5,7 @@
 //! bound to their series from one evaluation to the next.
 
 use super::evidence::{Evidence, Samples};
+use super::relays::{RELAYS, Relays};
 use super::topology::Topology;
 use crate::rules::binding::{BindingBudget, BindingSlot};
 use std::collections::{BTreeMap, HashMap};
@@ -29,7 +30,7 @@ pub(crate) fn all_queries() -> Result<Vec<Query>, QueryError> {
         queries.push(Query::parse(text)?);
         Ok(Vec::new())
     };
-    let mut evidence = Evidence::new(Arc::default(), Latencies::DEFAULT);
+    let mut evidence = Evidence::new(Arc::default(), Relays::default(), Latencies::DEFAULT);
     evidence.read_targets(run)?;
     evidence.read_processes(run)?;
     evidence.read_replicas(run)?;
@@ -80,7 +81,8 @@ impl Reader {
         let recorded = self.of_all.run(reading, &format!("max({EXPECTED_LATENCY_SERIES} > 0)"))?;
         let latency = expected_latency.or(recorded.first().map(|(_, seconds)| *seconds));
         let limits = latency.map_or(Latencies::DEFAULT, Latencies::expecting);
-        let mut evidence = Evidence::new(self.topology.clone(), limits);
+        let relays = Relays::new(&self.of_all.run(reading, RELAYS)?);
+        let mut evidence = Evidence::new(self.topology.clone(), relays, limits);
         evidence.read_targets(&mut |text| self.of_all.run(reading, text))?;
         if evidence.processes.is_empty() {
             return Ok(evidence);

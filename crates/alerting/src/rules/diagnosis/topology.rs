@@ -87,9 +87,9 @@ impl Topology {
             ((*name).to_owned(), values.len())
         };
         let mut seen = HashSet::new();
-        let processes = identities
-            .iter()
-            .filter(|labels| seen.insert(values::<&str>(labels, ["instance", "node"])));
+        let processes = identities.iter().filter(|labels| {
+            seen.insert(values::<&str>(labels, ["instance", "exported_instance", "node"]))
+        });
         Topology {
             processes: processes.cloned().collect(),
             clusters: identities.iter().map(|labels| values(labels, CLUSTER_LABELS)).collect(),
