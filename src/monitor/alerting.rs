@@ -11,6 +11,7 @@ use tachometer_alerting::rules::{RuleFile, RuleObserver};
 use tachometer_config::{Config, SharedConfig};
 use tachometer_engine::{Engine, Error};
 use tachometer_history::History;
+use tachometer_query::Source;
 
 /// The rules, handlers and observers that the application adds to the configured ones.
 #[derive(Default)]
@@ -22,6 +23,14 @@ pub(super) struct AlertingOptions {
     /// Notification handlers, each with its name.
     pub(super) handlers: Vec<(String, Handler)>,
     pub(super) observers: Vec<Arc<dyn RuleObserver>>,
+    /// What the rules read instead of a history.
+    pub(super) source: Option<Arc<dyn Source>>,
+}
+
+/// What the rules read.
+enum Input {
+    History(History),
+    Other(Arc<dyn Source>),
 }
 
 /// The running history, rule manager and notifier, and the watchers that reload the rules.
@@ -31,7 +40,8 @@ pub(super) struct Alerting {
     /// `false` if configured rules replace the built-in ones.
     pub(super) evaluates_built_in: bool,
     pub(super) notifier: Option<Arc<Notifier>>,
-    pub(super) history: History,
+    /// `None` if the rules read another source.
+    pub(super) history: Option<History>,
     /// Watches for newly registered bundles. `None` if the application has set default rules.
     pub(super) bundle_watcher: Option<Arc<BundleWatcher>>,
     /// `None` if no rule files are configured.
@@ -47,10 +57,15 @@ impl Alerting {
         engine: &Engine,
         health: &Health,
     ) -> Result<Option<Alerting>, StartError> {
-        let Some(history) = config.history.start(engine).map_err(in_section("history"))? else {
-            return Ok(None);
+        let AlertingOptions { app_files, default_files, mut handlers, mut observers, source } =
+            options;
+        let input = match source {
+            Some(source) => Input::Other(source),
+            None => match config.history.start(engine).map_err(in_section("history"))? {
+                Some(history) => Input::History(history),
+                None => return Ok(None),
+            },
         };
-        let AlertingOptions { app_files, default_files, mut handlers, mut observers } = options;
         if config.notify.is_empty() && handlers.is_empty() && observers.is_empty() {
             handlers.push(("log".to_owned(), Log::new().into()));
         }
@@ -88,7 +103,11 @@ impl Alerting {
             builder = builder.observer(observer);
         }
 
-        let rules = RuleSet::new(builder.start(engine, &history).map_err(&in_rules)?, parts);
+        let (manager, history) = match input {
+            Input::History(history) => (builder.start(engine, &history), Some(history)),
+            Input::Other(source) => (builder.start_over(engine, source), None),
+        };
+        let rules = RuleSet::new(manager.map_err(&in_rules)?, parts);
         let file_watcher =
             FileWatcher::start(&config.rules, fingerprint, &rules, engine).map_err(in_rules)?;
         let bundle_watcher =

@@ -179,6 +179,14 @@ impl MonitorBuilder {
         self
     }
 
+    /// Evaluates the rules over `source`, and starts no history. This is for `tacho fleet`, and is
+    /// not part of the public API.
+    #[doc(hidden)]
+    pub fn rules_over(mut self, source: Arc<dyn tachometer_query::Source>) -> Self {
+        self.alerting.source = Some(source);
+        self
+    }
+
     /// Starts everything that is configured, and logs the dashboard's URL.
     ///
     /// Call this before registering metrics if the configuration may have a `[process]` or

@@ -135,7 +135,7 @@ impl Monitor {
 
     /// Returns the history, unless it is disabled.
     pub fn history(&self) -> Option<&History> {
-        self.alerting.as_ref().map(|alerting| &alerting.history)
+        self.alerting.as_ref()?.history.as_ref()
     }
 
     /// Returns the rule manager, unless the history is disabled.

@@ -17,7 +17,8 @@ pub struct FleetArgs {
     #[arg(long = "target", value_name = "[NAME=]URL")]
     pub targets: Vec<Target>,
 
-    /// Scrape interval for targets that do not set one in the configuration.
+    /// Scrape interval for targets that do not set one in the configuration, and the interval at
+    /// which rules are evaluated.
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = access::duration)]
     pub interval: Duration,
 
@@ -42,9 +43,10 @@ pub struct FleetArgs {
     #[arg(allow_hyphen_values = true)]
     pub expected_latency: Option<Duration>,
 
-    /// Use this Prometheus-compatible server for queries, rules and alerts instead of keeping
-    /// history. Panels about the fleet itself only have data if that server also scrapes this
-    /// process (see `tacho generate prometheus --honor-labels`).
+    /// Read this Prometheus-compatible server instead of keeping history, so that no targets are
+    /// needed. Rules are evaluated over its series, and its own alerts are shown too. Panels about
+    /// the fleet itself only have data if that server also scrapes this process (see `tacho
+    /// generate prometheus --honor-labels`).
     #[arg(long, value_name = "URL", value_parser = access::url)]
     pub backend: Option<String>,
 

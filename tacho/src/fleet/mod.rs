@@ -4,17 +4,20 @@
 //! The engine, history, rules and listener are an ordinary [`Monitor`], whose series come from
 //! [`Sources`] that poll the targets. `targets` keeps the sources in sync with the configuration,
 //! `slowest` fetches the targets' slowest operations, and `dashboard` serves JSON summaries of the
-//! targets that are event stores.
+//! targets that are event stores. A `backend` can take the place of the history and the targets.
 //!
 //! Every second, the `watcher` thread reloads a changed configuration, and records the state of
 //! targets and peers (`recorder`, `peers`). It also enables the panels and rules of each [`Bundle`]
-//! whose series have appeared.
+//! whose series have appeared, and exports the `diagnosis`.
 
 pub mod args;
+mod backend;
 pub mod dashboard;
+mod diagnosis;
 mod left_out;
 pub mod peers;
 mod recorder;
+mod relayed;
 mod replicas;
 mod serve;
 mod slowest;
@@ -43,6 +46,7 @@ use crate::alerts;
 use crate::listen;
 use crate::settings;
 use crate::terminal;
+use backend::Watched;
 use dashboard::{Dashboard, Node};
 use recorder::FleetRecorder;
 use targets::{Target, TargetConfigs};
@@ -51,9 +55,10 @@ use watcher::WatcherHandle;
 /// Scrapes the targets until the process is interrupted.
 pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
     let fleet = Fleet::start(args)?;
-    let targets = match fleet.sources().names().len() {
-        1 => "1 target".to_owned(),
-        count => format!("{count} targets"),
+    let targets = match (fleet.sources().names().len(), &args.backend) {
+        (0, Some(_)) => "reading the backend".to_owned(),
+        (1, _) => "1 target".to_owned(),
+        (count, _) => format!("{count} targets"),
     };
     match fleet.dashboard_location() {
         Some(location) => terminal::log_line(format_args!("{targets}; dashboard at {location}")),
@@ -106,6 +111,8 @@ struct WatcherContext {
     active_targets: TargetConfigs,
     recorder: FleetRecorder,
     monitor: Arc<Monitor>,
+    /// The server that the rules read instead of a history.
+    backend: Option<Arc<Watched>>,
     /// Whether the command line allows the rules of the targets' bundles.
     uses_built_in_rules: bool,
 }
@@ -117,10 +124,16 @@ impl Fleet {
         let config_text = args.config.as_deref().and_then(watcher::read_config_text);
         let (mut config, process_sections) = load_config(args)?;
         let target_configs = targets::merge(&args.targets, &config, args.interval)?;
+        let backend = Watched::configured(&config.history)?;
         anyhow::ensure!(
-            !target_configs.is_empty() || args.config.is_some(),
-            "no targets; pass --target URL, or a --config file with [sources.NAME]"
+            !target_configs.is_empty() || args.config.is_some() || backend.is_some(),
+            "no targets; pass --target URL, --backend URL, or a --config file with [sources.NAME]"
         );
+        if backend.is_some() {
+            // Rules and notifications require this. The monitor still starts no history.
+            config.history.enabled = true;
+            config.history.directory = None;
+        }
 
         let rules = alerts::configure_rules(&mut config, &args.rules)?;
         let uses_built_in_rules = settings::allows_built_in(rules.as_deref(), &process_sections);
@@ -130,9 +143,19 @@ impl Fleet {
         let listener = listen::settings(args.listen.clone(), &config.listener);
         // Give the monitor no sources. The fleet manages them itself, so that it can reload them.
         let monitor_config = Config { sources: TargetConfigs::new(), listener, ..config };
-        let fleet_rules = || bundle_rules([FleetMetrics::declaration()], args.interval);
-        let mut monitor =
-            settings::start(Monitor::builder(), monitor_config, sections, rules, fleet_rules)?;
+        let mut builder = Monitor::builder();
+        if let Some(backend) = backend.clone() {
+            if rules.as_ref().is_none_or(|files| !files.is_empty()) {
+                builder = builder.rules(backend::rules()?);
+            }
+            let interval = monitor_config.engine.interval.0;
+            builder = builder.rules_over(backend.source.clone());
+            builder = builder.health(move |health| backend.add_checks(health, interval));
+        }
+        // A backend has the fleet's own series only if it scrapes the fleet.
+        let own_bundle = backend.is_none().then(FleetMetrics::declaration);
+        let fleet_rules = || bundle_rules(own_bundle, args.interval);
+        let mut monitor = settings::start(builder, monitor_config, sections, rules, fleet_rules)?;
         let registry = monitor.engine().registry().clone();
         let local_source = monitor.rules().map(RuleManager::source);
         let source: Arc<dyn Source> = match (monitor.config().history.backend()?, local_source) {
@@ -153,10 +176,11 @@ impl Fleet {
             sources: sources.clone(),
             registry: registry.clone(),
             nodes: Mutex::default(),
-            query_source: source.clone(),
+            query_source: backend.as_ref().map_or(&source, |backend| &backend.source).clone(),
         });
         let dashboard = Dashboard::new(source, &args.event_store_prefix, args.interval);
         listen::serve(&mut monitor, |builder| {
+            let builder = if backend.is_some() { builder.with_backend_rules() } else { builder };
             serve::add_endpoints(builder, dashboard, shared.clone(), recorder.control_plane())
         })?;
 
@@ -172,6 +196,7 @@ impl Fleet {
             active_targets,
             recorder,
             monitor: monitor.clone(),
+            backend,
             uses_built_in_rules,
         };
         Ok(Self {
@@ -222,14 +247,6 @@ fn load_config(args: &FleetArgs) -> anyhow::Result<(Config, SharedConfig)> {
     if let Some(url) = &args.backend {
         config.history.enabled = false;
         config.history.backend = Some(TargetUrl::new(url.clone()));
-        if config.has_rules() || !config.notify.is_empty() {
-            terminal::log_line(
-                "with --backend, the configuration's rules are not evaluated and no notifications are sent",
-            );
-        }
-        config.rules = Default::default();
-        config.alerts = Default::default();
-        config.notify.clear();
     }
     Ok((config, shared))
 }

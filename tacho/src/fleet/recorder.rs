@@ -4,17 +4,23 @@
 //! and the requests to the dashboard endpoints that summarize them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use tachometer::catalogue;
 use tachometer::catalogue::event_store::{ControlPlaneMetrics, CoreNodeMetrics, EventStoreMetrics};
 use tachometer::catalogue::fleet::{FleetMetrics, Reload};
+use tachometer::health::DiagnosisReport;
 use tachometer::limits::SOURCE_STALE_INTERVALS;
 use tachometer::source::{Source, SourceStatus};
 use tachometer::{Counter, EnumFamily, Gauge, Registry, Snapshot, Value};
 use tachometer_engine::diagnostics::{Part, registry_condition};
 
 use super::dashboard::Node;
+use super::diagnosis::DiagnosisSeries;
 use super::peers::Slowness;
+use super::relayed::Relayed;
 use super::replicas::Replicas;
 use super::targets::TargetConfigs;
 use super::type_check::{DeclaredTypes, TypeCheckedSource};
@@ -26,6 +32,9 @@ pub struct FleetRecorder {
     fleet: FleetMetrics,
     control_plane: ControlPlaneMetrics,
     replicas: Replicas,
+    diagnoses: Arc<DiagnosisSeries>,
+    /// The [interval](Relayed::interval) of each target.
+    relayed_intervals: Mutex<Vec<Weak<Mutex<Duration>>>>,
     declared_types: DeclaredTypes,
     /// The name of the metric that identifies an instance as an event store.
     stored_events_metric: String,
@@ -54,6 +63,8 @@ impl FleetRecorder {
             declared_types: DeclaredTypes::from_bundles(&bundles),
             fleet: FleetMetrics::register(registry)?,
             replicas: Replicas::register(registry)?,
+            diagnoses: Arc::new(DiagnosisSeries::new(registry)),
+            relayed_intervals: Mutex::default(),
             control_plane: ControlPlaneMetrics::register_as(registry, prefix, |metric| metric)?,
             stored_events_metric: format!("{prefix}storage_events_total"),
             targets: BTreeMap::new(),
@@ -79,13 +90,31 @@ impl FleetRecorder {
         let recovery_message =
             format!("target {}: all metrics have the expected types again", source.name());
         let condition = registry_condition(&self.registry, Part::Source, recovery_message);
+        let relayed = Relayed::default();
+        self.relayed_intervals.lock().push(Arc::downgrade(&relayed.interval));
         TypeCheckedSource {
+            relayed,
+            diagnoses: self.diagnoses.clone(),
             failures: self.replicas.failures(source.name()),
             source,
             declared_types: self.declared_types.clone(),
             conflicting_series,
             condition,
         }
+    }
+
+    /// Returns the longest interval at which a target renews the samples of a Raft node that it
+    /// relays, or zero.
+    pub fn relayed_interval(&self) -> Duration {
+        let mut intervals = self.relayed_intervals.lock();
+        intervals.retain(|interval| interval.strong_count() > 0);
+        let intervals = intervals.iter().filter_map(Weak::upgrade);
+        intervals.map(|interval| *interval.lock()).max().unwrap_or_default()
+    }
+
+    /// Exports `diagnoses`, and ends the series of earlier ones.
+    pub fn record_diagnoses(&self, diagnoses: &[DiagnosisReport]) {
+        self.diagnoses.record(diagnoses);
     }
 
     /// Returns the counters of configuration reloads.

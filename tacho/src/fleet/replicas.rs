@@ -14,6 +14,8 @@ use tachometer::{Combine, Family, Gauge, Registry, Snapshot, Value};
 use tachometer_engine::adapter::declare_combination;
 use tachometer_support::labels::CLUSTER_LABELS;
 
+use super::relayed::AGE;
+
 type Cluster = [String; CLUSTER_LABELS.len()];
 
 /// The targets that are Raft nodes.
@@ -180,9 +182,10 @@ fn read(snapshot: &Snapshot) -> BTreeMap<&str, Exported<'_>> {
     let voter_states =
         [NodeState::Leader, NodeState::Candidate, NodeState::Follower].map(NodeState::value);
     let mut targets: BTreeMap<&str, Exported<'_>> = BTreeMap::new();
+    let mut relays = BTreeSet::new();
     for series in snapshot.series() {
         let name = series.definition.name.as_str();
-        if !["raft_node_info", "raft_node_state", "raft_member"].contains(&name) {
+        if !["raft_node_info", "raft_node_state", "raft_member", AGE].contains(&name) {
             continue;
         }
         let labels = series.labels;
@@ -191,6 +194,10 @@ fn read(snapshot: &Snapshot) -> BTreeMap<&str, Exported<'_>> {
         let (Some(instance), Value::Gauge(value)) = (label("instance"), series.value) else {
             continue;
         };
+        if name == AGE {
+            relays.extend(label("exported_instance").map(|_| instance));
+            continue;
+        }
         let target = targets.entry(instance).or_default();
         match name {
             "raft_node_info" => {
@@ -205,6 +212,8 @@ fn read(snapshot: &Snapshot) -> BTreeMap<&str, Exported<'_>> {
             }
         }
     }
+    // A target that relays the series of nodes is not one of them.
+    targets.retain(|name, _| !relays.contains(name));
     targets
 }
 

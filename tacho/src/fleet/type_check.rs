@@ -66,6 +66,10 @@ pub struct TypeCheckedSource {
     /// Records failed polls. This is done here, because a poll's own error is not reported if it
     /// arrives after the timeout.
     pub failures: super::replicas::Failures,
+    /// Adds the age of samples that have timestamps.
+    pub(super) relayed: super::relayed::Relayed,
+    /// Gives way if the target has a metric of the same name.
+    pub(super) diagnoses: Arc<super::diagnosis::DiagnosisSeries>,
 }
 
 impl std::fmt::Debug for TypeCheckedSource {
@@ -85,6 +89,8 @@ impl Source for TypeCheckedSource {
         let result = self.source.poll(limits);
         self.failures.record(result.as_ref().err());
         let mut samples = result?;
+        self.diagnoses.give_way_to(self.source.name(), &samples);
+        self.relayed.add_ages(&mut samples, crate::time::now_ms());
         let mut first_conflict = None;
         samples.families.retain_mut(|family| {
             family.kind = self.declared_types.infer_kind(&family.name, family.kind);

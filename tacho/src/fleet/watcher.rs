@@ -15,15 +15,18 @@ use anyhow::Context;
 use tachometer::Snapshot;
 use tachometer::catalogue;
 use tachometer::catalogue::fleet::Reload;
+use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::config::Config;
 use tachometer::declare::Bundle;
 use tachometer::limits::MAX_CONFIG_BYTES;
 use tachometer::query::Settings;
 use tachometer::rules::{AlertState, Group, Rules};
 use tachometer::source::SourceStatus;
+use tachometer_alerting::generate::raft_target_rules;
 use tachometer_engine::adapter::declare_bundle;
 use tachometer_support::input::read_file;
 
+use super::backend::Contents;
 use super::left_out::LeftOutReporter;
 use super::{Shared, WatcherContext, bundle_rules, peers, targets};
 use crate::terminal;
@@ -140,9 +143,11 @@ impl Watcher {
         if snapshot.generation() != self.generation {
             self.generation = snapshot.generation();
             self.context.recorder.record_replicas(snapshot, &status);
-            self.declare_bundles(snapshot);
-            self.update_rules(snapshot);
+            let remote = self.context.backend.as_ref().map(|backend| backend.contents());
+            self.declare_bundles(snapshot, remote.as_deref());
+            self.update_rules(snapshot, remote.as_deref());
         }
+        self.context.recorder.record_diagnoses(&self.context.monitor.health().report().diagnoses);
 
         if self.peers_ranked_at.is_none_or(|time| time.elapsed() >= RANK_INTERVAL) {
             self.peers_ranked_at = Some(Instant::now());
@@ -223,14 +228,15 @@ impl Watcher {
         targets::sync_sources(sources, &mut context.active_targets, &configs, &context.recorder)
     }
 
-    /// Declares the bundles for which a target has series, so that the dashboard shows their
-    /// panels.
-    fn declare_bundles(&mut self, snapshot: &Snapshot) {
+    /// Declares the bundles for which a target or the backend has series, so that the dashboard
+    /// shows their panels.
+    fn declare_bundles(&mut self, snapshot: &Snapshot, remote: Option<&Contents>) {
         if self.undeclared_bundles.is_empty() {
             return;
         }
         let target_series = snapshot.series().filter(|series| series.label("instance").is_some());
-        let names = target_series.map(|series| series.definition.name.as_str()).collect();
+        let names = target_series.map(|series| series.definition.name.as_str());
+        let names = names.chain(remote.into_iter().flat_map(Contents::names)).collect();
         for bundle in self.undeclared_bundles.extract_if(.., |bundle| has_series_in(bundle, &names))
         {
             declare_bundle(&self.shared.registry, &bundle);
@@ -238,19 +244,29 @@ impl Watcher {
     }
 
     /// Loads the rules of the bundles that have series, adapted to the longest scrape interval.
-    fn update_rules(&mut self, snapshot: &Snapshot) {
-        let WatcherContext { monitor, uses_built_in_rules, active_targets, .. } = &self.context;
+    /// With a backend, only its series count, because the rules read nothing else.
+    fn update_rules(&mut self, snapshot: &Snapshot, remote: Option<&Contents>) {
+        let WatcherContext { monitor, uses_built_in_rules, active_targets, recorder, .. } =
+            &self.context;
         if !uses_built_in_rules {
             return;
         }
 
         let previous_state = (self.inactive_bundles.len(), self.rules_interval);
         if !self.inactive_bundles.is_empty() {
-            let names = snapshot.series().map(|series| series.definition.name.as_str()).collect();
+            let names = match remote {
+                Some(remote) => remote.names().collect(),
+                None => snapshot.series().map(|series| series.definition.name.as_str()).collect(),
+            };
             self.inactive_bundles.retain(|bundle| !has_series_in(bundle, &names));
         }
         let intervals = active_targets.values().filter_map(|target| Some(target.interval?.0));
-        self.rules_interval = intervals.fold(monitor.engine().interval(), Duration::max);
+        let interval = match remote {
+            // Keep the interval while no node has recent samples.
+            Some(remote) => remote.interval.unwrap_or(self.rules_interval),
+            None => intervals.fold(recorder.relayed_interval(), Duration::max),
+        };
+        self.rules_interval = interval.max(monitor.engine().interval());
         if (self.inactive_bundles.len(), self.rules_interval) == previous_state {
             return;
         }
@@ -259,7 +275,13 @@ impl Watcher {
         };
         let active_bundles = catalogue::declarations().into_iter().filter(is_active);
         match bundle_rules(active_bundles, self.rules_interval) {
-            Ok(rules) => monitor.replace_default_rules(rules),
+            Ok(mut rules) => {
+                // The backend's `up` takes the place of the fleet's own series about its targets.
+                if remote.is_some() && is_active(&RaftMetrics::declaration()) {
+                    rules.push(raft_target_rules(self.rules_interval));
+                }
+                monitor.replace_default_rules(rules);
+            }
             Err(error) => terminal::log(format_args!("tacho: {}", terminal::describe(&error))),
         }
     }

@@ -64,7 +64,7 @@ fn validate(call: &ApiCall, form: &Form) -> Result<Option<Forwarding>, ApiError>
     Ok(Some(forwarding))
 }
 
-const RULES_PARAMETERS: &[&str] = &[
+pub(super) const RULES_PARAMETERS: &[&str] = &[
     "type",
     "exclude_alerts",
     "group_limit",

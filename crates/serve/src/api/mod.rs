@@ -54,6 +54,8 @@ mod forward;
 mod heatmap;
 mod live;
 mod lookup;
+#[cfg(all(feature = "backend", feature = "history", feature = "rules"))]
+pub(super) mod merged;
 mod parameters;
 #[cfg(feature = "backend")]
 mod remote;

@@ -227,6 +227,17 @@ impl ListenerBuilder {
         self
     }
 
+    /// Adds the rules and alerts of the backend to those of an earlier call to `rules`. This is for
+    /// `tacho fleet`, and is not part of the public API.
+    #[cfg(all(feature = "backend", feature = "history", feature = "rules"))]
+    #[doc(hidden)]
+    pub fn with_backend_rules(mut self) -> Self {
+        if let (Some(rules), Some(backend)) = (&mut self.queries.rules, &self.queries.backend) {
+            *rules = Arc::new(crate::api::merged::MergedRules::new(rules.clone(), backend.clone()));
+        }
+        self
+    }
+
     /// Sets whether the dashboard is served at `/`. Requires the `page` feature.
     ///
     /// The dashboard is served by default if the listener serves queries or rules

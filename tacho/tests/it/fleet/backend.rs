@@ -9,6 +9,7 @@ use test_support::loopback::wait_until;
 
 use serde_json::Value;
 use tacho::fleet::Fleet;
+use tachometer::Listener;
 use tachometer::generate::Scrape;
 
 use crate::fleet::fixtures::{Node, args, encoded, get_json, get_text, number, wait_for_number};
@@ -19,8 +20,8 @@ const SCRAPE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Starts a Prometheus that scrapes `nodes`. It uses native histograms if `native` is set, and the
 /// text format otherwise.
-fn prometheus(nodes: &[Node], native: bool) -> Server {
-    let targets = nodes.iter().map(|node| node.listener.local_addr().to_string());
+pub(super) fn prometheus(nodes: &[&Listener], native: bool) -> Server {
+    let targets = nodes.iter().map(|node| node.local_addr().to_string());
     let config = Scrape::new(targets).interval(SCRAPE_INTERVAL).to_yaml().expect("addresses");
     let command = |folder: &Path, ports: &[std::net::SocketAddr]| {
         let file = folder.join("prometheus.yml");
@@ -123,7 +124,8 @@ fn queries_are_forwarded_to_the_backend() {
     for (node, events) in nodes.iter().zip([1_000.0, 234.0]) {
         node.store.storage_events.set(events);
     }
-    let servers = [false, true].map(|native| (native, prometheus(&nodes, native)));
+    let servers = [false, true]
+        .map(|native| (native, prometheus(&nodes.each_ref().map(|node| &node.listener), native)));
     // Unnamed targets get the same `instance` label as in Prometheus.
     let targets: Vec<_> = nodes.iter().map(|node| node.listener.local_addr().to_string()).collect();
     let fleets = servers.map(|(native, server)| {
@@ -168,14 +170,15 @@ fn check_fleet(native: bool, server: Server, fleet: Fleet) {
     // Prometheus does not scrape the fleet, so the fleet's own series cannot be queried.
     assert_eq!(number(&fleet, "fleet_targets"), None);
     assert!(get_text(&fleet, "/metrics").1.contains("\nfleet_targets 2"));
-    // Without Prometheus, queries fail but the fleet still reports its own health.
+    // Without Prometheus, queries fail and the fleet reports that it is blind.
     drop(server);
     let (status, response) = get_json(&fleet, "/api/v1/query?query=up");
     assert!(status == 503 && response["status"] == "error", "{status} {response}");
     let (status, response) = get_json(&fleet, "/api/v1/dashboard/overview");
     assert!(status >= 500 && response["status"] == "error", "{status} {response}");
     wait_until("the fleet's own health", || {
-        get_text(&fleet, "/health").1.contains("\"status\":\"healthy\"")
+        let (status, report) = get_text(&fleet, "/health");
+        status == 503 && report.contains("nothing can be monitored")
     });
     fleet.stop();
 }

@@ -2,6 +2,7 @@
 //! engines and misbehaving servers, and the tests query it over HTTP.
 
 mod backend;
+mod diagnosis;
 mod etcd;
 mod fixtures;
 mod nodes;
