@@ -180,7 +180,9 @@ impl Source for Mapped {
         let mut values = BTreeSet::from_iter(stored);
         if name == METRIC_NAME && matchers.is_empty() {
             add_names(&mut values);
-        } else if REWRITER.rule(matchers).is_some() {
+        } else if REWRITER.rule(matchers).is_some()
+            && self.is_needed(to_ms, &Settings::default())?
+        {
             let all = self.select(matchers, from_ms, to_ms)?;
             values.extend(all.iter().filter_map(|one| one.labels().get(name)).map(str::to_owned));
         }

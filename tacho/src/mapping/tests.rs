@@ -10,9 +10,9 @@ const START_MS: i64 = 1_700_000_000_000;
 /// at which the loop of `a` gets stuck, and at which `b` loses its leader.
 const REMOVED: i64 = 30;
 const SILENT: i64 = 60;
-const STUCK: i64 = 120;
-const LEADERLESS: i64 = 150;
-const END: i64 = 180;
+const STUCK: i64 = 195;
+const LEADERLESS: i64 = 225;
+const END: i64 = 255;
 
 /// The metrics of the members `a` and `b`, scraped every 15 s. The rates are those of etcd 3.4.
 fn cluster() -> MemorySource {
@@ -72,6 +72,8 @@ fn mapped_series_follow_the_cluster() {
         // The age of the last scrape is no silence, and a removed member is no follower.
         ("raft_follower_silence_seconds", SILENT + 14, &[0.0, 0.0][..]),
         ("raft_follower_silence_seconds", SILENT + 44, &[0.0, 30.0]),
+        // A silence does not end when it outlasts the range.
+        ("raft_follower_silence_seconds > bool 100", STUCK, &[0.0, 1.0]),
         // A stuck leader must not accuse its followers.
         ("raft_serving", STUCK, &[1.0, 0.0]),
         ("raft_serving", STUCK + 15, &[0.0, 0.0]),
@@ -119,7 +121,7 @@ fn expanded_rules_give_the_results_of_recorded_rules() {
     let mut recorded = Rules::new([FILE.clone()], RuleSettings::default());
     for second in 0..=END {
         recorded.evaluate(START_MS + second * 1_000, &*source);
-        for query in queries.iter().filter(|_| second % 44 == 0 && second > 0) {
+        for query in queries.iter().filter(|_| second % 62 == 0 && second > 0) {
             let expected = evaluate(&recorded.source(&*source), query, second);
             assert_eq!(evaluate(&mapped, query, second), expected, "{query} at {second}");
             let selected = evaluate(&Selecting(&mapped), query, second);

@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use serde_json::Value;
 use tempfile::TempDir;
-use test_support::loopback::{wait, wait_for};
+use test_support::loopback::{wait, wait_for, wait_until};
 use test_support::servers::{Server, http_request, unix_time};
 
 use super::etcd_cluster::{INTERVAL, Member, start_members, start_prometheus};
-use super::fixtures::{get_json, number, wait_for_number};
+use super::fixtures::{get_json, get_text, wait_for_number};
 use crate::common::command::{output, tacho};
 use crate::common::process::Process;
 
@@ -69,7 +69,9 @@ impl Cluster {
             (process, address)
         });
         for (_, fleet) in &fleets {
-            wait_for_number(fleet, "count(count_over_time(raft_node_info[1m]) > 2)", 3.0);
+            wait_until("the Raft rules are loaded", || {
+                get_text(fleet, "/api/v1/rules").1.contains("RaftNoQuorum")
+            });
         }
         let mut cluster = Cluster { fleets, prometheus, members, ids, past: Vec::new(), folder };
         cluster.expect(&[], "");
@@ -113,14 +115,25 @@ impl Cluster {
         self.past.push((time, expected));
     }
 
-    fn assert_never_paged(&self) {
+    /// Waits until the alert `name` fires in both fleets, with `severity`.
+    fn expect_alert(&self, name: &str, severity: &str) {
         for (_, fleet) in &self.fleets {
-            let ever = |severity| {
-                let alerts = format!(r#"ALERTS{{alertstate="firing",severity="{severity}"}}"#);
-                number(fleet, &format!("count(last_over_time({alerts}[1h]))"))
-            };
-            assert!(ever("warning").is_some(), "the fleet keeps no record of its alerts");
-            assert_eq!(ever("critical"), None, "{:#?}", firing(*fleet));
+            wait(|| {
+                let alerts = firing(*fleet);
+                let mut labels = alerts.iter().map(|alert| &alert["labels"]);
+                let fires =
+                    labels.any(|one| one["alertname"] == name && one["severity"] == severity);
+                fires.then_some(()).ok_or_else(|| format!("no {name}: {alerts:#?}"))
+            });
+        }
+    }
+
+    /// Asserts that the fleets have logged a warning, and no critical alert.
+    fn assert_only_warned(&mut self) {
+        for (process, _) in &mut self.fleets {
+            process.wait_for_line("labels.severity=warning");
+            let log = process.log().join("\n");
+            assert!(!log.contains("labels.severity=critical"), "{log}");
         }
     }
 
@@ -146,19 +159,13 @@ fn a_dead_member_warns_and_a_lost_quorum_pages() {
     cluster.members[first].process = None;
     cluster.expect(&[first], "down");
     // This alert is later than any that would page for the dead member.
-    for (_, fleet) in &cluster.fleets {
-        let silent = format!(r#"alertname="RaftFollowerSilent",follower="{}""#, cluster.ids[first]);
-        wait_for_number(fleet, &format!(r#"ALERTS{{alertstate="firing",{silent}}}"#), 1.0);
-    }
-    cluster.assert_never_paged();
+    cluster.expect_alert("RaftFollowerSilent", "warning");
+    cluster.assert_only_warned();
 
     // The leader is left alone, so it has to notice that its quorum is gone.
     let second = 3 - first - cluster.leader();
     cluster.members[second].process = None;
-    for (_, fleet) in &cluster.fleets {
-        let page = r#"ALERTS{alertstate="firing",alertname="RaftNoQuorum",severity="critical"}"#;
-        wait_for_number(fleet, page, 1.0);
-    }
+    cluster.expect_alert("RaftNoQuorum", "critical");
     cluster.expect(&[first, second], "down");
     cluster.assert_past_is_unchanged();
 }
@@ -184,8 +191,8 @@ fn a_rolling_restart_does_not_page_and_a_slow_disk_is_named() {
         let member = &mut cluster.members[index];
         member.process.take().expect("it runs").stop();
         let up = format!(r#"up{{instance="{}"}}"#, member.name);
-        for (_, fleet) in &cluster.fleets {
-            wait_for_number(fleet, &up, 0.0);
+        for server in [cluster.fleets[0].1, cluster.prometheus.address] {
+            wait_for_number(&server, &up, 0.0);
         }
         if index == order[2] {
             member.start_with_slow_disk();
@@ -195,6 +202,6 @@ fn a_rolling_restart_does_not_page_and_a_slow_disk_is_named() {
         member.wait_until_joined();
     }
     cluster.expect(&[order[2]], "disk");
-    cluster.assert_never_paged();
+    cluster.assert_only_warned();
     cluster.assert_past_is_unchanged();
 }
