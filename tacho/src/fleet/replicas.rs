@@ -15,6 +15,8 @@ use tachometer::{Combine, Family, Gauge, Registry, Snapshot, Value};
 use tachometer_engine::adapter::declare_combination;
 use tachometer_support::labels::CLUSTER_LABELS;
 
+use super::relayed::AGE;
+
 type Cluster = [String; CLUSTER_LABELS.len()];
 
 /// The metrics that show which Raft node a target is.
@@ -193,7 +195,7 @@ fn read<'a>(
     let voter_states =
         [NodeState::Leader, NodeState::Candidate, NodeState::Follower].map(NodeState::value);
     let scraped = snapshot.series().filter_map(|series| {
-        let name = METRICS.into_iter().find(|name| series.definition.name == *name)?;
+        let name = METRICS.into_iter().chain([AGE]).find(|name| series.definition.name == *name)?;
         let Value::Gauge(value) = series.value else { return None };
         let labels = series.labels.iter().map(|(key, text)| (&**key, &**text));
         Some((name, Vec::from_iter(labels), value))
@@ -202,9 +204,14 @@ fn read<'a>(
         Some((labels.metric()?, Vec::from_iter(labels.iter()), value.as_float()?))
     });
     let mut targets: BTreeMap<&str, Exported<'_>> = BTreeMap::new();
+    let mut relays = BTreeSet::new();
     for (name, labels, value) in scraped.chain(recorded) {
         let label = |name: &str| labels.iter().find(|(key, _)| *key == name).map(|(_, text)| *text);
         let Some(instance) = label("instance") else { continue };
+        if name == AGE {
+            relays.extend(label("exported_instance").map(|_| instance));
+            continue;
+        }
         let target = targets.entry(instance).or_default();
         match name {
             "raft_node_info" => {
@@ -219,6 +226,8 @@ fn read<'a>(
             }
         }
     }
+    // A target that relays the series of nodes is not one of them.
+    targets.retain(|name, _| !relays.contains(name));
     targets
 }
 

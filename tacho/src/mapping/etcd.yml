@@ -6,7 +6,8 @@
 # read a later rule. The first rule must read a series that every member has.
 #
 # In a subquery, timestamp() of a comparison is the time of the step. Its max_over_time() is
-# therefore the last time at which the comparison held.
+# therefore the last time at which the comparison held. Durations that are found this way stop
+# growing at the range of two minutes.
 groups:
 - name: etcd
   rules:
@@ -46,30 +47,30 @@ groups:
       0 * (etcd_server_has_leader == 1 or etcd_server_is_learner == 1)
       or clamp(
         timestamp(etcd_server_has_leader) - (
-          max_over_time(timestamp(etcd_server_has_leader == 1)[5m:1s]) > process_start_time_seconds
+          max_over_time(timestamp(etcd_server_has_leader == 1)[2m:1s]) > process_start_time_seconds
           or process_start_time_seconds
-        ), 0, 300)
+        ), 0, 120)
 
-  # A leader without a quorum steps down. A leader whose loop is stuck does not, but it sends its
-  # peers only keep-alives, which are at most 60 bytes a second, and no heartbeats.
+  # A leader without a quorum steps down. A leader whose loop is stuck does not, but it sends no
+  # heartbeats, only as many keep-alives as it receives. Those are counted as coming from the ID 0.
   - record: raft_serving
     expr: |
-      0 * (
-        max without (To) (irate(etcd_network_peer_sent_bytes_total[5m])) < 75
-        and max without (Local, Remote) (etcd_network_active_peers) > 0
+      etcd_server_is_leader unless (
+        sum without (To) (irate(etcd_network_peer_sent_bytes_total[2m]))
+        < 2 * sum without (From) (irate(etcd_network_peer_received_bytes_total{From="0"}[2m]))
       )
-      or etcd_server_is_leader
+      or 0 * etcd_server_is_leader
 
   # A member's own role, and the peers that it tries to reach. etcd keeps the series of a removed
-  # peer, so their presence does not count. A follower responds only to its leader. The other peers
-  # are taken to be followers.
+  # peer, so their presence does not count. A follower sends its leader more than the 60 bytes a
+  # second that keep-alives can take. The other peers are taken to be followers.
   - record: raft_node_state
     expr: |
       raft_node_info * ignoring (node) group_left () (
         etcd_server_is_leader == 1 or 4 * (etcd_server_is_learner == 1) or 2 + etcd_server_has_leader
       )
       or label_replace(label_replace(
-        0 * (irate(etcd_network_peer_sent_bytes_total[5m]) >= 75) + 1
+        0 * (irate(etcd_network_peer_sent_bytes_total[2m]) >= 75) + 1
           and ignoring (To) etcd_server_has_leader - etcd_server_is_leader == 1
         or 0 * (
           rate(etcd_network_peer_sent_bytes_total[2m]) > 0
@@ -78,7 +79,7 @@ groups:
       "node", "$1", "To", "(.*)"), "To", "", "", "")
 
   # For each follower that a leader tries to reach: when it last received bytes from it, or became
-  # the leader. Failing that, the oldest time at which sending to it is known to have failed.
+  # the leader. Failing that, the start of the range in which it is known to have received none.
   - record: raft_follower_last_heartbeat_timestamp_seconds
     expr: |
       label_replace(label_replace(
@@ -89,12 +90,14 @@ groups:
                 etcd_network_peer_received_bytes_total == etcd_network_peer_received_bytes_total offset 1s
                 and ignoring (From) etcd_server_is_leader == 1
               )
-            )[5m:1s]),
+            )[2m:1s]),
           "To", "$1", "From", "(.*)"), "From", "", "", "")
-          or min_over_time(timestamp(etcd_network_peer_sent_failures_total)[5m:1s])
+          or min_over_time(timestamp(
+            etcd_network_peer_sent_bytes_total or etcd_network_peer_sent_failures_total
+          )[2m:1s])
         )
         and (
-          irate(etcd_network_peer_sent_bytes_total[5m]) > 0
+          irate(etcd_network_peer_sent_bytes_total[2m]) > 0
           or rate(etcd_network_peer_sent_failures_total[1m]) > 0
         )
         and ignoring (To) raft_serving == 1,

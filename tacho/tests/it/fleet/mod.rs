@@ -2,7 +2,10 @@
 //! engines and misbehaving servers, and the tests query it over HTTP.
 
 mod backend;
+mod diagnosis;
 mod etcd;
+mod etcd_cluster;
+mod etcd_diagnosis;
 mod fixtures;
 mod nodes;
 mod process;
