@@ -13,6 +13,7 @@ mod classic;
 mod distribution;
 mod edges;
 mod entries;
+mod first_readings;
 mod merged;
 mod narrow;
 mod query_series;

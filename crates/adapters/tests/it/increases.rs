@@ -3,7 +3,9 @@
 
 mod process;
 
-use process::{EARLIER_TOTAL, HISTOGRAM, MEMBERS, METRICS, Process, SCRAPED, World};
+use process::{
+    COLLECTED, EARLIER_TOTAL, HISTOGRAM, MEMBERS, METRICS, Process, RECORDED, SCRAPED, World,
+};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings};
@@ -152,15 +154,49 @@ fn check_history(history: &History, process: &Process, now: Duration, is_first: 
             continue;
         }
         let suffix = if metric == HISTOGRAM { "_count" } else { "" };
-        let query = Query::parse(&format!("sum(increase({name}{suffix}[{seconds}s]))")).unwrap();
-        let answer = query.instant(history, now.as_millis() as i64, &Settings::default());
-        let Ok(Answer::Vector(samples)) = answer else { panic!("{name}: {answer:?}") };
-        let estimate = samples.first().map_or(0.0, |sample| sample.value.as_float().unwrap());
+        let estimate =
+            evaluate(history, &format!("sum(increase({name}{suffix}[{seconds}s]))"), now);
         // PromQL extrapolates. The zero of a new series follows the row before it, which is outside
         // the window after a restart, and a scraped series has no such zero.
         let least = if is_first && metric != SCRAPED { truth as f64 - 1e-6 } else { 0.0 };
         let range = least..EARLIER_TOTAL as f64 / 100.0;
         assert!(range.contains(&estimate), "{name} is {estimate}, not {truth}: {case}");
+    }
+}
+
+/// Returns the only value of `query`, or zero if it has none.
+fn evaluate(history: &History, query: &str, now: Duration) -> f64 {
+    let parsed = Query::parse(query).unwrap();
+    let answer = parsed.instant(history, now.as_millis() as i64, &Settings::default());
+    let Ok(Answer::Vector(samples)) = answer else { panic!("{query}: {answer:?}") };
+    samples.first().map_or(0.0, |sample| sample.value.as_float().unwrap())
+}
+
+/// Checks that PromQL counts no first reading in a window that covers all processes so far.
+fn check_promql_across_restarts(history: &History, world: &World, now: Duration, case: &str) {
+    for (metric, name) in METRICS.into_iter().enumerate() {
+        let members = MEMBERS.into_iter().zip(world[metric]);
+        for (member, truth) in members.filter(|(_, truth)| !truth.has_jumped) {
+            let of = |suffix| format!("increase({name}{suffix}{{member=\"{member}\"}}[10m])");
+            let queries = match metric {
+                HISTOGRAM => vec![of("_count"), of("_sum"), format!("histogram_count({})", of(""))],
+                _ => vec![of("")],
+            };
+            // The zero of a series that starts with its process may be missing.
+            let starts_at_zero = metric == RECORDED || metric >= COLLECTED;
+            let least = if starts_at_zero { 0 } else { truth.earlier_increase + truth.increase };
+            let range = least as f64 - 1e-6..EARLIER_TOTAL as f64 / 100.0;
+            for query in queries {
+                // A subquery has several steps, so it reads all samples.
+                for query in [format!("last_over_time({query}[3s:1s])"), query] {
+                    let estimate = evaluate(history, &query, now);
+                    assert!(
+                        range.contains(&estimate),
+                        "{query} is {estimate}, not {least}: {case}"
+                    );
+                }
+            }
+        }
     }
 }
 
@@ -206,11 +242,12 @@ fn every_reader_has_the_true_increase_of_every_kind_of_counter() {
         let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
         for number in 0..PROCESSES {
             let case = format!("seed {seed}, process {number}");
-            let mut process = Process::start(world, &clock);
+            let mut process = Process::start(world, &clock, &mut random);
             let history = History::builder().directory(&directory).start(&process.engine).unwrap();
             history.loaded(WAIT_TIMEOUT).unwrap();
             run(&mut process, &mut random, &case);
             check_history(&history, &process, clock.now().unix, number == 0, &case);
+            check_promql_across_restarts(&history, &process.world, clock.now().unix, &case);
             history.flush(WAIT_TIMEOUT).unwrap();
             world = process.world;
             clock.advance(Duration::from_secs(100));

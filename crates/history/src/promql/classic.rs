@@ -236,7 +236,9 @@ impl Series for ClassicSeries {
             Part::Bucket(index) => cumulative.counts.get(index).map_or(0.0, |count| *count as f64),
         };
         let sample = |row: &Row| (row.time, row.cumulative.as_ref().map_or(STALE, value_of));
+        let start = out.len();
         out.extend(self.parent.rows(from_ms, to_ms).iter().map(sample));
+        self.parent.histogram.first_readings.raise(&mut out[start..]);
     }
 
     fn histograms(&self, _: i64, _: i64, _: &mut Vec<(i64, Arc<Distribution>)>) {}

@@ -1,13 +1,14 @@
 //! Reads the samples of one selected series, without holding the store's lock.
 
 use super::distribution::distribution;
+use super::first_readings::FirstReadings;
 use super::scrapes::{Scrapes, times_of};
 use super::window_cache::WindowCache;
 use crate::reading::SeriesData;
 use crate::store::series::Series as StoredSeries;
 use crate::total::HistogramTotal;
 use std::sync::{Arc, OnceLock};
-use tachometer_engine::columns::BucketDelta;
+use tachometer_engine::columns::{BucketDelta, is_cumulative};
 use tachometer_query::current::{charge, counts_from_zero};
 use tachometer_query::{Content, Distribution, Increase, Labels, STALE, Series};
 
@@ -23,6 +24,8 @@ pub(super) struct QuerySeries {
     /// The times of the synthetic [zero samples](super::zeros), which precede each start or restart
     /// of the series.
     zeros: Vec<i64>,
+    /// Empty unless the query counts the increases of the series.
+    pub(super) first_readings: FirstReadings,
     /// Set for a scraped series. Its samples have the times of the scrapes, instead of the times of
     /// the rows that store them.
     scrapes: Option<Scrapes>,
@@ -42,8 +45,22 @@ impl QuerySeries {
     ) -> QuerySeries {
         let has_zero_samples = scrapes.is_none() && series.has_zero_samples() && counts_from_zero();
         let zeros = if has_zero_samples { data.zeros() } else { vec![] };
+        let is_total = is_cumulative(data.key.definition.kind) || data.key.is_summary_sum;
+        let first_readings = if is_total && counts_from_zero() {
+            FirstReadings::of(&data, scrapes.as_ref())
+        } else {
+            FirstReadings::default()
+        };
         let windows = windows.clone();
-        QuerySeries { labels, data, zeros, scrapes, counts: OnceLock::new(), windows }
+        QuerySeries {
+            labels,
+            data,
+            zeros,
+            first_readings,
+            scrapes,
+            counts: OnceLock::new(),
+            windows,
+        }
     }
 
     fn zeros(&self, from_ms: i64, to_ms: i64) -> impl Iterator<Item = i64> {
@@ -83,6 +100,32 @@ impl QuerySeries {
                 }
                 each(time, total);
             }
+        });
+    }
+
+    /// [`Series::floats`] of a series whose samples have the times of their rows.
+    fn row_floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
+        let is_in_range = |time: i64| (from_ms..=to_ms).contains(&time);
+        let key = &self.data.key;
+        let mut was_present = false;
+        let mut zeros = self.zeros(from_ms, to_ms).peekable();
+        self.data.for_each_scalar(|time, value| {
+            if is_in_range(time) {
+                if !key.is_histogram()
+                    && let Some(zero) = zeros.next_if(|zero| *zero < time)
+                {
+                    // The zero replaces a staleness marker at the same time.
+                    out.pop_if(|last| last.0 == zero);
+                    out.push((zero, 0.0));
+                }
+                // A histogram has no float samples, but it gets a staleness marker when it ends.
+                match value {
+                    Some(bits) if !key.is_histogram() => out.push((time, key.exported(bits))),
+                    None if was_present => out.push((time, STALE)),
+                    _ => {}
+                }
+            }
+            was_present = value.is_some();
         });
     }
 
@@ -134,37 +177,19 @@ impl Series for QuerySeries {
     }
 
     fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
-        if let Some(scrapes) = &self.scrapes {
-            return self.scraped_floats(scrapes, from_ms, to_ms, out);
+        let start = out.len();
+        match &self.scrapes {
+            Some(scrapes) => self.scraped_floats(scrapes, from_ms, to_ms, out),
+            None => self.row_floats(from_ms, to_ms, out),
         }
-        let is_in_range = |time: i64| (from_ms..=to_ms).contains(&time);
-        let key = &self.data.key;
-        let mut was_present = false;
-        let mut zeros = self.zeros(from_ms, to_ms).peekable();
-        self.data.for_each_scalar(|time, value| {
-            if is_in_range(time) {
-                if !key.is_histogram()
-                    && let Some(zero) = zeros.next_if(|zero| *zero < time)
-                {
-                    // The zero replaces a staleness marker at the same time.
-                    out.pop_if(|last| last.0 == zero);
-                    out.push((zero, 0.0));
-                }
-                // A histogram has no float samples, but it gets a staleness marker when it ends.
-                match value {
-                    Some(bits) if !key.is_histogram() => out.push((time, key.exported(bits))),
-                    None if was_present => out.push((time, STALE)),
-                    _ => {}
-                }
-            }
-            was_present = value.is_some();
-        });
+        self.first_readings.raise(&mut out[start..]);
     }
 
     fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {
         // Stop building histograms once the request exceeds its memory limit. No error is returned
         // here. The query fails later, when the evaluator counts the result towards the same limit.
         let mut is_within_limit = true;
+        let start = out.len();
         let mut bytes = 0;
         let mut first_dropped_ms = None;
         let definition = &self.data.key.definition;
@@ -194,6 +219,7 @@ impl Series for QuerySeries {
                 },
             );
         }
+        self.first_readings.raise(&mut out[start..]);
     }
 
     fn latest_histogram(&self, from_ms: i64, to_ms: i64) -> Option<(i64, Arc<Distribution>)> {

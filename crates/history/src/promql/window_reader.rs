@@ -7,6 +7,7 @@
 
 use super::entries::{SelectedEntry, prefetch_columns};
 use super::scrapes::{last_scrape, may_be_scraped};
+use crate::column::Origin;
 use crate::reading::{ContinuousRange, Rows, SampleRef, continuous_ranges};
 use crate::store::Store;
 use crate::store::series::Series;
@@ -293,8 +294,15 @@ impl<'a> WindowReader<'a> {
         };
         let (first, last) = (first_sample(ranges.first()?), ranges.last()?.last);
 
+        // Only the samples account for a lower first reading; see `first_readings`.
+        let may_be_raised = |pair: &[ContinuousRange<'a>]| {
+            let has_grown = exported(pair[1].first) >= exported(pair[0].last);
+            pair[1].origin == Origin::Unknown && !has_grown
+        };
+        let is_known =
+            is_counter(series.key.definition.kind) && !ranges.windows(2).any(may_be_raised);
         // The total of the counter's values just before each of its resets.
-        let lost = is_counter(series.key.definition.kind).then(|| {
+        let lost = is_known.then(|| {
             ranges.windows(2).fold(0.0, |lost, pair| {
                 let before_gap = exported(pair[0].last);
                 if first_sample(&pair[1]).1 < before_gap { lost + before_gap } else { lost }

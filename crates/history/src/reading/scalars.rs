@@ -1,6 +1,6 @@
 //! Reads the values and increases of counters and gauges.
 
-use super::{ContinuousRange, SampleRef, SeriesData};
+use super::{SampleRef, SeriesData};
 use crate::column::Origin;
 use tachometer_engine::Kind;
 
@@ -33,7 +33,8 @@ impl SeriesData {
     }
 
     /// Returns the increase of a counter over the rows later than `after`. This is the sum of its
-    /// increases in each [`ContinuousRange`], and in the interruptions when it was not observed.
+    /// increases in each [range](super::ContinuousRange), and in the interruptions when it was not
+    /// observed.
     pub(crate) fn increase(&self, after: i64) -> u64 {
         let mut increase = 0_u64;
         for (before, resumed) in self.interruptions(after) {
@@ -47,7 +48,7 @@ impl SeriesData {
     }
 
     /// Returns the increase of a float counter over the rows later than `after`. A value below the
-    /// previous one is a reset, and counts as an increase from zero.
+    /// previous one is a reset, and counts as an increase from zero. NaN is not a reading.
     pub(crate) fn float_increase(&self, after: i64) -> f64 {
         let exported = |bits| self.key.exported(bits);
         let mut increase =
@@ -55,25 +56,34 @@ impl SeriesData {
         for (before, resumed) in self.interruptions(after) {
             increase += (exported(resumed.value()) - exported(before.value())).max(0.0);
         }
-
-        if self.key.definition.kind == Kind::Gauge {
-            // Version 1 of the log format stored some counters as gauges. A gauge's decrease is not
-            // marked as a reset, so the sum above counts a drop from 10 to 3 as -7 instead of +3.
-            // Adding the value before each decrease corrects that.
-            let mut previous = None;
-            self.for_each_scalar(|time, value| {
-                let value = value.map(exported);
-                let continues = |range: &ContinuousRange<'_>| range.origin == Origin::Continues;
-                if let (Some(baseline), Some(current)) = (previous, value)
-                    && time > after
-                    && current < baseline
-                    && self.continuous_ranges(time - 1, time).iter().all(continues)
-                {
-                    increase += baseline;
-                }
-                previous = value;
-            });
+        // The ends of the ranges are not enough if one of them is NaN. Nor are they for a gauge,
+        // whose resets do not end a range. Version 1 of the log stored some counters as gauges.
+        if increase.is_nan() || self.key.definition.kind == Kind::Gauge {
+            return self.float_increase_by_row(after);
         }
+        increase
+    }
+
+    /// Computes [`SeriesData::float_increase`] from every row.
+    fn float_increase_by_row(&self, after: i64) -> f64 {
+        let mut ranges = self.continuous_ranges(after, i64::MAX).into_iter().peekable();
+        let (mut increase, mut previous, mut was_interrupted) = (0.0, None, false);
+        self.for_each_scalar(|time, bits| {
+            match ranges.next_if(|range| range.first.time == time).map(|range| range.origin) {
+                Some(Origin::New) => previous = Some(0.0),
+                Some(Origin::Unknown) if self.has_resumed => was_interrupted = true,
+                Some(Origin::Unknown) => previous = None,
+                _ => {}
+            }
+            let value = bits.map(|bits| self.key.exported(bits));
+            let Some(value) = value.filter(|value| !value.is_nan()) else { return };
+            let is_reset_known = !std::mem::take(&mut was_interrupted);
+            match previous.replace(value).filter(|_| time > after) {
+                Some(previous) if value > previous => increase += value - previous,
+                Some(previous) if value < previous && is_reset_known => increase += value,
+                _ => {}
+            }
+        });
         increase
     }
 }

@@ -19,11 +19,11 @@ pub const METRICS: [&str; 6] = [
     "collected_total",
     "collected_size",
 ];
-const RECORDED: usize = 0;
+pub const RECORDED: usize = 0;
 const ABSOLUTE: usize = 1;
 const OBSERVED: usize = 2;
 pub const SCRAPED: usize = 3;
-const COLLECTED: usize = 4;
+pub const COLLECTED: usize = 4;
 pub const HISTOGRAM: usize = 5;
 
 /// The values of the label `member`.
@@ -48,12 +48,16 @@ pub struct Truth {
     pub resets: u64,
     /// Whether snapshots have had the series at zero before its first reading.
     pub was_shown_early: bool,
+    /// The increase that earlier processes have seen.
+    pub earlier_increase: u64,
+    /// Whether the samples of any process have risen by a total that it did not see being counted.
+    pub has_jumped: bool,
 }
 
 pub type World = [[Truth; MEMBERS.len()]; METRICS.len()];
 
 pub fn new_world() -> World {
-    [[Truth { total: EARLIER_TOTAL, ..Truth::default() }; MEMBERS.len()]; METRICS.len()]
+    [[Truth { total: 10 * EARLIER_TOTAL, ..Truth::default() }; MEMBERS.len()]; METRICS.len()]
 }
 
 impl Truth {
@@ -66,7 +70,10 @@ impl Truth {
                 self.resets += u64::from(total < last);
             }
             None if is_from_zero => self.increase += total,
-            None => self.unseen = self.read_earlier.map_or(0, since),
+            None => {
+                self.unseen = self.read_earlier.map_or(0, |last| total.saturating_sub(last));
+                self.has_jumped |= self.was_shown_early || self.unseen > EARLIER_TOTAL / 2;
+            }
         }
     }
 }
@@ -105,11 +112,19 @@ fn page(world: &Mutex<World>, metrics: &[usize]) -> Option<String> {
 }
 
 impl Process {
-    /// Starts a process in the `world` that the previous one has left.
-    pub fn start(mut world: World, clock: &ManualClock) -> Process {
+    /// Starts a process in the `world` that the previous one has left. Meanwhile, some totals have
+    /// been replaced by lower ones.
+    pub fn start(mut world: World, clock: &ManualClock, random: &mut Random) -> Process {
         for truth in world.iter_mut().flatten() {
             let read_earlier = truth.last_read.or(truth.read_earlier);
-            *truth = Truth { total: truth.total + 50, read_earlier, ..Truth::default() };
+            let has_fallen = truth.total > 3 * EARLIER_TOTAL && random.below(2) == 0;
+            *truth = Truth {
+                total: if has_fallen { truth.total - 2 * EARLIER_TOTAL } else { truth.total + 50 },
+                read_earlier,
+                earlier_increase: truth.earlier_increase + truth.increase,
+                has_jumped: truth.has_jumped,
+                ..Truth::default()
+            };
         }
         let registry = Registry::new();
         let engine = manual_engine_with_clock(&registry, clock);
