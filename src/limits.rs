@@ -44,6 +44,7 @@
 //! | The system clock is off by [`CLOCK_TOLERANCE`], for less than [`CLOCK_PATIENCE`] | The engine's time ignores the jump. | `tachometer_clock_jumps_total` |
 //! | The system clock is behind by more than [`CLOCK_SLEW`] | The engine's time steps back, because catching up by running 0.1% slower would take too long. | `tachometer_clock_off_seconds` |
 //! | [`METRICS_THREAD_HANDLES`] cached per thread (`metrics` feature) | The macro looks the handle up in the recorder's table, which is slower. | – |
+//! | 10,000 expired counters that were set with `absolute` (`metrics` feature) | The oldest total is forgotten, so that counter's next value is a baseline. | The log |
 //! | An adapter's limit of series per metric, by default [`DEFAULT_FAMILY_LIMIT`] | Further label sets share the series `overflow="true"`, or are dropped if they are observed by a callback. | `tachometer_facade_refused_total{reason="limit"}` |
 //! | The capacity of an [`Operations`](crate::Operations), or 32 operations of one kind in a Raft node | Further operations are counted, but their age is unknown. | The log, and a count above the capacity |
 //! | [`MAX_STAGES`] of an operation | [`Stages::new`](crate::Stages::new) fails. | An error |

@@ -94,7 +94,7 @@ use descriptions::Descriptions;
 use handle::{Handle, RefusedHandle};
 use key::{AnyKey, Key};
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use summaries::CompatSummaries;
@@ -103,6 +103,9 @@ use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{Counter, Error, FloatHistogram, Gauge, Histogram, Kind, Registry};
 use tachometer_support::sync::ForkLock;
 use thread_cache::ThreadCached;
+
+/// The most expired counters whose totals from `absolute` a recorder keeps.
+const MAX_EXPIRED_TOTALS: usize = 10_000;
 
 /// Records updates from the macros of the `metrics` crate into a [`Registry`]. See the [module
 /// documentation](self).
@@ -138,6 +141,10 @@ struct HandleStore<M> {
     /// Maps the name and sanitized labels of each series to its handle, so that equivalent keys
     /// share a handle. Locked while a series is created.
     by_series: ForkLock<HashMap<(String, Labels), StoredHandle<M>>>,
+    /// Whether [`MAX_EXPIRED_TOTALS`] was exceeded, and whether that has been logged. Accesses are
+    /// relaxed, because the flags guard no other data.
+    has_forgotten_totals: AtomicBool,
+    has_logged: AtomicBool,
 }
 
 #[derive(Debug)]
@@ -146,6 +153,8 @@ struct StoredHandle<M> {
     handle: Option<Arc<Handle<M>>>,
     /// Whether the handle is also in `HandleStore::cache`.
     is_cached: bool,
+    /// The number of sweeps for which the handle has been kept only for its total.
+    sweeps_kept: u32,
 }
 
 impl Recorder {
@@ -203,6 +212,9 @@ impl Recorder {
     /// The next update recreates an expired series from zero, even through a handle that was
     /// obtained before it expired, so no update is lost. An expired series no longer counts toward
     /// the [limit](Recorder::limit).
+    ///
+    /// A counter that is set with `absolute` continues from its last total instead, unless the new
+    /// total is lower. The recorder keeps the totals of the 10,000 counters that expired last.
     ///
     /// A series disappears two to three snapshots after its timeout, so the timeout should be
     /// several engine intervals long. A series does not expire while the application holds a native
@@ -292,6 +304,7 @@ impl Recorder {
             Some(handle) => (handle, false),
             None => self.series.find_or_register(store, key)?,
         };
+        store.log_forgotten_totals();
         if !is_overflow {
             thread_cache::insert(self.id, key, &handle);
         }
@@ -329,7 +342,7 @@ impl SeriesStore {
         // A different key can name the same series, for example with its labels in another order.
         let name_and_labels =
             (key.name().to_owned(), self.registrar.sanitized_labels(M::KIND, key.labels()));
-        if let Some(StoredHandle { handle: Some(handle), is_cached }) =
+        if let Some(StoredHandle { handle: Some(handle), is_cached, .. }) =
             by_series.get_mut(&name_and_labels)
         {
             if !std::mem::replace(is_cached, true) {
@@ -345,7 +358,8 @@ impl SeriesStore {
         let handle = Arc::new(Handle::new(key.clone(), resolved, self.registrar.clone()));
         if !is_overflow {
             store.cache.insert(key.hash(), key, handle.clone());
-            let stored = StoredHandle { handle: Some(handle.clone()), is_cached: true };
+            let stored =
+                StoredHandle { handle: Some(handle.clone()), is_cached: true, sweeps_kept: 0 };
             by_series.insert(name_and_labels, stored);
         }
         Some((handle, is_overflow))
@@ -354,36 +368,75 @@ impl SeriesStore {
 
 impl<M: NativeMetric> HandleStore<M> {
     fn new() -> Self {
-        HandleStore { cache: Cache::new(), by_series: ForkLock::default() }
+        HandleStore {
+            cache: Cache::new(),
+            by_series: ForkLock::default(),
+            has_forgotten_totals: AtomicBool::new(false),
+            has_logged: AtomicBool::new(false),
+        }
+    }
+
+    /// Logs once that totals were forgotten. A sweep cannot, because a logger may record metrics.
+    fn log_forgotten_totals(&self) {
+        if self.has_forgotten_totals.load(Ordering::Relaxed)
+            && !self.has_logged.swap(true, Ordering::Relaxed)
+        {
+            let message = format!(
+                "more than {MAX_EXPIRED_TOTALS} counters that are set with `absolute` have expired, \
+                 so the oldest are forgotten, and lose an increase if they return; raise \
+                 `idle_timeout`, or remove the labels whose values keep changing"
+            );
+            log_message(Level::Warn, message);
+        }
     }
 
     /// Expires the series that have not been updated for `timeout`. Called for each snapshot.
     ///
     /// The handle of an expired series is first removed from `cache`. A later sweep drops the
-    /// handle if it has no other owner.
+    /// handle if it has no other owner, and no total to continue from.
     fn sweep(&self, timeout: Duration, context: &SweepContext<'_>) {
         // The thread that holds the lock may be waiting for the current snapshot, so skip this
         // sweep instead of blocking.
         let Some(mut by_series) = self.by_series.try_lock() else { return };
+        let mut kept_count = 0;
         by_series.retain(|_, stored| {
             let Some(handle) = stored.handle.take() else { return false };
+            let sweeps_kept = std::mem::take(&mut stored.sweeps_kept);
             if !handle.advance_expiry(timeout, context) {
                 stored.handle = Some(handle);
             } else if std::mem::take(&mut stored.is_cached) {
                 self.cache.remove(handle.key.hash(), &handle.key);
                 stored.handle = Some(handle);
+            } else if handle.has_total() {
+                stored.sweeps_kept = sweeps_kept.saturating_add(1);
+                kept_count += 1;
+                stored.handle = Some(handle);
             } else {
-                // The handle is no longer in the shared cache, so no thread can add it to its
-                // thread-local table again. Drop it unless it has another owner, or an update has
-                // restored its series in the meantime.
-                stored.handle = match Arc::try_unwrap(handle) {
-                    Ok(handle) if handle.is_expired() => None,
-                    Ok(handle) => Some(Arc::new(handle)),
-                    Err(handle) => Some(handle),
-                };
+                stored.handle = keep_if_used(handle);
             }
             stored.handle.is_some()
         });
+
+        if kept_count > MAX_EXPIRED_TOTALS {
+            let mut kept =
+                Vec::from_iter(by_series.values_mut().filter(|stored| stored.sweeps_kept > 0));
+            kept.select_nth_unstable_by_key(MAX_EXPIRED_TOTALS, |stored| stored.sweeps_kept);
+            for oldest in &mut kept[MAX_EXPIRED_TOTALS..] {
+                oldest.handle = oldest.handle.take().and_then(keep_if_used);
+                self.has_forgotten_totals.fetch_or(oldest.handle.is_none(), Ordering::Relaxed);
+            }
+            by_series.retain(|_, stored| stored.handle.is_some());
+        }
+    }
+}
+
+/// Drops the handle of an expired series, unless it has another owner or an update has restored the
+/// series. It must not be in the shared cache, so that no thread can add it to its table again.
+fn keep_if_used<M: NativeMetric>(handle: Arc<Handle<M>>) -> Option<Arc<Handle<M>>> {
+    match Arc::try_unwrap(handle) {
+        Ok(handle) if handle.is_expired() => None,
+        Ok(handle) => Some(Arc::new(handle)),
+        Err(handle) => Some(handle),
     }
 }
 

@@ -125,10 +125,10 @@ impl<M: NativeMetric> Handle<M> {
                 Registration { slot: Some(resolved.metric), idle: IdleState::default() };
             self.renew(&registration);
             // Restore the old total of a counter that is set with `absolute`, because later calls
-            // add only the increase over that total. The load is relaxed, because it only tests
-            // whether `absolute` was ever called.
+            // add only the increase over that total.
             if let Some(slot) = &registration.slot
-                && self.max_absolute.load(Ordering::Relaxed) > 0
+                && self.has_total()
+                && total_at_expiry > 0
             {
                 slot.expect_resumed_total(total_at_expiry);
                 self.lease.add(total_at_expiry);
@@ -148,6 +148,12 @@ impl<M: NativeMetric> Handle<M> {
             }
             self.lease.renew(slot);
         }
+    }
+
+    /// Whether this is a counter with a total from `absolute`, from which it continues after expiry.
+    pub(super) fn has_total(&self) -> bool {
+        // Relaxed: the value guards no other data.
+        self.max_absolute.load(Ordering::Relaxed) > 0
     }
 
     /// Returns `true` if the series has expired.
@@ -210,7 +216,27 @@ impl Handle<Counter> {
             self.expect_earlier_total(value);
         }
         let previous_max = self.max_absolute.fetch_max(value, Ordering::Relaxed);
+        if value < previous_max && !self.lease.add(0) && self.forget_expired_total(previous_max) {
+            return self.raise_to(value);
+        }
         self.add(value.saturating_sub(previous_max));
+    }
+
+    /// Lets an expired series restart from zero, because its total has fallen below `max`. Returns
+    /// `false` if the series has not expired, or another thread has changed the total.
+    #[cold]
+    fn forget_expired_total(&self, max: u64) -> bool {
+        let mut registration = self.registration.lock();
+        // Relaxed: as in `raise_to`. `restore` reads the value under the same lock.
+        let is_forgotten = registration.slot.is_none()
+            && self
+                .max_absolute
+                .compare_exchange(max, 0, Ordering::Relaxed, Ordering::Relaxed)
+                .is_ok();
+        if is_forgotten {
+            registration.idle = IdleState::default();
+        }
+        is_forgotten
     }
 
     #[cold]

@@ -154,6 +154,48 @@ fn an_absolute_counter_is_restored_with_its_total() {
     assert_eq!(test.snapshot_after(SECOND).counter("absolute_total").unwrap(), 120);
 }
 
+impl Fixture {
+    /// Lets all series expire, and the recorder drop the handles that it does not need.
+    fn forget_idle_series(&self) -> Arc<Snapshot> {
+        self.expire_idle_series();
+        self.expire_idle_series()
+    }
+}
+
+#[test]
+fn an_absolute_counter_keeps_its_increases_without_a_handle() {
+    let test = Fixture::new(IDLE_TIMEOUT);
+    // A total that has fallen was reset.
+    for (total, increase) in [(1_000, 0), (1_007, 7), (1_007, 0), (1_020, 13), (4, 4), (9, 5)] {
+        let expired = test.forget_idle_series();
+        assert_eq!(series_count(&expired, "absolute_total"), 0);
+        test.with_recorder(|| counter!("absolute_total").absolute(total));
+        let now = test.snapshot_after(SECOND);
+        assert_eq!(now.counter("absolute_total"), Ok(total));
+        assert_eq!(now.since(&expired).counter("absolute_total"), Ok(increase), "at {total}");
+    }
+}
+
+#[test]
+fn only_the_absolute_counters_that_expired_first_are_forgotten() {
+    let test = Fixture::new(IDLE_TIMEOUT);
+    let recorder = Recorder::new(&test.registry).unwrap().idle_timeout(IDLE_TIMEOUT).limit(20_000);
+    let set = |ids: std::ops::Range<u32>, total| {
+        for id in ids {
+            let handle = || counter!("absolute_total", "id" => id.to_string());
+            with_local_recorder(&recorder, handle).absolute(total);
+        }
+    };
+    set(0..5, 100);
+    test.forget_idle_series();
+    set(5..10_005, 100);
+    let expired = test.forget_idle_series();
+    set(0..10_005, 101);
+    let now = test.snapshot_after(SECOND);
+    assert_eq!(now.since(&expired).counter("absolute_total"), Ok(10_000));
+    assert_eq!(now.since(&expired).counter_with("absolute_total", &[("id", "4")]), Ok(0));
+}
+
 #[test]
 fn expired_series_no_longer_count_towards_the_limit() {
     let test = Fixture::new(IDLE_TIMEOUT);
