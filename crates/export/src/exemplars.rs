@@ -24,7 +24,7 @@ pub(crate) fn latest_in_bucket(
     let start = index.checked_sub(1).map_or(0, count_up_to);
     exemplars[start..count_up_to(index)]
         .iter()
-        .max_by_key(|exemplar| (exemplar.unix_time, exemplar.value))
+        .max_by_key(|exemplar| (exemplar.unix_time.as_millis(), exemplar.value))
         .map(|exemplar| within_bucket(exemplar, family, index))
 }
 

@@ -114,7 +114,8 @@ pub(super) fn read(
             }
             // A histogram that records integers in one slot and durations in a second slot.
             ValueSource::Pair(slot) if paired::version(cutter, *slot) != last_version => {
-                columns.set(index, paired::row(cutter, family, *slot, now));
+                let time = exemplar_time(columns, index, now);
+                columns.set(index, paired::row(cutter, family, *slot, time));
             }
             ValueSource::External(external) => {
                 if let StoreIndex::Histogram(external_index) = external.index {
@@ -205,9 +206,20 @@ fn read_changed(
         // A float histogram has no version of its own. Use the number of cuts (consistent reads of
         // all threads) so far.
         let version = if first_cell.is_some() { cutter.cuts() } else { cutter.version(hdr_slot) };
-        let exemplars = cutter.exemplars(hdr_slot, now, |value| family.bucket_of(value));
+        let time = exemplar_time(columns, index, now);
+        let exemplars = cutter.exemplars(hdr_slot, time, |value| family.bucket_of(value));
         columns.set(index, HistogramRow { histogram, version, extremes, exemplars });
     }
+}
+
+/// Returns the time for the new exemplars of the row at `index`, which is in a later millisecond
+/// than its old ones. Receivers order the exemplars of one millisecond by value, and reject one that
+/// is before the last. If the clock has gone back by a second or more, the result follows it.
+fn exemplar_time(columns: &Columns, index: usize, now: Duration) -> Duration {
+    let Some(exemplars) = &columns.exemplars[index] else { return now };
+    let last = exemplars.iter().map(|exemplar| exemplar.unix_time).max().unwrap_or_default();
+    let is_taken = (now.as_millis()..now.as_millis() + 1_000).contains(&last.as_millis());
+    if is_taken { last + Duration::from_millis(1) } else { now }
 }
 
 /// Updates the row at `index` from a histogram that was recorded outside the engine.

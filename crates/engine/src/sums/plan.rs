@@ -402,7 +402,8 @@ fn merge_exemplars<'a>(
     for &exemplar in exported.into_iter().flat_map(|list| list.iter()).chain(of_parts) {
         let range = (family.bucket_of(exemplar.value), magnitude(exemplar.value));
         let kept = newest.entry(range).or_insert(exemplar);
-        if (exemplar.unix_time, exemplar.value) > (kept.unix_time, kept.value) {
+        let order = |exemplar: &Exemplar| (exemplar.unix_time.as_millis(), exemplar.value);
+        if order(&exemplar) > order(kept) {
             *kept = exemplar;
         }
     }

@@ -7,6 +7,8 @@ use tachometer::RemoteWriteVersion::{V1, V2};
 use tachometer::{
     Buckets, Encoder as _, ManualClock, OpenMetricsEncoder, Precision, Registry, Snapshot, Unit,
 };
+use tachometer_engine::columns::{Filter, LabelSums, SumOver};
+use tachometer_engine::runtime::EngineExt as _;
 use test_support::random::Random;
 use test_support::{manual_engine, manual_engine_with_clock};
 
@@ -40,21 +42,26 @@ fn an_exemplar_near_a_bound_is_on_the_bucket_that_counts_it() {
 }
 
 /// Calls the function that `register` returns with random values from 1 to 200. Prometheus rejects
-/// an exemplar that is before the last one of its bucket, by time and then by value.
+/// an exemplar that is before the last one of its bucket, by millisecond and then by value.
 fn assert_never_goes_back<F: Fn(u64)>(register: impl Fn(&Registry, &ManualClock) -> F) {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1 << 30)));
     let engine = manual_engine_with_clock(&registry, &clock);
     let (record, mut random) = (register(&registry, &clock), Random::new(7));
+    let mut filter = Filter::new();
+    filter.drop_label("peer", ["*"], None).unwrap();
+    let mut sums = LabelSums::with_filter(&engine.handle(), &SumOver::new(), filter).unwrap();
     let mut last = BTreeMap::new();
     for step in 0..500 {
         for _ in 0..random.below(4) {
             let limit = [10, 30, 200][random.below(3) as usize];
             record(1 + random.below(limit));
         }
-        clock.advance(Duration::from_secs(1));
-        for (bound, rest) in buckets(&engine.refresh()) {
+        // Several snapshots can be in one millisecond, or even have the same time.
+        clock.advance(Duration::from_micros([0, 300, 1_000_000][random.below(3) as usize]));
+        for (bound, rest) in buckets(&sums.combine(&engine.refresh())) {
             let Some((_, exemplar)) = rest.split_once("} ") else { continue };
             let (value, time) = exemplar.split_once(' ').unwrap();
+            let time = &time[..time.find('.').map_or(time.len(), |dot| time.len().min(dot + 4))];
             let order: [f64; 2] = [time, value].map(|number| number.parse().unwrap());
             let before = last.insert(bound.to_bits(), order);
             assert!(before <= Some(order), "step {step}, le {bound}: {before:?}, then {order:?}");
@@ -71,6 +78,17 @@ fn the_exemplars_of_integers_never_go_back() {
         let sizes = registry.metric("size", "Sizes.").buckets(Buckets::Fixed(BOUNDS));
         let sizes = sizes.histogram().unwrap();
         move |value| sizes.record_with_exemplar(value, TRACE, SPAN)
+    });
+}
+
+#[test]
+fn the_exemplars_of_a_sum_never_go_back() {
+    assert_never_goes_back(|registry, _| {
+        let parts = ["a", "b", "c"].map(|peer| {
+            let sizes = registry.metric("size", "Sizes.").label("peer", peer);
+            sizes.buckets(Buckets::Fixed(BOUNDS)).histogram().unwrap()
+        });
+        move |value| parts[value as usize % 3].record_with_exemplar(value, TRACE, SPAN)
     });
 }
 
