@@ -5,18 +5,22 @@
 //! [`Publisher`] lets threads share one.
 
 mod collected;
+mod key;
 mod publisher;
 mod reshape;
 mod table;
 mod update;
+mod value;
 
 pub use crate::registry::external::{Cause, Refusal, needs_scrape_times, request_scrape_times};
 pub use crate::registry::slowest::add_slow_operations;
 pub use collected::{Collected, CollectedFamily, CollectedValue};
+pub use key::SeriesKey;
 pub use publisher::{Publisher, is_process_metric};
 pub use table::{Origin, Table};
 pub use tachometer_model::external::{SCRAPE_TIME, SCRAPE_TIME_SOURCE};
-pub use update::{ExternalValue, SeriesKey, Update};
+pub use update::Update;
+pub use value::ExternalValue;
 
 /// A label set, in any order.
 pub type LabelPairs = Vec<(String, String)>;

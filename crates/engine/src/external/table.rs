@@ -3,7 +3,7 @@
 //! An external series is counted in another library or process. A table shares the values of its
 //! series with the snapshots, and each update replaces all of the values at once.
 
-use super::update::{SeriesKey, Update};
+use super::{SeriesKey, Update};
 use crate::logging::{Level, log_message};
 use crate::registry::external::{Cause, ExternalHandle, Refusal};
 use crate::sketch::FinalQuantile;
@@ -96,6 +96,8 @@ pub(super) struct InterruptedSeries {
     pub(super) start: Start,
     /// See [`ExternalHandle::first_id`].
     pub(super) first_id: Option<u64>,
+    /// The number of the last update that set the series.
+    pub(super) update_number: u64,
     /// The number of successful updates that have not had the series.
     pub(super) missed_updates: u32,
 }
@@ -104,7 +106,7 @@ impl Entry {
     /// Returns the state from which a later series can resume, or `None` if this series is not
     /// cumulative. The registry must have removed or ended the series.
     pub(super) fn to_interrupted(&self, values: &Values) -> Option<InterruptedSeries> {
-        let Entry { kind, total, store_index, .. } = *self;
+        let Entry { kind, total, store_index, update_number, .. } = *self;
         if total.is_none() && matches!(store_index, StoreIndex::Scalar(_)) {
             return None;
         }
@@ -116,7 +118,15 @@ impl Entry {
             None => (start, None),
         };
         let value = values.get(store_index);
-        Some(InterruptedSeries { kind, total, value, start, first_id, missed_updates: 0 })
+        Some(InterruptedSeries {
+            kind,
+            total,
+            value,
+            start,
+            first_id,
+            update_number,
+            missed_updates: 0,
+        })
     }
 }
 

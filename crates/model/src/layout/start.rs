@@ -6,6 +6,7 @@
 //! | is known to have started at zero | zero |
 //! | may have begun with an earlier total | its *first reading*, its value in its first snapshot |
 //! | was missing for a while, and has returned with its total | the last value that the reader had, or else its last value in a snapshot |
+//! | is a histogram, or a part of one, that had another form just before | the last value of that form |
 
 use super::{Layout, SeriesLayout, ValueSource};
 use crate::definition::{DefinitionExt as _, is_histogram};
@@ -57,6 +58,8 @@ pub struct Start {
     origin: Origin,
     /// The last value in a snapshot, if the series has been missing since.
     resumed_from: Option<Baseline>,
+    /// See [`Start::counted_until`].
+    counted: Option<Arc<Baseline>>,
 }
 
 #[derive(Clone, Debug)]
@@ -69,19 +72,25 @@ enum Origin {
 
 impl Start {
     /// The series was zero at its [creation time](SeriesLayout::created).
-    pub const ZERO: Start = Start { origin: Origin::ZeroAtCreation, resumed_from: None };
+    pub const ZERO: Start =
+        Start { origin: Origin::ZeroAtCreation, resumed_from: None, counted: None };
 
     /// All of the series' value is new, but it is not known when it was zero.
-    pub const RESET: Start = Start { origin: Origin::ZeroEarlier, resumed_from: None };
+    pub const RESET: Start =
+        Start { origin: Origin::ZeroEarlier, resumed_from: None, counted: None };
 
     /// The series may begin with an earlier total, so its first reading is its baseline.
     pub fn unknown() -> Start {
-        Start { origin: Origin::FirstReading(Arc::default()), resumed_from: None }
+        Start { origin: Origin::FirstReading(Arc::default()), resumed_from: None, counted: None }
     }
 
     /// The series begins with the earlier total `first_reading`.
     pub fn at(first_reading: Baseline) -> Start {
-        Start { origin: Origin::FirstReading(Arc::new(first_reading.into())), resumed_from: None }
+        Start {
+            origin: Origin::FirstReading(Arc::new(first_reading.into())),
+            resumed_from: None,
+            counted: None,
+        }
     }
 
     /// Returns the same start, without a [start time](SeriesLayout::start_time).
@@ -94,7 +103,14 @@ impl Start {
 
     /// Returns the start of the same series when it returns. Its `last` value has been counted.
     pub fn resumed(self, last: Baseline) -> Start {
-        Start { resumed_from: Some(last), ..self }
+        Start { resumed_from: Some(last), counted: None, ..self }
+    }
+
+    /// Returns the same start, for a series whose increases up to `value` were those of a series
+    /// with another name. Deltas count from there. Readers that keep a total for each name, such as
+    /// sums and the history, ignore it.
+    pub fn counted_until(self, value: Option<Baseline>) -> Start {
+        Start { counted: value.map(Arc::new), ..self }
     }
 
     /// Returns the start of a series whose values `convert` derives from those of this series.
@@ -106,7 +122,7 @@ impl Start {
         if let Some(last) = &self.resumed_from {
             start.resumed_from = Some(convert(last)?);
         }
-        Some(start)
+        Some(start.counted_until(self.counted.as_deref().and_then(convert)))
     }
 
     /// The earlier total with which the series began, or `None` if it began at zero.
@@ -121,7 +137,7 @@ impl Start {
 
     /// The value from which the series counts since it last appeared, or `None` for zero.
     pub fn baseline(&self) -> Option<&Baseline> {
-        self.resumed_from().or(self.first_reading())
+        self.counted.as_deref().or(self.resumed_from()).or(self.first_reading())
     }
 
     /// Whether the whole value with which the series last appeared is an increase.
@@ -183,18 +199,19 @@ impl SeriesLayout {
         {
             return CountFrom::Earlier(&family.definition, series);
         }
-        self.baseline_after(earlier).map_or(CountFrom::Zero, CountFrom::Baseline)
+        let baseline = self.start().counted.as_deref().or_else(|| self.baseline_after(earlier));
+        baseline.map_or(CountFrom::Zero, CountFrom::Baseline)
     }
 
-    /// Returns the baseline for a reader whose last snapshot had the layout `earlier` and lacked
-    /// the series, or `None` for zero.
+    /// Returns the series' own baseline for a reader whose last snapshot had the layout `earlier`
+    /// and lacked the series, or `None` for zero.
     pub fn baseline_after(&self, earlier: &Layout) -> Option<&Baseline> {
         // The series that exports derive have no storage, and their IDs have no order.
         let is_registered =
             self.source.slot().is_some() || matches!(self.source, ValueSource::External(_));
         // If the series began after `earlier`, the reader has had none of its values.
         let is_newer = is_registered && self.first_identity().registration_id > earlier.id;
-        if is_newer { self.start().first_reading() } else { self.start().baseline() }
+        self.start().resumed_from().filter(|_| !is_newer).or(self.start().first_reading())
     }
 }
 
