@@ -23,7 +23,7 @@ pub use crate::registry::attached::attached;
 pub use crate::registry::collectors::{
     add_named_collector, add_weak_collector, keep_while_running, when_running,
 };
-pub use crate::registry::combinations::declare_combination;
+pub use crate::registry::combinations::{combinations_of, declare_combination};
 pub use crate::registry::configure::{configured_buckets, configured_family_limit};
 pub use crate::registry::expiry::{add_sweeper, unbind};
 pub use crate::registry::giving_way::giving_way;

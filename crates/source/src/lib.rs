@@ -10,6 +10,7 @@
 #![deny(unsafe_code)]
 #![warn(missing_docs)]
 
+mod combinations;
 mod command;
 mod empty_labels;
 mod error;

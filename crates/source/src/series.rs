@@ -1,6 +1,7 @@
 //! Publishes the samples of a source as series of the engine, with the source's labels added. Two
 //! more series can describe the last poll: `up`, and the time at which the poll started.
 
+use super::combinations::declare_ready_made;
 use super::flat::{escape_label_name, set_family};
 use super::{PollSettings, Samples};
 use std::time::Duration;
@@ -132,6 +133,7 @@ impl SourceSeries {
     ) -> LeftOutSeries {
         self.info.record_poll_start(time);
         self.has_up = up.is_some();
+        declare_ready_made(&self.info.registry, samples);
         let refusals = self.table.update(|update| {
             self.info.set_poll_series(update, up);
             for family in &samples.families {

@@ -1,7 +1,7 @@
 //! How the gauges of a registry are declared to be combined when an export removes a label.
 
 use super::Registry;
-use crate::declaration::Combine;
+use crate::declaration::{Bundle, Combine};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tachometer_support::sync::ForkLock;
@@ -18,6 +18,15 @@ impl SharedCombinations {
     pub(crate) fn current(&self) -> Arc<Combinations> {
         self.0.lock().clone()
     }
+}
+
+/// Returns the name and the combination of each gauge for which `bundle` declares one.
+pub fn combinations_of(bundle: &Bundle) -> Vec<(String, Combine)> {
+    let mut all = Vec::new();
+    for series in bundle.series() {
+        all.extend(series.combination().map(|how| (series.full_name().to_owned(), how)));
+    }
+    all
 }
 
 /// Declares how the gauge `name` is combined, unless that is already declared.

@@ -233,10 +233,8 @@ pub fn registry_id(registry: &Registry) -> u64 {
 /// Adds `bundle` to [`Registry::bundles`], unless it is already listed or is one of tachometer's
 /// self-monitoring bundles. In any case, exports then combine its gauges as it declares.
 pub fn declare_bundle(registry: &Registry, bundle: &Bundle) {
-    for series in bundle.series() {
-        if let Some(how) = series.combination() {
-            combinations::declare_combination(registry, series.full_name(), how);
-        }
+    for (name, how) in combinations::combinations_of(bundle) {
+        combinations::declare_combination(registry, &name, how);
     }
     if bundle.prefix().starts_with("tachometer_") {
         return;

@@ -1,6 +1,6 @@
 //! Decides which series an export has, and which labels they lose.
 
-use super::members::{is_peak, metric_name};
+use super::members::{has_buckets, is_peak, is_sample_of_distribution, metric_name};
 use super::selector::{Alternative, Names, Selector, SelectorParser, samples_with_siblings};
 use crate::registry::settings::error_in_setting;
 use crate::{Error, Kind};
@@ -138,10 +138,20 @@ impl Filter {
             return self.select_histogram(name);
         }
         let metric = metric_name(layout, family);
+        if is_sample_of_distribution(layout, family) && has_buckets(layout, metric) {
+            // Separate series are selected as their histogram would be.
+            let mut selection = self.select_histogram(metric);
+            let is_exported = selection.totals.take().is_none_or(|totals| {
+                totals.has_count && name.ends_with("_count")
+                    || totals.has_sum && name.ends_with("_sum")
+            });
+            if !is_exported {
+                selection.keep = Some(Vec::new());
+            }
+            return selection;
+        }
         let mut selection = self.select(metric, &[name]);
-        if is_peak(layout, family)
-            && layout.family(metric).is_some_and(|base| is_histogram(base.definition.kind))
-        {
+        if is_peak(layout, family) && has_buckets(layout, metric) {
             // A selector with labels drops a series of a histogram whole, whichever name it uses.
             let drop = self.select_histogram(metric).drop.into_iter();
             selection.drop.extend(drop.filter(|drop| !drop.labels.is_empty()));
@@ -152,13 +162,13 @@ impl Filter {
     fn select_histogram(&self, name: &str) -> Selection<'_> {
         let samples = ["_bucket", "_count", "_sum"].map(|suffix| format!("{name}{suffix}"));
         // Which samples a histogram has depends on its name alone, so all its series have one form.
-        let [has_buckets, has_count, has_sum] = samples.each_ref().map(|sample| {
+        let [keeps_buckets, has_count, has_sum] = samples.each_ref().map(|sample| {
             let Selection { keep, drop, .. } = self.select(name, &[sample]);
             keep.is_none_or(|keep| !keep.is_empty())
                 && drop.iter().all(|drop| !drop.labels.is_empty())
         });
         let [bucket, count, sum] = &samples;
-        if has_buckets {
+        if keeps_buckets {
             // No format has buckets without their count and sum, so those names drop nothing.
             let drop = self.select(name, &[bucket]).drop;
             return Selection { drop, ..self.select(name, &samples) };
@@ -174,12 +184,21 @@ impl Filter {
 
     /// Whether `family` has a series that is exported with its buckets, although `keep` selects
     /// only its count or sum.
-    pub(super) fn exports_unselected_buckets(&self, family: &FamilyLayout) -> bool {
+    pub(super) fn exports_unselected_buckets(
+        &self,
+        layout: &Layout,
+        family: &FamilyLayout,
+    ) -> bool {
         let has_labels = alternatives(&self.keep).any(|keep| !keep.labels.is_empty());
-        if !has_labels || !is_histogram(family.definition.kind) {
+        let is_buckets = || {
+            is_histogram(family.definition.kind)
+                || family.definition.name.ends_with("_bucket")
+                    && is_sample_of_distribution(layout, family)
+        };
+        if !has_labels || !is_buckets() {
             return false;
         }
-        let name = &family.definition.name;
+        let name = metric_name(layout, family);
         let exported = self.select_histogram(name);
         let selected = self.select(name, &[format!("{name}_bucket")]);
         let mut labels = family.series.iter().map(|series| &series.labels);
@@ -225,6 +244,15 @@ pub(super) struct Totals {
 }
 
 impl Selection<'_> {
+    /// Whether `other`, from the same filter, applies the same selectors.
+    pub(super) fn is_same(&self, other: &Selection<'_>) -> bool {
+        let are_same = |left: &[&Alternative], right: &[&Alternative]| {
+            left.len() == right.len() && left.iter().zip(right).all(|(a, b)| std::ptr::eq(*a, *b))
+        };
+        self.keep.as_deref().zip(other.keep.as_deref()).is_none_or(|(a, b)| are_same(a, b))
+            && are_same(&self.drop, &other.drop)
+    }
+
     /// Whether the series with `labels` is exported, by itself or as part of a sum.
     pub(super) fn contains(&self, labels: &Labels) -> bool {
         let matches = |list: &[&Alternative]| {

@@ -15,8 +15,28 @@ pub(super) fn metric_name<'a>(layout: &Layout, family: &'a FamilyLayout) -> &'a 
     let Some((base, _)) = name.rsplit_once('_') else { return name };
     let is_member = is_sample_of_distribution(layout, family)
         || is_peak(layout, family)
-        || histogram_beside(layout, family).is_some();
+        || histogram_beside(layout, family).is_some()
+        || is_scraped_total(layout, family);
     if is_member { base } else { name }
+}
+
+/// Whether `family` is the `_count` or `_sum` of a histogram whose sources all drop its buckets. A
+/// scrape does not say so, but no other metric has the name of that histogram.
+fn is_scraped_total(layout: &Layout, family: &FamilyLayout) -> bool {
+    let Some((base, "count" | "sum")) = family.definition.name.rsplit_once('_') else {
+        return false;
+    };
+    is_counter(family.definition.kind)
+        && layout.family(base).is_none()
+        && family.series.iter().any(|series| series.scrape_target_id().is_some())
+}
+
+/// Whether `name` is a histogram with buckets: as one family, or as separate series.
+pub(super) fn has_buckets(layout: &Layout, name: &str) -> bool {
+    layout.family(name).is_some_and(|family| is_histogram(family.definition.kind))
+        || layout
+            .family(&format!("{name}_bucket"))
+            .is_some_and(|buckets| is_sample_of_distribution(layout, buckets))
 }
 
 /// Whether `family` is the `_min` or `_max` of another metric. A gauge that the application has
@@ -55,7 +75,7 @@ pub(super) fn is_sample_of_distribution(layout: &Layout, family: &FamilyLayout) 
     let Some((base, suffix)) = family.definition.name.rsplit_once('_') else { return false };
     let sibling = |suffix| layout.family(&format!("{base}{suffix}")).filter(|all| is_external(all));
     let is_counts = || is_counter(family.definition.kind) && is_external(family);
-    let has_buckets = || sibling("_bucket").is_some_and(|family| has_any_label(family, &["le"]));
+    let has_bounds = || sibling("_bucket").is_some_and(|family| has_any_label(family, &["le"]));
     let is_summary = || {
         sibling("").is_some_and(|family| family.definition.kind == Kind::Summary)
             || sibling("_sum")
@@ -63,8 +83,8 @@ pub(super) fn is_sample_of_distribution(layout: &Layout, family: &FamilyLayout) 
     };
     match suffix {
         "sum" => is_summary_sum(family),
-        "count" => is_counts() && (has_buckets() || is_summary()),
-        "bucket" => is_counts() && has_buckets(),
+        "count" => is_counts() && (has_bounds() || is_summary()),
+        "bucket" => is_counts() && has_bounds(),
         _ => false,
     }
 }

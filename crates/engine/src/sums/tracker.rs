@@ -5,10 +5,13 @@
 //!
 //! It also adds up the baselines of the series that appear, so that a sum does not jump when a
 //! series joins it with an earlier total.
+//!
+//! A series also leaves or joins a sum if the filter starts or stops omitting it. That can happen
+//! when a source changes the form of its histogram.
 
 use super::amount::{Amount, can_add};
 use super::bounds::{Bounds, BoundsByHistogram};
-use super::filter::Filter;
+use super::filter::{Filter, Selection};
 use super::rules::{Rule, Rules, SumOver, accumulates};
 use super::unmatched::Unmatched;
 use crate::aggregate::handle::EngineHandle;
@@ -20,7 +23,7 @@ use crate::{Definition, Kind};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
-use tachometer_model::layout::{FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
+use tachometer_model::layout::{Baseline, FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
 use tachometer_model::snapshot::outgoing::RemovedSeries;
 use tachometer_model::snapshot::{Columns, Snapshot, SnapshotExt as _};
 use tachometer_support::sync::Mutex;
@@ -240,10 +243,10 @@ impl SumTracker {
             if !state.has_sums(old, &rule) {
                 continue;
             }
-            let live = state.latest.columns().layout.family(&definition.name);
-            let mut removed =
-                series_not_in(&old.series, live.into_iter().flat_map(|live| &live.series));
             let selection = self.rules.filter.selection(&previous.layout, old);
+            let live =
+                self.series_to_compare(&state.latest.columns().layout, definition, &selection);
+            let mut removed = series_not_in(&old.series, live);
             removed.retain(|series| {
                 rule.keeps_final_value(&series.labels) && selection.contains(&series.labels)
             });
@@ -280,11 +283,23 @@ impl SumTracker {
             let had_sums =
                 previous.family(&definition.name).is_none_or(|old| state.has_sums(old, &rule));
             let previous = if had_sums { previous } else { &Layout::default() };
-            let old = previous.family(&definition.name).into_iter();
+            let old = previous.family(&definition.name);
             let selection = self.rules.filter.selection(&layout, new);
-            for series in series_not_in(&new.series, old.flat_map(|old| &old.series)) {
-                if let Some(baseline) = series.baseline_after(previous)
-                    && let Some(baseline) = Amount::of_baseline(definition, baseline)
+            let compared = self.series_to_compare(previous, definition, &selection);
+            for series in series_not_in(&new.series, compared) {
+                let earlier = old.and_then(|old| old.find(&series.labels));
+                let baseline = if earlier.is_some_and(|old| old.identity() == series.identity()) {
+                    // The filter has omitted the series so far.
+                    Some(Baseline::read(
+                        definition.kind,
+                        state.latest.columns(),
+                        series.value_index,
+                    ))
+                } else {
+                    series.baseline_after(previous).cloned()
+                };
+                if let Some(baseline) = baseline
+                    && let Some(baseline) = Amount::of_baseline(definition, &baseline)
                     && !baseline.is_zero()
                     && rule.keeps_final_value(&series.labels)
                     && selection.contains(&series.labels)
@@ -293,6 +308,21 @@ impl SumTracker {
                 }
             }
         }
+    }
+
+    /// Returns the series that `layout` has of a metric, for comparison with another layout in
+    /// which the metric has the selection `other`. Omits those that only `other` may select.
+    fn series_to_compare<'a>(
+        &'a self,
+        layout: &'a Layout,
+        metric: &Definition,
+        other: &Selection<'_>,
+    ) -> impl Iterator<Item = &'a SeriesLayout> + use<'a> {
+        let family = layout.family(&metric.name);
+        let selection = family.map(|family| self.rules.filter.selection(layout, family));
+        let changed = selection.filter(|selection| !selection.is_same(other));
+        let series = family.into_iter().flat_map(|family| &family.series);
+        series.filter(move |series| changed.as_ref().is_none_or(|own| own.contains(&series.labels)))
     }
 
     /// Drops the sums without a live series once there are too many sums. This bounds memory use if

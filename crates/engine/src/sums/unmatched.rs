@@ -2,6 +2,7 @@
 //! those that cannot be followed exactly.
 
 use super::filter::Filter;
+use super::members::metric_name;
 use super::selector::Selector;
 use crate::Snapshot;
 use crate::logging::{Level, log_message};
@@ -56,9 +57,9 @@ impl Unmatched {
                 !selector.matches_in(layout, label.as_deref(), &self.filter.added_labels)
             });
             for family in &layout.families {
-                let name = &family.definition.name;
-                if self.filter.exports_unselected_buckets(family)
-                    && self.logged_histograms.insert(name.clone())
+                if self.filter.exports_unselected_buckets(layout, family)
+                    && let name = metric_name(layout, family)
+                    && self.logged_histograms.insert(name.to_owned())
                 {
                     let message = format!(
                         "{}: `keep` selects the buckets of only some series of `{name}`, but all \

@@ -7,7 +7,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings};
 use tachometer::source::{PageFormat, PollSettings, Samples};
-use tachometer::{History, Listener, ListenerBuilder, SummarySettings, Unit};
+use tachometer::{
+    Encoder as _, History, Listener, ListenerBuilder, StatsdEncoder, SummarySettings, Unit,
+};
 
 const FORMATS: [(PageFormat, &str); 4] = [
     (PageFormat::Json, "application/json"),
@@ -219,5 +221,185 @@ fn a_scraped_summary_is_filtered_whole_in_every_format() {
             (Some(&"8"), Some(&"2")),
             "{body}"
         );
+    }
+}
+
+/// Returns the value of the sample `name`, which has no labels.
+fn value_in(body: &[u8], name: &str) -> Option<f64> {
+    let mut lines = std::str::from_utf8(body).unwrap().lines();
+    lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
+}
+
+#[test]
+fn each_value_is_counted_once_while_a_source_changes_its_filter_and_format() {
+    let forms = [(0, true), (0, false), (1, true), (1, false)];
+    let pairs = forms.into_iter().flat_map(|a| forms.map(|b| [a, b, a, b]));
+    for steps in pairs {
+        for (is_float, fails_between) in [(true, false), (true, true), (false, false)] {
+            // Buckets that change their resolution are a reset.
+            if !is_float && steps.contains(&(0, true)) && steps.contains(&(1, true)) {
+                continue;
+            }
+            let fleet = Fixture::new();
+            let target = Target::new(&fleet, "a");
+            let mut statsd = StatsdEncoder::new();
+            let (mut count, mut earlier) = (500, fleet.engine.refresh());
+            let (mut sent, mut in_deltas, mut sum_in_deltas) = (0.0, 0, 0.0);
+            for (format, has_buckets) in steps {
+                for index in 0..3 {
+                    count += 3;
+                    let filter = if has_buckets { unfiltered() } else { without_buckets() };
+                    target.serve(&process_with_waits(count, is_float), filter, FORMATS[format]);
+                    if fails_between && index == 0 {
+                        *target.0.lock().unwrap() = None;
+                    }
+                    fleet.advance(60);
+                    let now = fleet.engine.refresh();
+                    let lines = String::from_utf8(statsd.to_vec(&now)).unwrap();
+                    statsd.acknowledge(&now);
+                    for line in lines.lines() {
+                        let Some(rest) = line.strip_prefix("wait_seconds_count:") else { continue };
+                        sent += rest.split('|').next().unwrap().parse::<f64>().unwrap();
+                    }
+                    let delta = now.since(&earlier);
+                    if let Ok(whole) = delta.histogram("wait_seconds") {
+                        in_deltas += whole.count();
+                        sum_in_deltas += whole.sum_exported() - 2.0 * whole.count() as f64;
+                    }
+                    in_deltas += delta.counter("wait_seconds_count").unwrap_or(0);
+                    earlier = now;
+                }
+            }
+            // The first successful poll is the baseline.
+            let truth = count - if fails_between { 506 } else { 503 };
+            let case = format!("{steps:?} {is_float} {fails_between}");
+            assert_eq!((in_deltas, sum_in_deltas), (truth, 0.0), "{case}");
+            assert!(!is_float || sent == truth as f64, "{sent}, not {truth}: {case}");
+        }
+    }
+}
+
+#[test]
+fn a_summed_count_does_not_fall_while_its_source_drops_buckets() {
+    for (keep, drop, follows) in [
+        ("wait_seconds", "other", true),
+        ("wait_seconds_bucket", "other", false),
+        ("wait_seconds", "wait_seconds_count", false),
+    ] {
+        let fleet = Fixture::new();
+        let target = Target::new(&fleet, "a");
+        let filter = unfiltered().keep_series([keep]).drop_series([drop]);
+        let responder = filter.drop_label("source", ["*"]).responder(&fleet.engine).unwrap();
+        let mut last = 500.0;
+        for count in 501..513 {
+            let filter = if (504..508).contains(&count) { without_buckets() } else { unfiltered() };
+            target.serve(&process_with_waits(count, true), filter, FORMATS[1]);
+            poll(&fleet);
+            let response = responder.respond("GET", "/metrics", [("accept", &b"text/plain"[..])]);
+            let value = value_in(response.body(), "wait_seconds_count").unwrap();
+            let least = if follows { count as f64 } else { last };
+            assert!((least..=count as f64).contains(&value), "{value} at {count}: {keep} {drop}");
+            last = value;
+        }
+    }
+}
+
+#[test]
+fn a_scraped_histogram_is_filtered_like_a_recorded_one() {
+    let process = Fixture::new();
+    for peer in ["a", "b"] {
+        let sizes = process.registry.metric("size", "Sizes.").label("peer", peer);
+        sizes.float_histogram(&[1.0]).unwrap().record(2.0);
+    }
+    // The name of each sample, and whether it is of the first peer.
+    let samples = |process: &Fixture, filter| {
+        let body = text(process, filter, "text/plain");
+        let lines = body.lines().filter(|line| line.starts_with("size"));
+        let mut samples =
+            Vec::from_iter(lines.map(|line| {
+                (line.split('{').next().unwrap().to_owned(), line.contains("peer=\"a\""))
+            }));
+        samples.sort();
+        samples
+    };
+    let names = ["size", "size_bucket", "size_count", "size_sum"];
+    let selectors = names.map(|name| [name.to_owned(), format!("{name}{{peer=\"a\"}}")]).concat();
+    for format in FORMATS {
+        let fleet = Fixture::new();
+        Target::new(&fleet, "node").serve(&process, unfiltered(), format);
+        poll(&fleet);
+        for keep in &selectors {
+            for drop in selectors.iter().map(String::as_str).chain(["other"]) {
+                let filter = || unfiltered().keep_series([keep.as_str()]).drop_series([drop]);
+                let expected = samples(&process, filter());
+                assert_eq!(samples(&fleet, filter()), expected, "{format:?} {keep} {drop}");
+            }
+        }
+    }
+}
+
+#[test]
+fn scraped_gauges_of_the_ready_made_bundles_are_combined_as_declared() {
+    let fleet = Fixture::new();
+    for name in ["a", "b"] {
+        let page =
+            b"# TYPE raft_current_leader gauge\nraft_current_leader 3\nraft_current_term 7\nqueue 2\n";
+        let samples = Samples::parse(PageFormat::Text, page).unwrap();
+        *Target::new(&fleet, name).0.lock().unwrap() = Some(samples);
+    }
+    poll(&fleet);
+    let body = scrape(&fleet, unfiltered().drop_label("source", ["*"]), "text/plain");
+    let values =
+        ["raft_current_leader", "raft_current_term", "queue"].map(|name| value_in(&body, name));
+    assert_eq!(values, [Some(3.0), Some(7.0), Some(4.0)]);
+}
+
+#[test]
+fn promql_does_not_count_the_lower_first_reading_of_a_histogram() {
+    for (format, is_float) in [(FORMATS[0], false), (FORMATS[0], true), (FORMATS[1], true)] {
+        let fleet = Fixture::new();
+        let history = History::builder().start(&fleet.engine).unwrap();
+        let mut now = 0;
+        for first in [900, 500] {
+            fleet.sources.remove("a");
+            let target = Target::new(&fleet, "a");
+            for count in first..=first + 5 {
+                target.serve(&process_with_waits(count, is_float), unfiltered(), format);
+                now = poll(&fleet);
+            }
+        }
+        let native = "histogram_count(increase(wait_seconds[5m]))";
+        let queries = [
+            "increase(wait_seconds_count[5m])",
+            "increase(wait_seconds_sum[5m]) / 2",
+            "increase(wait_seconds_bucket{le=\"+Inf\"}[5m])",
+        ];
+        for query in queries.into_iter().chain((format == FORMATS[0]).then_some(native)) {
+            let increase = by_source(&history, now, query)[0].1;
+            assert!((10.0..11.0).contains(&increase), "{query} is {increase}: {format:?}");
+        }
+    }
+}
+
+#[test]
+fn a_window_of_a_counter_skips_readings_that_are_not_numbers() {
+    let nan = f64::NAN;
+    let readings = [nan, nan, 1_000.0, 1_003.0, nan, nan, 1_010.0, 4.0, nan, 6.0, nan];
+    let increases = [0, 0, 0, 3, 0, 0, 7, 4, 0, 2, 0];
+    let fleet = Fixture::new();
+    let history = History::builder().start(&fleet.engine).unwrap();
+    let target = Target::new(&fleet, "a");
+    let times = readings.map(|reading| {
+        let page = format!("# TYPE x_total counter\nx_total {reading}\n");
+        *target.0.lock().unwrap() = Samples::parse(PageFormat::Text, page.as_bytes()).ok();
+        fleet.advance(1);
+        fleet.engine.refresh().unix_time()
+    });
+    for from in (0..readings.len()).filter(|from| *from < 2 || !readings[*from].is_nan()) {
+        for to in from + 1..readings.len() {
+            let window = history.between("x_total", &[], times[from], times[to]).unwrap();
+            let truth: u64 = increases[from + 1..=to].iter().sum();
+            assert_eq!(window.float_increase().unwrap(), truth as f64, "from {from} to {to}");
+        }
     }
 }
