@@ -198,7 +198,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
             is_listed: roles.contains_key(id),
             voter_sets: &status.voter_sets,
             has_leader: status.leader.is_some(),
-            leading: status.replication.is_some().then(|| Leading {
+            leading: status.replication.is_some().then_some(Leading {
                 silence: &silence,
                 waiting_at: status.waiting_at,
                 accepts_proposals: status.accepts_proposals,
