@@ -21,7 +21,10 @@ struct Leader(ProbedNode<MemStorage>);
 
 impl Leader {
     fn start(lab: &mut Lab, group: &str) -> Leader {
-        let mut leader = Leader(start(&lab.registry.scope([("group", group)]).unwrap(), &[1]));
+        let mut leader = Leader(start(
+            &lab.registry.scope([("group", group), ("instance", group)]).unwrap(),
+            &[1],
+        ));
         leader.0.campaign().unwrap();
         leader.handle_ready(lab, [0; 3]);
         leader

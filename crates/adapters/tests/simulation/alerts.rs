@@ -55,7 +55,7 @@ pub fn explains(episode: Episode, name: &str) -> bool {
         SlowDisks => {
             &[&["RaftDiskSlow", "RaftCommitLatencyHigh", "RaftWritesSlow", "RaftFollowerSlow"]]
         }
-        SlowApply => &[&["RaftApplySlow", "RaftWritesSlow"]],
+        SlowApply => &[&["RaftApplySlow", "RaftWritesSlow", "RaftNodeSlowerThanPeers"]],
         HungDisk => &[UNRESPONSIVE, STUCK, &["RaftOperationStalled", "RaftDiskSlow"]],
         HungApply => &[&["RaftOperationStalled", "RaftWritesFailing", "RaftReadsFailing"]],
         StoppedLoop => &[UNRESPONSIVE, &["RaftLoopStalled"]],

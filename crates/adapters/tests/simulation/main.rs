@@ -126,7 +126,9 @@ fn every_alert_must_fire_in_some_run() {
     let bundles = monitor::bundles();
     let alerts = bundles.iter().flat_map(|bundle| bundle.alerts()).map(|alert| alert.name);
     // The simulated loops report appends and applies apart. `tests/it/raft_loops.rs` has one that does not.
-    let required = REQUIRED_ALERTS.iter().copied().chain(["RaftTurnsSlow"]);
+    // The drill has the crash loops and the election storms.
+    let elsewhere = ["RaftTurnsSlow", "RaftNodeRestarting", "RaftLeaderUnstable"];
+    let required = REQUIRED_ALERTS.iter().copied().chain(elsewhere);
     assert_eq!(BTreeSet::from_iter(alerts), BTreeSet::from_iter(required));
 }
 
@@ -180,7 +182,7 @@ runs! {
         [RequestSnapshot, ReplaceMember, HungDisk];
     a_follower_that_misses_a_burst_is_not_in_sync: DEFAULT_SETUP, [Burst];
     a_distant_follower_is_reported_as_slow: DEFAULT_SETUP, [DistantFollower] => "RaftFollowerSlow";
-    a_slow_state_machine_is_named: DEFAULT_SETUP, [SlowApply] => "RaftApplySlow";
+    a_slow_state_machine_is_named: DEFAULT_SETUP, [SlowApply] => "RaftApplySlow", "RaftNodeSlowerThanPeers";
     slow_reads_page: DEFAULT_SETUP, [SlowReads] => "RaftReadsSlow";
     a_leader_can_remove_itself on openraft_v0_9, openraft_v0_10: DEFAULT_SETUP, [RemoveLeader];
     a_removed_leader_that_stays_pages on raft: DEFAULT_SETUP, [RemoveLeader] => "RaftWritesFailing";

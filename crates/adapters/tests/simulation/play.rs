@@ -218,7 +218,10 @@ impl<C: Cluster> Run<C> {
             StoppedLoop => {
                 self.inject(follower, NodeFault::StoppedLoop);
                 let stalled = expect("RaftLoopStalled", "replica", follower, 4);
-                self.await_alerts(Some((follower, "unknown")), vec![stalled, silent(follower, 10)]);
+                self.await_alerts(
+                    Some((follower, "stuck_loop")),
+                    vec![stalled, silent(follower, 10)],
+                );
             }
             SlowReads => {
                 self.set_load(Load::Reads);

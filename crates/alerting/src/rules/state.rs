@@ -90,8 +90,8 @@ impl Rules {
     /// Captures the current alerts and silences.
     pub fn state(&self, now_ms: i64) -> RulesState {
         let mut alerts = Vec::new();
-        let mut save = |origin: &Origin, rule_alerts: &mut dyn Iterator<Item = &Alert>| {
-            alerts.extend(rule_alerts.map(|alert| SavedAlert {
+        let mut save = |origin: &Origin, rule_alerts: &BTreeMap<Labels, Alert>| {
+            alerts.extend(rule_alerts.values().map(|alert| SavedAlert {
                 file: origin.file.clone(),
                 group: origin.group.clone(),
                 index: origin.index,
@@ -110,21 +110,12 @@ impl Rules {
         for group in &self.groups {
             for (index, state) in group.rules.iter().enumerate() {
                 if !state.alerts.is_empty() {
-                    // The `for` of an alert that waits for its windows has not begun.
-                    let may_wait = |alert: &Alert| {
-                        state.windows.can_delay()
-                            && alert.state == AlertState::Pending
-                            && Some(alert.active_at_ms) == state.status.last_ms
-                    };
-                    save(
-                        &Origin::new(group, index),
-                        &mut state.alerts.values().filter(|alert| !may_wait(alert)),
-                    );
+                    save(&Origin::new(group, index), &state.alerts);
                 }
             }
         }
         for orphan in &self.orphans.0 {
-            save(&orphan.origin, &mut orphan.alerts.values());
+            save(&orphan.origin, &orphan.alerts);
         }
 
         let save_matcher =

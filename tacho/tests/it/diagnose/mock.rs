@@ -44,6 +44,7 @@ pub fn scraped(span: Range<i64>, interval: usize, outage: &Outage) -> MemorySour
         add("raft_quorum_absent_seconds", &[], &|_| 0.0);
         add("raft_current_leader", &[], &|_| 1.0);
         add("raft_current_term", &[], &|_| 2.0);
+        add("raft_log_append_duration_seconds_bucket", &[("le", "+Inf")], &|_| 10.0);
         add("raft_commit_index", &[], &|_| 10.0);
         add("raft_cluster_size", &[], &|_| 3.0);
         add("raft_isr_size", &[], &|_| if node == 1 { 3.0 } else { 0.0 });

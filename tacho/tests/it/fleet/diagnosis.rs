@@ -51,6 +51,18 @@ fn wait_for_health(fleet: &Fleet, status: &str, text: &str) {
     });
 }
 
+/// Waits until nothing is wrong with the cluster or the backend. On a busy machine, the fleet may
+/// still report that its rules are late.
+fn wait_until_healthy(fleet: &Fleet) {
+    wait_for_json(fleet, "/health", |report| {
+        let components = report["components"].as_array().expect("components");
+        let mut others = components.iter().filter(|component| component["name"] != "metrics");
+        all(&report["components"], "/name").contains(&"consensus".to_owned())
+            && others.all(|component| component["state"] == "healthy")
+            && report["diagnoses"] == json!([])
+    });
+}
+
 /// Returns the values of `key` in the objects of `list`, sorted.
 fn all(list: &Value, key: &str) -> Vec<String> {
     let values =
@@ -99,7 +111,7 @@ fn a_dead_node_in_the_backend_is_diagnosed_everywhere_until_it_returns() {
 
     backend.replace(cluster(1, &[]));
     wait_for_series(&fleet, &[]);
-    wait_for_health(&fleet, "healthy", "");
+    wait_until_healthy(&fleet);
     fleet.stop();
 }
 
@@ -119,7 +131,7 @@ fn rules_follow_the_scrape_interval_of_the_backend() {
     wait_for_json(&fleet, "/api/v1/rules?rule_name[]=RaftNoQuorum", |response| {
         response["data"]["groups"][0]["rules"][0]["duration"] == 45
     });
-    wait_for_health(&fleet, "healthy", "");
+    wait_until_healthy(&fleet);
     fleet.stop();
 }
 
@@ -281,19 +293,24 @@ fn only_the_dead_node_behind_a_federation_is_blamed() {
 }
 
 /// Starts a process that exports the series of an idle node in a cluster that node 1 leads.
-fn start_node(id: u8) -> (Listener, Engine) {
+fn start_node(id: u8) -> (Listener, Engine, RaftConditionMetrics) {
     let registry = Registry::new();
     let raft = RaftMetrics::register(&registry).expect("a registry of its own");
     let condition = RaftConditionMetrics::register(&registry).expect("a registry of its own");
     condition.node_info.at([&id.to_string()]).set(1.0);
     condition.member.set(1.0);
     condition.serving.set(f64::from(id == 1));
+    raft.log_append_duration.record(1_000);
     raft.running.set(1.0);
     raft.current_leader.set(1.0);
     raft.cluster_size.set(3.0);
     raft.isr_size.set(if id == 1 { 3.0 } else { 0.0 });
+    for follower in ["2", "3"].into_iter().filter(|_| id == 1) {
+        raft.follower_last_heartbeat.at([follower]).set(now() as f64);
+        condition.follower_silence.at([follower]).set(0.0);
+    }
     let engine = Engine::builder().registry(&registry).start().expect("an engine");
-    (Listener::bind(&engine, "127.0.0.1:0").expect("a port"), engine)
+    (Listener::bind(&engine, "127.0.0.1:0").expect("a port"), engine, condition)
 }
 
 #[test]
@@ -310,11 +327,12 @@ fn dead_nodes_are_diagnosed_through_a_real_prometheus() {
         })
     };
     let before = wait_for_result(&|code, result| code == 0 && result["replicas"] == 3);
-    wait_for_health(&fleet, "healthy", "consensus");
+    wait_until_healthy(&fleet);
 
     let instance = n3.0.local_addr().to_string();
     let expected = [format!("3 {instance} down")];
     drop(n3);
+    n1.2.follower_silence.at(["3"]).set(60.0);
     let during = wait_for_result(&|code, result| code == 1 && faults(result) == expected);
     wait_for_series(
         &fleet,
