@@ -88,6 +88,8 @@ struct Watcher {
     inactive_bundles: Vec<Bundle>,
     /// Whether a target has needed the rules of the [`mapping`].
     is_mapping: bool,
+    /// Whether the Raft nodes are known through a server that scrapes them.
+    is_relayed: bool,
     /// The scrape interval that the rules are adapted to.
     rules_interval: Duration,
     /// Reports the series that are left out of successful scrapes.
@@ -112,6 +114,7 @@ impl Watcher {
             undeclared_bundles: catalogue::declarations(),
             inactive_bundles: catalogue::declarations(),
             is_mapping: false,
+            is_relayed: false,
             rules_interval: Duration::ZERO,
             left_out: LeftOutReporter::default(),
             up: BTreeMap::new(),
@@ -259,7 +262,8 @@ impl Watcher {
             return;
         }
 
-        let previous_state = (self.inactive_bundles.len(), self.rules_interval, self.is_mapping);
+        let previous_state =
+            (self.inactive_bundles.len(), self.rules_interval, self.is_mapping, self.is_relayed);
         if !self.inactive_bundles.is_empty() {
             let mut names = match remote {
                 Some(remote) => remote.names().collect(),
@@ -275,8 +279,11 @@ impl Watcher {
             Some(remote) => remote.interval.unwrap_or(self.rules_interval),
             None => intervals.fold(recorder.relayed_interval(), Duration::max),
         };
+        self.is_relayed |= remote.is_some() || !recorder.relayed_interval().is_zero();
         self.rules_interval = interval.max(monitor.engine().interval());
-        if (self.inactive_bundles.len(), self.rules_interval, self.is_mapping) == previous_state {
+        if (self.inactive_bundles.len(), self.rules_interval, self.is_mapping, self.is_relayed)
+            == previous_state
+        {
             return;
         }
         let is_active = |bundle: &Bundle| {
@@ -286,8 +293,8 @@ impl Watcher {
         let mapping = self.is_mapping.then(mapping::rule_file);
         match bundle_rules(active_bundles, self.rules_interval) {
             Ok(mut rules) => {
-                // The backend's `up` takes the place of the fleet's own series about its targets.
-                if remote.is_some() && is_active(&RaftMetrics::declaration()) {
+                // That server's `up` takes the place of the fleet's own series about its targets.
+                if self.is_relayed && is_active(&RaftMetrics::declaration()) {
                     rules.push(raft_target_rules(self.rules_interval));
                 }
                 monitor.replace_default_rules(mapping.into_iter().chain(rules).collect());

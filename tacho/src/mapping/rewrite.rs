@@ -1,8 +1,8 @@
 //! Rewrites a query that reads the series of recording rules, so that it also works on a source in
 //! which those rules were never evaluated.
 //!
-//! Each read of a rule's series `m` becomes `(m or EXPRESSION)`, so series that do exist under that
-//! name are still found, and take precedence.
+//! Each read of a rule's series `m` becomes `(EXPRESSION or m)`, so other series of that name are
+//! still found. The expression comes first, because recorded results lag behind their inputs.
 
 use std::collections::BTreeMap;
 
@@ -60,7 +60,7 @@ impl Rewriter {
             _ => None,
         };
         match expansion {
-            Some(text) => *node = parse(&format!("({node} or {text})"))?,
+            Some(text) => *node = parse(&format!("({text} or {node})"))?,
             None => children(node).into_iter().try_for_each(|child| self.replace(child))?,
         }
         Ok(())

@@ -215,9 +215,14 @@ impl RuleContext<'_> {
         let unproven = others().filter(|(_, one)| results.contains(&one.labels.without_name()));
         let unproven: HashSet<_> = unproven.map(|(labels, _)| labels.clone()).collect();
         for alert in state.alerts.values_mut().filter(|alert| alert.state == AlertState::Pending) {
-            // An alert that is older than the last evaluation has been proven before.
-            if Some(alert.active_at_ms) == state.status.last_ms && unproven.contains(&alert.labels)
-            {
+            // An alert that is older than the last evaluation, also that of an earlier process, has
+            // been proven before.
+            let began_ms = alert.active_at_ms;
+            let is_new = Some(began_ms) == state.status.last_ms
+                || state
+                    .restored_ms
+                    .is_some_and(|time_ms| self.windows.is_just_before(began_ms, time_ms));
+            if is_new && unproven.contains(&alert.labels) {
                 alert.active_at_ms = self.now_ms;
             }
         }

@@ -8,7 +8,7 @@ groups:
   - record: raft:commit_latency_seconds:p99
     expr: 'histogram_quantile(0.99, rate(raft_commit_latency_seconds[1m])) or histogram_quantile(0.99, rate(raft_commit_latency_seconds_bucket[1m]))'
   - record: raft:leader_changes:increase5m
-    expr: 'increase(raft_leader_changes_total[5m])'
+    expr: '(max_over_time(raft_leader_changes_total[5m]) - min_over_time(raft_leader_changes_total[5m]) unless resets(raft_leader_changes_total[5m]) > 0) or increase(raft_leader_changes_total[5m])'
   - record: raft:rpc_errors:ratio1m
     expr: 'sum without (rpc, result) (rate(raft_rpc_requests_total{result="error"}[1m])) / sum without (rpc, result) (rate(raft_rpc_requests_total[1m]))'
   - alert: RaftDataStale

@@ -137,7 +137,7 @@ impl WindowCheck<'_> {
         windows: &Windows,
         results: impl Iterator<Item = Labels>,
     ) -> HashSet<Labels> {
-        if !windows.can_delay() || self.source.evaluates() {
+        if windows.branches.is_empty() || self.source.evaluates() {
             return HashSet::new();
         }
         let results = Vec::from_iter(results);
@@ -157,6 +157,11 @@ impl WindowCheck<'_> {
             }
         }
         unproven
+    }
+
+    /// Whether something that began at `began_ms` is no older than the last evaluation before `time_ms`.
+    pub(crate) fn is_just_before(&self, began_ms: i64, time_ms: i64) -> bool {
+        (0..=self.uptime.interval_ms().max(1_000)).contains(&time_ms.saturating_sub(began_ms))
     }
 
     /// Returns the `results` for which a window of `branch` is not full.

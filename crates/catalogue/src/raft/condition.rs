@@ -371,7 +371,7 @@ bundle! {
         "raft:stage_seconds:p50" =
             typical("log_write", "raft_log_append_duration_seconds") + " or " + &typical("apply", "raft_apply_duration_seconds"),
             unit(Unit::Seconds), keys(["stage"])
-            => asks("Is one node slower than its peers?"), titled("Typical append and apply"),
+            => asks("Is one node slower than its peers?"), titled("Typical append and apply"), plots("raft:stage_seconds:p50", ""),
                alert(Alert::when_beyond("RaftNodeSlowerThanPeers", slower_than_peers(), Bound::Above(LIMITS.noticeable))
                    .hold(Duration::from_secs(15))
                    .component("storage")

@@ -110,6 +110,7 @@ fn expected_derived_values(recording: &Recording) -> BTreeMap<&'static str, f64>
     BTreeMap::from([
         ("hotstuff_transaction_throughput", total("hotstuff_transactions_committed_total")),
         ("hotstuff_block_throughput", committed),
+        ("raft:stage_seconds:p50", f64::NAN),
         ("hotstuff_consensus_throughput", total("hotstuff_quorum_certificates_total")),
         ("hotstuff_consensus_efficiency", committed / (committed + failed_views)),
         (
@@ -180,8 +181,12 @@ fn derived_series_have_the_expected_values() {
             continue;
         }
         let name = series.full_name();
-        let matchers: Vec<_> =
-            series.labels().iter().map(|label| format!("{}=\"one\"", label.name)).collect();
+        let value = |label: &str| if label == "stage" { "apply" } else { "one" };
+        let matchers: Vec<_> = series
+            .labels()
+            .iter()
+            .map(|label| format!("{}=\"{}\"", label.name, value(&label.name)))
+            .collect();
         let query = Query::parse(&format!("{name}{{{}}}", matchers.join(",")));
         let result = query.unwrap().instant(&source, now_ms, &Settings::default()).unwrap();
         let Answer::Vector(found) = &result else { panic!("{name}: {result:?}") };

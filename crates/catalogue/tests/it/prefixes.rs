@@ -42,7 +42,12 @@ fn no_rule_template_or_panel_keeps_the_default_prefix() {
         .flatten()
         .collect();
     let names = shipped.iter().flat_map(Bundle::series).map(|series| series.full_name());
-    assert_eq!(Vec::from_iter(names.filter(|name| stems.contains(name))), [""; 0]);
+    // The fleet's alerts read these Raft series, and a Raft alert reads one of the process.
+    let foreign =
+        ["raft_current_leader", "raft_node_info", "raft_serving", "process_start_time_seconds"];
+    assert_eq!(Vec::from_iter(names.filter(|name| stems.contains(name))), foreign);
+    let own = generate::rules(&renamed[..3]).unwrap().into_iter().map(|file| file.to_yaml());
+    assert!(!own.collect::<String>().contains(" raft_"));
 }
 
 #[test]

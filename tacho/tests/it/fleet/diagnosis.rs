@@ -289,6 +289,10 @@ fn only_the_dead_node_behind_a_federation_is_blamed() {
     wait_for_series(&fleet, &[r#"fleet_diagnosis{cause="down",instance="n3",node="3"} 1"#]);
     assert_eq!(faults(&diagnose(&format!("--url {}", fleet.listen_address())).1), ["3 n3 down"]);
     assert_eq!(number(&fleet, "count(fleet_target_node)"), None);
+    // The fleet's own target stays up when all nodes die.
+    wait_until("a rule pages for the whole cluster", || {
+        get_text(&fleet, "/api/v1/rules").1.contains("RaftClusterDown")
+    });
     fleet.stop();
 }
 

@@ -51,7 +51,7 @@ fn of_replica(replica: &Replica) -> Vec<String> {
         })
     };
     let own = [
-        Some(format!("term {}", replica.term)),
+        fact(replica.term, |term| format!("term {term}")),
         replica.is_serving.then(|| "serving".to_owned()),
         fact(replica.quorum_absent, |time| format!("no quorum for {}", duration(time))),
         fact(replica.leader_changes, |count| format!("{count} leader changes in a minute")),

@@ -147,6 +147,9 @@ fn doubt(found: &GroupFindings<'_>) -> Option<String> {
     if age > OLDEST_SAMPLE {
         return Some(format!("The newest samples of a node are {} old.", duration(age)));
     }
+    if found.serving.is_some_and(|leader| (leader.followers.len() as f64) < leader.voters - 1.0) {
+        return Some("A leader does not report on all of its followers.".to_owned());
+    }
     let text = "A group has no visible leader that is known to serve it: the leader is not scraped, \
                 is being elected, or has a silent loop, or raft_serving is missing.";
     found.serving.is_none().then(|| text.to_owned())

@@ -69,13 +69,6 @@ pub(crate) struct Windows {
     pub(super) rewritten: BTreeSet<String>,
 }
 
-impl Windows {
-    /// Whether an alert may have to wait for these windows before it fires.
-    pub(crate) fn can_delay(&self) -> bool {
-        !self.branches.is_empty()
-    }
-}
-
 /// One operand of an expression's `or`, or the whole expression.
 #[derive(Debug)]
 pub(super) struct Branch {
