@@ -106,14 +106,15 @@ fn slower_than_peers() -> String {
     let waits = "rate(raft_quorum_wait_seconds_total[15s])";
     let others = nodes.strip_suffix(", node").unwrap_or(&nodes);
     format!(
-        "({own} and {own} * ignoring ({nodes}) group_left () (count without ({nodes}) ({own}) - 1 + {PEER_RATIO}) \
+        "{own} > {least} and {own} * ignoring ({nodes}) group_left () (count without ({nodes}) ({own}) - 1 + {PEER_RATIO}) \
          > ignoring ({nodes}) group_left () {PEER_RATIO} * sum without ({nodes}) ({own}) \
          and ignoring ({nodes}) count without ({nodes}) ({own}) > 1 \
          and ({stages} > ignoring (stage) group_left () {WAITED_SHARE} * sum without (stage) ({stages}) \
          or 0.8 * {own} < ignoring (stage, {nodes}) group_left () max without ({nodes}) (({commit}) > 0) \
          and ignoring (stage, node) (raft_node_info and ignoring (follower, {others}) label_replace(\
          {waits} > ignoring (follower) group_left () {WAITED_SHARE} * sum without (follower) ({waits}), \
-         \"node\", \"$1\", \"follower\", \"(.*)\"))))",
+         \"node\", \"$1\", \"follower\", \"(.*)\")))",
+        least = LIMITS.noticeable,
         commit = quantile_query("0.5", "raft_commit_latency_seconds", "15s"),
     )
 }
@@ -371,8 +372,8 @@ bundle! {
         "raft:stage_seconds:p50" =
             typical("log_write", "raft_log_append_duration_seconds") + " or " + &typical("apply", "raft_apply_duration_seconds"),
             unit(Unit::Seconds), keys(["stage"])
-            => asks("Is one node slower than its peers?"), titled("Typical append and apply"), plots("raft:stage_seconds:p50", ""),
-               alert(Alert::when_beyond("RaftNodeSlowerThanPeers", slower_than_peers(), Bound::Above(LIMITS.noticeable))
+            => asks("Is one node slower than its peers?"), titled("Typical append and apply"),
+               alert(Alert::when("RaftNodeSlowerThanPeers", slower_than_peers())
                    .hold(Duration::from_secs(15))
                    .component("storage")
                    .summary("The Raft node is slower than its peers")

@@ -26,12 +26,10 @@ fn declarations_as(prefix: &str) -> Vec<Bundle> {
     all
 }
 
-#[test]
-fn no_rule_template_or_panel_keeps_the_default_prefix() {
-    let (shipped, renamed) = (catalogue::declarations(), declarations_as("other_"));
-    assert_eq!(renamed.len(), shipped.len());
-    let rules = generate::rules(&renamed).unwrap().into_iter().map(|file| file.to_yaml());
-    let dashboards = generate::grafana(&renamed);
+/// Returns the names with a default prefix that the rules and panels of `renamed` read.
+fn default_names(renamed: &[Bundle]) -> Vec<String> {
+    let rules = generate::rules(renamed).unwrap().into_iter().map(|file| file.to_yaml());
+    let dashboards = generate::grafana(renamed);
     let panels = dashboards.iter().flat_map(|dashboard| dashboard.panels());
     let queries = panels.flat_map(|panel| &panel.targets).map(|target| target.expression("1m"));
     let text = rules.chain(queries).collect::<Vec<_>>().join(" ");
@@ -41,13 +39,20 @@ fn no_rule_template_or_panel_keeps_the_default_prefix() {
         .flat_map(|word| ["", "_bucket", "_count", "_sum"].map(|end| word.strip_suffix(end)))
         .flatten()
         .collect();
+    let shipped = catalogue::declarations();
     let names = shipped.iter().flat_map(Bundle::series).map(|series| series.full_name());
-    // The fleet's alerts read these Raft series, and a Raft alert reads one of the process.
-    let foreign =
-        ["raft_current_leader", "raft_node_info", "raft_serving", "process_start_time_seconds"];
-    assert_eq!(Vec::from_iter(names.filter(|name| stems.contains(name))), foreign);
-    let own = generate::rules(&renamed[..3]).unwrap().into_iter().map(|file| file.to_yaml());
-    assert!(!own.collect::<String>().contains(" raft_"));
+    names.filter(|name| stems.contains(name)).map(str::to_owned).collect()
+}
+
+#[test]
+fn no_rule_template_or_panel_keeps_the_default_prefix() {
+    let renamed = declarations_as("other_");
+    assert_eq!(renamed.len(), catalogue::declarations().len());
+    // Only series of unrelated bundles keep their names.
+    let (fleet, others): (Vec<_>, Vec<_>) =
+        renamed.into_iter().partition(|bundle| bundle.title() == "Fleet");
+    assert_eq!(default_names(&fleet), ["raft_current_leader", "raft_node_info", "raft_serving"]);
+    assert_eq!(default_names(&others), ["process_start_time_seconds"]);
 }
 
 #[test]

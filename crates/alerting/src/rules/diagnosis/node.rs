@@ -84,8 +84,11 @@ fn cannot_be_scraped(evidence: &Evidence, process: &Process, id: &str) -> Option
             && !evidence.is_lost(other)
             && !evidence.members(other.group).any(is_own)
     };
-    let since =
-        if process.age > 0.0 { format!(" for {}", duration(process.age)) } else { String::new() };
+    // Only a fleet says how old its last scrape is.
+    let unscraped = match process.age {
+        0.0 => "cannot be scraped".to_owned(),
+        age => format!("has not been scraped for {}", duration(age)),
+    };
     // A node that stays down has stopped restarting.
     let restarts = keeps_restarting(evidence, process).filter(|_| process.age < 30.0);
     Some(match failure {
@@ -95,26 +98,20 @@ fn cannot_be_scraped(evidence: &Evidence, process: &Process, id: &str) -> Option
         {
             is_starved(evidence, process)?
         }
-        _ if evidence.replicas.iter().any(is_noticed) => (
-            UNKNOWN,
-            Undecided,
-            format!("has not been scraped{since}, but its peers have not missed it"),
-        ),
-        ScrapeFailure::Refused => (
-            DOWN,
-            Gone,
-            format!("is down: it refuses connections, and has not been scraped{since}"),
-        ),
-        ScrapeFailure::NoResponse => (
-            PAUSED,
-            Gone,
-            format!("is paused: it accepts connections, but has answered no scrape{since}"),
-        ),
+        _ if evidence.replicas.iter().any(is_noticed) => {
+            (UNKNOWN, Undecided, format!("{unscraped}, but its peers have not missed it"))
+        }
+        ScrapeFailure::Refused => {
+            (DOWN, Gone, format!("is down: it refuses connections, and {unscraped}"))
+        }
+        ScrapeFailure::NoResponse => {
+            (PAUSED, Gone, format!("is paused: it accepts connections, but {unscraped}"))
+        }
         ScrapeFailure::Other => (
             UNKNOWN,
             Unreachable,
             format!(
-                "has answered no scrape{since}, and the evidence does not show whether it is down, paused or cut off"
+                "{unscraped}, and the evidence does not show whether it is down, paused or cut off"
             ),
         ),
     })
