@@ -24,6 +24,9 @@ pub fn raft_target_rules(interval: Duration) -> RuleFile {
     let down = "on (job, instance) up == 0";
     // Samples with their own timestamps outlast a failed scrape.
     let exporting = format!("(raft_commit_index unless on ({node}) up == 0)");
+    // Targets that are labelled with their group run nothing else, so that group can die on its own.
+    let group = format!("{cluster}, group, shard, partition");
+    let grouped = r#"(up{group!=""} or up{shard!=""} or up{partition!=""})"#;
     // The ranges find a node that died just before these rules were loaded, and bridge a restart of
     // the server. The last clause forgets the old identity of a node that was given a cluster label.
     let text = format!(
@@ -46,7 +49,9 @@ groups:
       description: Scrapes of {{{{ $labels.instance }}}} are failing.
       action: Check that its process is running and its listener responds.
   - alert: RaftClusterDown
-    expr: group by ({cluster}) ({KNOWN}) unless on ({cluster}) {exporting}
+    expr: >-
+      group by ({cluster}) ({KNOWN}) unless on ({cluster}) {exporting}
+      or group by ({group}) ({grouped} == 0 and on (job, instance) {KNOWN}) unless on ({group}) up == 1
     for: 10s
     labels: {{severity: critical, component: consensus}}
     annotations:

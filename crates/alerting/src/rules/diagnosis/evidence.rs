@@ -2,7 +2,7 @@
 //! [`queries`](super::queries) fills it in. Durations are in seconds.
 
 use super::relays::Relays;
-use super::topology::{Topology, is_node_label, values};
+use super::topology::{Topology, id_of, is_node_label, values};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use tachometer_query::Labels;
@@ -24,6 +24,8 @@ pub(super) struct Replica {
     pub cluster: Vec<String>,
     /// An index into [`Evidence::groups`].
     pub group: usize,
+    /// The values of [`Topology::group_labels`].
+    pub group_key: Vec<String>,
     /// The age of its newest sample. Use [`Evidence::age`].
     pub sample_age: f64,
     pub is_stopped: bool,
@@ -131,8 +133,15 @@ pub(super) struct Process {
     pub ids: BTreeSet<String>,
     /// The values of [`CLUSTER_LABELS`], as far as they are known.
     pub cluster: Vec<String>,
-    /// The `job` label of its Raft series.
-    pub job: String,
+    /// Its `instance` label, which is empty for the local process.
+    pub instance: String,
+    /// If it cannot be scraped, the values of [`Topology::group_labels`] in the groups that it had, as
+    /// far as they are known.
+    pub groups: BTreeSet<Vec<String>>,
+    /// Whether it cannot be scraped, but could in the last minutes.
+    pub is_newly_lost: bool,
+    /// The seconds from its start to its newest sample, which two different clocks have measured.
+    pub uptime: Option<f64>,
     pub failure: Option<ScrapeFailure>,
     /// Whether it was down or has restarted in the last seconds.
     pub was_down: bool,
@@ -157,8 +166,8 @@ pub(super) struct Evidence {
     pub replicas: Vec<Replica>,
     /// The indices of the replicas in each group.
     pub groups: Vec<Vec<usize>>,
-    /// The processes of Raft nodes by their `instance` label, which is empty for the local process.
-    pub processes: BTreeMap<String, Process>,
+    /// The processes of Raft nodes by their instance and cluster.
+    pub processes: BTreeMap<(String, Vec<String>), Process>,
     pub topology: Arc<Topology>,
     pub relays: Relays,
     /// The index of each replica, by the values of [`Topology::replica_labels`]. The first replica of
@@ -185,6 +194,19 @@ pub(super) fn dominant<'a>(
 pub(super) fn mean(values: impl Iterator<Item = f64>) -> Option<f64> {
     let (count, sum) = values.fold((0.0, 0.0), |(count, sum), value| (count + 1.0, sum + value));
     (count > 0.0).then(|| sum / count)
+}
+
+/// Whether two lists of label values are equal where both have a value.
+fn may_be_equal(a: &[String], b: &[String]) -> bool {
+    a.iter().zip(b).all(|(a, b)| a.is_empty() || b.is_empty() || a == b)
+}
+
+impl Process {
+    /// Whether this process may have had a replica in the group of `peer`.
+    pub fn may_know(&self, peer: &Replica) -> bool {
+        may_be_equal(&self.cluster, &peer.cluster)
+            && (self.groups.is_empty() || self.groups.contains(&peer.group_key))
+    }
 }
 
 impl Follower {
@@ -230,23 +252,39 @@ impl Evidence {
 
     /// Returns the age of a replica's series in seconds.
     pub fn age(&self, replica: &Replica) -> f64 {
-        replica.sample_age + self.processes.get(&replica.instance).map_or(0.0, |it| it.age)
+        replica.sample_age + self.process_of(replica).map_or(0.0, |it| it.age)
     }
 
     /// Whether the last scrape of a replica's process failed.
     pub fn is_lost(&self, replica: &Replica) -> bool {
-        self.processes.get(&replica.instance).is_some_and(|process| process.failure.is_some())
+        self.process_of(replica).is_some_and(|process| process.failure.is_some())
     }
 
-    /// Adds the process of a series whose label `node` has one of its Raft IDs.
-    pub fn add_process(&mut self, labels: &Labels) {
+    pub fn process_of(&self, replica: &Replica) -> Option<&Process> {
+        self.processes.get(&(replica.instance.clone(), replica.cluster.clone()))
+    }
+
+    /// Returns the keys of the processes with this `instance` whose cluster agrees with `labels`.
+    /// Without `labels`, any cluster does, as for a fleet's series, whose targets have unique names.
+    pub fn processes_at(
+        &self,
+        instance: &str,
+        labels: Option<&Labels>,
+    ) -> Vec<(String, Vec<String>)> {
+        let cluster: Vec<String> = labels.map(|it| values(it, CLUSTER_LABELS)).unwrap_or_default();
+        let keys = self.processes.range((instance.to_owned(), Vec::new())..).map(|(key, _)| key);
+        let named = keys.take_while(|(name, _)| name == instance);
+        named.filter(|(_, own)| may_be_equal(own, &cluster)).cloned().collect()
+    }
+
+    /// Adds the process of a series that has one of its Raft IDs.
+    pub fn add_process(&mut self, labels: &Labels) -> &mut Process {
         let instance = self.relays.process(labels).unwrap_or_default().to_owned();
-        let process = self.processes.entry(instance).or_insert_with(|| Process {
-            cluster: values(labels, CLUSTER_LABELS),
-            job: label(labels, "job"),
-            ..Process::default()
-        });
-        process.ids.insert(label(labels, "node"));
+        let cluster: Vec<String> = values(labels, CLUSTER_LABELS);
+        let process = (self.processes.entry((instance.clone(), cluster.clone())))
+            .or_insert_with(|| Process { instance, cluster, ..Process::default() });
+        process.ids.insert(id_of(labels).to_owned());
+        process
     }
 
     /// Adds a replica for each sample of `raft_node_info`.
@@ -265,8 +303,16 @@ impl Evidence {
                 .iter()
                 .map(|name| if is_node_label(name) { String::new() } else { label(labels, name) });
             self.by_labels.entry(of_group.collect()).or_insert(self.replicas.len());
-            let (id, cluster) = (label(labels, "node"), values(labels, CLUSTER_LABELS));
-            self.replicas.push(Replica { id, instance, cluster, group, ..Replica::default() });
+            let (id, cluster) = (id_of(labels).to_owned(), values(labels, CLUSTER_LABELS));
+            let group_key = values(labels, group_labels);
+            self.replicas.push(Replica {
+                id,
+                instance,
+                cluster,
+                group,
+                group_key,
+                ..Replica::default()
+            });
         }
     }
 }

@@ -9,7 +9,8 @@ const MAX_REPLICAS: usize = 7;
 /// Returns one line for the faulty process, and one for each replica of `group`.
 pub(super) fn facts(evidence: &Evidence, finding: &Finding, group: Option<usize>) -> Vec<String> {
     let process = finding.node.as_ref().and_then(|node| {
-        let facts = of_process(evidence.processes.get(&node.instance)?);
+        let facts =
+            of_process(evidence.processes.get(&(node.instance.clone(), finding.cluster.clone()))?);
         (!facts.is_empty()).then(|| format!("process of node {}: {}", node.id, facts.join(", ")))
     });
     let replicas = group.into_iter().flat_map(|group| evidence.members(group));

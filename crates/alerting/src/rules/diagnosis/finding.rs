@@ -24,7 +24,7 @@ pub(super) struct Node {
     pub id: String,
     /// The `instance` label of its process, or an empty string.
     pub instance: String,
-    /// Identifies the node across groups: its process, or else its cluster, process and ID.
+    /// Identifies the node across groups: its cluster and process, and its ID if those do not suffice.
     pub key: Vec<String>,
     cluster: Vec<String>,
 }
@@ -45,7 +45,7 @@ impl Node {
         let key = if instance.is_empty() || evidence.topology.shared_processes.contains(&instance) {
             [cluster, &[instance.clone(), id.clone()]].concat()
         } else {
-            vec![instance.clone()]
+            [cluster, std::slice::from_ref(&instance)].concat()
         };
         Node { id, instance, key, cluster: cluster.to_vec() }
     }

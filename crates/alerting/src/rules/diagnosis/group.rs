@@ -8,7 +8,7 @@ use super::cause::{ELECTIONS, NETWORK, OVERLOAD, UNKNOWN};
 use super::evidence::{Evidence, Follower, Replica, SILENCE, TIME_TO_SHOW, dominant, mean};
 use super::finding::Strength::{Recovered, Slow, Stuck, Undecided, Unreachable};
 use super::finding::{Finding, Node, Verdict, duration, percent};
-use super::node::{of_process, of_replica, waits_for};
+use super::node::{is_back, of_process, of_replica, waits_for};
 use std::collections::BTreeMap;
 use tachometer_support::thresholds::{ERROR_SHARE, FAILED_SHARE, LEADER_CHANGES, PEER_RATIO};
 
@@ -45,15 +45,16 @@ impl<'a> GroupFindings<'a> {
             peer.followers.keys().chain(&peer.members).map(move |id| (peer, id.as_str()))
         });
         let missing = known.filter(|(_, id)| !replicas.contains_key(id));
-        for (instance, process) in evidence.processes.iter().filter(|(_, it)| it.failure.is_some())
-        {
-            let member = missing.clone().find(|(peer, id)| {
-                let mut labels = process.cluster.iter().zip(&peer.cluster);
-                process.ids.contains(*id)
-                    && labels.all(|(own, other)| own.is_empty() || own == other)
-            });
+        let mut lost: Vec<_> =
+            evidence.processes.values().filter(|it| it.failure.is_some()).collect();
+        // A retired target may have had the same ID. The last one is kept.
+        lost.sort_by_key(|process| process.is_newly_lost);
+        for process in lost {
+            let member = missing
+                .clone()
+                .find(|(peer, id)| process.ids.contains(*id) && process.may_know(peer));
             faulty.extend(
-                member.and_then(|(_, id)| Some((id, of_process(evidence, instance, member)?))),
+                member.and_then(|(_, id)| Some((id, of_process(evidence, process, member)?))),
             );
         }
 
@@ -135,7 +136,7 @@ impl<'a> GroupFindings<'a> {
             return None;
         }
         let storage = leader.appends.share + leader.applies.share + leader.slow_turn_share;
-        let cpu = self.evidence.processes.get(&leader.instance).map_or(0.0, |process| process.cpu);
+        let cpu = self.evidence.process_of(leader).map_or(0.0, |process| process.cpu);
         let has_fast_commits =
             leader.median_commit > 0.0 && leader.median_commit < self.evidence.limits.request;
         // The time that writes wait per second is the mean length of their queue.
@@ -167,8 +168,19 @@ impl<'a> GroupFindings<'a> {
         seconds + self.evidence.age(observer) - self.evidence.age(replica)
     }
 
+    /// Whether the process of `replica` started at about the time of the series of `leader`, or later.
+    fn has_just_started(&self, replica: &Replica, leader: &Replica) -> bool {
+        let uptime = self.evidence.process_of(replica).and_then(|process| process.uptime);
+        uptime.is_some_and(|uptime| {
+            uptime > -SILENCE && self.time_into(leader, replica, uptime) < LONG_ABSENCE
+        })
+    }
+
     /// Whether `replica` is seen to have run well during the problem that `leader` has with it.
     fn is_seen_running(&self, replica: &Replica, leader: &Replica, follower: &Follower) -> bool {
+        if self.has_just_started(replica, leader) {
+            return false;
+        }
         if !follower.is_silent() {
             // It responds, so it runs. Its disk or its process may be what delays the responses.
             let is_newer = self.time_into(replica, leader, 0.0) >= 0.0;
@@ -356,6 +368,7 @@ impl<'a> GroupFindings<'a> {
         let loop_silence =
             replica.and_then(|replica| replica.loop_silence).filter(|it| *it > SILENCE);
         let verdict = match (self.link_problem(leader, id), loop_silence) {
+            _ if replica.is_some_and(|replica| self.has_just_started(replica, leader)) => is_back(),
             (None, _) => lags(leader, follower),
             (Some(problem), None) if running.is_some() => {
                 let predicate = format!(

@@ -31,7 +31,7 @@ pub(super) mod write;
 use super::alert::{Alert, Transition};
 use super::rule_state::GroupState;
 use cause::{DISK, FaultCause, STATE_MACHINE};
-use evidence::Evidence;
+use evidence::{Evidence, Process};
 use finding::Finding;
 use group::GroupFindings;
 use reader::{Reader, Reading};
@@ -98,12 +98,19 @@ fn process_of(alert: &Labels) -> Option<&str> {
     alert.get("instance").or(alert.get("source")).or(is_local.then_some(""))
 }
 
-/// Returns a process that cannot be scraped, for an alert about its whole cluster.
-fn lost_process<'a>(evidence: &'a Evidence, alert: &Labels) -> Option<&'a str> {
-    let cluster = topology::values::<&str>(alert, CLUSTER_LABELS);
-    let mut lost = evidence.processes.iter().filter(|(_, process)| process.failure.is_some());
-    let (instance, _) = lost.find(|(_, process)| process.cluster == cluster)?;
-    (name_of(alert) == "RaftClusterDown").then_some(instance)
+/// Returns the process that an alert is about, or a lost one for an alert about all nodes.
+fn process_for<'a>(evidence: &'a Evidence, alert: &Labels) -> Option<&'a Process> {
+    if name_of(alert) == "RaftClusterDown" {
+        let group: Vec<String> = topology::values(alert, &evidence.topology.group_labels);
+        let is_of_group = |it: &&Process| it.failure.is_some() && it.groups.contains(&group);
+        let cluster: Vec<String> = topology::values(alert, CLUSTER_LABELS);
+        let is_of_cluster = |it: &&Process| it.failure.is_some() && it.cluster == cluster;
+        let processes = || evidence.processes.values();
+        return processes().find(is_of_group).or_else(|| processes().find(is_of_cluster));
+    }
+    let instance = evidence.relays.process(alert).or(process_of(alert))?;
+    let cluster = Some(alert).filter(|_| !name_of(alert).starts_with("Fleet"));
+    evidence.processes.get(evidence.processes_at(instance, cluster).first()?)
 }
 
 /// Annotates the active alerts of `groups`, and their copies in `transitions`.
@@ -174,9 +181,9 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
                 .entry(replica.group)
                 .or_insert_with(|| GroupFindings::new(evidence, replica.group))
                 .explain(Symptom::of(alert), replica),
-            None => (evidence.relays.process(alert).or(process_of(alert)))
-                .or_else(|| lost_process(evidence, alert))
-                .and_then(|instance| node::of_process(evidence, instance, None)),
+            None => {
+                process_for(evidence, alert).and_then(|it| node::of_process(evidence, it, None))
+            }
         };
         explained.extend(finding.map(|finding| (alert, finding)));
     }

@@ -37,7 +37,7 @@ const CHECKS: [Check; 12] = [
 
 /// Returns what a replica's own series, and those of its process, show to be wrong with it.
 pub(super) fn of_replica(evidence: &Evidence, replica: &Replica) -> Option<Finding> {
-    let process = evidence.processes.get(&replica.instance);
+    let process = evidence.process_of(replica);
     // The series of a process outlast its first failed scrapes.
     let lost = process.and_then(|process| cannot_be_scraped(evidence, process, &replica.id));
     let own = || {
@@ -53,14 +53,13 @@ pub(super) fn of_replica(evidence: &Evidence, replica: &Replica) -> Option<Findi
     Some(Node::of(evidence, replica).finding(verdict?))
 }
 
-/// Returns what is wrong with the process `instance` as a whole, if it has a Raft node. `member` is
+/// Returns what is wrong with a process as a whole. `member` is
 /// a peer that knows that node, with the node's ID.
 pub(super) fn of_process(
     evidence: &Evidence,
-    instance: &str,
+    process: &Process,
     member: Option<(&Replica, &str)>,
 ) -> Option<Finding> {
-    let process = evidence.processes.get(instance)?;
     let (cluster, id) = match member {
         Some((peer, id)) => (&peer.cluster, id),
         None => (&process.cluster, process.ids.first()?.as_str()),
@@ -71,7 +70,11 @@ pub(super) fn of_process(
             Check::Replica(_) => None,
         })
     })?;
-    Some(Node::new(evidence, cluster, id, instance).finding(verdict))
+    // A peer may know the cluster of a process whose own labels do not show it.
+    let key = Node::new(evidence, &process.cluster, id, &process.instance).key;
+    let mut node = Node::new(evidence, cluster, id, &process.instance);
+    node.key = key;
+    Some(node.finding(verdict))
 }
 
 fn cannot_be_scraped(evidence: &Evidence, process: &Process, id: &str) -> Option<Verdict> {
@@ -81,6 +84,7 @@ fn cannot_be_scraped(evidence: &Evidence, process: &Process, id: &str) -> Option
         // A replica of another cluster may have a visible peer with the same ID.
         let is_own = |peer: &Replica| peer.id == id && !evidence.is_lost(peer);
         (is_heard || (other.follows(id) && other.id != id))
+            && process.may_know(other)
             && !evidence.is_lost(other)
             && !evidence.members(other.group).any(is_own)
     };
@@ -203,11 +207,14 @@ fn keeps_restarting(_: &Evidence, process: &Process) -> Option<Verdict> {
     })
 }
 
+/// The verdict on a process that has just started.
+pub(super) fn is_back() -> Verdict {
+    (DOWN, Recovered, "was down until a few seconds ago, and is running again".to_owned())
+}
+
 fn was_down(_: &Evidence, process: &Process) -> Option<Verdict> {
     // Scrapes of a paused process fail too.
-    (process.was_down && process.paused_in_minute <= PAUSED_SHARE).then(|| {
-        (DOWN, Recovered, "was down until a few seconds ago, and is running again".to_owned())
-    })
+    (process.was_down && process.paused_in_minute <= PAUSED_SHARE).then(is_back)
 }
 
 fn has_stuck_loop(_: &Evidence, replica: &Replica) -> Option<Verdict> {

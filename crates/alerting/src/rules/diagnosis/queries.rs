@@ -4,6 +4,7 @@ use super::evidence::{
     Evidence, Follower, Operations, Process, Replica, Requests, SILENCE, Samples, ScrapeFailure,
     TIME_TO_SHOW, label,
 };
+use super::topology::{id_of, values};
 use tachometer_query::{Labels, QueryError};
 use tachometer_support::thresholds::ERROR_SHARE;
 
@@ -64,16 +65,11 @@ impl Evidence {
         set: impl Fn(&mut Process, f64),
     ) -> Result<(), QueryError> {
         for (labels, value) in run(query)? {
-            // Another job may have a target with the same name. A fleet's series have the fleet's job.
-            let is_same_job = |process: &&mut Process| {
-                query.starts_with("fleet_target")
-                    || labels.get("job").is_none()
-                    || process.job.is_empty()
-                    || process.job == label(&labels, "job")
-            };
-            let process = self.processes.get_mut(self.relays.process(&labels).unwrap_or_default());
-            if let Some(process) = process.filter(is_same_job) {
-                set(process, value);
+            let instance = self.relays.process(&labels).unwrap_or_default();
+            // A fleet's series have the fleet's own job.
+            let cluster = Some(&labels).filter(|_| !query.starts_with("fleet_target"));
+            for key in self.processes_at(instance, cluster) {
+                self.processes.entry(key).and_modify(|process| set(process, value));
             }
         }
         Ok(())
@@ -98,13 +94,26 @@ impl Evidence {
     pub fn read_targets(&mut self, run: Run<'_>) -> Result<(), QueryError> {
         use ScrapeFailure::{NoResponse, Other, Refused};
         if !run("up == 0")?.is_empty() {
-            let lost = "last_over_time(raft_node_info[6h]) and on (instance, job) up == 0";
-            run(lost)?.iter().for_each(|(labels, _)| self.add_process(labels));
+            let lost = |window| {
+                format!("last_over_time(raft_node_info[{window}]) and on (instance, job) up == 0")
+            };
+            for (labels, _) in run(&lost("6h"))? {
+                let group = values(&labels, &self.topology.group_labels);
+                self.add_process(&labels).groups.insert(group);
+            }
+            for (labels, _) in run(&lost("15m"))? {
+                self.add_process(&labels).is_newly_lost = true;
+            }
             self.of_process(run, "up == 0", |process, _| process.failure = Some(Other))?;
-            let at_once = "up == 0 and scrape_duration_seconds < 0.9";
+            let at_once =
+                "up == 0 and scrape_duration_seconds < 0.9 unless scrape_samples_scraped > 0";
             self.of_process(run, at_once, |process, _| process.failure = Some(Refused))?;
         }
-        run("fleet_target_node")?.iter().for_each(|(labels, _)| self.add_process(labels));
+        // A process with series of its own has better labels.
+        let mut targets = run("fleet_target_node")?;
+        targets
+            .retain(|(labels, _)| self.processes_at(&label(labels, "instance"), None).is_empty());
+        targets.iter().for_each(|(labels, _)| _ = self.add_process(labels));
         self.of_process(run, "fleet_target_failure > 0", |process, value| {
             process.failure = Some(match value as u8 {
                 1 => Refused,
@@ -126,6 +135,9 @@ impl Evidence {
             ),
             |process, _| process.was_down = true,
         )?;
+        read(&format!("timestamp({start}) - {start}"), |process, value| {
+            process.uptime = Some(value)
+        })?;
         read(&format!("changes({start}[35s]) > 0"), |process, _| process.was_down = true)?;
         read("changes(process_start_time_seconds[2m])", |process, value| process.restarts = value)?;
         read(&rate("process_paused_seconds_total"), |process, value| process.paused = value)?;
@@ -161,9 +173,9 @@ impl Evidence {
         read("raft_serving == 1", |replica, _, _| replica.is_serving = true)?;
         read("raft_quorum_absent_seconds > 0", |replica, _, value| replica.quorum_absent = value)?;
         read(
-            "raft_node_state and ignoring (node) raft_quorum_absent_seconds > 0",
+            "raft_node_state and ignoring (node, exported_node) raft_quorum_absent_seconds > 0",
             |replica, labels, _| {
-                replica.members.insert(label(labels, "node"));
+                replica.members.insert(id_of(labels).to_owned());
             },
         )?;
         read("raft_current_leader >= 0", |replica, _, value| replica.leader = Some(value))?;

@@ -85,10 +85,10 @@ pub fn survey(
         findings.extend(of_group(&found).into_iter().map(|finding| (finding, Some(group))));
         doubts.extend(doubt(&found));
     }
-    // A dead process that no visible group knows has been removed, unless its whole cluster is gone.
-    for (instance, process) in evidence.processes.iter().filter(|(_, it)| it.failure.is_some()) {
-        if !evidence.topology.may_have_replicas(&process.cluster) {
-            findings.extend(of_process(evidence, instance, None).map(|finding| (finding, None)));
+    // A dead process that no visible group knows has been removed, unless its whole group is gone.
+    for process in evidence.processes.values().filter(|process| process.failure.is_some()) {
+        if !evidence.replicas.iter().any(|replica| process.may_know(replica)) {
+            findings.extend(of_process(evidence, process, None).map(|finding| (finding, None)));
         }
     }
     for (query, doubt) in PRECONDITIONS.iter().filter(|_| !evidence.replicas.is_empty()) {

@@ -182,7 +182,7 @@ impl GroupFindings<'_> {
 
     /// Returns the finding about nodes that all wait for their CPUs, so that none stands out.
     fn starvation_of_all(&self, leader: &Replica) -> Option<Finding> {
-        let how = |replica: &Replica| starvation(self.evidence.processes.get(&replica.instance)?);
+        let how = |replica: &Replica| starvation(self.evidence.process_of(replica)?);
         let text = format!("The nodes are starved of CPU. On the leader, {}.", how(leader)?);
         self.replicas
             .values()

@@ -31,6 +31,12 @@ pub(super) fn is_node_label(name: &str) -> bool {
     REPLICA_LABELS.contains(&name) || PROCESS_LABELS.contains(&name)
 }
 
+/// Returns the Raft ID in the label `node`, which a scraper renames if its target has such a label too,
+/// as is common in Kubernetes.
+pub(super) fn id_of(labels: &Labels) -> &str {
+    labels.get("exported_node").or(labels.get("node")).unwrap_or_default()
+}
+
 /// Returns the values of the labels `names`. A missing label has the empty value.
 pub(super) fn values<'a, T: From<&'a str>>(
     labels: &'a Labels,
@@ -56,7 +62,8 @@ impl Topology {
     fn of(identities: Vec<Labels>) -> Topology {
         let names = identities.iter().flat_map(|labels| labels.iter().map(|(name, _)| name));
         let mut replica_labels = BTreeSet::new();
-        replica_labels.extend(names.filter(|name| ![METRIC_NAME, "node"].contains(name)));
+        replica_labels
+            .extend(names.filter(|name| ![METRIC_NAME, "node", "exported_node"].contains(name)));
         // A group is identified by the usual labels if no ID then occurs twice in a group. Otherwise
         // it is identified by the application's own labels, or also by its process.
         let usual: Vec<&str> = CLUSTER_LABELS.into_iter().chain(GROUP_LABELS).collect();
@@ -67,7 +74,7 @@ impl Topology {
             let mut seen = HashSet::new();
             identities
                 .iter()
-                .all(|labels| seen.insert((values::<&str>(labels, names), labels.get("node"))))
+                .all(|labels| seen.insert((values::<&str>(labels, names), id_of(labels))))
         };
         let group_labels = [usual, own].into_iter().find(has_unique_ids).unwrap_or(local);
 
@@ -88,7 +95,8 @@ impl Topology {
         };
         let mut seen = HashSet::new();
         let processes = identities.iter().filter(|labels| {
-            seen.insert(values::<&str>(labels, ["instance", "exported_instance", "node"]))
+            let names = ["instance", "exported_instance"].into_iter().chain(CLUSTER_LABELS);
+            seen.insert((values::<&str>(labels, names), id_of(labels)))
         });
         Topology {
             processes: processes.cloned().collect(),

@@ -3,8 +3,9 @@
 use super::{Fleet, MS};
 use std::time::Duration;
 use tachometer::Unregister as _;
-use tachometer::query::Settings;
+use tachometer::query::{STALE, Settings};
 use tachometer_alerting::rules::status::{Survey, survey};
+use test_support::promql::memory::MemorySource;
 
 fn survey_at(fleet: &Fleet, seconds: f64, latency: Option<Duration>) -> Survey {
     survey(&fleet.history, (seconds * 1e3) as i64, &Settings::default(), latency).unwrap()
@@ -65,4 +66,51 @@ fn a_group_without_a_visible_leader_is_not_known_to_be_healthy() {
     });
     let survey = survey_at(&fleet, fleet.unix_seconds(), None);
     assert_eq!((survey.faults.len(), survey.doubts.len()), (0, 1));
+}
+
+/// Adds to `source` three targets with these `labels`, as Prometheus has them every 15 s until 300 s.
+/// Node 1 leads. The nodes from `first_dead` on refuse connections after 200 s.
+fn scraped(mut source: MemorySource, labels: &[(&str, &str)], first_dead: u8) -> MemorySource {
+    let id_label =
+        if labels.iter().any(|(name, _)| *name == "node") { "exported_node" } else { "node" };
+    for id in 1..=3 {
+        let (instance, node) = (format!("n{id}"), id.to_string());
+        let mut add = |name: &str, own: &[(&str, &str)], value: &dyn Fn(bool) -> f64| {
+            let all = [&[("__name__", name), ("instance", &instance)], labels, own].concat();
+            let samples = (0..=20).map(|step| (step * 15_000, value(step * 15 > 200)));
+            source = std::mem::take(&mut source).with(&all, &Vec::from_iter(samples));
+        };
+        let unless_dead = |value: f64| {
+            move |is_late: bool| if is_late && id >= first_dead { STALE } else { value }
+        };
+        add("up", &[], &|is_late| f64::from(!is_late || id < first_dead));
+        add("scrape_duration_seconds", &[], &|_| 0.002);
+        add("raft_node_info", &[(id_label, &node)], &unless_dead(1.0));
+        add("raft_serving", &[], &unless_dead(f64::from(id == 1)));
+        add("raft_current_leader", &[], &unless_dead(1.0));
+        for (follower, name) in [(2, "2"), (3, "3")].into_iter().filter(|_| id == 1) {
+            let silence = if follower >= first_dead { 60.0 } else { 0.0 };
+            add(
+                "raft_follower_last_heartbeat_timestamp_seconds",
+                &[("follower", name)],
+                &unless_dead(1.0),
+            );
+            add("raft_follower_silence_seconds", &[("follower", name)], &unless_dead(silence));
+        }
+    }
+    source
+}
+
+#[test]
+fn a_dead_node_is_found_in_its_own_cluster_whatever_the_names_of_the_others() {
+    for label in ["job", "cluster", "namespace"] {
+        for (first_dead, expected) in [(3, "3 down"), (1, "- down")] {
+            let with =
+                |source, value, dead| scraped(source, &[(label, value), ("node", "host")], dead);
+            let source = with(with(MemorySource::default(), "prod", 4), "staging", first_dead);
+            let survey = survey(&source, 300_000, &Settings::default(), None).unwrap();
+            assert_eq!(faults(&survey), [expected], "{label}");
+            assert_eq!(survey.faults[0].cluster, [(label.to_owned(), "staging".to_owned())]);
+        }
+    }
 }
