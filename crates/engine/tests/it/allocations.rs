@@ -224,12 +224,15 @@ fn assert_warm_encoder_does_not_allocate(encoder: &mut dyn Encoder) {
         metrics.sizes.at([&peer]).record(peer.len() as u64);
         metrics.levels.at([&peer]).set(0.1);
     }
-    let engine = manual_engine(&metrics.registry);
+    // A timestamp is longer if it has a fraction, as those of later exemplars do.
+    let clock = tachometer::ManualClock::at(Duration::from_millis(1_700_000_000_500));
+    let engine = test_support::manual_engine_with_clock(&metrics.registry, &clock);
     let mut body = Vec::with_capacity(1 << 20);
     metrics.record_exemplars(1);
-    // Warm up with the largest number of buckets that the test will use.
+    // Warm up with the largest number of buckets and exemplars that the test will use.
     for round in 0..5u64 {
         metrics.record_values(round << 40);
+        metrics.record_exemplars(round << 40);
     }
     encoder.encode(&engine.refresh(), &mut body);
     let cold = body.clone();
