@@ -99,6 +99,29 @@ scenarios! {
         {"raft_read_duration_seconds_bucket{result=\"error\",le=\"+Inf\"}" "0+10x200"};
     "RaftTurnsSlow": {"raft_append_or_apply_seconds_total" "0+2x200"} {"raft_append_or_apply_total" "0+10x200"}
         / {"raft_append_or_apply_seconds_total" "0+3x200"} {"raft_append_or_apply_total" "0+50x200"};
+    "RaftNodeRestarting": {"process_start_time_seconds" "0+5x200"} {"raft_node_info{node=\"1\"}" "1x200"}
+        / {"process_start_time_seconds" "0x135 1x65"} {"raft_node_info{node=\"1\"}" "1x200"}
+        {"process_start_time_seconds{job=\"other\"}" "0+5x200"};
+    "RaftLeaderUnstable": {"raft_leader_changes_total" "0+1x200"} {"raft_serving_seconds_total" "0+3x200"}
+        / {"raft_leader_changes_total" "0+1x200"} {"raft_serving_seconds_total" "0+5x200"};
+    // In both cases, the follower `a` has the slow disk. Commits wait for it only in the first.
+    "RaftNodeSlowerThanPeers":
+        {"raft_log_append_duration_seconds_bucket{instance=\"a\",le=\"0.04\"}" "0+10x200"}
+        {"raft_log_append_duration_seconds_bucket{instance=\"a\",le=\"+Inf\"}" "0+10x200"}
+        {"raft_log_append_duration_seconds_bucket{instance=\"b\",le=\"0.001\"}" "0+10x200"}
+        {"raft_log_append_duration_seconds_bucket{instance=\"b\",le=\"+Inf\"}" "0+10x200"}
+        {"raft_commit_latency_seconds_bucket{instance=\"b\",le=\"0.05\"}" "0+10x200"}
+        {"raft_commit_latency_seconds_bucket{instance=\"b\",le=\"+Inf\"}" "0+10x200"}
+        {"raft_node_info{instance=\"a\",node=\"2\"}" "1x200"}
+        {"raft_quorum_wait_seconds_total{instance=\"b\",follower=\"2\"}" "0+1x200"}
+        / {"raft_log_append_duration_seconds_bucket{instance=\"a\",le=\"0.04\"}" "0+10x200"}
+        {"raft_log_append_duration_seconds_bucket{instance=\"a\",le=\"+Inf\"}" "0+10x200"}
+        {"raft_log_append_duration_seconds_bucket{instance=\"b\",le=\"0.001\"}" "0+10x200"}
+        {"raft_log_append_duration_seconds_bucket{instance=\"b\",le=\"+Inf\"}" "0+10x200"}
+        {"raft_commit_latency_seconds_bucket{instance=\"b\",le=\"0.05\"}" "0+10x200"}
+        {"raft_commit_latency_seconds_bucket{instance=\"b\",le=\"+Inf\"}" "0+10x200"}
+        {"raft_node_info{instance=\"a\",node=\"2\"}" "1x200"}
+        {"raft_quorum_wait_seconds_total{instance=\"b\",follower=\"3\"}" "0+1x200"};
     "RaftFollowerSlow": {"raft_follower_round_trip_seconds{follower=\"2\"}" "0.4x200"}
         / {"raft_follower_round_trip_seconds{follower=\"2\"}" "0.01x200"};
 
