@@ -99,8 +99,13 @@ fn threshold_lines_follow_the_expected_latency() {
     assert!(succeeded, "{log}");
     let text = fs::read_to_string(folder.path().join("consensus.json")).expect("a dashboard");
     let count = |seconds| text.matches(&format!("\"value\": {seconds}\n")).count();
-    // Writes, reads, applies and the two panels of commits; turns; round trips; slower peers.
-    assert_eq!(["0.07", "0.028", "0.056", "0.0007", "0.25"].map(count), [5, 1, 1, 1, 0]);
+    // Writes, reads, applies and the two panels of commits; turns; round trips.
+    assert_eq!(["0.07", "0.028", "0.056", "0.25"].map(count), [5, 1, 1, 0]);
+
+    // The comparison with peers has a limit, but no line.
+    assert!(generate("rules --bundle raft --expected-latency 70ms", folder.path()).0);
+    let rules = fs::read_to_string(folder.path().join("raft_condition.yml")).expect("the rules");
+    assert!(rules.contains("raft:stage_seconds:p50 > 0.0007 "), "{rules}");
 }
 
 #[test]

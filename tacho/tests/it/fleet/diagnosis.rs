@@ -244,7 +244,7 @@ fn federated_samples_keep_their_age() {
         &format!("{} - ignoring (exported_instance) {} >= bool 99.9", age("n2"), age("n1")),
         1.0,
     );
-    assert_eq!(number(&fleet, "count(fleet_target_age_seconds)"), Some(3.0));
+    wait_for_number(&fleet, "count(fleet_target_age_seconds)", 3.0);
     wait_for_json(&fleet, "/api/v1/rules?rule_name[]=RaftNoQuorum", |response| {
         response["data"]["groups"][0]["rules"][0]["duration"] == 6
     });
