@@ -138,8 +138,8 @@ pub(super) struct Process {
     /// If it cannot be scraped, the values of [`Topology::group_labels`] in the groups that it had, as
     /// far as they are known.
     pub groups: BTreeSet<Vec<String>>,
-    /// Whether it cannot be scraped, but could in the last minutes.
-    pub is_newly_lost: bool,
+    /// If it cannot be scraped, a rank that is higher the more recently it could.
+    pub recency: u8,
     /// The seconds from its start to its newest sample, which two different clocks have measured.
     pub uptime: Option<f64>,
     pub failure: Option<ScrapeFailure>,

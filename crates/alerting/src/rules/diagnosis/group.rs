@@ -48,7 +48,7 @@ impl<'a> GroupFindings<'a> {
         let mut lost: Vec<_> =
             evidence.processes.values().filter(|it| it.failure.is_some()).collect();
         // A retired target may have had the same ID. The last one is kept.
-        lost.sort_by_key(|process| process.is_newly_lost);
+        lost.sort_by_key(|process| process.recency);
         for process in lost {
             let member = missing
                 .clone()

@@ -101,8 +101,10 @@ impl Evidence {
                 let group = values(&labels, &self.topology.group_labels);
                 self.add_process(&labels).groups.insert(group);
             }
-            for (labels, _) in run(&lost("15m"))? {
-                self.add_process(&labels).is_newly_lost = true;
+            for (recency, window) in (1..).zip(["1h", "15m", "4m", "2m"]) {
+                for (labels, _) in run(&lost(window))? {
+                    self.add_process(&labels).recency = recency;
+                }
             }
             self.of_process(run, "up == 0", |process, _| process.failure = Some(Other))?;
             let at_once =
