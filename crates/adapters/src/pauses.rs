@@ -66,16 +66,16 @@ impl Pauses {
         Pauses { registry: registry.downgrade(), watcher: Weak::new(), has_warned: false }
     }
 
-    /// Returns the time paused since the previous call. Starts the thread if it is not running, as
-    /// in a forked child.
-    pub(crate) fn take(&mut self) -> Duration {
+    /// Returns the number of pauses since the previous call, and their time. Starts the thread if it
+    /// is not running, as in a forked child.
+    pub(crate) fn take(&mut self) -> (u64, Duration) {
         let Some(watcher) = self.watcher.upgrade().filter(|watcher| !watcher.0.is_forked()) else {
             self.start();
-            return Duration::ZERO;
+            return (0, Duration::ZERO);
         };
         let mut ticks = watcher.0.mailbox().lock();
         ticks.check_now();
-        std::mem::take(&mut ticks.paused)
+        (std::mem::take(&mut ticks.count), std::mem::take(&mut ticks.paused))
     }
 
     fn start(&mut self) {
@@ -118,7 +118,8 @@ impl Drop for Watcher {
 struct Ticks {
     /// The time by which a running process makes the next check.
     due: Duration,
-    /// The time paused that no reader has taken yet.
+    /// The pauses that no reader has taken yet, and their time.
+    count: u64,
     paused: Duration,
     /// The fraction of a tick after which the next check was due after the last pause.
     phase: f64,
@@ -126,7 +127,7 @@ struct Ticks {
 
 impl Ticks {
     fn new(now: Duration) -> Ticks {
-        Ticks { due: now + TICK, paused: Duration::ZERO, phase: 0.0 }
+        Ticks { due: now + TICK, count: 0, paused: Duration::ZERO, phase: 0.0 }
     }
 
     /// Returns the time until the next check is due.
@@ -144,6 +145,7 @@ impl Ticks {
         let Some(late) = now.checked_sub(self.due) else { return };
         self.due = now + TICK;
         if late > TOLERANCE {
+            self.count += 1;
             self.paused += late + TICK / 2;
             self.phase = (self.phase + PHASE_STEP).fract();
             self.due = now + TICK.mul_f64(self.phase);
@@ -184,6 +186,7 @@ mod tests {
                     ticks.check(now);
                 }
             }
+            assert_eq!(ticks.count, PAUSES);
             let mean = ticks.paused.as_millis() as u64 / PAUSES;
             assert!(mean.abs_diff(stopped) <= 3, "{stopped} ms after {running} ms: {mean} ms");
             assert!(wakes <= PAUSES * period / TICK.as_millis() as u64);

@@ -24,7 +24,7 @@
 //! | `process_network_receive_bytes_total`, `process_network_transmit_bytes_total` | `net/netstat`; counts the IP traffic of the whole network namespace |
 //! | `process_cgroup_cpu_throttled_seconds_total`, `process_cgroup_memory_limit_bytes` | `cgroup`, and the files of that group and its ancestors under `/sys/fs/cgroup`, in version 1, version 2 or hybrid mode. Of the ancestors that a container cannot see, only the memory limit of version 1 is known |
 //! | `process_cpu_wait_seconds_total` | `task/*/schedstat`; lacks what a thread waits between the last reading and its end |
-//! | `process_paused_seconds_total` | The lateness of a thread that wakes every 100 ms while an engine runs; not available for another process. A pause of a virtual machine counts only if the guest's clock includes it |
+//! | `process_paused_seconds_total`, `process_pauses_total` | The lateness of a thread that wakes every 100 ms while an engine runs; not available for another process. A pause of a virtual machine counts only if the guest's clock includes it |
 //!
 //! Reading the files takes about twice as long as taking a snapshot, so the engine's periodic
 //! snapshots read them only every 15 seconds. A snapshot taken on request, such as for a scrape,
@@ -180,15 +180,16 @@ struct ProcessSeries {
 /// The values of all series, in a fixed order. Each element holds the series' name, its label value
 /// if it has a label, and the value if it could be read. Counters of time are in nanoseconds,
 /// although they are exported in seconds.
-type Reading = [(&'static str, Option<&'static str>, Option<f64>); 20];
+type Reading = [(&'static str, Option<&'static str>, Option<f64>); 21];
 
 impl ProcessSeries {
-    /// Adds the latest pauses to their counter, which is the last handle.
+    /// Adds the latest pauses to their counters, which are the last two handles.
     fn add_pauses(&mut self) {
-        if let (Some(pauses), Some(Handle::Counter(counter, _))) =
-            (&mut self.pauses, self.handles.last())
-        {
-            counter.add(pauses.take().as_nanos() as u64);
+        let Some((count, time)) = self.pauses.as_mut().map(Pauses::take) else { return };
+        for (handle, amount) in self.handles.iter().rev().zip([time.as_nanos() as u64, count]) {
+            if let Handle::Counter(counter, _) = handle {
+                counter.add(amount);
+            }
         }
     }
 
@@ -331,7 +332,8 @@ impl Procfs {
             ("open_fds", None, self.open_files()),
             ("cgroup_cpu_throttled_seconds_total", None, throttled_ns),
             ("cgroup_memory_limit_bytes", None, memory_limit),
-            // No file has this total. `ProcessSeries::add_pauses` adds to it.
+            // No file has these totals. `ProcessSeries::add_pauses` adds to them.
+            ("pauses_total", None, self.is_self.then_some(0.0)),
             ("paused_seconds_total", None, self.is_self.then_some(0.0)),
         ];
         self.last_reading = Some((reading, Instant::now()));

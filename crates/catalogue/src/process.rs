@@ -7,6 +7,7 @@
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit};
 use tachometer_engine::{Counter, EnumFamily, Gauge, Unit, bundle, labels};
+use tachometer_support::thresholds::{PAUSED_SHARE, STARVED_SHARE};
 
 labels! {
     /// The reason for a context switch.
@@ -94,18 +95,21 @@ bundle! {
         pub paused: Counter = "paused_seconds_total", unit(Unit::Nanoseconds)
             => asks("Was the process stopped, frozen or suspended?"), titled("Time paused, per second"),
                plots("rate(process_paused_seconds_total[1m])", ""),
-               alert(Alert::when_beyond("ProcessPaused", "rate(process_paused_seconds_total[1m])", Bound::Above(0.1))
+               alert(Alert::when_beyond("ProcessPaused", "rate(process_paused_seconds_total[1m])", Bound::Above(PAUSED_SHARE))
                    .component("host")
                    .summary("The process was paused")
                    .description("The process did not run for {{ $value | humanizePercentage }} of the last minute.")
                    .action("Look for a stop signal, a debugger, a frozen container, a paused virtual machine or heavy swapping."));
+        /// The pauses that `process_paused_seconds_total` counts.
+        pub pauses: Counter = "pauses_total"
+            => asks("How often is the process paused?"), titled("Pauses per second");
         /// Time for which CPU limits held the threads of the process's control group back, summed
         /// over the CPUs. An ancestor's throttling counts in proportion to the group's share of its
         /// CPU time.
         pub cpu_throttled: Counter = "cgroup_cpu_throttled_seconds_total", unit(Unit::Nanoseconds)
             => asks("Does a CPU limit hold the process back?"), titled("Time throttled, per second"),
                plots("rate(process_cgroup_cpu_throttled_seconds_total[1m])", ""),
-               alert(Alert::when_beyond("ProcessThrottled", "rate(process_cgroup_cpu_throttled_seconds_total[1m])", Bound::Above(0.25))
+               alert(Alert::when_beyond("ProcessThrottled", "rate(process_cgroup_cpu_throttled_seconds_total[1m])", Bound::Above(STARVED_SHARE))
                    .hold(Duration::from_secs(60))
                    .component("host")
                    .summary("A CPU limit holds the process back")

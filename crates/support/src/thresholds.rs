@@ -18,6 +18,8 @@ pub const PEER_RATIO: f64 = 5.0;
 pub const FAILED_SHARE: f64 = 0.1;
 /// The share of a write's time in a stage, or of the waits for a follower, that is worth naming.
 pub const WAITED_SHARE: f64 = 0.25;
+/// The share of a follower's typical operation that a typical commit takes at least if it waits for one.
+pub const AWAITED_SHARE: f64 = 0.8;
 /// The changes of leader, within a few minutes at most, that routine operations can cause.
 pub const LEADER_CHANGES: f64 = 3.0;
 

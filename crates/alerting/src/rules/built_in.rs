@@ -18,6 +18,7 @@ fn limit(alert: &str, latency: f64) -> Option<f64> {
         "RaftWritesSlow" | "RaftReadsSlow" | "RaftCommitLatencyHigh" | "RaftLeaderUnstable" => {
             limits.request
         }
+        "RaftLeaderPaused" => limits.request,
         "RaftApplySlow" => limits.apply,
         "RaftDiskSlow" | "RaftTurnsSlow" => limits.append,
         "RaftFollowerSlow" => limits.round_trip,

@@ -13,7 +13,7 @@ use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
 use tachometer_support::labels::{PROCESS_LABELS, REPLICA_LABELS};
 use tachometer_support::thresholds::{
-    FAILED_SHARE, LEADER_CHANGES, Latencies, PEER_RATIO, WAITED_SHARE,
+    AWAITED_SHARE, FAILED_SHARE, LEADER_CHANGES, Latencies, PEER_RATIO, WAITED_SHARE,
 };
 
 const LIMITS: Latencies = Latencies::DEFAULT;
@@ -90,6 +90,17 @@ fn unstable_leader() -> String {
     )
 }
 
+/// Returns the mean length of the pauses of a process that leads a group with clients, if it is too
+/// long. Requests that arrive during a pause wait in their sockets, so no latency includes that time.
+fn paused_leader() -> String {
+    format!(
+        "rate(process_paused_seconds_total[10s]) / (rate(process_pauses_total[10s]) > 0) > {} \
+         and on (instance, job) (raft_serving == 1 and (rate(raft_entries_committed_total[10s]) > 0 \
+         or sum without (result) (rate(raft_reads_total[10s])) > 0))",
+        LIMITS.request
+    )
+}
+
 /// Returns the median of a histogram of operations, with the label `stage`, unless it has no values.
 fn typical(stage: &str, histogram: &str) -> String {
     let median = quantile_query("0.5", histogram, "15s");
@@ -110,7 +121,7 @@ fn slower_than_peers() -> String {
          > ignoring ({nodes}) group_left () {PEER_RATIO} * sum without ({nodes}) ({own}) \
          and ignoring ({nodes}) count without ({nodes}) ({own}) > 1 \
          and ({stages} > ignoring (stage) group_left () {WAITED_SHARE} * sum without (stage) ({stages}) \
-         or 0.8 * {own} < ignoring (stage, {nodes}) group_left () max without ({nodes}) (({commit}) > 0) \
+         or {AWAITED_SHARE} * {own} < ignoring (stage, {nodes}) group_left () max without ({nodes}) (({commit}) > 0) \
          and ignoring (stage, node) (raft_node_info and ignoring (follower, {others}) label_replace(\
          {waits} > ignoring (follower) group_left () {WAITED_SHARE} * sum without (follower) ({waits}), \
          \"node\", \"$1\", \"follower\", \"(.*)\")))",
@@ -204,6 +215,13 @@ bundle! {
                    .summary("Raft writes are failing")
                    .description("For 10 s, this node has been unable to commit writes, or over a tenth of its writes have failed.")
                    .action("Check the other alerts of this group for a stuck or failed node, and the timeouts of its clients.")),
+               alert(Alert::when("RaftLeaderPaused", paused_leader())
+                   .hold(Duration::from_secs(20))
+                   .severity(Severity::Critical)
+                   .component("host")
+                   .summary("The Raft leader keeps being paused")
+                   .description("For 20 s, the leader's process has been paused for {{ $value | humanizeDuration }} at a time. Its clients wait meanwhile.")
+                   .action("Move the leadership to another node, and find out what stops this process.")),
                alert(Alert::when("RaftGroupsMixed", format!("count without ({}) (raft_serving == 1) > 1", node_labels()))
                    .hold(Duration::from_secs(15))
                    .component("metrics")

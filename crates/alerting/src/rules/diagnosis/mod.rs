@@ -92,10 +92,15 @@ fn name_of(alert: &Labels) -> &str {
     alert.get("alertname").unwrap_or_default()
 }
 
+/// Whether an alert has the labels of a process, rather than those of a replica or of a fleet.
+fn is_of_process(alert: &Labels) -> bool {
+    let name = name_of(alert);
+    name.starts_with("Process") || matches!(name, "RaftNodeRestarting" | "RaftLeaderPaused")
+}
+
 /// Returns the `instance` label of the process that an alert is about. It is empty for this process.
 fn process_of(alert: &Labels) -> Option<&str> {
-    let is_local = name_of(alert).starts_with("Process") || name_of(alert) == "RaftNodeRestarting";
-    alert.get("instance").or(alert.get("source")).or(is_local.then_some(""))
+    alert.get("instance").or(alert.get("source")).or(is_of_process(alert).then_some(""))
 }
 
 /// Returns the process that an alert is about, or a lost one for an alert about all nodes.
@@ -174,8 +179,7 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
     let mut explained = Vec::new();
     for &alert in alerts {
         // An alert with the labels of a process alone also matches a replica that has no others.
-        let is_of_replica =
-            name_of(alert).starts_with("Raft") && name_of(alert) != "RaftNodeRestarting";
+        let is_of_replica = name_of(alert).starts_with("Raft") && !is_of_process(alert);
         let finding = match evidence.replica_of(alert).filter(|_| is_of_replica) {
             Some(replica) => groups
                 .entry(replica.group)
@@ -188,8 +192,8 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
         explained.extend(finding.map(|finding| (alert, finding)));
     }
     // The nodes that have no alert of their own show whether a problem is one of all nodes.
-    let own: Vec<_> =
-        evidence.replicas.iter().filter_map(|it| node::of_replica(evidence, it)).collect();
+    let others = evidence.replicas.iter().filter(|it| !groups.contains_key(&it.group));
+    let own: Vec<_> = others.filter_map(|it| node::of_replica(evidence, it)).collect();
     let of_groups = groups.values().flat_map(|group| group.faulty.values());
     let all = of_groups.chain(explained.iter().map(|(_, finding)| finding)).chain(&own);
     let shown = finding::merge(evidence, all);

@@ -104,6 +104,10 @@ scenarios! {
         {"process_start_time_seconds{job=\"other\"}" "0+5x200"};
     "RaftLeaderUnstable": {"raft_leader_changes_total" "0+1x200"} {"raft_serving_seconds_total" "0+3x200"}
         / {"raft_leader_changes_total" "0+1x200"} {"raft_serving_seconds_total" "0+5x200"};
+    "RaftLeaderPaused": {"process_paused_seconds_total" "0+2x200"} {"process_pauses_total" "0+5x200"}
+        {"raft_serving" "1x200"} {"raft_entries_committed_total" "0+10x200"}
+        / {"process_paused_seconds_total" "0+2x200"} {"process_pauses_total" "0+10x200"}
+        {"raft_serving" "1x200"} {"raft_entries_committed_total" "0+10x200"};
     // In both cases, the follower `a` has the slow disk. Commits wait for it only in the first.
     "RaftNodeSlowerThanPeers":
         {"raft_log_append_duration_seconds_bucket{instance=\"a\",le=\"0.04\"}" "0+10x200"}
