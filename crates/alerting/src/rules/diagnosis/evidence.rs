@@ -56,6 +56,8 @@ pub(super) struct Replica {
     pub loop_stalled: f64,
     /// For how long its loop has not run, if it says.
     pub loop_silence: Option<f64>,
+    /// Whether one of its last samples showed that its loop did not run.
+    pub was_stuck: bool,
     pub has_ready_loop: bool,
     /// Whether it counts the slow turns that both append and apply separately. If a `Ready` loop does
     /// not, its slow appends and applies may include each other's time.
@@ -87,6 +89,8 @@ pub(super) struct Operations {
     /// The 99th percentile, if it exceeds its limit because of more than a single operation.
     pub slow: f64,
     pub median: f64,
+    /// The median, if it comes from many operations or has lasted for a while.
+    pub steady_median: f64,
     /// The share of the time that they fill.
     pub share: f64,
 }
@@ -145,12 +149,15 @@ pub(super) struct Process {
     pub failure: Option<ScrapeFailure>,
     /// Whether it was down or has restarted in the last seconds.
     pub was_down: bool,
+    /// Whether several of its last scrapes failed.
+    pub was_lost: bool,
     /// Its restarts in the last two minutes.
     pub restarts: f64,
     /// The seconds since a fleet last scraped it.
     pub age: f64,
-    /// The share of the last seconds, and of the last minute, during which it did not run.
+    /// The share of the last seconds during which it did not run.
     pub paused: f64,
+    /// The same for the last minute. It exceeds 1 after a pause that began earlier.
     pub paused_in_minute: f64,
     /// The seconds per second for which its threads ran, waited for a CPU, and waited for their quota.
     pub cpu: f64,

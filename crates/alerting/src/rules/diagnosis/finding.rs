@@ -116,7 +116,9 @@ pub(super) fn merge<'a>(
 
     let mut of_all = Vec::new();
     for (cluster, (nodes, voters)) in clusters {
-        let Some(&Some(first)) = nodes.values().next() else { continue };
+        // The example is a node that is still at fault, if there is one.
+        let first = nodes.values().flatten().min_by_key(|it| it.strength == Strength::Recovered);
+        let Some(&first) = first else { continue };
         let is_same = |other: &Option<&Finding>| other.is_some_and(|it| it.cause == first.cause);
         // A dead process may belong to replicas that were not read, or that have other labels.
         let is_complete = if voters > 0.0 {
@@ -126,8 +128,9 @@ pub(super) fn merge<'a>(
         };
         if is_complete && nodes.len() > 1 && nodes.values().all(is_same) {
             let example = first.text.replacen("Node", "node", 1);
-            let text =
-                format!("All {} nodes {}. For example, {example}", nodes.len(), first.cause.of_all);
+            let has_passed = first.strength == Strength::Recovered;
+            let predicate = if has_passed { "have just recovered" } else { first.cause.of_all };
+            let text = format!("All {} nodes {predicate}. For example, {example}", nodes.len());
             let strength = first.strength.max(Strength::Recovered);
             let finding = Finding { node: None, strength, text, ..first.clone() };
             let subjects = nodes.into_keys().map(Subject::Node).chain([finding.subject()]);

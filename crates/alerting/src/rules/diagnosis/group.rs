@@ -79,6 +79,10 @@ impl<'a> GroupFindings<'a> {
                 findings.accuse_silent(leader);
             }
         }
+        if is_disturbed {
+            // A problem that lasts explains more than one that has passed.
+            findings.faulty.retain(|_, finding| finding.strength != Recovered);
+        }
         findings
     }
 
@@ -178,7 +182,8 @@ impl<'a> GroupFindings<'a> {
 
     /// Whether `replica` is seen to have run well during the problem that `leader` has with it.
     fn is_seen_running(&self, replica: &Replica, leader: &Replica, follower: &Follower) -> bool {
-        if self.has_just_started(replica, leader) {
+        let was_lost = self.evidence.process_of(replica).is_some_and(|process| process.was_lost);
+        if replica.was_stuck || was_lost || self.has_just_started(replica, leader) {
             return false;
         }
         if !follower.is_silent() {
@@ -385,6 +390,11 @@ impl<'a> GroupFindings<'a> {
                     leader.id
                 );
                 (UNKNOWN, Stuck, predicate)
+            }
+            (Some(_), None) if replica.is_some_and(|replica| replica.was_stuck) => {
+                let predicate =
+                    "had a loop that did not run until a few seconds ago, and runs again";
+                (UNKNOWN, Recovered, predicate.to_owned())
             }
             (Some(problem), None) => {
                 let missing = if replica.is_some() {

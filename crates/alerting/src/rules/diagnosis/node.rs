@@ -8,7 +8,9 @@ use super::evidence::{Evidence, Operations, Process, Replica, ScrapeFailure, mea
 use super::finding::Strength::{Gone, Recovered, Slow, Stuck, Undecided, Unreachable};
 use super::finding::{Finding, Node, Verdict, duration, percent};
 use super::queries::FREQUENT_SHARE;
-use tachometer_support::thresholds::{PAUSED_SHARE, PEER_RATIO, STARVED_SHARE, WAITED_SHARE};
+use tachometer_support::thresholds::{
+    AWAITED_SHARE, PAUSED_SHARE, PEER_RATIO, STARVED_SHARE, WAITED_SHARE,
+};
 
 /// A snapshot that takes more seconds to build is stuck.
 const LONGEST_SNAPSHOT_BUILD: f64 = 30.0;
@@ -18,7 +20,7 @@ enum Check {
     Replica(fn(&Evidence, &Replica) -> Option<Verdict>),
 }
 
-const CHECKS: [Check; 12] = [
+const CHECKS: [Check; 13] = [
     Check::Replica(has_stopped),
     // A process that does not run makes the operations that it interrupts look slow or stuck.
     Check::Process(is_starved),
@@ -33,6 +35,7 @@ const CHECKS: [Check; 12] = [
     Check::Replica(is_slower_than_peers),
     Check::Process(was_down),
     Check::Process(was_paused),
+    Check::Process(was_lost),
 ];
 
 /// Returns what a replica's own series, and those of its process, show to be wrong with it.
@@ -183,16 +186,12 @@ fn is_paused(_: &Evidence, process: &Process) -> Option<Verdict> {
 }
 
 fn was_paused(evidence: &Evidence, process: &Process) -> Option<Verdict> {
-    let share = percent(process.paused_in_minute);
+    let time = duration(60.0 * process.paused_in_minute);
     let usual = usual(evidence, process, |other| other.cpu_wait_in_minute).unwrap_or_default();
     let waited = process.cpu_wait_in_minute > 2.0 * process.paused_in_minute.max(usual);
     let cause = if waited { CPU } else { PAUSED };
     (process.paused_in_minute > PAUSED_SHARE).then(|| {
-        (
-            cause,
-            Recovered,
-            format!("did not run for {share} of the last minute, and is running again"),
-        )
+        (cause, Recovered, format!("recently did not run for {time}, and is running again"))
     })
 }
 
@@ -215,6 +214,11 @@ pub(super) fn is_back() -> Verdict {
 fn was_down(_: &Evidence, process: &Process) -> Option<Verdict> {
     // Scrapes of a paused process fail too.
     (process.was_down && process.paused_in_minute <= PAUSED_SHARE).then(is_back)
+}
+
+fn was_lost(_: &Evidence, process: &Process) -> Option<Verdict> {
+    let predicate = "could not be scraped until a few seconds ago, and responds again";
+    process.was_lost.then(|| (UNKNOWN, Recovered, predicate.to_owned()))
 }
 
 fn has_stuck_loop(_: &Evidence, replica: &Replica) -> Option<Verdict> {
@@ -318,7 +322,7 @@ fn has_slow_snapshot(_: &Evidence, replica: &Replica) -> Option<Verdict> {
 pub(super) fn waits_for(leader: &Replica, id: &str, seconds: f64) -> bool {
     let all: f64 = leader.followers.values().map(|follower| follower.quorum_wait).sum();
     let is_awaited = leader.followers.get(id).is_some_and(|it| it.quorum_wait > WAITED_SHARE * all);
-    is_awaited && leader.median_commit > 0.8 * seconds
+    is_awaited && leader.median_commit > AWAITED_SHARE * seconds
 }
 
 /// Finds appends or applies that take several times as long as those of the node's peers, and in which
@@ -326,14 +330,14 @@ pub(super) fn waits_for(leader: &Replica, id: &str, seconds: f64) -> bool {
 fn is_slower_than_peers(evidence: &Evidence, replica: &Replica) -> Option<Verdict> {
     let members = evidence.members(replica.group);
     let compare = |stage: &str, of: fn(&Replica) -> &Operations| {
-        let own = of(replica).median;
+        let own = of(replica).steady_median;
         let peers = members.clone().filter(|peer| peer.id != replica.id);
         let usual = mean(peers.map(|peer| of(peer).median).filter(|median| *median > 0.0))?;
         let time = |stage: &str| replica.writes.stages.get(stage).copied().unwrap_or_default();
         let all = time("log_write") + time("replication") + time("apply");
         let is_waited_for = time(stage) > WAITED_SHARE * all
             || members.clone().any(|leader| waits_for(leader, &replica.id, own));
-        (own > evidence.limits.noticeable && own > PEER_RATIO * usual && is_waited_for).then(|| {
+        (own > PEER_RATIO * usual && is_waited_for).then(|| {
             format!(
                 "{}, against {} on its peers, and writes wait for that",
                 duration(own),

@@ -25,6 +25,14 @@ fn rate(counter: &str) -> String {
     recent(|window| format!("rate({counter}[{window}])"))
 }
 
+/// Returns a query for the series of `gauge` that exceeded `limit` in one of their last few samples.
+fn lately_above(gauge: &str, limit: f64) -> String {
+    format!(
+        "(max_over_time({gauge}[20s]) > {limit} \
+         or max_over_time({gauge}[50s]) > {limit} unless count_over_time({gauge}[20s]) > 2)"
+    )
+}
+
 /// Returns a query for the growth of a counter within `window`, which `increase` would extrapolate.
 fn growth(counter: &str, window: &str) -> String {
     format!("({counter} - min_over_time({counter}[{window}]))")
@@ -64,15 +72,33 @@ impl Evidence {
         query: &str,
         set: impl Fn(&mut Process, f64),
     ) -> Result<(), QueryError> {
-        for (labels, value) in run(query)? {
+        self.set_processes(run(query)?, true, set);
+        Ok(())
+    }
+
+    /// Like [`Self::of_process`], for the series of a fleet, which have the fleet's own cluster labels.
+    fn of_target(
+        &mut self,
+        run: Run<'_>,
+        query: &str,
+        set: impl Fn(&mut Process, f64),
+    ) -> Result<(), QueryError> {
+        self.set_processes(run(query)?, false, set);
+        Ok(())
+    }
+
+    fn set_processes(
+        &mut self,
+        samples: Samples,
+        by_cluster: bool,
+        set: impl Fn(&mut Process, f64),
+    ) {
+        for (labels, value) in samples {
             let instance = self.relays.process(&labels).unwrap_or_default();
-            // A fleet's series have the fleet's own job.
-            let cluster = Some(&labels).filter(|_| !query.starts_with("fleet_target"));
-            for key in self.processes_at(instance, cluster) {
+            for key in self.processes_at(instance, by_cluster.then_some(&labels)) {
                 self.processes.entry(key).and_modify(|process| set(process, value));
             }
         }
-        Ok(())
     }
 
     /// Calls `set` with each sample of a query and the replica that it comes from.
@@ -116,7 +142,7 @@ impl Evidence {
         targets
             .retain(|(labels, _)| self.processes_at(&label(labels, "instance"), None).is_empty());
         targets.iter().for_each(|(labels, _)| _ = self.add_process(labels));
-        self.of_process(run, "fleet_target_failure > 0", |process, value| {
+        self.of_target(run, "fleet_target_failure > 0", |process, value| {
             process.failure = Some(match value as u8 {
                 1 => Refused,
                 2 => NoResponse,
@@ -126,8 +152,13 @@ impl Evidence {
     }
 
     pub fn read_processes(&mut self, run: Run<'_>) -> Result<(), QueryError> {
+        self.of_target(run, "fleet_target_age_seconds", |process, value| process.age = value)?;
+        let failed = lately_above("fleet_target_failed_scrapes", 1.0);
+        self.of_target(run, &failed, |process, _| process.was_lost = true)?;
         let mut read = |query: &str, set: fn(&mut Process, f64)| self.of_process(run, query, set);
-        read("fleet_target_age_seconds", |process, value| process.age = value)?;
+        read("count_over_time(up[50s]) - sum_over_time(up[50s]) > 1", |process, _| {
+            process.was_lost = true
+        })?;
         // A process that has kept its start time was not down, whatever became of its scrapes.
         let start = "process_start_time_seconds";
         read(
@@ -143,7 +174,10 @@ impl Evidence {
         read(&format!("changes({start}[35s]) > 0"), |process, _| process.was_down = true)?;
         read("changes(process_start_time_seconds[2m])", |process, value| process.restarts = value)?;
         read(&rate("process_paused_seconds_total"), |process, value| process.paused = value)?;
-        read("rate(process_paused_seconds_total[1m])", |process, value| {
+        // A long pause leaves a gap in the samples, over which there is no rate.
+        let paused = "process_paused_seconds_total";
+        let since_gap = format!("({paused} - last_over_time({paused}[1h] offset 1m)) / 60");
+        read(&format!("{since_gap} > 0 or rate({paused}[1m])"), |process, value| {
             process.paused_in_minute = value
         })?;
         read(&rate("process_cpu_seconds_total"), |process, value| process.cpu = value)?;
@@ -199,6 +233,10 @@ impl Evidence {
             replica.hears_leader = true
         })?;
         read("raft_loop_silence_seconds", |replica, _, value| replica.loop_silence = Some(value))?;
+        let blocking = "raft_operations_oldest_age_seconds{operation=~\"ready|log_write|apply\"}";
+        for gauge in ["raft_loop_silence_seconds", "raft_loop_stalled_seconds", blocking] {
+            read(&lately_above(gauge, SILENCE), |replica, _, _| replica.was_stuck = true)?;
+        }
         read("raft_loop_stalled_seconds > 0", |replica, _, value| replica.loop_stalled = value)
     }
 
@@ -243,7 +281,11 @@ impl Evidence {
         ];
         for (histogram, limit, of) in operations {
             let (sum, count) = (rate_of("sum", histogram), rate_of("count", histogram));
-            read(&quantile(0.5, histogram), &|replica, _, value| of(replica).median = value)?;
+            let median = quantile(0.5, histogram);
+            read(&median, &|replica, _, value| of(replica).median = value)?;
+            let (least, earlier) = (limits.noticeable, quantile_of(0.5, histogram, true));
+            let steady = format!("{median} > {least} and ({count} >= 1 or {earlier} > {least})");
+            read(&steady, &|replica, _, value| of(replica).steady_median = value)?;
             read(&sum, &|replica, _, value| of(replica).share = value)?;
             let slow = format!(
                 "{} > {limit} and ({sum} > {FREQUENT_SHARE} or {sum} / {count} > {limit})",

@@ -173,7 +173,7 @@ impl GroupFindings<'_> {
             (Some(stage), _) => format!("spend their time in the stage {stage}"),
             (None, _) => "are slow in no single stage".to_owned(),
         };
-        (self.faulty.get(&*leader.id).cloned())
+        (self.faulty.get(&*leader.id).or(self.unattributed.as_ref()).cloned())
             .or_else(|| self.starvation_of_all(leader))
             .unwrap_or_else(|| {
                 unexplained(leader, &format!("The slowest writes of node {} {reason}", leader.id))

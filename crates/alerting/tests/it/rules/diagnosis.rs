@@ -5,6 +5,7 @@
 mod causes;
 mod loops;
 mod reads;
+mod recovery;
 mod survey;
 
 use std::sync::Arc;

@@ -1,6 +1,7 @@
 //! Faults that repeat, that no component reports, or that show only beside other nodes.
 
 use super::{Fleet, MS, Node};
+use tachometer::catalogue::process::StarvationMetrics;
 use tachometer::catalogue::raft::{Outcome, Rpc, RpcError, WriteStage};
 use tachometer::rules::AlertState;
 
@@ -17,7 +18,7 @@ fn write(leader: &Node, stages: &[(WriteStage, u64)]) {
 }
 
 /// Lets a tenth of the leader's requests to a follower fail.
-fn lose_requests(fleet: &Fleet, follower: usize) {
+pub(super) fn lose_requests(fleet: &Fleet, follower: usize) {
     let requests = fleet.followers[follower].requests(Rpc::AppendEntries);
     requests.ok.add(27);
     (0..3).for_each(|_| requests.failed(RpcError::Timeout));
@@ -122,6 +123,40 @@ fn a_process_that_does_not_run_is_paused_unless_it_waits_for_a_cpu() {
         });
         assert_eq!(fleet.diagnoses(), [expected]);
     }
+}
+
+#[test]
+fn short_pauses_page_only_if_the_clients_of_a_leader_wait_too_long() {
+    // The paused node, the pauses in each second, the writes in each second, and whether that pages.
+    for (node, pauses, writes, pages) in
+        [("n1", 1, 5, true), ("n1", 2, 5, false), ("n1", 1, 0, false), ("n2", 1, 5, false)]
+    {
+        let fleet = Fleet::new(3);
+        let scope = fleet.registry.scope([("instance", node)]).unwrap();
+        let process = StarvationMetrics::register(&scope).unwrap();
+        fleet.run(30, [true; 2], |nodes| {
+            process.paused.add(400 * MS);
+            process.pauses.add(pauses);
+            nodes.iter().for_each(|node| node.raft.entries_committed.add(writes));
+        });
+        let expected = if pages { &["1 n1 paused"][..] } else { &[] };
+        assert_eq!(fleet.diagnoses(), expected, "{node}, {pauses}, {writes}");
+        assert_eq!(fleet.health.report().ok, !pages);
+    }
+}
+
+#[test]
+fn one_append_does_not_make_a_node_slower_than_its_peers() {
+    let fleet = Fleet::new(3);
+    fleet.run(20, [true; 2], |_| lose_requests(&fleet, 1));
+    fleet.run(1, [true; 2], |nodes| {
+        for (node, micros) in nodes.iter().zip([5_000, 100, 100]) {
+            node.raft.log_append_duration.record(micros * 1_000);
+        }
+        write(&nodes[0], &[(WriteStage::LogWrite, 5)]);
+        lose_requests(&fleet, 1);
+    });
+    assert_eq!(fleet.diagnoses(), ["3 n3 network"]);
 }
 
 #[test]

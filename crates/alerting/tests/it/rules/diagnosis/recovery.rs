@@ -1,0 +1,80 @@
+//! Alerts outlast their faults, and a leader's series can be older than those of a node that is back.
+
+use super::causes::lose_requests;
+use super::{Fleet, MS, Node};
+use tachometer::Gauge;
+
+/// Gives each node's process a start time, and restarts them all a few seconds later.
+fn restart_all(fleet: &Fleet) {
+    let start = |node| {
+        let scope = fleet.registry.scope([("instance", node)]).unwrap();
+        scope.gauge("process_start_time_seconds", "The start.").unwrap()
+    };
+    let starts = ["n1", "n2", "n3"].map(start);
+    fleet.run(3, [true; 2], |_| {});
+    starts.iter().for_each(|start| start.set(fleet.unix_seconds()));
+}
+
+#[test]
+fn the_errors_that_a_stopped_loop_has_caused_are_not_a_network_problem() {
+    let signs: [fn(&Node) -> Gauge; 3] = [
+        |node| node.condition.loop_stalled.clone(),
+        |node| node.condition.loop_silence.clone(),
+        |node| node.operations.oldest_age.member(["log_write"]),
+    ];
+    for sign in signs {
+        let fleet = Fleet::new(3);
+        let sign = sign(&fleet.nodes[2]);
+        sign.set(30.0);
+        fleet.run(30, [true, false], |_| lose_requests(&fleet, 1));
+        sign.set(0.0);
+        fleet.run(5, [true; 2], |_| lose_requests(&fleet, 1));
+        assert_eq!(fleet.diagnoses(), ["3 n3 unknown"]);
+
+        fleet.run(20, [true; 2], |_| lose_requests(&fleet, 1));
+        assert_eq!(fleet.diagnoses(), ["3 n3 network"]);
+    }
+}
+
+#[test]
+fn a_process_that_returns_from_a_long_pause_has_no_network_problem() {
+    // The first scrape may get the snapshot from before the pause.
+    for (paused_seconds, expected) in [(0.0, "3 n3 unknown"), (180.0, "3 n3 paused")] {
+        let fleet = Fleet::new(3);
+        let paused = fleet.about_n3("process_paused_seconds_total", &[]);
+        let failed = fleet.about_n3("fleet_target_failed_scrapes", &[]);
+        fleet.run(2, [true; 2], |_| {});
+        paused.unregister();
+        failed.set(30.0);
+        fleet.run(180, [true, false], |_| {});
+        failed.set(0.0);
+        fleet.about_n3("process_paused_seconds_total", &[]).set(paused_seconds);
+        fleet.run(1, [true, false], |_| {});
+        assert_eq!(fleet.diagnoses(), [expected]);
+    }
+}
+
+#[test]
+fn nodes_that_have_all_just_started_are_not_said_to_be_down() {
+    let fleet = Fleet::new(3);
+    restart_all(&fleet);
+    fleet.run(20, [true; 2], |_| lose_requests(&fleet, 1));
+    assert!(
+        fleet.sentences().starts_with("All 3 nodes have just recovered."),
+        "{}",
+        fleet.sentences()
+    );
+}
+
+#[test]
+fn an_election_storm_after_a_restart_is_one_row() {
+    let fleet = Fleet::new(3);
+    restart_all(&fleet);
+    fleet.run(25, [true; 2], |nodes| {
+        nodes[0].condition.serving_time.add(700 * MS);
+        nodes.iter().for_each(|node| node.raft.leader_changes.inc());
+        lose_requests(&fleet, 1);
+    });
+    assert!(fleet.firing().contains(&"RaftRpcErrors".to_owned()));
+    assert_eq!(fleet.diagnoses(), ["- - elections"]);
+}
