@@ -106,8 +106,10 @@ impl GroupFindings<'_> {
             Symptom::SlowStage(stage) => {
                 own.cloned().or_else(|| self.occasionally_slow(origin, stage))?
             }
-            Symptom::SlowTurns => (own.cloned().or_else(|| self.slow_turns(origin)))
-                .unwrap_or_else(|| lingering(origin, "A loop has had slow turns")),
+            Symptom::SlowTurns => {
+                (own.cloned().or_else(|| self.slow_turns(origin)).or(shared.cloned()))
+                    .unwrap_or_else(|| lingering(origin, "A loop has had slow turns"))
+            }
             Symptom::LeaderChanges => (any.cloned()).unwrap_or_else(|| {
                 lingering(origin, "The leader has changed often in the last minutes")
             }),
@@ -135,9 +137,14 @@ impl GroupFindings<'_> {
         Some(Node::of(self.evidence, replica).finding((cause, Slow, predicate.to_owned())))
     }
 
+    /// Returns the group's problem if it has just cost `replica` an election. A request that is caught in
+    /// an election is slow in whichever stage it was.
+    fn election_of(&self, replica: &Replica) -> Option<&Finding> {
+        self.unattributed.as_ref().filter(|_| replica.has_new_leader)
+    }
+
     fn explain_slow_writes(&self, leader: &Replica) -> Finding {
-        // A write that is caught in an election is slow in whichever stage it was.
-        if let Some(elections) = self.unattributed.as_ref().filter(|_| leader.has_new_leader) {
+        if let Some(elections) = self.election_of(leader) {
             return elections.clone();
         }
         let stage = dominant(leader.slow_stages.iter());
@@ -205,6 +212,9 @@ impl GroupFindings<'_> {
     }
 
     fn explain_slow_reads(&self, replica: &Replica) -> Finding {
+        if let Some(elections) = self.election_of(replica) {
+            return elections.clone();
+        }
         let symptom = match dominant(replica.reads.stages.iter()) {
             Some("quorum") => match self.fault_of_quorum(replica) {
                 Some(finding) => return finding.clone(),

@@ -73,8 +73,11 @@ fn an_election_storm_after_a_restart_is_one_row() {
     fleet.run(25, [true; 2], |nodes| {
         nodes[0].condition.serving_time.add(700 * MS);
         nodes.iter().for_each(|node| node.raft.leader_changes.inc());
+        nodes[0].condition.read_duration.at(["ok"]).record(900 * MS);
         lose_requests(&fleet, 1);
     });
-    assert!(fleet.firing().contains(&"RaftRpcErrors".to_owned()));
+    for alert in ["RaftRpcErrors", "RaftReadsSlow"] {
+        assert!(fleet.firing().iter().any(|name| name == alert), "{alert}");
+    }
     assert_eq!(fleet.diagnoses(), ["- - elections"]);
 }
