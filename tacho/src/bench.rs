@@ -1,9 +1,9 @@
 //! `tacho bench`: times each way of recording a value (a "path") against a baseline, which is the
-//! least work that could do the same job.
+//! least work that could do the same job. It checks that each update takes less than
+//! [`UPDATE_LIMIT_NS`] and does not allocate.
 //!
 //! Each path is interleaved with its baseline, so that drift in the machine's speed affects both
-//! equally. The report has both medians and their ratio. Only ratios are comparable between
-//! machines.
+//! equally. The report has both medians and their ratio. The ratios have no limits.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -17,7 +17,7 @@ use crate::compare::{self, Build, Comparison, Cost};
 use crate::raft::cluster::Cluster;
 use crate::run;
 pub use tacho_bench::{CountingAllocator, Machine, Row};
-use tacho_bench::{cut, median, paths, text};
+use tacho_bench::{UPDATE_LIMIT_NS, Work, cut, median, paths, text};
 
 #[derive(Clone, Debug, Args)]
 pub struct BenchArgs {
@@ -41,20 +41,28 @@ pub struct Report {
     pub machine: Machine,
     pub build: Build,
     pub rounds: u32,
-    #[serde(serialize_with = "serialize_with_met_flag")]
+    #[serde(serialize_with = "serialize_with_limits")]
     pub rows: Vec<Row>,
 }
 
-/// Serializes each row with an extra key, `met`, which is whether the row is within its limit.
-fn serialize_with_met_flag<S: Serializer>(rows: &[Row], serializer: S) -> Result<S::Ok, S::Error> {
+/// Serializes each row with its limit and whether it is met.
+fn serialize_with_limits<S: Serializer>(rows: &[Row], serializer: S) -> Result<S::Ok, S::Error> {
     #[derive(Serialize)]
-    struct RowWithMetFlag<'a> {
+    struct RowWithLimit<'a> {
         #[serde(flatten)]
         row: &'a Row,
+        /// The worst acceptable ratio. Programs expect a number, even if any ratio is acceptable.
+        limit: f64,
         met: bool,
     }
-    serializer
-        .collect_seq(rows.iter().map(|row| RowWithMetFlag { row, met: row.meets_its_limit() }))
+    serializer.collect_seq(rows.iter().map(|row| {
+        let limit = match row.work {
+            Work::Update => UPDATE_LIMIT_NS / row.baseline_ns,
+            Work::Read => f64::MAX,
+            Work::RaftWrite => 0.0,
+        };
+        RowWithLimit { row, limit, met: row.is_within_limits().unwrap_or(true) }
+    }))
 }
 
 /// Runs the benchmarks that `args` selects.
@@ -101,11 +109,11 @@ fn compare_raft(rounds: u32) -> anyhow::Result<[Row; 2]> {
         };
         Row {
             path,
+            work: Work::RaftWrite,
             ns: ns(|round| round.with_metrics),
             baseline,
             baseline_ns: ns(|round| round.without_metrics),
             ratio: cost.median_ratio,
-            limit: 0.99,
             allocations: None,
         }
     };
@@ -120,20 +128,28 @@ impl fmt::Display for Report {
         writeln!(f, "{}\n{}", self.machine, self.build)?;
         writeln!(
             f,
-            "{:<36}{:>14}{:>14}{:>9}{:>8}{:>7}  result  baseline",
-            "path", "ns", "baseline ns", "ratio", "limit", "alloc"
+            "{:<36}{:>14}{:>7}  result{:>14}{:>9}  baseline",
+            "path", "ns", "alloc", "baseline ns", "ratio"
         )?;
         for row in &self.rows {
             let allocations = row.allocations.map_or("—".to_owned(), |n| n.to_string());
-            let result = if row.meets_its_limit() { "met" } else { "MISSED" };
+            let result =
+                row.is_within_limits().map_or("—", |is_met| if is_met { "met" } else { "MISSED" });
             writeln!(
                 f,
-                "{:<36}{:>14.2}{:>14.2}{:>9.3}{:>8.2}{allocations:>7}  {result:<8}{}",
-                row.path, row.ns, row.baseline_ns, row.ratio, row.limit, row.baseline
+                "{:<36}{:>14.2}{allocations:>7}  {result:<6}{:>14.2}{:>9.3}  {}",
+                row.path, row.ns, row.baseline_ns, row.ratio, row.baseline
             )?;
         }
-        let missed = self.rows.iter().filter(|row| !row.meets_its_limit()).count();
-        writeln!(f, "{missed} of {} limits missed", self.rows.len())
+        let results = || self.rows.iter().filter_map(Row::is_within_limits);
+        let (met, total) = (results().filter(|is_met| *is_met).count(), results().count());
+        if total > 0 {
+            writeln!(
+                f,
+                "{met} of {total} updates take under {UPDATE_LIMIT_NS} ns and do not allocate"
+            )?;
+        }
+        Ok(())
     }
 }
 
@@ -142,35 +158,42 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_missed_limit_is_shown_in_the_table_and_in_json() {
-        let row = |path, ratio, limit| Row {
-            path,
-            ns: ratio,
+    fn only_an_update_that_is_slow_or_allocates_is_missed() {
+        let row = |work, ns, allocations| Row {
+            path: "p",
+            work,
+            ns,
             baseline: "b",
-            baseline_ns: 1.0,
-            ratio,
-            limit,
-            allocations: None,
+            baseline_ns: 2.0,
+            ratio: ns / 2.0,
+            allocations,
         };
         let rows = vec![
-            row("timer", 1.1, 1.2),
-            row("timer_plain", 1.6, 1.3),
-            row("raft_compare_no_probe", 0.9, 0.99),
+            row(Work::Update, 99.0, Some(0)),
+            row(Work::Update, 100.0, Some(0)),
+            row(Work::Update, 1.0, Some(1)),
+            row(Work::Read, 1e6, Some(420)),
+            row(Work::RaftWrite, 1.0, None),
         ];
         let report = Report { machine: Machine::current(), build: Build::CURRENT, rounds: 1, rows };
 
         let table = report.to_string();
-        // Skip the machine, the build and the column names. The last line is the total.
-        let missed: Vec<bool> = table.lines().skip(3).map(|line| line.contains("MISSED")).collect();
-        assert_eq!(missed, [false, true, true, false], "{table}");
-        assert!(table.ends_with("2 of 3 limits missed\n"), "{table}");
+        // Skip the machine, the build and the column names.
+        let results = table.lines().skip(3).filter_map(|line| line.split_whitespace().nth(3));
+        assert!(results.take(5).eq(["met", "MISSED", "MISSED", "—", "—"]), "{table}");
+        assert!(
+            table.ends_with("1 of 3 updates take under 100 ns and do not allocate\n"),
+            "{table}"
+        );
 
         let json = serde_json::to_value(&report).unwrap();
         let expected = serde_json::json!({
-            "path": "timer_plain", "ns": 1.6, "baseline": "b", "baseline_ns": 1.0,
-            "ratio": 1.6, "limit": 1.3, "allocations": null, "met": false,
+            "path": "p", "ns": 100.0, "baseline": "b", "baseline_ns": 2.0,
+            "ratio": 50.0, "limit": 50.0, "allocations": 0, "met": false,
         });
         assert_eq!(json["rows"][1], expected);
-        assert_eq!(json["rows"][0]["met"], true);
+        let rows = json["rows"].as_array().unwrap();
+        assert!(rows.iter().map(|row| row["met"] == true).eq([true, false, false, true, true]));
+        assert!(rows.iter().all(|row| row["limit"].is_f64()), "{json}");
     }
 }

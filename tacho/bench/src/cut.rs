@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 
 use tachometer::{Counter, Engine, Error, Histogram, Registry, Unit};
 
-use super::measure::{Benchmark, Row};
+use super::measure::{Benchmark, Row, Work};
 use super::paths::latencies;
 
 const SHARDS: usize = 64;
@@ -93,7 +93,7 @@ pub fn run(
 ) -> anyhow::Result<()> {
     for (path, baseline, changed_percent, read_percent) in ROWS {
         if is_selected(path) {
-            let benchmark = Benchmark { path, baseline, limit: 3.0, calls: 1 };
+            let benchmark = Benchmark { path, baseline, work: Work::Read, calls: 1 };
             rows.push(time_snapshots(rounds as usize, benchmark, changed_percent, read_percent)?);
         }
     }

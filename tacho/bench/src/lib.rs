@@ -12,4 +12,4 @@ pub mod paths;
 pub mod text;
 
 pub use machine::Machine;
-pub use measure::{CountingAllocator, Row, allocation_count, median};
+pub use measure::{CountingAllocator, Row, UPDATE_LIMIT_NS, Work, allocation_count, median};

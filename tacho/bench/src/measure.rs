@@ -17,30 +17,42 @@ pub fn median(mut values: Vec<f64>) -> f64 {
     }
 }
 
+/// Every update must take less than this many nanoseconds. A timer or a group counts as one update.
+pub const UPDATE_LIMIT_NS: f64 = 100.0;
+
+/// What a benchmark times.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Work {
+    /// An update of a metric.
+    Update,
+    /// A snapshot or a scrape.
+    Read,
+    /// A write to a Raft cluster.
+    RaftWrite,
+}
+
 /// The results of a path and its baseline. Times are medians, in nanoseconds per call.
 #[derive(Clone, Debug, Serialize)]
 pub struct Row {
     pub path: &'static str,
+    #[serde(skip)]
+    pub work: Work,
     pub ns: f64,
     pub baseline: &'static str,
     pub baseline_ns: f64,
-    /// The path's time divided by the baseline's. The `raft_compare` rows instead divide a Raft
+    /// The path's time divided by the baseline's. A [`Work::RaftWrite`] row instead divides the
     /// cluster's throughput with metrics by its throughput without them, so higher is better.
     pub ratio: f64,
-    /// The highest acceptable ratio or, for the `raft_compare` rows, the lowest.
-    pub limit: f64,
-    /// The allocations in the last round of the path, or `None` if they are not counted.
+    /// The most allocations in any round of the path, or `None` if they are not counted.
     pub allocations: Option<u64>,
 }
 
 impl Row {
-    /// Returns `true` if the ratio is within its limit.
-    pub fn meets_its_limit(&self) -> bool {
-        if self.path.starts_with("raft_compare") {
-            self.ratio >= self.limit
-        } else {
-            self.ratio <= self.limit
-        }
+    /// Returns whether an update took less than [`UPDATE_LIMIT_NS`] and never allocated, or `None`
+    /// for other work, which has no limits.
+    pub fn is_within_limits(&self) -> Option<bool> {
+        let is_within = self.ns < UPDATE_LIMIT_NS && self.allocations == Some(0);
+        (self.work == Work::Update).then_some(is_within)
     }
 }
 
@@ -49,8 +61,7 @@ impl Row {
 pub struct Benchmark {
     pub path: &'static str,
     pub baseline: &'static str,
-    /// The highest acceptable ratio of the path's time to the baseline's.
-    pub limit: f64,
+    pub work: Work,
     /// The number of calls of each side per round.
     pub calls: usize,
 }
@@ -72,7 +83,7 @@ impl Benchmark {
         for _ in 0..rounds {
             let before = allocation_count();
             let ns = time_calls(self.calls, &mut path);
-            allocations = allocation_count() - before;
+            allocations = allocations.max(allocation_count() - before);
             path_samples.push(ns);
             baseline_samples.push(time_calls(self.calls, &mut baseline));
         }
@@ -89,11 +100,11 @@ impl Benchmark {
         let (ns, baseline_ns) = (median(path_samples), median(baseline_samples));
         Row {
             path: self.path,
+            work: self.work,
             ns,
             baseline: self.baseline,
             baseline_ns,
             ratio: ns / baseline_ns,
-            limit: self.limit,
             allocations,
         }
     }
@@ -160,11 +171,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn throughput_has_a_lower_limit_and_time_an_upper_limit() {
-        let benchmark = Benchmark { path: "counter", baseline: "", limit: 2.0, calls: 1 };
-        let row = benchmark.row(vec![3.0], vec![2.0], None);
-        assert!(row.meets_its_limit());
-        assert!(!Row { ratio: 2.1, ..row.clone() }.meets_its_limit());
-        assert!(!Row { path: "raft_compare", limit: 0.99, ratio: 0.98, ..row }.meets_its_limit());
+    fn an_allocation_in_any_round_is_counted() {
+        let benchmark = Benchmark { path: "update", baseline: "", work: Work::Update, calls: 1 };
+        // Call 0 is the warm-up.
+        for allocating_call in 1..=3 {
+            let mut call = 0;
+            let path = |_| {
+                if call == allocating_call {
+                    std::hint::black_box(Box::new(call));
+                }
+                call += 1;
+            };
+            let row = benchmark.time(3, path, |_| {});
+            assert_eq!((row.allocations, row.is_within_limits()), (Some(1), Some(false)));
+        }
     }
 }

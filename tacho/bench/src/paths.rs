@@ -1,7 +1,6 @@
 //! Benchmarks of the recording paths: the different ways to update a metric.
 //!
-//! Each path is compared with a baseline, which is simpler code that does similar work. A
-//! comparison's `limit` is the highest acceptable ratio of the path's time to the baseline's.
+//! Each path is compared with a baseline, which is simpler code that does similar work.
 //!
 //! Both sides of each comparison use `black_box` in the same way, so that the optimizer can neither
 //! hoist a handle nor merge calls. Latencies are generated in advance, lognormal around 50 µs.
@@ -19,7 +18,7 @@ use hashbrown::HashTable;
 use tachometer::{Counter, EnumFamily, Family, Histogram, Registry, Unit, group, labels};
 
 use super::lower_bound::{in_critical_section, with_cells};
-use super::measure::{Benchmark, Row, time_calls};
+use super::measure::{Benchmark, Row, Work, allocation_count, time_calls};
 
 /// The number of calls in one round. Slower paths use a fraction of it.
 const CALLS: usize = 4_000_000;
@@ -93,7 +92,7 @@ fn counter_64(rounds: u32, registry: &Registry) -> Row {
     let benchmark = Benchmark {
         path: "counter_64_in_turn",
         baseline: "+= 1 on a plain array of 64",
-        limit: 2.2,
+        work: Work::Update,
         calls: CALLS,
     };
     benchmark.time(
@@ -120,7 +119,7 @@ fn counter_same(rounds: u32, registry: &Registry) -> Row {
     let benchmark = Benchmark {
         path: "counter_same",
         baseline: "a hand-written add in a critical section",
-        limit: 1.2,
+        work: Work::Update,
         calls: CALLS,
     };
     time_with_cells(
@@ -165,7 +164,7 @@ fn counter_same_plain(rounds: u32, registry: &Registry) -> Row {
     let benchmark = Benchmark {
         path: "counter_same_plain",
         baseline: "the same through a plain thread-local block",
-        limit: 1.2,
+        work: Work::Update,
         calls: CALLS,
     };
     // SAFETY: 7 is below 64.
@@ -185,33 +184,39 @@ fn counter_two_threads(rounds: u32, registry: &Registry) -> Row {
         let time_one_thread = || {
             counter.inc();
             start.wait();
+            let before = allocation_count();
             let ns = time_calls(CALLS, &mut |_| black_box(counter).inc());
+            let allocations = allocation_count() - before;
             start.wait();
-            ns
+            (ns, allocations)
         };
         std::thread::scope(|scope| {
             let other = scope.spawn(time_one_thread);
-            let this_thread_ns = time_one_thread();
-            (this_thread_ns + other.join().expect("the thread does not panic")) / 2.0
+            let (ns, allocations) = time_one_thread();
+            let (other_ns, other_allocations) = other.join().expect("the thread does not panic");
+            (f64::midpoint(ns, other_ns), allocations + other_allocations)
         })
     };
     let (mut path_samples, mut baseline_samples) = (Vec::new(), Vec::new());
+    let mut most_allocations = 0;
     for _ in 0..rounds {
-        path_samples.push(time_both_threads());
+        let (ns, allocations) = time_both_threads();
+        most_allocations = most_allocations.max(allocations);
+        path_samples.push(ns);
         baseline_samples.push(time_calls(CALLS, &mut |_| black_box(counter).inc()));
     }
     let benchmark = Benchmark {
         path: "counter_same_2_threads",
         baseline: "counter_same, one thread",
-        limit: 1.1,
+        work: Work::Update,
         calls: CALLS,
     };
-    benchmark.row(path_samples, baseline_samples, None)
+    benchmark.row(path_samples, baseline_samples, Some(most_allocations))
 }
 
 fn histogram(rounds: u32, registry: &Registry) -> Row {
     let histogram = latency_histogram(registry);
-    time_histogram(rounds, "histogram_lognormal", 1.8, |latencies, i| {
+    time_histogram(rounds, "histogram_lognormal", |latencies, i| {
         black_box(&histogram).record(latencies[i & 65_535]);
     })
 }
@@ -219,7 +224,7 @@ fn histogram(rounds: u32, registry: &Registry) -> Row {
 /// Times `record_all` with batches of 64. The result is the time per value.
 fn batches(rounds: u32, registry: &Registry) -> Row {
     let histogram = latency_histogram(registry);
-    time_histogram(rounds, "histogram_batches_of_64", 1.4, |latencies, i| {
+    time_histogram(rounds, "histogram_batches_of_64", |latencies, i| {
         if i.is_multiple_of(64) {
             black_box(&histogram).record_all(&latencies[i & 65_535..][..64]);
         }
@@ -228,17 +233,16 @@ fn batches(rounds: u32, registry: &Registry) -> Row {
 
 /// Compares `record` with the minimum work of a histogram: one bucket increment per value.
 /// `record` receives the latencies and the index of the call.
-fn time_histogram(
-    rounds: u32,
-    path: &'static str,
-    limit: f64,
-    record: impl Fn(&[u64], usize),
-) -> Row {
+fn time_histogram(rounds: u32, path: &'static str, record: impl Fn(&[u64], usize)) -> Row {
     let latencies = latencies();
     // 2^7 buckets for each of 64 powers of two.
     let mut buckets = vec![0u64; 64 << 7];
-    let benchmark =
-        Benchmark { path, baseline: "a plain HDR bucket array, += 1", limit, calls: CALLS };
+    let benchmark = Benchmark {
+        path,
+        baseline: "a plain HDR bucket array, += 1",
+        work: Work::Update,
+        calls: CALLS,
+    };
     let row = benchmark.time(
         rounds,
         |i| record(&latencies, i),
@@ -270,9 +274,7 @@ fn group_of_five(rounds: u32, registry: &Registry) -> Row {
     let benchmark = Benchmark {
         path: "group_4_counters_1_histogram",
         baseline: "five hand-written updates in a critical section",
-        // The limit is high because the engine does more than the baseline. It must include any
-        // other update of the thread in the open group, and it allocates buckets on demand.
-        limit: 2.0,
+        work: Work::Update,
         calls: CALLS / 4,
     };
     time_with_cells(
@@ -296,7 +298,7 @@ fn group_of_five_plain(rounds: u32, registry: &Registry) -> Row {
     let benchmark = Benchmark {
         path: "group_4_counters_1_histogram_plain",
         baseline: "the five calls made singly",
-        limit: 0.6,
+        work: Work::Update,
         calls: CALLS / 4,
     };
     benchmark.time(
@@ -316,7 +318,7 @@ fn timer(rounds: u32, registry: &Registry) -> Row {
     let benchmark = Benchmark {
         path: "timer",
         baseline: "two raw reads of the counter, one record by hand",
-        limit: 1.2,
+        work: Work::Update,
         calls: CALLS / 8,
     };
     time_with_cells(
@@ -339,7 +341,7 @@ fn timer_plain(rounds: u32, registry: &Registry) -> Row {
     let benchmark = Benchmark {
         path: "timer_plain",
         baseline: "two raw reads of the time-stamp counter",
-        limit: 1.3,
+        work: Work::Update,
         calls: CALLS / 8,
     };
     benchmark.time(
@@ -374,8 +376,12 @@ fn family_enum(rounds: u32, registry: &Registry) -> Row {
         .expect("the same definition each time");
     let kinds = [Kind::A, Kind::B, Kind::C, Kind::D];
     let outcomes = [Outcome::Ok, Outcome::Late, Outcome::Refused, Outcome::Broken];
-    let benchmark =
-        Benchmark { path: "family_enum", baseline: "counter_64_in_turn", limit: 1.9, calls: CALLS };
+    let benchmark = Benchmark {
+        path: "family_enum",
+        baseline: "counter_64_in_turn",
+        work: Work::Update,
+        calls: CALLS,
+    };
     benchmark.time(
         rounds,
         |i| black_box(&family).at((kinds[i & 3], outcomes[i >> 2 & 3])).inc(),
@@ -398,7 +404,7 @@ fn family_dynamic(rounds: u32, registry: &Registry) -> Row {
     let benchmark = Benchmark {
         path: "family_dynamic_100",
         baseline: "a thread-local hash look-up (hashbrown, foldhash)",
-        limit: 1.3,
+        work: Work::Update,
         calls: CALLS / 4,
     };
     benchmark.time(
@@ -448,24 +454,13 @@ mod tests {
     }
 
     #[test]
-    fn the_plain_rows_have_the_expected_limits() {
+    fn every_path_is_checked_and_does_not_allocate() {
         let mut rows = Vec::new();
-        run(1, &|name| name.ends_with("_plain"), &mut rows);
-        let limits: Vec<_> = rows.iter().map(|row| (row.path, row.limit)).collect();
-        let expected = [
-            ("counter_same_plain", 1.2),
-            ("group_4_counters_1_histogram_plain", 0.6),
-            ("timer_plain", 1.3),
-        ];
-        assert_eq!(limits, expected);
-    }
-
-    #[test]
-    fn a_selected_path_is_timed_and_does_not_allocate() {
-        let mut rows = Vec::new();
-        run(1, &|name| name == "counter_same", &mut rows);
-        assert_eq!(rows.len(), 1);
-        assert!(rows[0].ns > 0.0 && rows[0].baseline_ns > 0.0);
-        assert_eq!(rows[0].allocations, Some(0));
+        run(1, &|_| true, &mut rows);
+        assert_eq!(rows.len(), 12);
+        for row in rows {
+            assert!(row.ns > 0.0 && row.baseline_ns > 0.0, "{row:?}");
+            assert_eq!((row.work, row.allocations), (Work::Update, Some(0)), "{row:?}");
+        }
     }
 }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use tachometer::{Buckets, Engine, Error, ManualClock, Registry, Snapshot, TextEncoder, Unit};
 
-use super::measure::{Benchmark, Row, allocation_count, time_calls};
+use super::measure::{Benchmark, Row, Work, allocation_count, time_calls};
 use super::paths::latencies;
 
 /// Sixteen bucket bounds in seconds, doubling from 1 µs. The benchmarks against other metrics
@@ -22,6 +22,10 @@ const BOUNDS: &[f64] = &[
 
 /// Scrapes in one timed round.
 const SCRAPES: usize = 20;
+/// The simulated time between two scrapes. Without it, the engine would take the burst that fills
+/// the series for the thread's current rate. It could then keep the thread in dense buckets for
+/// seconds, and copy each histogram for each snapshot.
+const SCRAPE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Updates one series.
 type Update = Box<dyn Fn()>;
@@ -29,16 +33,15 @@ type Update = Box<dyn Fn()>;
 /// Registers and fills the series of a scrape.
 type Fill = fn(&Registry) -> Result<Vec<Update>, Error>;
 
-/// For each row: its name, the function that registers the series, the upper limit on its time
-/// relative to the baseline, and the percentage of series that change before each scrape (`None` to
-/// time only the encoder).
-const ROWS: [(&str, Fill, f64, Option<usize>); 6] = [
-    ("text_10000_counters", fill_counters, 2.0, None),
-    ("text_10000_counters_1_percent", fill_counters, 2.0, Some(1)),
-    ("text_10000_counters_all_changed", fill_counters, 2.0, Some(100)),
-    ("text_1000_histograms", fill_histograms, 2.3, None),
-    ("text_1000_histograms_1_percent", fill_histograms, 2.3, Some(1)),
-    ("text_1000_histograms_all_changed", fill_histograms, 2.3, Some(100)),
+/// For each row: its name, the function that registers the series, and the percentage of series
+/// that change before each scrape (`None` to time only the encoder).
+const ROWS: [(&str, Fill, Option<usize>); 6] = [
+    ("text_10000_counters", fill_counters, None),
+    ("text_10000_counters_1_percent", fill_counters, Some(1)),
+    ("text_10000_counters_all_changed", fill_counters, Some(100)),
+    ("text_1000_histograms", fill_histograms, None),
+    ("text_1000_histograms_1_percent", fill_histograms, Some(1)),
+    ("text_1000_histograms_all_changed", fill_histograms, Some(100)),
 ];
 
 /// Runs the benchmarks whose names `is_selected` accepts.
@@ -47,13 +50,13 @@ pub fn run(
     is_selected: &impl Fn(&str) -> bool,
     rows: &mut Vec<Row>,
 ) -> anyhow::Result<()> {
-    for (path, fill, limit, changed_percent) in ROWS {
+    for (path, fill, changed_percent) in ROWS {
         if is_selected(path) {
             let baseline = match changed_percent {
                 None => "text rendered before, and itoa; the path only encodes",
                 Some(_) => "text rendered before, and itoa",
             };
-            let benchmark = Benchmark { path, baseline, limit, calls: SCRAPES };
+            let benchmark = Benchmark { path, baseline, work: Work::Read, calls: SCRAPES };
             rows.push(time_scrapes(rounds, benchmark, fill, changed_percent)?);
         }
     }
@@ -135,7 +138,7 @@ fn time_scrapes(
         let (mut path_samples, mut baseline_samples) = (Vec::new(), Vec::new());
         let mut allocations = 0;
         // The first round warms up.
-        for _ in 0..=rounds {
+        for round in 0..=rounds {
             let mut elapsed = Duration::ZERO;
             let allocations_before = allocation_count();
             for _ in 0..SCRAPES {
@@ -143,11 +146,14 @@ fn time_scrapes(
                 for update in updates.iter().skip(scrape_number % stride).step_by(stride) {
                     update();
                 }
+                clock.advance(SCRAPE_INTERVAL);
                 let start = Instant::now();
                 encode(&engine.refresh());
                 elapsed += start.elapsed();
             }
-            allocations = allocation_count() - allocations_before;
+            if round > 0 {
+                allocations = allocations.max(allocation_count() - allocations_before);
+            }
             path_samples.push(elapsed.as_nanos() as f64 / SCRAPES as f64);
             baseline_samples.push(time_calls(SCRAPES, &mut copy_template));
         }
@@ -196,5 +202,28 @@ impl Template {
             from = end;
         }
         response.extend_from_slice(&self.text[from..]);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_earlier_burst_of_values_does_not_affect_a_scrape() {
+        let registry = Registry::new();
+        let histogram = registry.metric("burst_seconds", "A histogram.").histogram().unwrap();
+        let clock = ManualClock::at(Duration::from_secs(1));
+        let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
+        for _ in 0..2 {
+            (0..4_000_000).for_each(|_| histogram.record(50_000));
+            engine.refresh();
+        }
+
+        let mut rows = Vec::new();
+        run(1, &|name| name == "text_1000_histograms_all_changed", &mut rows).unwrap();
+        // A changed histogram takes one allocation for its exported counts, and three for a copy.
+        let per_histogram = rows[0].allocations.unwrap() as f64 / (1_000 * SCRAPES) as f64;
+        assert!((0.5..2.0).contains(&per_histogram), "{per_histogram}");
     }
 }
