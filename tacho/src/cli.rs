@@ -26,6 +26,9 @@ use crate::top::TopArgs;
 /// Run a Raft cluster under load and monitor it with tachometer.
 #[derive(Debug, Parser)]
 #[command(name = "tacho", version, args_conflicts_with_subcommands = true)]
+// Only `tacho raft --help` lists the flags of the default command, so that this help fits a screen.
+#[command(mut_args = |arg| arg.hide(true))]
+#[command(override_usage = "tacho [COMMAND] [OPTIONS]  (`tacho help COMMAND` lists the options)")]
 pub struct Cli {
     #[command(subcommand)]
     pub command: Option<Command>,
@@ -41,30 +44,37 @@ pub enum Command {
     /// Run four HotStuff replicas under load.
     #[command(name = "hotstuff")]
     HotStuff(HotStuffArgs),
-    /// Benchmark each recording path against its baseline.
+    /// Check that each update takes under 100 ns and does not allocate.
+    ///
+    /// Also times snapshots, scrapes and a Raft cluster, and compares each with a baseline. The
+    /// results do not affect the exit code.
     Bench(BenchArgs),
     /// Query a running process with PromQL.
     Query(QueryArgs),
-    /// Name the faulty nodes of the Raft clusters in a Prometheus server, a running process or a
-    /// history directory. Exits with 0 if they are healthy, 1 if there is a fault, and 2 if it
-    /// cannot tell.
+    /// Name the faulty nodes of Raft clusters.
+    ///
+    /// Reads a Prometheus server, a running process or a history directory. Exits with 0 if the
+    /// clusters are healthy, 1 if there is a fault, and 2 if it cannot tell.
     Diagnose(DiagnoseArgs),
     /// List the slowest operations of a running process, stage by stage.
     Slowest(SlowestArgs),
-    /// Show the health, alerts and charts of a running process in the terminal.
+    /// Show a running process's health, alerts and charts in the terminal.
     Top(TopArgs),
-    /// Serve the dashboard and query API from a history directory. The process that wrote it may be
-    /// running, hung or stopped.
+    /// Serve the dashboard and query API from a history directory.
+    ///
+    /// The process that wrote it may be running, hung or stopped.
     Open(OpenArgs),
     /// Run a long, seeded workload and fail if it exceeds the given limits.
     Soak(SoakArgs),
     /// Show or compare run artifacts, or archive a history directory.
     #[command(subcommand)]
     Artifact(ArtifactCommand),
-    /// Generate Grafana dashboards and Prometheus files from the metric bundles.
+    /// Generate Grafana dashboards and Prometheus files from the bundles.
     #[command(subcommand)]
     Generate(GenerateCommand),
-    /// Scrape several processes and serve their combined history, queries, alerts and dashboards.
+    /// Scrape several processes and monitor them together.
+    ///
+    /// Serves their combined history, queries, alerts and dashboards.
     Fleet(FleetArgs),
     /// Validate a configuration file, or print an example.
     #[command(subcommand)]

@@ -224,6 +224,24 @@ fn an_unusable_folder_is_reported() {
 }
 
 #[test]
+fn the_help_fits_one_screen_and_raft_lists_its_own_flags() {
+    for line in ["--help", "-h", "help"] {
+        let (_, help, _) = output(tacho(line));
+        // The shell's prompt takes the last of 24 lines.
+        assert!(help.lines().count() < 24, "{help}");
+        assert!(help.lines().all(|line| line.chars().count() <= 80), "{help}");
+        assert!(help.contains("\n  raft ") && help.contains("\n  config "), "{help}");
+    }
+    let (_, help, _) = output(tacho("raft --help"));
+    assert!(help.contains("--clients <N>") && help.contains("--stall <WHAT>"), "{help}");
+    // Errors still name the flags that the help leaves out.
+    for (line, flag) in [("--rounds 2", "--compare"), ("--client 2", "--clients")] {
+        let (_, _, err) = output(tacho(line));
+        assert!(err.contains(flag), "{err}");
+    }
+}
+
+#[test]
 fn an_invalid_flag_is_reported() {
     let (output, _, err) = output(tacho("--clients many"));
     assert_eq!(output.status.code(), Some(2));
