@@ -65,6 +65,39 @@ impl Target {
     }
 }
 
+impl Bundle {
+    /// Returns whether this is a generic bundle, which any process can have.
+    fn is_about_process(&self) -> bool {
+        ["process", "process_starvation"].contains(&&*self.id)
+    }
+
+    pub fn panels(&self) -> impl Iterator<Item = &PanelSpec> {
+        self.sections.iter().flat_map(|section| &section.panels)
+    }
+}
+
+/// Returns the panels of the overview in the order of the dashboard, because a small terminal shows
+/// only the first few. The latencies that have stages lead, or else the commit latency does. The
+/// panels about the process come last.
+pub(super) fn overview<'a>(bundles: impl Iterator<Item = &'a Bundle>) -> Vec<&'a PanelSpec> {
+    let mut bundles: Vec<_> = bundles.collect();
+    bundles.sort_by_key(|bundle| bundle.is_about_process());
+    let panels = || bundles.iter().flat_map(|&bundle| bundle.panels());
+    let has_stages = |panel: &PanelSpec| {
+        let Some(stem) = panel.metric.strip_suffix("_seconds") else { return false };
+        let stem = stem.strip_suffix("_duration").unwrap_or(stem);
+        let mut suffixes = panels().filter_map(|other| other.metric.strip_prefix(stem));
+        suffixes.any(|suffix| ["_stage_seconds", "_stage_seconds_total"].contains(&suffix))
+    };
+    let mut headlines: Vec<_> = panels().filter(|panel| panel.headline).collect();
+    if headlines.iter().any(|panel| has_stages(panel)) {
+        headlines.sort_by_cached_key(|panel| !has_stages(panel));
+    } else {
+        headlines.sort_by_key(|panel| !panel.metric.ends_with("commit_latency_seconds"));
+    }
+    headlines
+}
+
 /// One entry of `/api/v1/metadata`.
 #[derive(Debug, Deserialize)]
 pub(super) struct Metadata {
@@ -80,7 +113,7 @@ pub(super) fn default_bundle(
     declared: &[Bundle],
     metadata: impl FnOnce() -> Option<BTreeMap<String, Vec<Metadata>>>,
 ) -> Option<Bundle> {
-    if declared.iter().any(|bundle| !["process", "process_starvation"].contains(&&*bundle.id)) {
+    if !declared.iter().all(Bundle::is_about_process) {
         return None;
     }
     let is_service_metric = |name: &str| {

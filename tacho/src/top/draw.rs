@@ -194,7 +194,13 @@ fn draw_slowest(frame: &mut Frame<'_>, view: &View, state: &State, area: Rect) -
         if state.lists_all_slowest { (usize::MAX, "s fewer") } else { (FEW_OPERATIONS, "s more") };
     let rows: Vec<Row<'_>> = view.slowest.iter().take(count).flat_map(Operation::rows).collect();
     let needed = u16::try_from(rows.len() + 2).unwrap_or(u16::MAX);
-    let height = if state.lists_all_slowest { area.height } else { needed.min(area.height / 2) };
+    // Unless the user asked for all operations, they give way to the first panel.
+    let first_panel = view.panels.get(state.first_panel).map_or(0, height);
+    let spare = area.height.saturating_sub(first_panel).min(area.height / 2);
+    let height = if state.lists_all_slowest { area.height } else { needed.min(spare) };
+    if height < MIN_PANEL_HEIGHT {
+        return area;
+    }
     let [above, own] =
         Layout::vertical([Constraint::Fill(1), Constraint::Length(height)]).areas(area);
     let title = vec![Span::from(" Slowest operations ").bold(), Span::from(format!(" {hint} "))];
@@ -220,10 +226,12 @@ fn draw_panels(frame: &mut Frame<'_>, view: &View, state: &State, area: Rect) ->
     let mut last = state.first_panel.min(view.panels.len());
     for row in view.panels[last..].chunks(columns.len()) {
         let remaining = area.bottom() - y;
-        if remaining < MIN_PANEL_HEIGHT {
+        let needed = row.iter().map(height).max().unwrap_or(0);
+        // Only the first row may lose lines. The user can scroll to see any other in full.
+        if remaining < if y == area.y { MIN_PANEL_HEIGHT } else { needed } {
             break;
         }
-        let row_height = row.iter().map(height).max().unwrap_or(0).min(remaining);
+        let row_height = needed.min(remaining);
         for (panel, column) in row.iter().zip(&columns) {
             draw_panel(frame, panel, Rect { y, height: row_height, ..*column });
         }

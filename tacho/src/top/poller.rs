@@ -138,6 +138,7 @@ impl Poller {
             tabs: self.tabs(),
             panels: self
                 .panel_specs(selection.tab)
+                .into_iter()
                 .map(|spec| self.panel(spec, selection))
                 .collect(),
             slowest: self.slowest(selection).unwrap_or_default(),
@@ -212,8 +213,7 @@ impl Poller {
 
     /// Finds out what the bundles call a replica, and which node runs on each target of a fleet.
     fn names(&self, grid: Grid) -> Names {
-        let sections = self.all_bundles().flat_map(|bundle| &bundle.sections);
-        let panels: Vec<&PanelSpec> = sections.flat_map(|section| &section.panels).collect();
+        let panels: Vec<&PanelSpec> = self.all_bundles().flat_map(Bundle::panels).collect();
         let mut labels = panels.iter().flat_map(|panel| &panel.labels);
         let is_replica_called_node = labels.any(|label| label.name == "node");
         let is_fleet = panels.iter().any(|panel| panel.metric == "fleet_target_up");
@@ -239,16 +239,10 @@ impl Poller {
     }
 
     /// Returns the panels of `tab`. Tab 0 is the overview, and each later tab is one section.
-    fn panel_specs(&self, tab: usize) -> Box<dyn Iterator<Item = &PanelSpec> + '_> {
-        let sections = || self.all_bundles().flat_map(|bundle| &bundle.sections);
-        match tab.checked_sub(1) {
-            None => Box::new(
-                sections().flat_map(|section| &section.panels).filter(|panel| panel.headline),
-            ),
-            Some(index) => {
-                Box::new(sections().skip(index).take(1).flat_map(|section| &section.panels))
-            }
-        }
+    fn panel_specs(&self, tab: usize) -> Vec<&PanelSpec> {
+        let Some(index) = tab.checked_sub(1) else { return bundles::overview(self.all_bundles()) };
+        let section = self.all_bundles().flat_map(|bundle| &bundle.sections).nth(index);
+        section.into_iter().flat_map(|section| &section.panels).collect()
     }
 
     /// Runs the queries of `spec`, and returns the panel with its lines.

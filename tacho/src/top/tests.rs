@@ -7,6 +7,7 @@ use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use serde_json::json;
 use tachometer::query::{Labels, SampleRange};
 
+use super::bundles::{Bundle, overview};
 use super::format::format_value;
 use super::names::Names;
 use super::render_plain;
@@ -253,6 +254,45 @@ fn a_key_lists_all_slowest_operations_in_place_of_the_panels() {
     for size in [(1, 1), (10, 3), (40, 8)] {
         render_plain(&view, &state, size).unwrap();
     }
+}
+
+#[test]
+fn a_panel_is_whole_or_left_out_and_the_slowest_operations_give_way_to_the_first() {
+    let lines = ["p50", "p99", "p99.9"].map(|name| line(name, &[1.0])).into();
+    let operation =
+        json!({ "metric": "m", "labels": {}, "id": "1", "duration": 0.5, "stages": [] });
+    let mut view = view();
+    view.panels = vec![Panel { title: "Latency".into(), lines, ..Panel::default() }; 9];
+    view.slowest = vec![serde_json::from_value(operation).unwrap(); 3];
+    // The heading, the alert, the tabs and the key help take five rows, and so does a panel.
+    for size in (10..45).flat_map(|height| [(80, height), (130, height)]) {
+        let text = render_plain(&view, &State::new(Duration::from_secs(300)), size).unwrap();
+        let panels = text.matches("╭ Latency").count();
+        assert!(panels > 0 && text.matches("│p99.9").count() == panels, "{text}");
+        assert_eq!(text.contains("Slowest operations"), size.1 >= 13, "{text}");
+    }
+}
+
+#[test]
+fn the_overview_begins_with_a_latency_and_ends_with_the_process() {
+    let order = |metrics: &[&str]| {
+        let bundle = |id: &str, metrics: &[&str]| {
+            let panel =
+                |name: &&str| json!({ "metric": name, "headline": !name.contains("stage") });
+            let panels: Vec<_> = metrics.iter().map(panel).collect();
+            json!({ "id": id, "title": id, "sections": [{ "title": "", "panels": panels }] })
+        };
+        let bundles = json!([bundle("process", &["cpu"]), bundle("kv", metrics)]);
+        let bundles: Vec<Bundle> = serde_json::from_value(bundles).unwrap();
+        let names: Vec<_> = overview(bundles.iter()).iter().map(|panel| &*panel.metric).collect();
+        names.join(" ")
+    };
+    let commit = "kv_commit_latency_seconds";
+    assert_eq!(order(&["role", commit, "put_seconds"]), format!("{commit} role put_seconds cpu"));
+    assert_eq!(
+        order(&["role", commit, "put_seconds", "put_stage_seconds"]),
+        format!("put_seconds role {commit} cpu")
+    );
 }
 
 #[test]

@@ -10,6 +10,7 @@ mod terminal;
 
 use std::path::Path;
 
+use crate::common::command::tacho;
 use crate::common::running::{Cluster, rules};
 use terminal::{ENTER, RIGHT, Terminal, row_with, rows};
 use test_support::loopback::free_address;
@@ -148,6 +149,23 @@ fn top_follows_a_cluster_through_a_restart() {
     // The program's last output may not have been read yet.
     terminal.wait("the main screen", |screen| (!screen.alternate_screen()).then_some(()));
     assert!(terminal.is_cooked());
+}
+
+#[test]
+fn write_latency_is_the_first_panel_and_has_all_its_quantiles() {
+    let mut command = tacho("raft --log memory --clients 2 --rate 200 --listen 127.0.0.1:0");
+    let cluster = Cluster::spawn(command.args(["--rules", "off"]));
+    let url = format!("http://{}", cluster.address);
+    for size in [(80, 24), (130, 44)] {
+        let terminal = Terminal::start(env!("CARGO_BIN_EXE_tacho"), &["top", &url], size);
+        terminal.wait("the write latency", |screen| {
+            let rows = rows(screen);
+            let first = rows.iter().position(|row| row.starts_with('╭'))?;
+            let starts = ["╭ Write latency ", "│p50 ", "│p99 ", "│p99.9 "];
+            let mut panel = rows.get(first..first + 4)?.iter().zip(starts);
+            panel.all(|(row, start)| row.starts_with(start)).then_some(())
+        });
+    }
 }
 
 #[test]
