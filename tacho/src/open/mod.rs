@@ -203,6 +203,7 @@ impl HistoryServer {
         let start = if files.is_empty() { to } else { to.saturating_sub(REPLAY_SPAN).max(from) };
         files.push(stored_alert_rules);
         files.extend(early_end::alert_rules(early_ends)?);
+        recorded.apply_expected_latency(&mut files);
         bundles.extend(bundles::from_metadata(&source, &bundles));
 
         let clock = ManualClock::at(start);

@@ -12,7 +12,9 @@ use tachometer::limits::MAX_HEALTH_COMPONENTS;
 use tachometer::query::{Answer, InstantSample, Labels, MatchOp, Matcher, Query, Settings, Source};
 use tachometer::rules::{AlertState, RuleFile};
 use tachometer_alerting::health::probe::state_of_severity;
+use tachometer_alerting::rules::built_in::expect_latency;
 use tachometer_alerting::rules::status::{StoredAlert, file_of_stored_alerts, stored_alerts};
+use tachometer_support::thresholds::EXPECTED_LATENCY_SERIES;
 
 use super::{HistoryEnd, rule_file};
 use crate::time::to_ms;
@@ -45,6 +47,8 @@ pub(super) struct RecordedState {
     firing_count: f64,
     /// Whether any process evaluated rules or recorded its health.
     was_monitored: bool,
+    /// The longest latency that any process expected, if one did not use the default.
+    expected_latency: Option<Duration>,
 }
 
 impl RecordedState {
@@ -76,6 +80,11 @@ impl RecordedState {
                 let worst = recorded.health.entry(component).or_default();
                 *worst = sample.value.as_float().and_then(state_of_level).max(*worst);
             }
+            for sample in read(&format!("{EXPECTED_LATENCY_SERIES} > 0"))? {
+                let seconds = sample.value.as_float();
+                let latency = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+                recorded.expected_latency = recorded.expected_latency.max(latency);
+            }
             let counts = read(FIRING_QUERY)?;
             recorded.firing_count +=
                 counts.iter().filter_map(|sample| sample.value.as_float()).sum::<f64>();
@@ -83,6 +92,14 @@ impl RecordedState {
         }
         recorded.was_monitored |= !recorded.alerts.is_empty() || !recorded.health.is_empty();
         Ok(recorded)
+    }
+
+    /// Adapts `files` to the latency that the processes expected. This adds the rule from which the
+    /// dashboard takes its limits.
+    pub(super) fn apply_expected_latency(&self, files: &mut Vec<RuleFile>) {
+        if let Some(latency) = self.expected_latency {
+            expect_latency(files, latency);
+        }
     }
 
     /// Returns rules that show the stored alerts. A stored alert is omitted if one of `user_rules`
@@ -107,6 +124,7 @@ impl RecordedState {
         let names: BTreeSet<&str> = alerts.iter().map(StoredAlert::name).collect();
         let placeholders = names.into_iter().map(placeholder).collect::<anyhow::Result<_>>()?;
         let mut definitions = generate::rules(bundles)?;
+        self.apply_expected_latency(&mut definitions);
         definitions.extend(rule_file(NAME, placeholders)?);
         Ok(file_of_stored_alerts(NAME, &alerts, &definitions))
     }

@@ -371,3 +371,50 @@ fn a_stop_that_an_earlier_release_recorded_as_a_failure_is_ignored() {
         assert_eq!((alerts(&url), &health(&url)["status"]), (vec![], &status.into()));
     }
 }
+
+#[test]
+fn limits_follow_the_latency_that_the_process_expected() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(START)));
+    let raft = RaftMetrics::register(&registry).expect("its own registry");
+    raft.running.set(1.0);
+    let text = format!(
+        "push.flush_within = '2m'\nrules.expected_latency = '20ms'\nhistory.directory = {:?}",
+        folder.path()
+    );
+    let (config, shared) = Config::parse_all(&text).expect("settings");
+    let builder = Monitor::builder().config(config, shared).registry(&registry).manual(&clock);
+    let monitor = builder.start_without_listener().expect("the monitor starts");
+    for _ in 0..400 {
+        // Slower than expected, but within the default limit.
+        (0..100).for_each(|_| raft.commit_latency.record(100_000_000));
+        clock.advance(Duration::from_secs(1));
+        monitor.engine().refresh();
+    }
+    assert!(monitor.stop());
+
+    let directory = folder.path().display().to_string();
+    let copy = format!("copy={directory}");
+    let cases: [&[&str]; 3] =
+        [&[&directory], &[&directory, "--rules", "off"], &[&directory, &copy]];
+    for arguments in cases {
+        let (_open, url, message) = start_open(arguments);
+        let list = |value: &Value| value.as_array().expect("a list").clone();
+        let sections = list(&get(&format!("{url}/api/v1/bundles"))["data"][0]["sections"]);
+        let panels = sections.iter().flat_map(|section| list(&section["panels"]));
+        let mut limits = panels.flat_map(|panel| list(&panel["thresholds"]));
+        let limit = limits.find(|limit| limit["alert"] == "RaftCommitLatencyHigh");
+        assert_eq!(limit.expect("a limit")["value"], 0.02, "{arguments:?}");
+        // The stored alert's value is computed again, which needs the same limit.
+        let alerts = alerts(&url);
+        let slow =
+            alerts.iter().find(|alert| alert["labels"]["alertname"] == "RaftCommitLatencyHigh");
+        let value = slow.and_then(|alert| alert["value"].as_str()?.parse::<f64>().ok());
+        assert!(
+            value.is_some_and(|seconds| (0.09..0.11).contains(&seconds)),
+            "{message}{alerts:?}"
+        );
+        // The rule that the dashboard reads does not clash with the stored series.
+        assert_eq!(values(&url, "max(raft:expected_latency:seconds)")[0]["value"][1], "0.02");
+    }
+}
