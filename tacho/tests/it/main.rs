@@ -1,5 +1,6 @@
 //! Integration tests of `tacho`.
 
+mod benchmark_script;
 mod browser;
 mod cluster;
 mod command;
