@@ -110,6 +110,20 @@ impl Node {
         }
     }
 
+    /// Returns the expression's operands or arguments.
+    pub fn children_mut(&mut self) -> Vec<&mut Node> {
+        match self {
+            Node::Number(_) | Node::Text(_) | Node::Selector(_) | Node::Matrix(..) => Vec::new(),
+            Node::Subquery(subquery) => vec![&mut subquery.inner],
+            Node::Paren(inner) | Node::Negate(inner) => vec![&mut **inner],
+            Node::Binary(binary) => vec![&mut binary.lhs, &mut binary.rhs],
+            Node::Aggregate(aggregate) => {
+                [&mut aggregate.inner].into_iter().chain(&mut aggregate.param).collect()
+            }
+            Node::Call(_, _, arguments) => arguments.iter_mut().collect(),
+        }
+    }
+
     /// Returns the expression without any enclosing parentheses.
     pub fn unwrap_parens(&self) -> &Node {
         let mut node = self;

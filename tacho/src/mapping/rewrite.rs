@@ -61,7 +61,7 @@ impl Rewriter {
         };
         match expansion {
             Some(text) => *node = parse(&format!("({text} or {node})"))?,
-            None => children(node).into_iter().try_for_each(|child| self.replace(child))?,
+            None => node.children_mut().into_iter().try_for_each(|child| self.replace(child))?,
         }
         Ok(())
     }
@@ -94,7 +94,7 @@ impl Rewriter {
             (_, None) => values.clone(),
         };
         *values = call.clone();
-        *children(values).swap_remove(position) = argument;
+        *values.children_mut().swap_remove(position) = argument;
         let text = filtered(expression.to_string(), &selector.matchers);
         // Of these functions, only this one keeps the metric's name.
         Some(if function == "last_over_time" { named(&text, name) } else { text })
@@ -105,23 +105,10 @@ fn parse(text: &str) -> Result<Node, QueryError> {
     Ok(Query::parse(text)?.root().clone())
 }
 
-fn children(node: &mut Node) -> Vec<&mut Node> {
-    match node {
-        Node::Number(_) | Node::Text(_) | Node::Selector(_) | Node::Matrix(..) => Vec::new(),
-        Node::Subquery(subquery) => vec![&mut subquery.inner],
-        Node::Paren(inner) | Node::Negate(inner) => vec![&mut **inner],
-        Node::Binary(binary) => vec![&mut binary.lhs, &mut binary.rhs],
-        Node::Aggregate(aggregate) => {
-            [&mut aggregate.inner].into_iter().chain(&mut aggregate.param).collect()
-        }
-        Node::Call(_, _, arguments) => arguments.iter_mut().collect(),
-    }
-}
-
 /// Returns the expression inside any outer calls of `label_replace`.
 fn before_relabeling(node: &mut Node) -> &mut Node {
     if matches!(node, Node::Call(function, ..) if function == "label_replace") {
-        return before_relabeling(children(node).swap_remove(0));
+        return before_relabeling(node.children_mut().swap_remove(0));
     }
     node
 }
@@ -132,7 +119,7 @@ fn shifted(expression: &Node, by: TimeModifiers) -> Node {
         let own = match node {
             Node::Selector(selector) | Node::Matrix(selector, _) => &mut selector.time_modifiers,
             Node::Subquery(subquery) => &mut subquery.time_modifiers,
-            _ => return children(node).into_iter().for_each(|child| shift(child, by)),
+            _ => return node.children_mut().into_iter().for_each(|child| shift(child, by)),
         };
         own.offset_ms += by.offset_ms;
         own.at = own.at.or(by.at);

@@ -117,24 +117,5 @@ fn is_age(node: &Node) -> bool {
 /// Calls `visitor` with `node` and all of its descendants.
 pub(super) fn visit(node: &mut Node, visitor: &mut dyn FnMut(&mut Node)) {
     visitor(node);
-    match node {
-        Node::Number(_) | Node::Text(_) | Node::Selector(_) | Node::Matrix(..) => {}
-        Node::Subquery(subquery) => visit(&mut subquery.inner, visitor),
-        Node::Paren(inner) | Node::Negate(inner) => visit(inner, visitor),
-        Node::Binary(binary) => {
-            visit(&mut binary.lhs, visitor);
-            visit(&mut binary.rhs, visitor);
-        }
-        Node::Aggregate(aggregate) => {
-            visit(&mut aggregate.inner, visitor);
-            if let Some(param) = &mut aggregate.param {
-                visit(param, visitor);
-            }
-        }
-        Node::Call(_, _, arguments) => {
-            for argument in arguments.iter_mut() {
-                visit(argument, visitor);
-            }
-        }
-    }
+    node.children_mut().into_iter().for_each(|child| visit(child, visitor));
 }
