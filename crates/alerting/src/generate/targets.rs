@@ -6,7 +6,7 @@
 
 use crate::rules::RuleFile;
 use std::time::Duration;
-use tachometer_support::labels::CLUSTER_LABELS;
+use tachometer_support::labels::{CLUSTER_LABELS, GROUP_LABELS};
 
 /// Has a series for each remembered node. Its value is when the node last had recent samples.
 const KNOWN: &str = "raft:node_known:timestamp_seconds";
@@ -25,8 +25,8 @@ pub fn raft_target_rules(interval: Duration) -> RuleFile {
     // Samples with their own timestamps outlast a failed scrape.
     let exporting = format!("(raft_commit_index unless on ({node}) up == 0)");
     // Targets that are labelled with their group run nothing else, so that group can die on its own.
-    let group = format!("{cluster}, group, shard, partition");
-    let grouped = r#"(up{group!=""} or up{shard!=""} or up{partition!=""})"#;
+    let group = format!("{cluster}, {}", GROUP_LABELS.join(", "));
+    let grouped = GROUP_LABELS.map(|label| format!(r#"up{{{label}!=""}}"#)).join(" or ");
     // The ranges find a node that died just before these rules were loaded, and bridge a restart of
     // the server. The last clause forgets the old identity of a node that was given a cluster label.
     let text = format!(
@@ -51,7 +51,7 @@ groups:
   - alert: RaftClusterDown
     expr: >-
       group by ({cluster}) ({KNOWN}) unless on ({cluster}) {exporting}
-      or group by ({group}) ({grouped} == 0 and on (job, instance) {KNOWN}) unless on ({group}) up == 1
+      or group by ({group}) (({grouped}) == 0 and on (job, instance) {KNOWN}) unless on ({group}) up == 1
     for: 10s
     labels: {{severity: critical, component: consensus}}
     annotations:

@@ -27,7 +27,7 @@
 use crate::rules::AlertState;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use tachometer_query::Labels;
-use tachometer_support::labels::CLUSTER_LABELS;
+use tachometer_support::labels::{CLUSTER_LABELS, GROUP_LABELS};
 
 /// A group of alerts with a common cause.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -68,8 +68,6 @@ const ACCUSED_LABELS: [&str; 3] = ["peer", "follower", "validator"];
 const REPORTER_LABELS: [&str; 3] = ["replica", "node", "node_id"];
 /// The name of a node whose alerts have neither a node label nor a process label.
 const THIS_NODE: &str = "this node";
-/// Labels that identify a consensus group within a cluster.
-pub(super) const GROUP_LABELS: [&str; 3] = ["group", "shard", "partition"];
 /// Labels that name a process: `instance` in its own alerts, and `source` in a fleet monitor's.
 const PROCESS_LABELS: [&str; 2] = ["instance", "source"];
 /// The values of the `component` label for which one node's fault also affects the other nodes.

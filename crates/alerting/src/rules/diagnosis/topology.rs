@@ -1,11 +1,10 @@
 //! Works out which labels tell the visible replicas and their groups apart. That needs the
 //! identities of all replicas, so the result is kept until one of them changes.
 
-use super::by_labels::GROUP_LABELS;
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use tachometer_query::{Labels, METRIC_NAME};
-use tachometer_support::labels::{CLUSTER_LABELS, PROCESS_LABELS, REPLICA_LABELS};
+use tachometer_support::labels::{CLUSTER_LABELS, GROUP_LABELS, PROCESS_LABELS, REPLICA_LABELS};
 
 #[derive(Debug, Default)]
 pub(super) struct Topology {
