@@ -35,7 +35,7 @@ use crate::store::series::Series as StoredSeries;
 use crate::store::timeline::duration_from_millis;
 use classic::ClassicSelector;
 use entries::SelectedEntry;
-use merged::MergedSeries;
+use merged::{Mergeable, MergedSeries};
 use query_series::QuerySeries;
 use scrapes::may_be_scraped;
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,7 +56,7 @@ impl Source for History {
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
         let store = self.store();
-        let mut found: Vec<Arc<dyn Series>> = Vec::new();
+        let mut found: Vec<Arc<dyn Mergeable>> = Vec::new();
         let stored = self.select_stored(&store, matchers)?;
         self.read_stored(&store, stored, from_ms, to_ms, |_, series| {
             found.push(Arc::new(series));

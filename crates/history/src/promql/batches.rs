@@ -2,7 +2,7 @@
 //! store is not locked between batches.
 
 use super::latest_samples;
-use super::merged::MergedSeries;
+use super::merged::{Mergeable, MergedSeries};
 use super::series_cache::{scan, with_new_labels};
 use crate::History;
 use crate::store::Store;
@@ -90,7 +90,7 @@ impl Source for Batch<'_> {
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
         let store = self.history.store();
-        let mut found: Vec<Arc<dyn Series>> = Vec::new();
+        let mut found: Vec<Arc<dyn Mergeable>> = Vec::new();
         self.history.read_stored(&store, self.stored(&store)?, from_ms, to_ms, |_, series| {
             found.push(Arc::new(series));
             Ok(())

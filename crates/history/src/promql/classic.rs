@@ -2,6 +2,8 @@
 //! `x_count`. Most rules and dashboards query these. They are computed from the stored histogram,
 //! with the same bounds as in a scrape response.
 
+use super::first_readings::FirstReadings;
+use super::merged::Mergeable;
 use super::query_series::QuerySeries;
 use crate::float_histogram;
 use crate::store::series::Series as StoredSeries;
@@ -72,7 +74,7 @@ impl ClassicSelector {
         histogram: QuerySeries,
         definition: &Definition,
         matchers: &[Matcher],
-    ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
+    ) -> Result<Vec<Arc<dyn Mergeable>>, QueryError> {
         let bounds = definition.buckets.bounds(definition.unit);
         let has_bounds = matches!(self.part, Part::Bucket(_));
         let recorded = if has_bounds { recorded_bounds(definition) } else { Box::default() };
@@ -82,7 +84,7 @@ impl ClassicSelector {
             Arc::new(Histogram { histogram, bounds: recorded, negative_bounds, cached_rows });
 
         // `x_bucket` has one series for each bound and one for `+Inf`. The other parts have one.
-        let mut found: Vec<Arc<dyn Series>> = Vec::new();
+        let mut found: Vec<Arc<dyn Mergeable>> = Vec::new();
         let series_count = if has_bounds { bounds.len() + 1 } else { 1 };
         for index in 0..series_count {
             let part = if has_bounds { Part::Bucket(index) } else { self.part };
@@ -215,16 +217,12 @@ struct ClassicSeries {
     parent: Arc<Histogram>,
 }
 
-impl Series for ClassicSeries {
-    fn labels(&self) -> &Labels {
-        &self.labels
+impl Mergeable for ClassicSeries {
+    fn first_readings(&self) -> &FirstReadings {
+        self.parent.histogram.first_readings()
     }
 
-    fn content(&self) -> Content {
-        Content::Floats
-    }
-
-    fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
+    fn stored_floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
         let definition = &self.parent.histogram.data.key.definition;
         let divisor = definition.unit.divisor() as f64;
         let value_of = |cumulative: &Cumulative| match self.part {
@@ -236,9 +234,36 @@ impl Series for ClassicSeries {
             Part::Bucket(index) => cumulative.counts.get(index).map_or(0.0, |count| *count as f64),
         };
         let sample = |row: &Row| (row.time, row.cumulative.as_ref().map_or(STALE, value_of));
-        let start = out.len();
         out.extend(self.parent.rows(from_ms, to_ms).iter().map(sample));
-        self.parent.histogram.first_readings.raise(&mut out[start..]);
+    }
+}
+
+impl Series for ClassicSeries {
+    fn labels(&self) -> &Labels {
+        &self.labels
+    }
+
+    fn content(&self) -> Content {
+        Content::Floats
+    }
+
+    fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
+        let start = out.len();
+        self.stored_floats(from_ms, to_ms, out);
+        let (samples, first_readings) = (&mut out[start..], self.first_readings());
+        if !matches!(self.part, Part::Bucket(_)) || !first_readings.affect(samples) {
+            return first_readings.raise(samples);
+        }
+        let split = |(&(time, up_to), row): (&(i64, f64), &Row)| {
+            let count = row.cumulative.as_ref().and_then(|cumulative| cumulative.counts.last());
+            (time, [up_to, count.map_or(0.0, |count| *count as f64) - up_to])
+        };
+        let rows = self.parent.rows(from_ms, to_ms);
+        let mut raised: Vec<_> = samples.iter().zip(rows.iter()).map(split).collect();
+        first_readings.raise(&mut raised);
+        for (sample, (_, [up_to, _])) in samples.iter_mut().zip(raised) {
+            sample.1 = up_to;
+        }
     }
 
     fn histograms(&self, _: i64, _: i64, _: &mut Vec<(i64, Arc<Distribution>)>) {}

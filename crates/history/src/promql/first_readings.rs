@@ -9,6 +9,7 @@ use super::scrapes::Scrapes;
 use crate::column::Origin;
 use crate::reading::SeriesData;
 use std::sync::Arc;
+use tachometer_engine::columns::is_cumulative;
 use tachometer_query::Distribution;
 
 /// The value of a counter or histogram.
@@ -32,6 +33,22 @@ impl Total for f64 {
     fn moved(&self, first: &f64, base: &f64) -> f64 {
         // In this order, rounding cannot make the result fall below `base`.
         base + (self - first)
+    }
+}
+
+/// The numbers of a histogram's values up to a bound and above it. If the second falls, values have
+/// moved between buckets, and a rise of the first is no increase.
+impl Total for [f64; 2] {
+    fn is_reading(&self) -> bool {
+        self[0].is_reading()
+    }
+
+    fn is_below(&self, earlier: &Self) -> bool {
+        self[0] < earlier[0] || self[1] < earlier[1]
+    }
+
+    fn moved(&self, first: &Self, base: &Self) -> Self {
+        [0, 1].map(|index| self[index].moved(&first[index], &base[index]))
     }
 }
 
@@ -60,7 +77,11 @@ pub(super) struct FirstReadings(Vec<i64>);
 impl FirstReadings {
     pub(super) fn of(data: &SeriesData, scrapes: Option<&Scrapes>) -> FirstReadings {
         let ranges = data.continuous_ranges(data.rows.after, i64::MAX);
-        let unknown = ranges.iter().skip(1).filter(|range| range.origin == Origin::Unknown);
+        // A gauge may be a counter without a type, so its start must not look like a reset of a
+        // series that it replaces. Its later falls may be real resets.
+        let is_total = is_cumulative(data.key.definition.kind) || data.key.is_summary_sum;
+        let ranges = ranges.iter().take(if is_total { usize::MAX } else { 1 });
+        let unknown = ranges.filter(|range| range.origin == Origin::Unknown);
         let sample_time = |row_ms: i64| {
             let Some(scrapes) = scrapes else { return Some(row_ms) };
             let all = scrapes.within(i64::MIN, i64::MAX);
@@ -69,9 +90,21 @@ impl FirstReadings {
         FirstReadings(unknown.filter_map(|range| sample_time(range.first.time)).collect())
     }
 
+    /// Returns the first readings of several series whose samples are merged.
+    pub(super) fn merged<'a>(all: impl Iterator<Item = &'a FirstReadings>) -> FirstReadings {
+        let mut times: Vec<i64> = all.flat_map(|readings| &readings.0).copied().collect();
+        times.sort_unstable();
+        FirstReadings(times)
+    }
+
+    /// Whether a first reading follows the first of `samples`.
+    pub(super) fn affect<T>(&self, samples: &[(i64, T)]) -> bool {
+        self.0.last().zip(samples.first()).is_some_and(|(last, (time, _))| last > time)
+    }
+
     /// Raises the `samples` from each lower first reading until the next reset.
     pub(super) fn raise<T: Total>(&self, samples: &mut [(i64, T)]) {
-        if self.0.is_empty() {
+        if !self.affect(samples) {
             return;
         }
         let count_until = |time: i64| self.0.partition_point(|first| *first <= time);

@@ -2,13 +2,14 @@
 
 use super::distribution::distribution;
 use super::first_readings::FirstReadings;
+use super::merged::Mergeable;
 use super::scrapes::{Scrapes, times_of};
 use super::window_cache::WindowCache;
 use crate::reading::SeriesData;
 use crate::store::series::Series as StoredSeries;
 use crate::total::HistogramTotal;
 use std::sync::{Arc, OnceLock};
-use tachometer_engine::columns::{BucketDelta, is_cumulative};
+use tachometer_engine::columns::BucketDelta;
 use tachometer_query::current::{charge, counts_from_zero};
 use tachometer_query::{Content, Distribution, Increase, Labels, STALE, Series};
 
@@ -25,7 +26,7 @@ pub(super) struct QuerySeries {
     /// of the series.
     zeros: Vec<i64>,
     /// Empty unless the query counts the increases of the series.
-    pub(super) first_readings: FirstReadings,
+    first_readings: FirstReadings,
     /// Set for a scraped series. Its samples have the times of the scrapes, instead of the times of
     /// the rows that store them.
     scrapes: Option<Scrapes>,
@@ -45,8 +46,7 @@ impl QuerySeries {
     ) -> QuerySeries {
         let has_zero_samples = scrapes.is_none() && series.has_zero_samples() && counts_from_zero();
         let zeros = if has_zero_samples { data.zeros() } else { vec![] };
-        let is_total = is_cumulative(data.key.definition.kind) || data.key.is_summary_sum;
-        let first_readings = if is_total && counts_from_zero() {
+        let first_readings = if counts_from_zero() {
             FirstReadings::of(&data, scrapes.as_ref())
         } else {
             FirstReadings::default()
@@ -167,29 +167,22 @@ impl QuerySeries {
     }
 }
 
-impl Series for QuerySeries {
-    fn labels(&self) -> &Labels {
-        &self.labels
+impl Mergeable for QuerySeries {
+    fn first_readings(&self) -> &FirstReadings {
+        &self.first_readings
     }
 
-    fn content(&self) -> Content {
-        if self.data.key.is_histogram() { Content::Histograms } else { Content::Floats }
-    }
-
-    fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
-        let start = out.len();
+    fn stored_floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
         match &self.scrapes {
             Some(scrapes) => self.scraped_floats(scrapes, from_ms, to_ms, out),
             None => self.row_floats(from_ms, to_ms, out),
         }
-        self.first_readings.raise(&mut out[start..]);
     }
 
-    fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {
+    fn stored_histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {
         // Stop building histograms once the request exceeds its memory limit. No error is returned
         // here. The query fails later, when the evaluator counts the result towards the same limit.
         let mut is_within_limit = true;
-        let start = out.len();
         let mut bytes = 0;
         let mut first_dropped_ms = None;
         let definition = &self.data.key.definition;
@@ -219,6 +212,27 @@ impl Series for QuerySeries {
                 },
             );
         }
+    }
+}
+
+impl Series for QuerySeries {
+    fn labels(&self) -> &Labels {
+        &self.labels
+    }
+
+    fn content(&self) -> Content {
+        if self.data.key.is_histogram() { Content::Histograms } else { Content::Floats }
+    }
+
+    fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
+        let start = out.len();
+        self.stored_floats(from_ms, to_ms, out);
+        self.first_readings.raise(&mut out[start..]);
+    }
+
+    fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {
+        let start = out.len();
+        self.stored_histograms(from_ms, to_ms, out);
         self.first_readings.raise(&mut out[start..]);
     }
 
