@@ -407,17 +407,21 @@ impl HistogramExt for HistogramSnapshot {
     }
 }
 
+/// Whether two histograms have the same buckets, and export the same bounds.
+pub fn has_same_buckets(left: &HistogramSnapshot, right: &HistogramSnapshot) -> bool {
+    (left.precision, left.unit) == (right.precision, right.unit)
+        && match (left.explicit(), right.explicit()) {
+            (Some(left), Some(right)) => left.bounds() == right.bounds(),
+            (None, None) => left.exported_bounds() == right.exported_bounds(),
+            _ => false,
+        }
+}
+
 /// Whether `current` can be the result of adding values to `previous`.
 pub fn has_grown(current: &HistogramSnapshot, previous: &HistogramSnapshot) -> bool {
-    if current.precision != previous.precision || current.unit != previous.unit {
-        return false;
-    }
-    match (current.explicit(), previous.explicit()) {
-        (Some(current), Some(previous)) => current.continues(previous),
-        (None, None) => {
-            current.count() >= previous.count()
-                && current.exported_bounds() == previous.exported_bounds()
+    has_same_buckets(current, previous)
+        && match current.explicit().zip(previous.explicit()) {
+            Some((current, previous)) => current.continues(previous),
+            None => current.count() >= previous.count(),
         }
-        _ => false,
-    }
 }

@@ -3,6 +3,7 @@
 //! An external series is counted in another library or process. A table shares the values of its
 //! series with the snapshots, and each update replaces all of the values at once.
 
+use super::value::ReportedBuckets;
 use super::{SeriesKey, Update};
 use crate::logging::{Level, log_message};
 use crate::registry::external::{Cause, ExternalHandle, Refusal};
@@ -76,6 +77,7 @@ pub struct Table {
 #[derive(Debug)]
 pub(super) struct Entry {
     pub(super) kind: Kind,
+    pub(super) reported: ReportedBuckets,
     pub(super) store_index: StoreIndex,
     /// The registry's handle for the series. `None` until the registry has accepted the series.
     pub(super) handle: Option<ExternalHandle>,
@@ -89,6 +91,7 @@ pub(super) struct Entry {
 #[derive(Debug)]
 pub(super) struct InterruptedSeries {
     pub(super) kind: Kind,
+    pub(super) reported: ReportedBuckets,
     pub(super) total: Option<f64>,
     /// The value of the last update, with which a reset is detected.
     pub(super) value: Baseline,
@@ -106,7 +109,7 @@ impl Entry {
     /// Returns the state from which a later series can resume, or `None` if this series is not
     /// cumulative. The registry must have removed or ended the series.
     pub(super) fn to_interrupted(&self, values: &Values) -> Option<InterruptedSeries> {
-        let Entry { kind, total, store_index, update_number, .. } = *self;
+        let Entry { kind, reported, total, store_index, update_number, .. } = *self;
         if total.is_none() && matches!(store_index, StoreIndex::Scalar(_)) {
             return None;
         }
@@ -120,6 +123,7 @@ impl Entry {
         let value = values.get(store_index);
         Some(InterruptedSeries {
             kind,
+            reported,
             total,
             value,
             start,

@@ -7,6 +7,7 @@ mod forms;
 mod histograms;
 
 use super::table::{Entry, Origin, Table};
+use super::value::{Reading, ReportedBuckets};
 use super::{ExternalValue, LabelPairs, SeriesKey};
 use crate::registry::external::{Cause, ExternalHandle, NewSeries, Refusal};
 use crate::{Definition, Error, Kind};
@@ -36,6 +37,7 @@ struct PendingSeries {
     key: Box<[u8]>,
     /// The [metric name](SeriesKey::name), if the series is a histogram.
     histogram_name: Option<String>,
+    reported: ReportedBuckets,
     start: Start,
     /// See [`ExternalSeries::resumed_id`].
     resumed_id: Option<u64>,
@@ -75,14 +77,15 @@ impl<'a> Update<'a> {
         }
 
         let is_counted_from_zero = self.table.origin == Origin::Collected;
+        let reported = ReportedBuckets::of(value);
         if let ExternalValue::Histogram(histogram) = value
             && let Some((target, histogram)) = self.reshape_if_needed(key, histogram)
         {
             let describe = || ((*target).clone(), describe().1);
-            let value = ExternalValue::Histogram(&histogram);
-            return self.set_series(key, target.kind, value, &describe, is_counted_from_zero);
+            let reading = (ExternalValue::Histogram(&histogram), reported);
+            return self.set_series(key, target.kind, reading, &describe, is_counted_from_zero);
         }
-        self.set_series(key, kind, value, &describe, is_counted_from_zero);
+        self.set_series(key, kind, (value, reported), &describe, is_counted_from_zero);
     }
 
     /// Returns the definition of the metric `name`, if the registry has that metric.
@@ -97,23 +100,26 @@ impl<'a> Update<'a> {
         &mut self,
         key: SeriesKey<'_>,
         kind: Kind,
-        value: ExternalValue<'_>,
+        (value, reported): Reading<'_>,
         describe: Describe<'_>,
         is_counted_from_zero: bool,
     ) {
         key.encode_into(&mut self.key);
         let Table { series, interrupted, update_number, .. } = &mut *self.table;
-        let (mut was_reset, mut last_update) = (false, 0);
+        let (mut was_reset, mut last_update, mut previous) = (false, 0, None);
         if let Some(entry) = series.get_mut(&self.key[..]) {
             if entry.update_number == *update_number {
                 return self.refusals.push(duplicate_refusal(describe().0));
             }
-            if entry.try_continue(kind, value, &mut self.values) {
+            if entry.try_continue(kind, (value, reported), &mut self.values) {
                 entry.update_number = *update_number;
                 return;
             }
             last_update = entry.update_number;
+            previous = Some((self.values.get(entry.store_index), entry.reported));
+            // A gauge that turns out to be the sum of a summary has only changed its type.
             was_reset = entry.kind == kind
+                && entry.total.is_some() == value.total(kind).is_some()
                 && !entry.total.is_some_and(f64::is_nan)
                 && entry.handle.as_ref().is_some_and(|handle| !handle.is_evicted());
             // The registry evicts a series when the application registers the same name. Its
@@ -126,16 +132,22 @@ impl<'a> Update<'a> {
 
         let last = interrupted.remove(&self.key[..]);
         let last_update = last.as_ref().map_or(last_update, |last| last.update_number);
-        let earlier = last.as_ref().and_then(|last| last.value.histogram().cloned());
+        let previous =
+            previous.or_else(|| last.as_ref().map(|last| (last.value.clone(), last.reported)));
+        let after_change = previous
+            .and_then(|previous| self.start_with_other_buckets((value, reported), previous));
+        let earlier = (last.as_ref().filter(|_| after_change.is_none()))
+            .and_then(|last| last.value.histogram().cloned());
         let mut total = value.total(kind);
         if total.is_some_and(f64::is_nan) {
             total = last.as_ref().and_then(|last| last.total).or(total);
         }
-        let resumed = last.and_then(|last| value.start_after(kind, last));
-        let update_number = *update_number;
+        let resumed =
+            (after_change.map(|start| (start, None))).or_else(|| value.start_after(kind, last?));
+        let update_number = self.table.update_number;
         // Use a new index, because a snapshot may still read the last value of the replaced series.
         let store_index = self.store(value);
-        let entry = Entry { kind, store_index, handle: None, update_number, total };
+        let entry = Entry { kind, reported, store_index, handle: None, update_number, total };
         self.removed.extend(self.table.series.insert(self.key[..].into(), entry));
 
         let (start, resumed_id) = resumed.unwrap_or_else(|| {
@@ -159,6 +171,7 @@ impl<'a> Update<'a> {
         let pending = PendingSeries {
             key: self.key[..].into(),
             histogram_name,
+            reported,
             start,
             resumed_id,
             last_update,

@@ -3,11 +3,12 @@
 use super::table::{Entry, InterruptedSeries};
 use crate::registry::external::ExternalHandle;
 use crate::{HistogramSnapshot, Kind};
+use std::hash::BuildHasher as _;
 use std::sync::Arc;
 use tachometer_model::definition::is_counter;
 use tachometer_model::external::{Baseline, Role, StoreIndex, Values, VersionedHistogram};
 use tachometer_model::layout::Start;
-use tachometer_model::snapshot::histogram::has_grown;
+use tachometer_model::snapshot::histogram::{has_grown, has_same_buckets};
 
 /// The value of an external series. Numbers are in the exported unit.
 #[derive(Clone, Copy, Debug)]
@@ -26,6 +27,42 @@ pub enum ExternalValue<'a> {
     ScrapeTime(f64),
     /// The contents of a histogram.
     Histogram(&'a Arc<HistogramSnapshot>),
+}
+
+/// A fingerprint of the buckets in which a histogram was reported, before any
+/// [conversion](super::reshape). Other series have the default.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct ReportedBuckets(u32);
+
+impl ReportedBuckets {
+    pub(super) fn of(value: ExternalValue<'_>) -> ReportedBuckets {
+        let ExternalValue::Histogram(histogram) = value else { return ReportedBuckets::default() };
+        let state = foldhash::fast::FixedState::default();
+        let hash = match histogram.explicit() {
+            Some(explicit) => (explicit.bounds().iter())
+                .fold(0, |hash: u64, bound| state.hash_one((hash, bound.to_bits()))),
+            None => state.hash_one((histogram.precision().figures(), histogram.unit().divisor())),
+        };
+        ReportedBuckets(hash as u32)
+    }
+}
+
+/// The value of a series in the form of its metric, and the buckets in which it was reported.
+pub(super) type Reading<'a> = (ExternalValue<'a>, ReportedBuckets);
+
+/// Whether the buckets of a histogram cannot be compared with those of its previous value. Only its
+/// count then shows whether it was reset.
+pub(super) fn has_other_buckets(
+    (current, reported): (&HistogramSnapshot, ReportedBuckets),
+    (previous, reported_before): (&HistogramSnapshot, ReportedBuckets),
+) -> bool {
+    // A conversion gives both the same buckets, but may have moved earlier values between them.
+    let contains_previous = || {
+        let added = current.since(previous);
+        added
+            .is_ok_and(|added| added.count().checked_add(previous.count()) == Some(current.count()))
+    };
+    !has_same_buckets(current, previous) || reported != reported_before && !contains_previous()
 }
 
 impl ExternalValue<'_> {
@@ -92,7 +129,7 @@ impl Entry {
     pub(super) fn try_continue(
         &mut self,
         kind: Kind,
-        value: ExternalValue<'_>,
+        (value, reported): Reading<'_>,
         values: &mut Values,
     ) -> bool {
         let is_live = |handle: &&ExternalHandle| kind == self.kind && !handle.is_evicted();
@@ -100,9 +137,13 @@ impl Entry {
         match (self.store_index, value, value.number()) {
             (StoreIndex::Histogram(index), ExternalValue::Histogram(current), _) => {
                 let previous = &values.histograms[index].histogram;
-                if !has_grown(current, previous) {
+                if !has_grown(current, previous)
+                    || reported != self.reported
+                        && has_other_buckets((current, reported), (previous, self.reported))
+                {
                     return false;
                 }
+                self.reported = reported;
                 if current != previous {
                     values.histograms[index] = VersionedHistogram::new(current.clone());
                 }

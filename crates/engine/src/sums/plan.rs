@@ -10,7 +10,7 @@ use super::amount::{Amount, combine, merge};
 use super::bounds::SharedBounds;
 use super::gauges::{Gauges, Over};
 use super::members::is_quantile;
-use super::rules::{Rule, Rules, accumulates};
+use super::rules::{Rule, Rules};
 use super::tracker::{EndedMetric, SumState, add_start_time};
 use crate::registry::combinations::Combinations;
 use crate::{Combine, Definition, Exemplar, HistogramSnapshot, Kind};
@@ -108,7 +108,7 @@ impl Plan {
                     series.push(SeriesLayout { value_index, ..recorded.clone() });
                 }
             } else {
-                let accumulates = ended.is_some() || accumulates(family);
+                let accumulates = state.accumulates(family);
                 let mut sums = group_parts(&rule, exported, ended);
                 let last = previous.layout.family(&definition.name);
                 plan.shared_bounds.retain(&mut sums, family, &rule, ended, last);

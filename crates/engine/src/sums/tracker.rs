@@ -116,6 +116,12 @@ impl SumState {
         self.ended.get(&definition.name).filter(|ended| can_add(&ended.definition, definition))
     }
 
+    /// Whether the sums of `family` keep final values and baselines. The `_sum` of a summary still
+    /// does after its source has stopped declaring its type.
+    pub(super) fn accumulates(&self, family: &FamilyLayout) -> bool {
+        accumulates(family) || self.ended_metric(&family.definition).is_some()
+    }
+
     /// Returns the entry of `family`, which replaces that of an incompatible metric.
     fn ended_metric_mut(&mut self, family: &FamilyLayout) -> &mut EndedMetric {
         let FamilyLayout { definition, bounds, .. } = family;
@@ -236,8 +242,10 @@ impl SumTracker {
     /// Adds the final values of the series that are in `previous`, but not in the latest snapshot,
     /// to their sums.
     fn add_final_values(&self, state: &mut SumState, previous: &Columns) {
-        let families = previous.layout.families.iter();
-        for old in families.filter(|family| accumulates(family)) {
+        for old in &previous.layout.families {
+            if !state.accumulates(old) {
+                continue;
+            }
             let definition = &old.definition;
             let rule = self.rules.for_family(&previous.layout, old);
             if !state.has_sums(old, &rule) {
@@ -273,7 +281,10 @@ impl SumTracker {
     /// their sums.
     fn add_baselines(&self, state: &mut SumState, previous: &Layout) {
         let layout = state.latest.columns().layout.clone();
-        for new in layout.families.iter().filter(|family| accumulates(family)) {
+        for new in &layout.families {
+            if !state.accumulates(new) {
+                continue;
+            }
             let definition = &new.definition;
             let rule = self.rules.for_family(&layout, new);
             if !state.has_sums(new, &rule) {

@@ -7,6 +7,7 @@
 //! | may have begun with an earlier total | its *first reading*, its value in its first snapshot |
 //! | was missing for a while, and has returned with its total | the last value that the reader had, or else its last value in a snapshot |
 //! | is a histogram, or a part of one, that had another form just before | the last value of that form |
+//! | is a histogram that had other buckets just before | its last count, or zero if the count has fallen |
 
 use super::{Layout, SeriesLayout, ValueSource};
 use crate::definition::{DefinitionExt as _, is_histogram};

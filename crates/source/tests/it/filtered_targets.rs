@@ -236,10 +236,6 @@ fn each_value_is_counted_once_while_a_source_changes_its_filter_and_format() {
     let pairs = forms.into_iter().flat_map(|a| forms.map(|b| [a, b, a, b]));
     for steps in pairs {
         for (is_float, fails_between) in [(true, false), (true, true), (false, false)] {
-            // Buckets that change their resolution are a reset.
-            if !is_float && steps.contains(&(0, true)) && steps.contains(&(1, true)) {
-                continue;
-            }
             let fleet = Fixture::new();
             let target = Target::new(&fleet, "a");
             let mut statsd = StatsdEncoder::new();

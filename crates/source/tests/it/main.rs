@@ -1,6 +1,7 @@
 //! Integration tests of sources: polling, published series, formats, and real and misbehaving
 //! servers.
 
+mod changed_forms;
 mod command;
 mod config;
 mod empty_labels;

@@ -2,17 +2,45 @@
 //!
 //! A histogram is either one series, or has separate `_count`, `_sum` and perhaps `_bucket` series.
 //! The form changes with the format or the filter of its source. Each value must be an increase in
-//! only one of the forms.
+//! only one of the forms. Likewise, a histogram that stays one series may change its buckets.
 
 use super::Update;
 use crate::HistogramSnapshot;
+use crate::external::value::{Reading, ReportedBuckets, has_other_buckets};
 use crate::external::{ExternalValue, Origin, SeriesKey};
 use std::sync::Arc;
 use tachometer_model::external::Baseline;
+use tachometer_model::layout::Start;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 use tachometer_model::snapshot::histogram::parts::{Parts, Sums};
 
 impl Update<'_> {
+    /// Returns the start of a histogram whose buckets differ from those of its `previous` value, or
+    /// `None` for any other series.
+    pub(super) fn start_with_other_buckets(
+        &self,
+        (value, reported): Reading<'_>,
+        (previous, reported_before): (Baseline, ReportedBuckets),
+    ) -> Option<Start> {
+        let (ExternalValue::Histogram(current), Some(previous)) = (value, previous.histogram())
+        else {
+            return None;
+        };
+        // A histogram of this process gets other buckets only by being created again.
+        if self.table.origin == Origin::Collected
+            || !has_other_buckets((current, reported), (previous, reported_before))
+        {
+            return None;
+        }
+        let has_same_scale = current.unit().divisor() == previous.unit().divisor();
+        let sum = Some(previous.sum_exported()).filter(|sum| has_same_scale && sum.is_finite());
+        if previous.is_empty() || current.count() < previous.count() {
+            return Some(Start::RESET);
+        }
+        let counted = rewind(current, None, previous.count(), sum);
+        Some(counted.map_or_else(Start::unknown, |it| Start::at(Baseline::Histogram(Arc::new(it)))))
+    }
+
     /// Returns the part of `value` that the new series `key` shares with the other form of its
     /// histogram, if the source had that form after the update `last_update`. `earlier` is the
     /// value of a histogram in that update.

@@ -4,6 +4,7 @@
 use super::{Describe, PendingSeries, Update};
 use crate::external::reshape::{from_buckets, reshape};
 use crate::external::table::{InterruptedSeries, Origin, Table};
+use crate::external::value::ReportedBuckets;
 use crate::external::{ExternalValue, LabelPairs, SeriesKey};
 use crate::registry::external::{Cause, Refusal};
 use crate::{Definition, HistogramSnapshot, Kind, Registry, Unit};
@@ -27,14 +28,15 @@ impl Update<'_> {
         (buckets, count, sum): (&[(f64, f64)], f64, f64),
         labels: impl Fn() -> LabelPairs,
     ) {
-        let received = from_buckets(buckets, count, sum, target);
+        let received = Arc::new(from_buckets(buckets, count, sum, target));
+        let reported = ReportedBuckets::of(ExternalValue::Histogram(&received));
         // The conversion cannot fail, because `received` has the unit of `target`.
         let Some(histogram) = reshape(&received, target, self.last_histogram(key)) else { return };
         let is_counted_from_zero = self.table.origin == Origin::Collected;
         let histogram = Arc::new(histogram);
         let (value, describe) =
             (ExternalValue::Histogram(&histogram), || (target.clone(), labels()));
-        self.set_series(key, target.kind, value, &describe, is_counted_from_zero);
+        self.set_series(key, target.kind, (value, reported), &describe, is_counted_from_zero);
     }
 
     /// Returns the previous value of the histogram series `key`.
@@ -86,7 +88,8 @@ impl Update<'_> {
             // count as an increase.
             let is_counted_from_zero = false;
             let key = SeriesKey { suffix, bound, ..histogram_key };
-            self.set_series(key, kind, value, &describe, is_counted_from_zero);
+            let reading = (value, ReportedBuckets::default());
+            self.set_series(key, kind, reading, &describe, is_counted_from_zero);
         };
         let number = |count: u64| ExternalValue::Number(count as f64);
         for (bound, cumulative_count) in buckets.chain([(f64::INFINITY, count)]) {
@@ -106,8 +109,14 @@ impl Table {
         series: PendingSeries,
         refusal: &Refusal,
     ) {
-        let PendingSeries { key, histogram_name: Some(name), start, resumed_id, last_update } =
-            series
+        let PendingSeries {
+            key,
+            histogram_name: Some(name),
+            reported,
+            start,
+            resumed_id,
+            last_update,
+        } = series
         else {
             return;
         };
@@ -124,6 +133,7 @@ impl Table {
             {
                 let interrupted = InterruptedSeries {
                     kind: target.kind,
+                    reported,
                     total: None,
                     value,
                     start,
