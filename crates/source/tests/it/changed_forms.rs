@@ -159,6 +159,7 @@ fn a_histogram_whose_count_falls_as_it_changes_its_buckets_was_reset() {
 
 #[test]
 fn a_sum_over_sources_does_not_jump_when_a_source_changes_its_form() {
+    type Respond<'a> = &'a dyn Fn(u64) -> Option<Samples>;
     let untyped = |count: u64| page(&format!("wait_seconds_sum {}\n", MEAN * count as f64));
     let summary = |count: u64| {
         let totals =
@@ -166,7 +167,7 @@ fn a_sum_over_sources_does_not_jump_when_a_source_changes_its_form() {
         page(&format!("# TYPE wait_seconds summary\n{totals}\n"))
     };
     let (json, text) = (|count| Some(FORMS[0].samples(count)), |n| Some(FORMS[2].samples(n)));
-    let cases: [[&dyn Fn(u64) -> Option<Samples>; 2]; 2] = [[&json, &text], [&summary, &untyped]];
+    let cases: [[Respond<'_>; 2]; 2] = [[&json, &text], [&summary, &untyped]];
     for (case, forms) in cases.into_iter().enumerate() {
         let fleet = Fleet::new();
         let filter = Listener::builder().drop_label("source", ["*"]);
