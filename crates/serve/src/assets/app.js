@@ -2,7 +2,7 @@
 
 import { Live } from "./api.js";
 import { ALERTS_PER_RULE, forget, showAlerts, troubled } from "./alerts.js";
-import { describesService, groups, inventory, layOut, panelsOf } from "./bundles.js";
+import { describesService, groups, hasData, inventory, layOut, panelsOf } from "./bundles.js";
 import { NodeTable, throughput } from "./cluster.js";
 import { byId, colour, make, say } from "./dom.js";
 import { explore } from "./explore.js";
@@ -99,6 +99,7 @@ function soon() {
 async function updateOverview() {
   nodeTable?.update(last.time, last.causes ?? []);
   if (await findOperations(view(last.time, interval))) for (const panel of panels.values()) panel.arrange();
+  for (const panel of panels.values()) if (panel.isShown) panel.slowest?.updatePreview();
 }
 
 /** Restarts the stream if its queries have changed. A panel only knows its queries once it has loaded. */
@@ -268,7 +269,7 @@ function showTab(name, text) {
 /** Identifies the bundles, and the panels that are charted at once. */
 const layoutOf = (all) => JSON.stringify(all.flatMap((group) => {
   const headlines = panelsOf([group]).filter(({ headline }) => headline).map(({ metric, isInOverview }) => [metric, isInOverview]);
-  return group.id === "other" ? headlines : [group.id, group.isIdle, headlines];
+  return group.isUndeclared ? headlines : [group.id, group.isIdle, headlines];
 }));
 let layoutTimer = null;
 
@@ -297,7 +298,8 @@ async function build() {
     byId("panels").replaceChildren(...layOut(all, place, soon));
     const prefix = all.find(({ raftPrefix }) => typeof raftPrefix === "string")?.raftPrefix;
     nodeTable = prefix === undefined ? null : new NodeTable(prefix, refit);
-    const cluster = nodeTable ? [nodeTable.element, place(throughput(prefix))] : [];
+    const totals = nodeTable ? [throughput(prefix)].filter(hasData(known.names)).map(place) : [];
+    const cluster = nodeTable ? [make("div", { class: "cluster" }, nodeTable.element, ...totals)] : [];
     byId("staged").replaceChildren(...cluster, ...panelsOf(all).filter(({ isInOverview }) => isInOverview).map(place));
     byId("happened").replaceChildren(place(happened(known.names)));
     exploring.run();

@@ -3,15 +3,18 @@
 import { ask } from "./api.js";
 import { addBand } from "./bands.js";
 import { make } from "./dom.js";
+import { counted } from "./format.js";
 import { change, state } from "./state.js";
 import { companions } from "./timeline.js";
 
-/** Panels of undeclared metrics in one group: more belong to several. */
+/** A section of undeclared metrics that has more panels than this is divided by the next word of their names. */
 const GROUP = 24;
 /** The number of undeclared metrics that are charted at once if no bundle describes the service. */
 const HEADLINES = 12;
 /** Metrics that every process has, which do not describe the service. */
 const COMMON = /^(tachometer|process)_/;
+/** The metrics of monitoring itself. */
+const MONITORING = /^tachometer_/;
 
 const UNITS = [[/_seconds(_total)?$/, "seconds"], [/_bytes(_total)?$/, "bytes"], [/_ratio$/, "ratio"]];
 
@@ -38,7 +41,32 @@ function made(metric, { type, help, unit }) {
 const PROCESS_BUNDLES = ["process", "process_starvation"];
 
 /** Whether a group of panels is a bundle that the service itself records. */
-export const describesService = ({ id, isIdle }) => ![...PROCESS_BUNDLES, "other"].includes(id) && !isIdle;
+export const describesService = ({ id, isIdle, isUndeclared }) => !PROCESS_BUNDLES.includes(id) && !isIdle && !isUndeclared;
+
+/** Returns a test of whether a panel reads any of the metrics `names`. Every panel passes if the names are unknown. */
+export function hasData(names) {
+  const known = new Set(names);
+  return ({ metric, targets }) => {
+    const words = [metric, ...targets.flatMap(({ expression }) => expression.match(/[\w:]+/g) ?? [])];
+    return known.size === 0 || words.some((word) => known.has(word) || known.has(`${word}_bucket`));
+  };
+}
+
+/** Sorts the panels of undeclared metrics into sections, by the first `words` words of their names. */
+function sectionsOf(panels, words = 1, rest = "") {
+  const prefixOf = ({ metric }) => metric.match(/[_:]*[^_:]+/g)?.slice(0, words).join("") ?? metric;
+  const byPrefix = new Map();
+  for (const panel of panels) byPrefix.set(prefixOf(panel), [...byPrefix.get(prefixOf(panel)) ?? [], panel]);
+  // A prefix that only one or two metrics share leaves them in the section that is being divided.
+  const isKept = ([prefix, members]) => words > 1 && (members.length < 3 || prefix === rest);
+  const section = (title, members) => members.length ? [{ id: `other/${title}`, title, panels: members }] : [];
+  return [
+    ...section(rest, [...byPrefix].filter(isKept).flatMap(([, members]) => members)),
+    ...[...byPrefix].filter((entry) => !isKept(entry)).flatMap(([prefix, members]) => {
+      return members.length > GROUP ? sectionsOf(members, words + 1, prefix) : section(prefix, members);
+    }),
+  ];
+}
 
 /** Loads the bundles, and the metadata and names of all metrics. Unless `isStrict`, it goes on without the last two. */
 export async function inventory(isStrict = false) {
@@ -47,13 +75,11 @@ export async function inventory(isStrict = false) {
   return { bundles, metadata, names };
 }
 
-/** All groups of panels: those of bundles, then the others by the first word of their names. */
+/** All groups of panels: those of the service, then those of its process, of idle bundles and of monitoring itself. */
 export function groups({ bundles, metadata, names }) {
   const declared = new Set();
   const out = [];
-  // What a program is for comes before what it uses of the machine.
-  const isAbout = (bundle) => Number(PROCESS_BUNDLES.includes(bundle.id));
-  bundles.sort((a, b) => isAbout(a) - isAbout(b));
+  const isCharted = hasData(names);
   for (const bundle of bundles) {
     const extra = companions(bundle);
     const sections = bundle.sections.map(({ title, panels }) => ({
@@ -61,7 +87,9 @@ export function groups({ bundles, metadata, names }) {
       title: title || bundle.title,
       panels: panels.map((panel) => {
         declared.add(panel.metric);
-        return { ...panel, bundle: bundle.title, companions: panel.kind === "timeline" && panel.headline ? extra : undefined };
+        // A source such as etcd has only some of a bundle's metrics. The other panels stay in their collapsed sections.
+        const headline = panel.headline && isCharted(panel);
+        return { ...panel, headline, bundle: bundle.title, companions: panel.kind === "timeline" && headline ? extra : undefined };
       }),
     }));
     // What nobody records here, an event store's panels beside a Raft cluster's, stays folded up behind the others.
@@ -70,8 +98,7 @@ export function groups({ bundles, metadata, names }) {
     const raftPrefix = bundle.name === "RaftMetrics" && !isIdle ? bundle.prefix : null;
     out.push({ id: bundle.id, raftPrefix, title: bundle.title, help: bundle.help.replace(/ See the module\.$/, ""), sections, isIdle });
   }
-  out.sort((a, b) => a.isIdle - b.isIdle);
-  const others = new Map();
+  const others = [];
   const known = new Map(Object.entries(metadata).map(([metric, all]) => [metric, all[0]]));
   for (const name of names) {
     const histogram = /^(.+)_bucket$/.exec(name)?.[1];
@@ -94,27 +121,21 @@ export function groups({ bundles, metadata, names }) {
   for (const [metric, about] of [...known].sort(([a], [b]) => a.localeCompare(b))) {
     const name = about.type === "counter" && names.includes(`${metric}_total`) ? `${metric}_total` : metric;
     if (declared.has(name) || about.type === "info" || /^ALERTS(_FOR_STATE)?$/.test(name)) continue;
-    const word = name.split(/[_:]/)[0];
-    others.set(word, [...(others.get(word) ?? []), banded(made(name, about))]);
+    others.push(banded(made(name, about)));
   }
-  const isDescribed = out.some(describesService);
-  const own = isDescribed ? [] : [...others.values()].flat().filter(({ metric }) => !COMMON.test(metric));
-  for (const panel of own.slice(0, HEADLINES)) panel.headline = true;
-  if (others.size > 0) {
-    const sections = [...others].flatMap(([word, panels]) => {
-      const parts = [];
-      for (let at = 0; at < panels.length; at += GROUP) {
-        const title = panels.length > GROUP ? `${word} (${at / GROUP + 1})` : word;
-        parts.push({ id: `other/${title}`, title, panels: panels.slice(at, at + GROUP) });
-      }
-      return parts;
-    });
-    const other = { id: "other", title: isDescribed ? "Other metrics" : "Metrics", help: "Grouped by the first word of their names.", sections };
-    if (own.length > 0) out.unshift(other);
-    else out.push(other);
-  }
-  markOverview(out, names);
-  return out;
+  const described = out.filter(describesService);
+  const own = others.filter(({ metric }) => !COMMON.test(metric));
+  if (described.length === 0) for (const panel of own.slice(0, HEADLINES)) panel.headline = true;
+  const undeclared = (id, title, help, panels) => panels.length ? [{ id, title, help, isUndeclared: true, sections: sectionsOf(panels) }] : [];
+  const isMonitoring = ({ metric }) => MONITORING.test(metric);
+  const all = [
+    ...described,
+    ...undeclared("other", described.length ? "Other metrics" : "Metrics", "", others.filter((panel) => !isMonitoring(panel))),
+    ...out.filter((group) => !described.includes(group)).sort((a, b) => a.isIdle - b.isIdle),
+    ...undeclared("monitoring", "Monitoring", "The metrics that tachometer keeps about itself.", others.filter(isMonitoring)),
+  ];
+  markOverview(all, names);
+  return all;
 }
 
 export const panelsOf = (all) => all.flatMap(({ sections }) => sections).flatMap(({ panels }) => panels);
@@ -154,7 +175,7 @@ export function layOut(all, place, onOpen) {
       if (panels.length === 0) return null;
       const inside = make("div", { class: "grid" });
       const fold = make("details", { class: "section", "data-section": section.id, open: state.open.has(section.id) },
-        make("summary", {}, make("h3", {}, section.title), make("span", { class: "count" }, `${panels.length}`)), inside);
+        make("summary", {}, make("h3", {}, section.title), make("span", { class: "count" }, counted(panels.length, "panel"))), inside);
       const unfold = () => {
         if (!fold.open || inside.children.length > 0) return;
         inside.append(...panels.map((panel) => place(panel)));

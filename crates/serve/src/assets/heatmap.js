@@ -1,4 +1,4 @@
-// Heat maps: where values lie over time, from the buckets of a histogram, with quantiles as lines over them.
+// Heat maps: where values lie over time, from the buckets of a histogram, with a mark at each quantile.
 
 import { drawThresholds, isReplaced, timeAxis } from "./chart.js";
 import { colour } from "./dom.js";
@@ -7,13 +7,20 @@ import { inUnit } from "./format.js";
 /** Quantiles that stand over a heat map. */
 export const QUANTILES = [[0.5, "p50"], [0.99, "p99"], [0.999, "p99.9"]];
 const COLOURS = ["p50", "p99", "p999"];
+/** The seconds that a heat map's current quantiles cover. One column is too short: it can fall between the stalls that an alert sees. */
+export const RECENT = 10;
 
 /** Columns by time, and the quantiles of each. */
 export class Columns {
   constructor(step) {
     this.step = step;
     this.all = [];
+    /** The quantiles of the last `RECENT` seconds, unless the samples are too far apart for that. */
+    this.recent = null;
   }
+
+  /** Takes the answer for the last `RECENT` seconds. */
+  setRecent(answer) { this.recent = answer?.columns?.find(({ count }) => count > 0)?.quantiles ?? null; }
 
   fill({ resolution, columns }) {
     this.resolution = resolution;
@@ -46,6 +53,13 @@ export class Columns {
   covered(from, to, spacing) {
     const hit = this.all.filter(({ time }) => time >= from && time - this.step < to);
     return hit.length ? { from: hit[0].time - Math.max(this.step, 3 * spacing), to: hit.at(-1).time } : { from, to };
+  }
+
+  /** The left and the right edge of a column in the plot `u`, in pixels. */
+  edges(u, index) {
+    const { time } = this.all[index];
+    const before = this.all[index - 1]?.time ?? time - this.step;
+    return [Math.floor(u.valToPos(Math.max(before, time - this.step * 1.5), "x", true)), Math.ceil(u.valToPos(time, "x", true))];
   }
 
   /** The time of the first column that has values, or Infinity. */
@@ -119,13 +133,24 @@ function drawCells(u, columns, [low, high]) {
   ctx.imageSmoothingEnabled = false;
   const top = u.valToPos(high / columns.resolution, "y", true);
   const bottom = u.valToPos(low / columns.resolution, "y", true);
-  columns.all.forEach(({ time }, x) => {
-    const before = columns.all[x - 1]?.time ?? time - columns.step;
-    const left = u.valToPos(Math.max(before, time - columns.step * 1.5), "x", true);
-    const right = u.valToPos(time, "x", true);
-    ctx.drawImage(canvas, x, 0, 1, rows, Math.floor(left), top, Math.ceil(right) - Math.floor(left), bottom - top);
+  columns.all.forEach((_, x) => {
+    const [left, right] = columns.edges(u, x);
+    ctx.drawImage(canvas, x, 0, 1, rows, left, top, right - left, bottom - top);
   });
   ctx.restore();
+}
+
+/** The path of a quantile: a level mark in each column. Lines between the marks would cover the cells of a latency that jumps. */
+function marks(u, columns, values) {
+  const stroke = new Path2D();
+  values.forEach((value, x) => {
+    if (value === null || x >= columns.all.length) return;
+    const [left, right] = columns.edges(u, x);
+    const y = Math.round(u.valToPos(value, "y", true));
+    stroke.moveTo(left, y);
+    stroke.lineTo(right, y);
+  });
+  return { stroke };
 }
 
 /** Outlines the selected time. */
@@ -149,7 +174,7 @@ export function drawHeatmap(chart, columns, others, span) {
   const bounds = columns.bounds();
   const thresholds = panel.thresholds ?? [];
   const quantiles = QUANTILES.map(([, name], index) => ({
-    key: name, name, colour: COLOURS[index], labels: {},
+    key: name, name, colour: COLOURS[index], labels: {}, recent: columns.recent?.[index],
     values: columns.all.map((column) => column.quantiles[index] ?? null),
   }));
   // What an alert looks at, on the same times.
@@ -179,8 +204,8 @@ export function drawHeatmap(chart, columns, others, span) {
       values: (u, all) => all.map((at) => inUnit(2 ** at, panel.unit)),
     }],
     series: [{}, ...lines.map((line) => ({
-      stroke: () => colour(line.colour), width: { p50: 2, watched: 1 }[line.colour] ?? 1.5,
-      dash: { p999: [3, 3], watched: [8, 3] }[line.colour], points: { show: false }, spanGaps: false,
+      stroke: () => colour(line.colour), width: { p50: 2, p99: 2 }[line.colour] ?? 1, points: { show: false }, spanGaps: false,
+      ...extra.includes(line) ? { dash: [8, 3] } : { paths: (u, series) => marks(u, chart.columns, u.data[series]) },
     }))],
     hooks: {
       ...base.hooks,

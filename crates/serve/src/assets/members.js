@@ -25,8 +25,6 @@ import { CLUSTERS, PLACES } from "./nodes.js";
 
 /** The values of `raft_node_state`. */
 const ROLES = ["none", "leader", "candidate", "follower", "learner"];
-/** A loop that has not run for this many seconds is stuck. */
-const STALLED = 2;
 /** The label that tells the results of the combined query apart. */
 const FACT = "fact";
 
@@ -45,7 +43,8 @@ export function factsQuery(prefix, hasMedian) {
   }).join(" or ");
   const unflushed = `${prefix}unflushed_age_seconds`;
   const leading = `${prefix}isr_size > 0`;
-  const stalled = `${prefix}loop_stalled_seconds > ${STALLED}`;
+  // The node decides when its loop is stuck, and reports 0 until then.
+  const stalled = `${prefix}loop_stalled_seconds > 0`;
   // Only the terms of leaders count, because a candidate that is cut off raises its term without deposing anyone.
   const terms = `(${prefix}current_term and ${leading})`;
   const places = PLACES.join(", ");

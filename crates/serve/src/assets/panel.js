@@ -7,7 +7,7 @@ import { colour, failure, make, notes, say, seriesColour } from "./dom.js";
 import { EventList } from "./events.js";
 import { noteData, shownRange } from "./extent.js";
 import { inUnit, moment, named, telling } from "./format.js";
-import { Columns, QUANTILES, drawHeatmap } from "./heatmap.js";
+import { Columns, QUANTILES, RECENT, drawHeatmap } from "./heatmap.js";
 import { labelName } from "./nodes.js";
 import { POINTS, plan, timesOf } from "./plan.js";
 import { filtered } from "./promql.js";
@@ -65,7 +65,7 @@ export class Panel {
     this.caption = make("span", { class: "caption" });
     this.events = new EventList();
     this.tools = new Tools(spec, () => this.view());
-    this.slowest = this.isHeatmap && spec.unit === "seconds" ? new Slowest(this.id, spec.histogram, () => shownRange(clockOf().now)) : null;
+    this.slowest = this.isHeatmap && spec.unit === "seconds" ? new Slowest(this.id, spec, () => shownRange(clockOf().now)) : null;
     if (this.slowest) this.tools.buttons.prepend(this.slowest.button);
     this.notes = make("div");
     const question = spec.question ? make("p", { class: "question" }, spec.question) : null;
@@ -76,7 +76,7 @@ export class Panel {
       "article", { class: `panel ${spec.kind}`, "data-metric": spec.metric, "aria-label": spec.title },
       make("header", {}, make("h4", {}, spec.title, this.caption), this.figure, question, ...alerts),
       this.body, make("div", { class: "below" }, this.at, this.portion, this.legend, this.tools.buttons),
-      this.tools.menu, this.slowest?.element, this.events.element, this.notes,
+      this.tools.menu, this.slowest?.element, this.slowest?.preview, this.events.element, this.notes,
     );
     this.chart = new Chart(this.body, spec, {
       onCursor: (index) => this.point(index),
@@ -112,7 +112,7 @@ export class Panel {
     const isResized = isEnlarged !== Boolean(this.chart.isEnlarged);
     if (!isResized && JSON.stringify(selected) === JSON.stringify(this.chart.selected ?? null)) return;
     Object.assign(this.chart, { isEnlarged, selected });
-    this.element.classList.toggle("wide", isEnlarged || selected !== null);
+    this.element.classList.toggle("wide", isEnlarged || (selected !== null && !this.spec.isInOverview));
     if (isResized) this.chart.destroyPlot();
     this.redraw();
     if (isEnlarged || selected || this.element.contains(document.activeElement)) this.element.scrollIntoView({ block: "nearest" });
@@ -132,11 +132,13 @@ export class Panel {
   }
 
   /** The expression of a heat map's columns. Scraped as text, a histogram is its buckets. */
-  cells() {
+  cells(window = "$window") {
     const { histogram } = this.spec;
-    const both = `sum(increase(${histogram}[$window])) or sum by (le) (increase(${histogram}_bucket[$window]))`;
+    const both = `sum(increase(${histogram}[${window}])) or sum by (le) (increase(${histogram}_bucket[${window}]))`;
     return filtered(both, state.filter);
   }
+
+  recentCells() { return this.cells(`${RECENT}s`); }
 
   /** The range to query. A chart with only a `few` points spends them on the time that is shown. */
   view(few = undefined) {
@@ -147,7 +149,7 @@ export class Panel {
   /** What it wants to be told with each tick. */
   wanted() {
     if (!this.isShown || state.to !== null || this.isLarge !== false) return { queries: [], heatmaps: [] };
-    return { queries: this.targets().map(({ text }) => text), heatmaps: this.isHeatmap ? [this.cells()] : [] };
+    return { queries: this.targets().map(({ text }) => text), heatmaps: this.isHeatmap ? [this.cells(), this.recentCells()] : [] };
   }
 
   /** Queries the whole range. For an update, a panel that adds up many series queries only what is new. */
@@ -172,10 +174,11 @@ export class Panel {
       const keepsLines = isContinued && targets.length === this.asked.length && targets.every(({ text }, at) => text === this.asked[at].text);
       const range = keepsLines ? recent : whole;
       const lines = targets.map(({ text }) => answer("query_range", { ...range, query: text }, controller.signal));
-      const cells = this.isHeatmap
-        ? answer("heatmap", { ...recent, query: this.cells(), quantile: QUANTILES.map(([q]) => q) }, controller.signal)
-        : null;
-      const [map, ...answers] = await Promise.all([cells, ...lines]);
+      const cells = (times, query) => {
+        return this.isHeatmap ? answer("heatmap", { ...times, query, quantile: QUANTILES.map(([q]) => q) }, controller.signal) : null;
+      };
+      const end = { start: shown.to, end: shown.to, step: shown.step };
+      const [map, last, ...answers] = await Promise.all([cells(recent, this.cells()), cells(end, this.recentCells()), ...lines]);
       controller.signal.throwIfAborted();
       const frame = new Frame(range.start, range.end, range.step);
       answers.forEach(({ data }, index) => {
@@ -192,6 +195,7 @@ export class Panel {
         this.columns = map && new Columns(shown.step);
         this.columns?.fill(map.data);
       }
+      this.columns?.setRecent(last.data);
       const remarks = this.spec.isQuiet ? null : notes([map, ...answers]);
       // A note stays for as long as the points that it came with.
       if (remarks || !isContinued || shown.from > this.notedAt) this.notes.replaceChildren(remarks ?? "");
@@ -248,6 +252,7 @@ export class Panel {
     if (this.columns) {
       const column = heatmaps.get(this.cells());
       if (column?.columns) this.columns.add(time, column, keep);
+      this.columns.setRecent(heatmaps.get(this.recentCells()));
     }
     this.draw(time);
   }
@@ -367,9 +372,9 @@ export class Panel {
     const rows = this.rows ?? [];
     const times = this.isHeatmap ? this.columns?.all.map(({ time }) => time) : this.frame?.times;
     const at = index !== null && index < (times?.length ?? 0) ? index : null;
-    say(this.at, at === null ? "" : moment(times[at]));
+    say(this.at, at !== null ? moment(times[at]) : this.columns?.recent ? `Last ${RECENT} s` : "");
     const text = (row) => {
-      const value = at === null ? latest(row) : row.values[at];
+      const value = at === null ? row.recent ?? latest(row) : row.values[at];
       if (this.isTimeline) return this.words?.get(value) ?? (value === null ? "–" : String(value));
       const edges = row.band?.map((edge) => inUnit(at === null ? latest(edge) : edge.values[at], this.spec.unit));
       return inUnit(value, this.spec.unit) + (edges ? ` (${edges.join(" to ")})` : "");

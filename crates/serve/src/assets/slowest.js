@@ -19,7 +19,9 @@ import { change, state } from "./state.js";
 /** The number of operations that are listed initially (`FEW`) and after "Show more" (`MOST`). */
 const FEW = 10;
 const MOST = 500;
-/** The time between searches for the first operation, in milliseconds. */
+/** The number of operations that a panel in the overview lists while no time is selected. */
+const PREVIEWED = 3;
+/** The time between searches for the first operation, and between updates of a preview, in milliseconds. */
 const SEARCH_INTERVAL = 3000;
 /** The number of series colours in the style sheet. */
 const COLOURS = 8;
@@ -113,16 +115,25 @@ function listing(operations) {
 }
 
 /**
+ * The parameters that select the operations in a span.
+ * @param {Span} span
+ * @param {number} limit
+ */
+function selectionOf({ from, to }, limit) {
+  const filter = matchers(state.filter);
+  // A selector needs a matcher that rejects the empty string.
+  return { start: from, end: to, limit, "match[]": filter ? [`{__name__=~".+",${filter}}`] : [] };
+}
+
+/**
  * Queries the operations, and returns the elements that show them or say why there are none.
  * @param {string} metric
  * @param {Span} span
  * @param {AbortSignal} signal
  * @returns {Promise<HTMLElement[]>}
  */
-async function load(metric, { from, to }, signal) {
-  const filter = matchers(state.filter);
-  // A selector needs a matcher that rejects the empty string.
-  const selection = { start: from, end: to, limit: MOST + 1, "match[]": filter ? [`{__name__=~".+",${filter}}`] : [] };
+async function load(metric, span, signal) {
+  const selection = selectionOf(span, MOST + 1);
   try {
     /** @type {Operation[]} */
     const own = await ask("slowest", { ...selection, metric }, signal);
@@ -132,7 +143,7 @@ async function load(metric, { from, to }, signal) {
     const metrics = [...new Set(others.map((operation) => operation.metric))];
     const origin = metrics.length === 1 ? metrics[0] : counted(metrics.length, "other metric");
     if (others.length) return [note(`This histogram has no operations at this time. These are from ${origin}.`), listing(others)];
-    return [note(filter
+    return [note(matchers(state.filter)
       ? "None of the slowest operations at this time match the filter."
       : "No operations were kept for this time. Only a process that times them in stages has any, and a backend has none.")];
   } catch (caught) {
@@ -162,12 +173,19 @@ export async function findOperations({ from, to }) {
 export class Slowest {
   /**
    * @param {string} panel The panel's ID.
-   * @param {string} metric Its histogram.
+   * @param {{ histogram: string, isInOverview?: boolean }} spec
    * @param {() => Span} range Returns the time range that the panel shows.
    */
-  constructor(panel, metric, range) {
+  constructor(panel, { histogram, isInOverview = false }, range) {
     this.panel = panel;
-    this.metric = metric;
+    this.metric = histogram;
+    this.range = range;
+    /** The next preview is queried no earlier than this time of `performance.now()`. */
+    this.restsUntil = isInOverview ? 0 : Infinity;
+    /** The operations of the preview, as JSON. */
+    this.previewed = "";
+    /** @type {HTMLElement} */
+    this.preview = make("section", { class: "slowest preview", "aria-label": "Slowest operations", hidden: true });
     /** Identifies the query whose results are listed. */
     this.signature = "";
     this.controller = new AbortController();
@@ -198,6 +216,23 @@ export class Slowest {
   /** @param {Span | null} span */
   select(span) {
     change({ selected: span && { panel: this.panel, from: Math.floor(span.from), to: Math.ceil(span.to) } });
+  }
+
+  /** Updates the preview: the few slowest operations of the panel's time range. */
+  async updatePreview() {
+    const started = performance.now();
+    if (!hasOperations || this.span || started < this.restsUntil) return;
+    this.restsUntil = Infinity;
+    /** @type {Operation[] | Error & { query: string }} */
+    const found = await ask("slowest", { ...selectionOf(this.range(), PREVIEWED), metric: this.metric }).catch((error) => error);
+    // A long range is slow to search, so rest for longer.
+    this.restsUntil = performance.now() + Math.max(SEARCH_INTERVAL, 10 * (performance.now() - started));
+    const signature = found instanceof Error ? found.message : JSON.stringify(found);
+    if (signature === this.previewed) return;
+    this.previewed = signature;
+    const content = found instanceof Error ? [failure(found)] : found.length ? table(found) : [];
+    this.preview.replaceChildren(...content.length ? [make("h5", {}, "Slowest operations"), ...content] : []);
+    this.preview.hidden = !content.length;
   }
 
   /** Updates the list to match the state. */
