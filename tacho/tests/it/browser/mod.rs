@@ -9,6 +9,7 @@ mod controls;
 mod driver;
 mod groups;
 mod history;
+mod layout;
 mod sentences;
 mod service;
 mod slowest;
@@ -298,6 +299,8 @@ fn check_phone_layout(browser: &Browser, screenshot: &str) {
     let overflowing = "return [...document.querySelectorAll('body *')].filter((one) => one.checkVisibility() && one.getBoundingClientRect().right > 391 \
                  && !one.closest('.table, canvas, .u-wrap, .skip, .question')).map((one) => one.outerHTML.slice(0, 120))";
     assert_eq!(browser.run(overflowing), json!([]));
+    let clipped = "const list = document.querySelector('.alerts'); return list ? list.scrollHeight - list.clientHeight : 0";
+    assert_eq!(browser.run(clipped), 0, "pixels of the alerts are cut off");
     save_screenshot(browser, screenshot);
     browser.cdp("Emulation.clearDeviceMetricsOverride", &json!({}));
 }

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use tachometer::rules::RuleFile;
 use tachometer::{Registry, Unit};
 
+use crate::browser::check_phone_layout;
 use crate::browser::driver::Browser;
 use crate::common::broker::Process;
 
@@ -29,7 +30,7 @@ fn open() -> (Process, Browser) {
 #[test]
 #[ignore = "needs Chromium"]
 fn a_row_leads_with_its_diagnosis_and_follows_its_changes() {
-    let (_process, browser) = open();
+    let (process, browser) = open();
     let tick = |diagnosis: &str| {
         let annotations = json!({
             "summary": "Commits are slow",
@@ -68,6 +69,11 @@ fn a_row_leads_with_its_diagnosis_and_follows_its_changes() {
     };
     let expected = json!([rows("Its disk takes 2 s."), rows("Its disk takes <b>3</b> s.")]);
     assert_eq!(browser.run(&script), expected);
+    // Updates would replace the rows.
+    process.stop_listening();
+    browser.wait_for_health("unknown");
+    browser.run(&script);
+    check_phone_layout(&browser, "alerts-phone.png");
 }
 
 #[test]

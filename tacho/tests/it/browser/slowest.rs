@@ -57,7 +57,7 @@ fn stalled_nodes(cluster: &Cluster) -> Vec<String> {
 /// Whether the list has a row for `write`, with a bar and a description of its stall.
 fn is_listed(browser: &Browser, stage: &str, Write { node, id, .. }: &Write) -> bool {
     let script = format!(
-        "return [...document.querySelectorAll('{PANEL} tbody tr')].map((row) => {{
+        "return [...document.querySelectorAll('{PANEL} .slowest:not(.preview) tbody tr')].map((row) => {{
            const part = row.querySelector('[data-stage={stage}]');
            return [row.querySelector('.place').textContent, row.querySelector('.id').textContent,
              part.title, part.getBoundingClientRect().width];
@@ -89,6 +89,10 @@ fn find(browser: &Browser, server: &Cluster, stage: &str, write: &Write) {
                          return found && (Number(found[1]) + Number(found[2])) / 2";
     let seconds = format!("return Number(document.querySelector('{PANEL}').dataset.seconds)");
     browser.go(&server.dashboard_url());
+    let previewed = format!("{PANEL} .preview tbody tr");
+    browser.wait("three writes before any click", |browser| {
+        (browser.count(&previewed) == 3).then_some(())
+    });
     let mut position = 1.0_f64;
     browser.wait(&format!("{write:?} in the list"), |browser| {
         browser.run(&reset_view);
@@ -97,7 +101,7 @@ fn find(browser: &Browser, server: &Cluster, stage: &str, write: &Write) {
         // The click misses if a new alert has just moved the chart.
         position +=
             (write.end - browser.run(selected_time).as_f64()?) / browser.run(&seconds).as_f64()?;
-        let result = format!("{PANEL} .slowest :is(table, .note, .error)");
+        let result = format!("{PANEL} .slowest:not(.preview) :is(table, .note, .error)");
         browser.wait("the list", |browser| browser.text(&result));
         if !is_listed(browser, stage, write) {
             browser.run(&format!("document.querySelector('{PANEL} .slowest .more')?.click()"));

@@ -1,0 +1,102 @@
+//! What the dashboard shows before the first click, and in which order.
+
+use serde_json::json;
+use tachometer::catalogue::raft::{RaftMetrics, RaftOperationMetrics, WriteStage};
+use tachometer::rules::RuleFile;
+use tachometer::{Registry, Unit};
+
+use crate::browser::driver::{Browser, LEFT};
+use crate::browser::pixels;
+use crate::common::broker::Process;
+
+const WRITES: &str = "[data-metric=raft_write_duration_seconds]";
+
+fn start(registry: &Registry) -> Process {
+    let has_health = true;
+    let rules = RuleFile::parse("rules.yml", "groups: []").expect("rules");
+    Process::start(registry, rules, has_health)
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn a_heat_map_of_recurring_stalls_is_wide_uncovered_and_has_their_p99() {
+    let registry = Registry::new();
+    RaftMetrics::register(&registry).expect("a bundle").running.set(1.0);
+    let operations = RaftOperationMetrics::register(&registry).expect("a bundle");
+    operations.write_stages.at(WriteStage::LogWrite).inc();
+    let mut process = start(&registry);
+    // Every fifth second, half of the writes stall. The last column lies between two stalls.
+    let mut run = |seconds: u64, stall_ms: u64| {
+        for second in 0..seconds {
+            for write in 0..20 {
+                let milliseconds = if second % 5 == 0 && write < 10 { stall_ms } else { 1 };
+                operations.write_duration.record(milliseconds * 1_000_000);
+            }
+            process.advance(1);
+        }
+        process.url()
+    };
+    let browser = Browser::start(1440, 900);
+    let wait_for_p99 = |expected_ms: f64| {
+        browser.wait(&format!("a p99 of {expected_ms} ms"), |browser| {
+            let figure = browser.text(&format!("{WRITES} .figure"))?;
+            let value: f64 = figure.strip_prefix("p99 ")?.strip_suffix(" ms")?.parse().ok()?;
+            ((value / expected_ms - 1.0).abs() < 0.02).then_some(())
+        });
+    };
+    browser.go(&run(200, 300));
+    wait_for_p99(300.0);
+    run(10, 600);
+    wait_for_p99(600.0);
+    assert_eq!(browser.text(&format!("{WRITES} .at")).as_deref(), Some("Last 10 s"));
+
+    let width = browser.run(&format!("return document.querySelector('{WRITES} canvas').width"));
+    let width = width.as_u64().expect("a number");
+    assert!(width > 1440 / 2, "{width}");
+    // The marks are two pixels high. Lines between them would cross the chart 84 times.
+    let covered = pixels(&browser, WRITES, "p99") + pixels(&browser, WRITES, "p999");
+    assert!(covered > width / 2 && covered < 3 * width, "{covered} pixels, {width} wide");
+
+    // The cursor shows a single column.
+    browser.run(&format!("document.querySelector('{WRITES} .chart').focus()"));
+    browser.press(LEFT);
+    wait_for_p99(1.0);
+
+    // Nothing has recorded a follower's lag, so its panel is not among the first.
+    assert_eq!(browser.count("[data-metric=raft_current_term]"), 1);
+    assert_eq!(browser.count("[data-metric=raft_follower_lag_seconds]"), 0);
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn an_applications_metrics_come_first_and_large_sections_are_named_by_their_prefix() {
+    let registry = Registry::new();
+    registry.counter("jobs_total", "Jobs.").expect("a counter").inc();
+    let duration = registry.metric("job_duration_seconds", "Job duration.").unit(Unit::Nanoseconds);
+    duration.histogram().expect("a histogram").record(1);
+    // An engine on a manual clock has no metrics of its own.
+    let prefixes =
+        [("tachometer_history", 1), ("work_queue", 20), ("work_pool", 5), ("work_rare", 2)];
+    for (prefix, count) in prefixes {
+        for number in 0..count {
+            registry.gauge(&format!("{prefix}_n{number}"), "A gauge.").expect("a gauge").set(1.0);
+        }
+    }
+    let mut process = start(&registry);
+    process.advance(1);
+    let browser = Browser::start(1440, 900);
+    browser.go(&process.url());
+    browser.wait("the panels", |browser| browser.text("#panels .panel"));
+    let texts = |selector: &str| {
+        browser.run(&format!(
+            "return [...document.querySelectorAll({selector:?})].map((one) => one.textContent)"
+        ))
+    };
+    assert_eq!(texts("#panels h2"), json!(["Metrics", "Monitoring"]));
+    let titles = texts("#panels h4");
+    assert_eq!([&titles[0], &titles[1]], ["job_duration_seconds", "jobs_total"]);
+    // The first twelve are charted, which include all of `work_pool` and five of `work_queue`.
+    let sections = texts("[data-bundle=other] summary > *");
+    assert_eq!(sections, json!(["work", "2 panels", "work_queue", "15 panels"]));
+    assert_eq!(texts("[data-bundle=monitoring] h3"), json!(["tachometer"]));
+}
