@@ -26,8 +26,57 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
-//! Paths under `docs/` name pages of the [manual]. The feature `json` enables the items that are
-//! marked `hdr-v2`, and `config` or `rules` those marked `thresholds`.
+//! # What most programs need
+//!
+//! | To | Use |
+//! |---|---|
+//! | Serve metrics, alerts and a dashboard | [`start`], which returns a [`Monitor`] |
+//! | Count events | [`Counter`] |
+//! | Report a current value | [`Gauge`] |
+//! | Measure latencies or sizes | [`Histogram`], with a [`Unit`] and a [`Timer`] |
+//! | Add labels | [`Family`] |
+//! | Create metrics at run time | [`Registry`] |
+//! | Keep a thread's updates off the slow paths | [`prepare_thread`] |
+//! | Read metrics in the program | [`Engine`] and [`Snapshot`] |
+//!
+//! For a Raft cluster, add an adapter from [`facade`].
+//!
+//! # Everything else, by purpose
+//!
+//! | Purpose | Items |
+//! |---|---|
+//! | More types of metric | [`UpDownCounter`], [`PeakGauge`], [`StateSet`], [`Summary`], [`FloatCounter`], [`FloatHistogram`] |
+//! | Options of a metric | [`MetricBuilder`], [`Buckets`], [`Precision`], [`Combine`], [`SummarySettings`] |
+//! | Labels from enums | [`labels!`], [`EnumFamily`], [`LabelEnum`], [`EnumLabels`] |
+//! | Other labels | [`TypedFamily`], [`TypedLabels`], [`LabelValue`], [`LabelSet`], [`Lookup`], [`Metric`], [`FloatFamily`], [`FloatMetric`] |
+//! | Borrowed handles | [`CounterRef`], [`UpDownCounterRef`], [`GaugeRef`], [`HistogramRef`] |
+//! | Timing and sampling | [`OwnedTimer`], [`LookupTimer`], [`Stamp`], [`SampledTimer`], [`Sampler`] |
+//! | Slow and stuck operations | [`Stages`], [`StageTimer`], [`SlowOperation`], [`Operations`], [`Operation`] |
+//! | Updates that belong together | [`group`], [`Group`], [`Straggler`] |
+//! | Bundles of metrics, panels and alerts | [`bundle!`], [`BundleField`], [`Unregister`], [`declare`], [`catalogue`] |
+//! | Registries | [`RegistrySettings`], [`WeakRegistry`], [`Collector`], [`Rejected`], [`Error`] |
+//! | Settings and limits | [`EngineBuilder`], [`Peaks`], [`Worst`], [`Budget`], [`ProcessSettings`], [`barrier_mode`], [`Mode`], [`limits`] |
+//! | Contents of a snapshot | [`SeriesView`], [`Value`], [`Definition`], [`Kind`], [`HistogramSnapshot`], [`ExplicitBuckets`], [`Exemplar`], [`Delta`] |
+//! | Formats for scraping | [`TextEncoder`], [`OpenMetricsEncoder`], [`ProtobufEncoder`] |
+//! | Other formats | [`OtlpEncoder`], [`Temporality`], [`StatsdEncoder`], [`GraphiteEncoder`], [`InfluxEncoder`], [`CsvEncoder`], [`Encoder`], [`Sink`], [`Datagrams`] |
+//! | Time in tests and simulations | [`ManualClock`], [`Clock`], [`Moment`], [`TimerClock`] |
+//!
+//! The remaining items need a feature, and most are in a module of their own:
+//!
+//! | Purpose | Feature | Items |
+//! |---|---|---|
+//! | Starting with options | `start`, `config` | `MonitorBuilder`, `start_from_file`, `StartError`, `config` |
+//! | Serving HTTP | `http` | `Listener`, `ListenerBuilder`, `serve` |
+//! | History and PromQL | `history`, `promql` | `History`, `history`, `query` |
+//! | Alerts and health | `rules`, `notify`, `health` | `rules`, `notify`, `Health`, `health` |
+//! | Pushing | `push`, `remote-write` | `Pusher`, `Target`, `push`, `RemoteWrite…` |
+//! | Reading other processes and servers | `source`, `backend` | `source`, `Backend`, `backend` |
+//! | JSON and HDR logs | `json` | `Json…`, `HdrInterval` |
+//! | Files for Prometheus and Grafana | `generate` | `generate` |
+//! | Testing | `testing` | `testing` |
+//!
+//! The feature `json` enables the items that are marked `hdr-v2`, and `config` or `rules` those
+//! marked `thresholds`. Paths under `docs/` name pages of the [manual].
 //!
 //! # Recording
 //!
@@ -36,15 +85,10 @@
 //! its own series, call [`Registry::metric`] on a [scope](Registry::scope) instead, and
 //! [unregister](Registry::unregister) the scope when the component goes away.
 //!
-//! Handles can be cloned and sent to other threads. A [`Timer`] measures a duration, [`group`] puts
-//! several updates into the same snapshot, [`EnumFamily`], [`Family`] and [`TypedFamily`] provide
-//! labelled series, and [`bundle!`] declares a struct of handles. [`catalogue`] contains ready-made
-//! bundles.
-//!
-//! Recording returns no errors and does not panic. After [`prepare_thread`], updating an existing
-//! series takes no lock, does not allocate and makes no system call. Other cases, such as the
-//! first use of a `static` handle or of a set of label values, can lock and allocate.
-//! [`docs/recording.md`] lists these slow paths.
+//! Handles can be cloned and sent to other threads. Recording returns no errors and does not panic.
+//! After [`prepare_thread`], updating an existing series takes no lock, does not allocate and makes
+//! no system call. Other cases, such as the first use of a `static` handle or of a set of label
+//! values, can lock and allocate. [`docs/recording.md`] lists these slow paths.
 //!
 //! # Consistency
 //!
@@ -104,6 +148,9 @@
 //! `crates/kernel/src/lib.rs` describes how a consistent cut is taken. [`docs/architecture.md`]
 //! describes the other crates, and [`docs/verification.md`] explains how they are tested.
 //!
+#![cfg_attr(feature = "start", doc = "[`start`]: start()")]
+#![cfg_attr(not(feature = "start"), doc = manual_link!("`start`", "starting"))]
+#![cfg_attr(not(feature = "start"), doc = manual_link!("`Monitor`", "starting"))]
 #![doc = manual_link!("manual", "README")]
 #![doc = manual_link!("`docs/architecture.md`", "architecture")]
 #![doc = manual_link!("`docs/concepts.md`", "concepts")]
