@@ -11,6 +11,9 @@ import { companions } from "./timeline.js";
 const GROUP = 24;
 /** The number of undeclared metrics that are charted at once if no bundle describes the service. */
 const HEADLINES = 12;
+/** The height of a heat map in the overview, in pixels: with its slowest operations below it, and without them. */
+const STAGED_HEIGHT = 250;
+const PLAIN_HEIGHT = 400;
 /** Metrics that every process has, which do not describe the service. */
 const COMMON = /^(tachometer|process)_/;
 /** The metrics of monitoring itself. */
@@ -151,11 +154,11 @@ function markOverview(all, names) {
   };
   const headlines = panelsOf(all).filter(({ headline }) => headline);
   for (const panel of headlines.filter(hasStages)) {
-    Object.assign(panel, { isInOverview: true, question: `${panel.question} Click a time to see the stages.`.trim() });
+    Object.assign(panel, { isInOverview: true, height: STAGED_HEIGHT, question: `${panel.question} Click a time to see the stages.`.trim() });
   }
   if (headlines.some(hasStages)) return;
   const commits = all.map(({ raftPrefix }) => `${raftPrefix}commit_latency_seconds`);
-  for (const panel of headlines.filter(({ metric }) => commits.includes(metric))) panel.isInOverview = true;
+  for (const panel of headlines.filter(({ metric }) => commits.includes(metric))) Object.assign(panel, { isInOverview: true, height: PLAIN_HEIGHT });
 }
 
 /**

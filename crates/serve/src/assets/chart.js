@@ -9,7 +9,6 @@ const CURSOR = "page";
 /** The minimum length of a drag, in pixels. A shorter movement is a click, which selects a span this wide. */
 const DRAG = 8;
 const HEIGHT = 190;
-const OVERVIEW_HEIGHT = 250;
 const ENLARGED_HEIGHT = 420;
 /** The last two digits of a band's hexadecimal colour. */
 const BAND_OPACITY = "38";
@@ -189,7 +188,7 @@ export class Chart {
     const { onCursor, onSelect } = this.options;
     return {
       width: Math.max(this.element.clientWidth, 120),
-      height: this.isEnlarged ? ENLARGED_HEIGHT : this.panel.isInOverview ? OVERVIEW_HEIGHT : HEIGHT,
+      height: this.isEnlarged ? ENLARGED_HEIGHT : this.panel.height ?? HEIGHT,
       legend: { show: false },
       padding: [10, 28, 0, 0],
       cursor: {
