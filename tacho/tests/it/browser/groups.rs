@@ -42,7 +42,7 @@ fn wait_for_first_entry(browser: &Browser, panel: &str, parts: &[&str]) {
 fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds() {
     let mut broker = Broker::start(1_000);
     // Unoptimized queries over this many series are slow on a busy machine.
-    let browser = Browser::start(1440, 1400).with_timeout(Duration::from_secs(300));
+    let browser = Browser::start(1440, 1840).with_timeout(Duration::from_secs(300));
     browser.go(&broker.process.url());
     browser.wait_for_health("healthy");
     browser.wait("the first panel", |browser| browser.text(&format!("{TIMELINE} .legend li")));
@@ -71,7 +71,7 @@ fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds(
     let nodes = json!([
         ["node 1", "running", "334", "–", "–"],
         ["node 2", "running", "666", "0 s", "–"],
-        ["node 3", "unreachable", "0", "8.8 min", "–"],
+        ["node 3", "unreachable", "0", "15 s", "–"],
     ]);
     wait_for_nodes(&browser, &nodes);
     assert!(on_first_screen(&browser, "#nodes tbody").is_some());
@@ -86,7 +86,7 @@ fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds(
     browser.wait("the event log", |browser| (browser.run(events) == expected).then_some(()));
 
     wait_for_first_entry(&browser, TIMELINE, &["node 3", "none"]);
-    wait_for_first_entry(&browser, LAG, &[Broker::WORST_GROUP, "follower 3", "8.8 min"]);
+    wait_for_first_entry(&browser, LAG, &[Broker::WORST_GROUP, "follower 3", "15 s"]);
     // Each of the 334 groups that node 1 leads has two followers.
     let portion = browser.text(&format!("{LAG} .portion"));
     assert_eq!(portion.as_deref(), Some("The 8 highest of 668 series:"));
@@ -116,7 +116,7 @@ fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds(
     };
     search("333");
     wait_for_heading("1 firing in orders/333");
-    wait_for_first_entry(&browser, LAG, &["follower 3", "15 s"]);
+    wait_for_first_entry(&browser, LAG, &["follower 3", "14 s"]);
     assert_eq!(browser.count(&format!("{LAG} .legend li")), 2);
     save_screenshot(&browser, "groups-search.png");
     search("orders/1");

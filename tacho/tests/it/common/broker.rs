@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use tachometer::catalogue::raft::{NodeState, PeerMetrics, RaftMetrics, Rpc, RpcError};
+use tachometer::catalogue::raft::{NodeState, Outcome, PeerMetrics, RaftMetrics, Rpc, RpcError};
 use tachometer::query::Settings;
 use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{Engine, Gauge, Health, History, Listener, ManualClock, Registry};
@@ -89,10 +89,9 @@ pub struct Broker {
 }
 
 impl Broker {
-    /// The group in which the stopped node 3 lags most, by [`WORST_LAG`](Self::WORST_LAG) seconds.
+    /// The group in which the stopped node 3 lags most, by a second more than in the others.
     /// The name sorts near the end, so a panel lists this group first only if it sorts by value.
     pub const WORST_GROUP: &str = "orders/99";
-    pub const WORST_LAG: f64 = 526.0;
 
     /// Starts `count` groups, and runs them for long enough that all rules can be evaluated.
     pub fn start(count: usize) -> Broker {
@@ -144,7 +143,10 @@ impl Broker {
             }
             raft.entries_committed.add((10 + number % 97) * seconds);
             let Some([node_2, node_3]) = followers else { continue };
-            raft.commit_latency.record(1_000_000 + 3_000 * number);
+            raft.proposals.at(Outcome::Ok).add((10 + number % 97) * seconds);
+            // From 1 to 4 ms, and mostly near the lower end.
+            raft.commit_latency
+                .record(1_000_000 + 3 * ((number * 7 + now * 13) % 1_000).pow(3) / 1_000);
             let record_response = |peer: &PeerMetrics| {
                 peer.requests(Rpc::AppendEntries).ok.add(seconds);
                 peer.last_heartbeat.set(now as f64);
@@ -157,11 +159,7 @@ impl Broker {
             roles[2].set(NodeState::None.value());
             node_3.requests(Rpc::AppendEntries).failed(RpcError::ConnectionRefused);
             let is_worst = format!("orders/{number}") == Self::WORST_GROUP;
-            node_3.lag_seconds.set(if is_worst {
-                Self::WORST_LAG
-            } else {
-                (now - stopped_at) as f64
-            });
+            node_3.lag_seconds.set((now - stopped_at - u64::from(!is_worst)) as f64);
         }
         self.process.advance(seconds);
     }

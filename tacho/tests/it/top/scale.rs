@@ -33,7 +33,7 @@ fn a_stopped_node_has_one_row_and_the_worst_series_come_first() {
     let rows: Vec<&str> = text.lines().filter(|row| row.starts_with("firing")).collect();
     assert!(matches!(rows[..], [row] if row.contains("node 3 (40 groups)")), "{text}");
     let lag = first_row(&text, "Follower lag");
-    assert!(lag.contains(Broker::WORST_GROUP) && lag.contains("526 s"), "{text}");
+    assert!(lag.contains(Broker::WORST_GROUP) && lag.contains("9.00 s"), "{text}");
     // The panel shows 4 of those 80 followers.
     assert!(text.contains("… and 76 more"), "{text}");
     assert!(first_row(&text, "Role").contains("none"), "{text}");
