@@ -188,7 +188,7 @@ export class Chart {
     const { onCursor, onSelect } = this.options;
     return {
       width: Math.max(this.element.clientWidth, 120),
-      height: this.isEnlarged ? ENLARGED_HEIGHT : HEIGHT,
+      height: this.isEnlarged ? ENLARGED_HEIGHT : this.panel.height ?? HEIGHT,
       legend: { show: false },
       padding: [10, 28, 0, 0],
       cursor: {
