@@ -3,7 +3,7 @@
 
 use super::relays::Relays;
 use super::topology::{Topology, id_of, is_node_label, values};
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_query::Labels;
 use tachometer_support::labels::CLUSTER_LABELS;
@@ -29,6 +29,8 @@ pub(super) struct Replica {
     /// The age of its newest sample. Use [`Evidence::age`].
     pub sample_age: f64,
     pub is_stopped: bool,
+    /// If it is stopped, whether its node still runs in another group.
+    pub runs_elsewhere: bool,
     /// Whether it waits to be added to its group, or has been removed.
     pub is_outsider: bool,
     pub voters: f64,
@@ -292,6 +294,25 @@ impl Evidence {
             .or_insert_with(|| Process { instance, cluster, ..Process::default() });
         process.ids.insert(id_of(labels).to_owned());
         process
+    }
+
+    /// Sets [`Replica::runs_elsewhere`]. A replica that was not read has no alert, and is taken to run.
+    pub fn find_partial_stops(&mut self) {
+        if !self.replicas.iter().any(|replica| replica.is_stopped) {
+            return;
+        }
+        let mut running = HashSet::new();
+        for labels in &self.topology.identities {
+            if self.replica_of(labels).is_none_or(|replica| !replica.is_stopped) {
+                let instance = self.relays.process(labels).unwrap_or_default();
+                let cluster: Vec<String> = values(labels, CLUSTER_LABELS);
+                running.insert(self.topology.node_key(&cluster, id_of(labels), instance));
+            }
+        }
+        for replica in self.replicas.iter_mut().filter(|replica| replica.is_stopped) {
+            let key = self.topology.node_key(&replica.cluster, &replica.id, &replica.instance);
+            replica.runs_elsewhere = running.contains(&key);
+        }
     }
 
     /// Adds a replica for each sample of `raft_node_info`.

@@ -1,6 +1,6 @@
 //! What a diagnosis finds, and how the findings of many groups become one for each faulty node.
 
-use super::cause::FaultCause;
+use super::cause::{FaultCause, UNKNOWN};
 use super::evidence::{Evidence, Replica};
 use std::collections::{BTreeMap, HashMap};
 
@@ -24,7 +24,7 @@ pub(super) struct Node {
     pub id: String,
     /// The `instance` label of its process, or an empty string.
     pub instance: String,
-    /// Identifies the node across groups: its cluster and process, and its ID if those do not suffice.
+    /// Identifies the node across groups.
     pub key: Vec<String>,
     cluster: Vec<String>,
 }
@@ -41,13 +41,8 @@ pub(super) struct Finding {
 
 impl Node {
     pub fn new(evidence: &Evidence, cluster: &[String], id: &str, instance: &str) -> Node {
-        let (id, instance) = (id.to_owned(), instance.to_owned());
-        let key = if instance.is_empty() || evidence.topology.shared_processes.contains(&instance) {
-            [cluster, &[instance.clone(), id.clone()]].concat()
-        } else {
-            [cluster, std::slice::from_ref(&instance)].concat()
-        };
-        Node { id, instance, key, cluster: cluster.to_vec() }
+        let key = evidence.topology.node_key(cluster, id, instance);
+        Node { id: id.to_owned(), instance: instance.to_owned(), key, cluster: cluster.to_vec() }
     }
 
     pub fn of(evidence: &Evidence, replica: &Replica) -> Node {
@@ -119,7 +114,11 @@ pub(super) fn merge<'a>(
         // The example is a node that is still at fault, if there is one.
         let first = nodes.values().flatten().min_by_key(|it| it.strength == Strength::Recovered);
         let Some(&first) = first else { continue };
-        let is_same = |other: &Option<&Finding>| other.is_some_and(|it| it.cause == first.cause);
+        // Nodes that have each stopped one of their groups are not all down.
+        let is_firm = |it: &Finding| it.strength != Strength::Undecided || it.cause == UNKNOWN;
+        let is_same = |other: &Option<&Finding>| {
+            other.is_some_and(|it| it.cause == first.cause && is_firm(it))
+        };
         // A dead process may belong to replicas that were not read, or that have other labels.
         let is_complete = if voters > 0.0 {
             nodes.len() as f64 >= voters

@@ -40,19 +40,22 @@ impl<'a> GroupFindings<'a> {
             .filter_map(|replica| Some((&*replica.id, of_replica(evidence, replica)?)))
             .collect();
 
-        // A process that cannot be scraped has no series, so only its IDs link it to a group.
-        let known = members.clone().flat_map(|peer| {
-            peer.followers.keys().chain(&peer.members).map(move |id| (peer, id.as_str()))
-        });
-        let missing = known.filter(|(_, id)| !replicas.contains_key(id));
+        // A process that cannot be scraped, or has only just started, has no series of this group. Only
+        // its IDs link it to the group.
+        let processes = evidence.processes.values();
         let mut lost: Vec<_> =
-            evidence.processes.values().filter(|it| it.failure.is_some()).collect();
+            processes.filter(|it| it.failure.is_some() || it.restarts > 1.0).collect();
         // A retired target may have had the same ID. The last one is kept.
-        lost.sort_by_key(|process| process.recency);
+        lost.sort_by_key(|process| (process.failure.is_some(), process.recency));
         for process in lost {
-            let member = missing
-                .clone()
-                .find(|(peer, id)| process.ids.contains(*id) && process.may_know(peer));
+            let is_known = |(peer, id): &(&Replica, &str)| {
+                let is_followed = process.restarts > 1.0 && peer.follows(id);
+                (peer.followers.contains_key(*id) || peer.members.contains(*id) || is_followed)
+                    && !replicas.contains_key(id)
+                    && process.may_know(peer)
+            };
+            let ids = |peer| process.ids.iter().map(move |id| (peer, id.as_str()));
+            let member = members.clone().flat_map(ids).find(is_known);
             faulty.extend(
                 member.and_then(|(_, id)| Some((id, of_process(evidence, process, member)?))),
             );

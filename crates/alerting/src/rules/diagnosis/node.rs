@@ -124,12 +124,18 @@ fn cannot_be_scraped(evidence: &Evidence, process: &Process, id: &str) -> Option
     })
 }
 
-fn has_stopped(_: &Evidence, replica: &Replica) -> Option<Verdict> {
+fn has_stopped(evidence: &Evidence, replica: &Replica) -> Option<Verdict> {
+    // A scrape can come between the start of a process and that of its node.
+    let restarts = || keeps_restarting(evidence, evidence.process_of(replica)?);
     let (cause, predicate) = match replica.failure {
-        0 if replica.is_stopped => {
-            (DOWN, "is down: its process is running, but its Raft node is not")
+        0 if !replica.is_stopped => return None,
+        0 if restarts().is_some() => return restarts(),
+        // Groups come and go, so any other fault of the node says more.
+        0 if replica.runs_elsewhere => {
+            let predicate = "has stopped in at least one of its groups, and runs in others";
+            return Some((DOWN, Undecided, predicate.to_owned()));
         }
-        0 => return None,
+        0 => (DOWN, "is down: its process is running, but its Raft node is not"),
         1 => (DISK, "has stopped because its disk failed or is full"),
         2 => (STATE_MACHINE, "has stopped after an error in its state machine"),
         _ => (UNKNOWN, "has stopped after a fatal error, whose cause only its log shows"),

@@ -9,7 +9,7 @@ use tachometer_support::labels::{CLUSTER_LABELS, GROUP_LABELS, PROCESS_LABELS, R
 #[derive(Debug, Default)]
 pub(super) struct Topology {
     /// The labels of each replica's `raft_node_info`.
-    identities: Vec<Labels>,
+    pub identities: Vec<Labels>,
     /// One of those for each process and Raft ID.
     pub processes: Vec<Labels>,
     /// The values of [`CLUSTER_LABELS`] in each cluster.
@@ -19,7 +19,7 @@ pub(super) struct Topology {
     /// The names of the labels that identify a group.
     pub group_labels: Vec<String>,
     /// The processes that have several replicas of one group.
-    pub shared_processes: HashSet<String>,
+    shared_processes: HashSet<String>,
     /// The label that divides the groups most finely, and its number of values. All series of a
     /// group have the same value.
     pub dividing_label: Option<(String, usize)>,
@@ -56,6 +56,13 @@ impl Topology {
     pub fn may_have_replicas(&self, cluster: &[String]) -> bool {
         let is_unlabelled = cluster.iter().all(String::is_empty);
         self.clusters.contains(cluster) || (is_unlabelled && !self.clusters.is_empty())
+    }
+
+    /// Identifies a node across groups: by its cluster and process, and its ID if those do not suffice.
+    pub fn node_key(&self, cluster: &[String], id: &str, instance: &str) -> Vec<String> {
+        let needs_id = instance.is_empty() || self.shared_processes.contains(instance);
+        let own = [instance].into_iter().chain(needs_id.then_some(id));
+        cluster.iter().cloned().chain(own.map(str::to_owned)).collect()
     }
 
     fn of(identities: Vec<Labels>) -> Topology {

@@ -3,6 +3,9 @@
 use super::causes::lose_requests;
 use super::{Fleet, MS, Node};
 use tachometer::Gauge;
+use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics};
+use tachometer::query::Settings;
+use tachometer_alerting::rules::status::survey;
 
 /// Gives each node's process a start time, and restarts them all a few seconds later.
 fn restart_all(fleet: &Fleet) {
@@ -52,6 +55,38 @@ fn a_process_that_returns_from_a_long_pause_has_no_network_problem() {
         fleet.run(1, [true, false], |_| {});
         assert_eq!(fleet.diagnoses(), [expected]);
     }
+}
+
+#[test]
+fn a_crash_loop_is_named_while_the_node_has_not_started_yet() {
+    for has_series in [true, false] {
+        let fleet = Fleet::new(if has_series { 3 } else { 2 });
+        fleet.about_n3("fleet_target_node", &[("node", "3")]).set(1.0);
+        let start = fleet.about_n3("process_start_time_seconds", &[]);
+        fleet.nodes.iter().skip(2).for_each(|node| node.raft.running.set(0.0));
+        for restart in 0..4 {
+            start.set(f64::from(restart));
+            fleet.run(5, [true, false], |_| {});
+        }
+        assert_eq!(fleet.diagnoses(), ["3 n3 restarts"], "{has_series}");
+    }
+}
+
+#[test]
+fn a_group_that_is_being_removed_does_not_make_its_nodes_down() {
+    let fleet = Fleet::new(3);
+    for id in ["1", "2", "3"] {
+        let scope =
+            fleet.registry.scope([("instance", &*format!("n{id}")), ("group", "old")]).unwrap();
+        RaftConditionMetrics::register(&scope).unwrap().node_info.at([id]).set(1.0);
+        RaftMetrics::register(&scope).unwrap().running.set(0.0);
+    }
+    fleet.run(12, [true, false], |_| {});
+    assert_eq!(fleet.diagnoses(), ["3 n3 network"]);
+    let now_ms = (fleet.unix_seconds() * 1e3) as i64;
+    let found = survey(&fleet.history, now_ms, &Settings::default(), None).unwrap();
+    assert_eq!(found.faults[0].diagnosis().cause, "network");
+    assert!(found.faults.iter().all(|fault| !fault.diagnosis().text.contains("down")));
 }
 
 #[test]
