@@ -440,7 +440,7 @@ pub fn record_all(registry: &Registry, recording: &mut Recording) {
     drive!(
         recording,
         registry,
-        StarvationMetrics { paused, cpu_throttled, memory_limit, cpu_wait }
+        StarvationMetrics { paused, pauses, cpu_throttled, memory_limit, cpu_wait }
     );
     drive!(
         recording,

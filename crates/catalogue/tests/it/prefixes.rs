@@ -52,7 +52,10 @@ fn no_rule_template_or_panel_keeps_the_default_prefix() {
     let (fleet, others): (Vec<_>, Vec<_>) =
         renamed.into_iter().partition(|bundle| bundle.title() == "Fleet");
     assert_eq!(default_names(&fleet), ["raft_current_leader", "raft_node_info", "raft_serving"]);
-    assert_eq!(default_names(&others), ["process_start_time_seconds"]);
+    assert_eq!(
+        default_names(&others),
+        ["process_start_time_seconds", "process_paused_seconds_total", "process_pauses_total"]
+    );
 }
 
 #[test]
