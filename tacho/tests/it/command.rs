@@ -161,9 +161,11 @@ fn a_running_cluster_serves_queries() {
     assert!(fetch("/api/v1/rules").1.contains("RaftNoLeader"));
     assert!(fetch("/api/v1/alerts").1.contains("\"alerts\":"));
     // Retry, because an election or a late snapshot makes the cluster unhealthy for a moment.
-    let (_, health) =
-        wait_for("health", || Some(fetch("/health")).filter(|(status, _)| *status == 200));
-    assert!(health.contains("\"consensus\""), "{health}");
+    // The component appears with the first report after an evaluation of the rules.
+    wait_until("a healthy component for consensus", || {
+        let (status, health) = fetch("/health");
+        status == 200 && health.contains("\"consensus\"")
+    });
     assert!(run.stop_with(libc::SIGINT).success());
 }
 
