@@ -11,18 +11,18 @@
 //! ```
 //! use tachometer::{Counter, Engine, Histogram, Unit};
 //!
-//! static COMMITS: Counter = Counter::new("raft_commits_total", "Log entries committed.");
-//! static LATENCY: Histogram =
-//!     Histogram::new("raft_commit_seconds", "From proposal to commit.").unit(Unit::Nanoseconds);
+//! static JOBS: Counter = Counter::new("jobs_total", "Jobs done.");
+//! static DURATION: Histogram =
+//!     Histogram::new("job_duration_seconds", "Time per job.").unit(Unit::Nanoseconds);
 //!
 //! let engine = Engine::builder().start()?; // one background thread, a snapshot every second
-//! let timer = LATENCY.start();
+//! let timer = DURATION.start();
 //! // … the hot loop …
 //! timer.stop();
-//! COMMITS.inc();
+//! JOBS.inc();
 //! let now = engine.refresh(); // takes a new snapshot
-//! assert_eq!(now.counter("raft_commits_total")?, 1);
-//! println!("p99 {:?}", now.histogram("raft_commit_seconds")?.quantile_duration(0.99));
+//! assert_eq!(now.counter("jobs_total")?, 1);
+//! println!("p99 {:?}", now.histogram("job_duration_seconds")?.quantile_duration(0.99));
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
