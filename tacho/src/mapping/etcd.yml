@@ -53,12 +53,14 @@ groups:
 
   # A leader without a quorum steps down. A leader whose loop is stuck does not, but it sends no
   # heartbeats, only as many keep-alives as it receives. Those are counted as coming from the ID 0.
+  # A cluster that has exceeded its quota refuses writes.
   - record: raft_serving
     expr: |
       etcd_server_is_leader unless (
         sum without (To) (irate(etcd_network_peer_sent_bytes_total[2m]))
         < 2 * sum without (From) (irate(etcd_network_peer_received_bytes_total{From="0"}[2m]))
       )
+      unless etcd_mvcc_db_total_size_in_bytes > etcd_server_quota_backend_bytes
       or 0 * etcd_server_is_leader
 
   # A member's own role, and the peers that it tries to reach. etcd keeps the series of a removed

@@ -12,6 +12,8 @@ const REMOVED: i64 = 30;
 const SILENT: i64 = 60;
 const STUCK: i64 = 195;
 const LEADERLESS: i64 = 225;
+/// The second at which the database exceeds its quota, for one scrape.
+const FULL: i64 = 15;
 const END: i64 = 255;
 
 /// The metrics of the members `a` and `b`, scraped every 15 s. The rates are those of etcd 3.4.
@@ -32,6 +34,8 @@ fn cluster() -> MemorySource {
         add(id, "etcd_server_leader_changes_seen_total", none, &|at| 1 + at / 100);
         add(id, "etcd_server_proposals_committed_total", none, &|at| at * 7);
         add(id, "etcd_network_peer_received_bytes_total", ("From", "0"), &|at| 72 * at);
+        add(id, "etcd_server_quota_backend_bytes", none, &|_| 100);
+        add(id, "etcd_mvcc_db_total_size_in_bytes", none, &|at| if at == FULL { 101 } else { 50 });
         add(id, "process_start_time_seconds", none, &|_| START_MS / 1_000 - 1_000);
     }
     let [sent, received] =
@@ -74,6 +78,7 @@ fn mapped_series_follow_the_cluster() {
         ("raft_follower_silence_seconds", SILENT + 44, &[0.0, 30.0]),
         // A silence does not end when it outlasts the range.
         ("raft_follower_silence_seconds > bool 100", STUCK, &[0.0, 1.0]),
+        ("raft_serving", FULL, &[0.0, 0.0]),
         // A stuck leader must not accuse its followers.
         ("raft_serving", STUCK, &[1.0, 0.0]),
         ("raft_serving", STUCK + 15, &[0.0, 0.0]),
