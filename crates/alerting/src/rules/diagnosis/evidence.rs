@@ -259,6 +259,11 @@ impl Evidence {
         self.groups[group].iter().map(|index| &self.replicas[*index])
     }
 
+    /// Whether all replicas of a group have stopped without an error, while their nodes run others.
+    pub fn is_removed(&self, group: usize) -> bool {
+        self.members(group).all(|replica| replica.runs_elsewhere && replica.failure == 0)
+    }
+
     /// Returns the age of a replica's series in seconds.
     pub fn age(&self, replica: &Replica) -> f64 {
         replica.sample_age + self.process_of(replica).map_or(0.0, |it| it.age)

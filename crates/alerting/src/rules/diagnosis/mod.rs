@@ -32,7 +32,7 @@ use super::alert::{Alert, Transition};
 use super::rule_state::GroupState;
 use cause::{DISK, FaultCause, STATE_MACHINE};
 use evidence::{Evidence, Process};
-use finding::Finding;
+use finding::{Finding, Node, Strength, Subject};
 use group::GroupFindings;
 use reader::{Reader, Reading};
 use std::collections::{BTreeMap, HashMap};
@@ -197,8 +197,18 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
     let of_groups = groups.values().flat_map(|group| group.faulty.values());
     let all = of_groups.chain(explained.iter().map(|(_, finding)| finding)).chain(&own);
     let shown = finding::merge(evidence, all);
-    let merged = explained
-        .iter()
-        .map(|(alert, finding)| (Labels::clone(alert), shown[&finding.subject()].clone()));
+    let merged = explained.iter().map(|(alert, finding)| {
+        // An alert about a peer can outlast the evidence in its own group, but not that in others.
+        let of_peer = peer_of(evidence, alert).filter(|_| finding.strength == Strength::Undecided);
+        let of_peer = of_peer.and_then(|peer| shown.get(&Subject::Node(peer.key)));
+        (Labels::clone(alert), of_peer.unwrap_or(&shown[&finding.subject()]).clone())
+    });
     merged.collect()
+}
+
+/// Returns the peer that an alert is about, if its series are visible.
+fn peer_of(evidence: &Evidence, alert: &Labels) -> Option<Node> {
+    let Symptom::Peer(id) = Symptom::of(alert) else { return None };
+    let peer = evidence.members(evidence.replica_of(alert)?.group).find(|peer| peer.id == id)?;
+    Some(Node::of(evidence, peer))
 }

@@ -128,7 +128,7 @@ fn has_stopped(evidence: &Evidence, replica: &Replica) -> Option<Verdict> {
     // A scrape can come between the start of a process and that of its node.
     let restarts = || keeps_restarting(evidence, evidence.process_of(replica)?);
     let (cause, predicate) = match replica.failure {
-        0 if !replica.is_stopped => return None,
+        0 if !replica.is_stopped || evidence.is_removed(replica.group) => return None,
         0 if restarts().is_some() => return restarts(),
         // Groups come and go, so any other fault of the node says more.
         0 if replica.runs_elsewhere => {

@@ -18,6 +18,8 @@ use tachometer_support::thresholds::FAILED_SHARE;
 
 /// Samples that are older, in seconds, say nothing about the present.
 const OLDEST_SAMPLE: f64 = 120.0;
+/// The seconds in which a node that a leader has added learns that it is a member.
+const TIME_TO_JOIN: f64 = 30.0;
 
 /// Queries that have a result if the series are complete enough, each with what is wrong otherwise.
 const PRECONDITIONS: [(&str, &str); 2] = [
@@ -80,7 +82,7 @@ pub fn survey(
     let evidence = &reader.read(&mut reading, std::iter::empty(), latency)?;
 
     let (mut findings, mut doubts) = (Vec::new(), BTreeSet::new());
-    for group in 0..evidence.groups.len() {
+    for group in (0..evidence.groups.len()).filter(|group| !evidence.is_removed(*group)) {
         let found = GroupFindings::new(evidence, group);
         findings.extend(of_group(&found).into_iter().map(|finding| (finding, Some(group))));
         doubts.extend(doubt(&found));
@@ -113,7 +115,12 @@ pub fn survey(
 
 /// Returns the current faults of a group's members, and the explanations of what its clients suffer.
 fn of_group(found: &GroupFindings<'_>) -> Vec<Finding> {
-    let is_outsider = |id: &str| found.replicas.get(id).is_some_and(|replica| replica.is_outsider);
+    // A member that has lost its log takes itself for a newcomer, but its leader knows better.
+    let lag = |id: &str| Some(found.serving?.followers.get(id)?.lag);
+    let is_outsider = |id: &str| {
+        found.replicas.get(id).is_some_and(|replica| replica.is_outsider)
+            && lag(id).is_none_or(|lag| lag < TIME_TO_JOIN)
+    };
     let faulty = found.faulty.iter().filter(|(id, _)| !is_outsider(id)).map(|(_, finding)| finding);
     let explanations = found.replicas.values().flat_map(|replica| {
         symptoms(found, replica).filter_map(|symptom| found.explain(symptom, replica))
@@ -142,7 +149,11 @@ fn symptoms(
 /// Returns why a group without faults is not known to be healthy.
 fn doubt(found: &GroupFindings<'_>) -> Option<String> {
     let mut members = found.replicas.values().filter(|replica| !replica.is_outsider).peekable();
-    members.peek()?;
+    if members.peek().is_none() {
+        let text = "No visible node of a group is a member of it: they wait to be added, have been \
+                    removed, or have lost their logs.";
+        return Some(text.to_owned());
+    }
     let age = members.map(|replica| found.evidence.age(replica)).fold(0.0, f64::max);
     if age > OLDEST_SAMPLE {
         return Some(format!("The newest samples of a node are {} old.", duration(age)));

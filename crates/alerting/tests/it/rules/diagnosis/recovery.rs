@@ -3,7 +3,7 @@
 use super::causes::lose_requests;
 use super::{Fleet, MS, Node};
 use tachometer::Gauge;
-use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics};
+use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics, Rpc, RpcError};
 use tachometer::query::Settings;
 use tachometer_alerting::rules::status::survey;
 
@@ -75,18 +75,24 @@ fn a_crash_loop_is_named_while_the_node_has_not_started_yet() {
 #[test]
 fn a_group_that_is_being_removed_does_not_make_its_nodes_down() {
     let fleet = Fleet::new(3);
+    let mut peers = Vec::new();
     for id in ["1", "2", "3"] {
         let scope =
             fleet.registry.scope([("instance", &*format!("n{id}")), ("group", "old")]).unwrap();
         RaftConditionMetrics::register(&scope).unwrap().node_info.at([id]).set(1.0);
-        RaftMetrics::register(&scope).unwrap().running.set(0.0);
+        let raft = RaftMetrics::register(&scope).unwrap();
+        raft.running.set(0.0);
+        peers.push(raft.peer("3"));
     }
-    fleet.run(12, [true, false], |_| {});
+    fleet.run(30, [true, false], |_| {
+        peers[0].requests(Rpc::AppendEntries).failed(RpcError::Timeout)
+    });
+    assert!(fleet.firing().contains(&"RaftRpcErrors".to_owned()));
     assert_eq!(fleet.diagnoses(), ["3 n3 network"]);
     let now_ms = (fleet.unix_seconds() * 1e3) as i64;
     let found = survey(&fleet.history, now_ms, &Settings::default(), None).unwrap();
-    assert_eq!(found.faults[0].diagnosis().cause, "network");
-    assert!(found.faults.iter().all(|fault| !fault.diagnosis().text.contains("down")));
+    let causes = found.faults.iter().map(|fault| fault.diagnosis().cause);
+    assert_eq!(Vec::from_iter(causes), ["network"]);
 }
 
 #[test]

@@ -36,6 +36,22 @@ fn a_past_fault_is_found_by_the_limits_of_the_expected_latency() {
 }
 
 #[test]
+fn nodes_that_have_lost_their_logs_are_not_healthy() {
+    for (lag, expected) in [(5.0, &[][..]), (120.0, &["3 unknown"])] {
+        let fleet = Fleet::new(3);
+        fleet.nodes[2].condition.member.set(0.0);
+        fleet.followers[1].lag_seconds.set(lag);
+        fleet.run(2, [true; 2], |_| {});
+        assert_eq!(faults(&survey_at(&fleet, fleet.unix_seconds(), None)), expected);
+    }
+
+    let fleet = Fleet::new(3);
+    fleet.run(2, [true; 2], |nodes| nodes.iter().for_each(|node| node.condition.member.set(0.0)));
+    let doubts = survey_at(&fleet, fleet.unix_seconds(), None).doubts;
+    assert!(doubts.iter().any(|doubt| doubt.contains("have lost their logs")), "{doubts:?}");
+}
+
+#[test]
 fn targets_that_are_not_up_are_down_only_if_they_fail_at_once() {
     for (dead, seconds, expected) in
         [(2.., 0.001, "3 down"), (2.., 10.0, "3 unknown"), (0.., 0.001, "- down")]
