@@ -1,7 +1,10 @@
 //! The expression tree, with types checked, names resolved and regular expressions compiled.
 
+mod aggregate_op;
 mod op;
 
+pub use aggregate_op::AggregateOp;
+pub(crate) use aggregate_op::HistogramNeeds;
 pub use op::Op;
 
 use super::functions::Function;
@@ -135,9 +138,10 @@ impl Node {
 
     /// Returns `true` if evaluation cannot fail on any data, except by exceeding a limit.
     ///
-    /// Evaluation can fail when an operator matches two vectors, or when dropping the metric name
-    /// creates duplicate series. The expression therefore qualifies only if no operator has two
-    /// vector operands, and each selector names a single metric. The check is conservative.
+    /// Evaluation can fail when arithmetic or a comparison matches two vectors, or when dropping the
+    /// metric name creates duplicate series. The expression therefore qualifies only if it has no
+    /// such match, and no two series of any result differ only in their names. The check is
+    /// conservative.
     pub(crate) fn is_infallible(&self) -> bool {
         match self.unwrap_parens() {
             Node::Number(_) => true,
@@ -145,15 +149,26 @@ impl Node {
                 expr.or_matchers.is_empty()
                     && expr.matchers.iter().any(|matcher| matcher.metric().is_some())
             }
-            Node::Aggregate(expr) => expr.param.is_none() && expr.inner.is_infallible(),
+            Node::Aggregate(expr) => {
+                let keeps_name = matches!(&expr.grouping, Grouping::Only(names) if names.iter().any(|name| is_metadata(name)));
+                expr.param.is_none() && !keeps_name && expr.inner.is_infallible()
+            }
             Node::Binary(expr) => {
                 let sides = [&expr.lhs, &expr.rhs];
-                sides.iter().any(|side| side.value_type() == Type::Scalar)
-                    && sides.iter().all(|side| side.is_infallible())
+                let is_safe = match expr.op {
+                    Op::And | Op::Unless => true,
+                    Op::Or => matches!(expr.matching.labels, Grouping::Without(_)),
+                    _ => sides.iter().any(|side| side.value_type() == Type::Scalar),
+                };
+                is_safe && sides.iter().all(|side| side.is_infallible())
             }
-            Node::Call(_, _, args) => {
-                matches!(&args[..], [matrix @ Node::Matrix(..)] if matrix.is_infallible())
-            }
+            Node::Call(name, _, args) => match &args[..] {
+                [matrix @ Node::Matrix(..)] => matrix.is_infallible(),
+                [Node::Number(_), rate @ Node::Call(inner, ..)] => {
+                    name == "histogram_quantile" && inner == "rate" && rate.is_infallible()
+                }
+                _ => false,
+            },
             _ => false,
         }
     }
@@ -437,87 +452,4 @@ pub struct Aggregate {
     pub grouping: Grouping,
     /// The aggregation's position in the query.
     pub(crate) position: Position,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AggregateOp {
-    Sum,
-    Avg,
-    Min,
-    Max,
-    Count,
-    Group,
-    Stddev,
-    Stdvar,
-    Quantile,
-    Topk,
-    Bottomk,
-    Limitk,
-    LimitRatio,
-    CountValues,
-}
-
-const AGGREGATE_OPS: [(&str, AggregateOp); 14] = [
-    ("sum", AggregateOp::Sum),
-    ("avg", AggregateOp::Avg),
-    ("min", AggregateOp::Min),
-    ("max", AggregateOp::Max),
-    ("count", AggregateOp::Count),
-    ("group", AggregateOp::Group),
-    ("stddev", AggregateOp::Stddev),
-    ("stdvar", AggregateOp::Stdvar),
-    ("quantile", AggregateOp::Quantile),
-    ("topk", AggregateOp::Topk),
-    ("bottomk", AggregateOp::Bottomk),
-    ("limitk", AggregateOp::Limitk),
-    ("limit_ratio", AggregateOp::LimitRatio),
-    ("count_values", AggregateOp::CountValues),
-];
-
-/// How much of each selected histogram the enclosing expression needs.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum HistogramNeeds {
-    /// Histograms are loaded in full.
-    #[default]
-    All,
-    /// Only the existence of histograms matters, so each histogram may be replaced by its count.
-    Presence,
-    /// Histograms are skipped.
-    FloatsOnly,
-}
-
-impl AggregateOp {
-    /// Returns the names of all aggregations.
-    pub(crate) fn names() -> impl Iterator<Item = &'static str> {
-        AGGREGATE_OPS.iter().map(|(name, _)| *name)
-    }
-
-    pub(crate) fn from_name(name: &str) -> Option<AggregateOp> {
-        AGGREGATE_OPS.iter().find(|(candidate, _)| *candidate == name).map(|(_, op)| *op)
-    }
-
-    /// Returns the aggregation's name in PromQL.
-    pub fn name(self) -> &'static str {
-        AGGREGATE_OPS.iter().find(|(_, op)| *op == self).map_or("", |(name, _)| name)
-    }
-
-    /// Returns how much of each input histogram the aggregation needs.
-    pub(crate) fn histogram_needs(self) -> HistogramNeeds {
-        use AggregateOp::{Bottomk, Count, Group, Max, Min, Quantile, Stddev, Stdvar, Topk};
-        match self {
-            Bottomk | Max | Min | Quantile | Stddev | Stdvar | Topk => HistogramNeeds::FloatsOnly,
-            Count | Group => HistogramNeeds::Presence,
-            _ => HistogramNeeds::All,
-        }
-    }
-
-    /// Returns the type of the parameter that precedes the vector, if there is one.
-    pub(crate) fn parameter(self) -> Option<Type> {
-        use AggregateOp::{Bottomk, CountValues, LimitRatio, Limitk, Quantile, Topk};
-        match self {
-            Quantile | Topk | Bottomk | Limitk | LimitRatio => Some(Type::Scalar),
-            CountValues => Some(Type::Text),
-            _ => None,
-        }
-    }
 }

@@ -42,6 +42,18 @@ impl SeriesGroups {
         inputs: &[&Vector],
         keep: impl Fn(&str) -> bool,
     ) -> Result<()> {
+        self.update_with(request, inputs, |input, labels| {
+            labels.filtered(|name| keep(name) && !(input.drops_name && is_metadata(name)))
+        })
+    }
+
+    /// Like [`SeriesGroups::update`], but `key` returns the labels by which a series is grouped.
+    fn update_with(
+        &mut self,
+        request: &Request,
+        inputs: &[&Vector],
+        mut key: impl FnMut(&Vector, &Labels) -> Labels,
+    ) -> Result<()> {
         // Start again if most IDs are unused, to free their memory.
         if self.series_table.is_sparse() {
             *self = SeriesGroups::default();
@@ -61,11 +73,10 @@ impl SeriesGroups {
             self.log_positions[side] = log.end();
             grow(&mut self.ids[side], limit, UNUSED);
 
-            let keep = |name: &str| keep(name) && !(input.drops_name && is_metadata(name));
             let mut old_ids = Vec::new();
             for index in changed {
                 let labels = input.series_table.get(index);
-                let id = labels.map_or(UNUSED, |labels| self.acquire(labels.filtered(keep)));
+                let id = labels.map_or(UNUSED, |labels| self.acquire(key(input, labels)));
                 let old = std::mem::replace(&mut self.ids[side][index as usize], id);
                 if old != UNUSED {
                     old_ids.push(old);
@@ -148,21 +159,53 @@ impl SeriesGroups {
     pub(super) fn retain_labels(
         &mut self,
         request: &Request,
-        mut vector: Vector,
+        vector: Vector,
         keep: impl Fn(&str) -> bool,
     ) -> NodeResult {
         if vector.samples.is_empty() {
             return Ok(Some(vector));
         }
         self.update(request, &[&vector], keep)?;
+        Ok(self.regroup(vector))
+    }
+
+    /// Gives each series the labels that `change` returns. Returns `None` if that fails for any
+    /// series, even one without a sample, or if two samples would then have the same labels.
+    pub(super) fn change_labels(
+        &mut self,
+        request: &Request,
+        vector: Vector,
+        change: impl Fn(&Request, &Labels) -> Result<Labels>,
+    ) -> NodeResult {
+        if vector.samples.is_empty() {
+            return Ok(Some(vector));
+        }
+        let mut has_failed = false;
+        self.update_with(request, &[&vector], |input, labels| {
+            let changed = match input.drops_name {
+                true => change(request, &labels.without_name()),
+                false => change(request, labels),
+            };
+            has_failed |= changed.is_err();
+            changed.unwrap_or_else(|_| Labels::empty())
+        })?;
+        if has_failed {
+            *self = SeriesGroups::default();
+            return Ok(None);
+        }
+        Ok(self.regroup(vector))
+    }
+
+    /// Replaces the index of each sample with its ID, unless two samples have the same.
+    fn regroup(&self, mut vector: Vector) -> Option<Vector> {
         let mut is_taken = vec![false; self.id_limit()];
         for (index, _) in &mut vector.samples {
             *index = self.id(0, *index);
             if std::mem::replace(&mut is_taken[*index as usize], true) {
-                return Ok(None);
+                return None;
             }
         }
-        Ok(Some(self.vector(vector.samples)))
+        Some(self.vector(vector.samples))
     }
 
     /// Drops the metric name. Returns `None` if two samples would then have the same labels.

@@ -241,6 +241,7 @@ impl BoundEvaluator<'_> {
                 (_, Body::Math(function), _) => self.math_function(state, function, args),
                 (_, Body::Range(function), _) => self.range_function(state, function, args),
                 ("histogram_quantile", _, [q, inner]) => self.histogram_quantile(state, q, inner),
+                ("label_replace", ..) => self.label_replace(state, args),
                 ("absent", _, [inner]) => self.absent(state, inner),
                 ("timestamp", _, [inner]) => match inner.unwrap_parens() {
                     Node::Selector(selector) => {

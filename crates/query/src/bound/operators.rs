@@ -8,7 +8,7 @@ use super::{BoundEvaluator, NodeResult, NodeState, SeriesTable, Vector};
 use crate::aggregate::Accumulator;
 use crate::ast::{Aggregate, AggregateOp, Binary, HistogramNeeds, ManySide, Node, Op, Type};
 use crate::binary::apply_to_floats;
-use crate::functions::label::absent_labels;
+use crate::functions::label::{absent_labels, replacer};
 use crate::functions::math::MathFunction;
 use crate::functions::number::Sum;
 use crate::labels::is_metadata;
@@ -41,6 +41,13 @@ impl BoundEvaluator<'_> {
             }
             Vector::new(SeriesTable::from_iter([absent_labels(inner)]), vec![(0, 1.0)])
         }))
+    }
+
+    /// Evaluates `label_replace`.
+    pub(super) fn label_replace(&mut self, state: &mut NodeState, args: &[Node]) -> NodeResult {
+        let vector = self.operand(state.operand(0), &args[0], HistogramNeeds::All)?;
+        let Some(vector) = vector else { return Ok(None) };
+        state.results.change_labels(&self.stateless.request, vector, replacer(args)?)
     }
 
     /// Evaluates an aggregation. Of those that take a parameter, only `quantile` is supported.

@@ -47,19 +47,28 @@ fn set_label(request: &Request, labels: &Labels, name: &str, value: &str) -> Res
     Ok(labels.with(name, value))
 }
 
-/// Evaluates `label_replace`.
-pub(crate) fn replace(evaluator: &mut Evaluator<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
-    let mut vector = evaluator.vector(&args[0])?;
+/// Returns what `label_replace` with these arguments makes of a series' labels.
+pub(crate) fn replacer(args: &[Node]) -> Result<impl Fn(&Request, &Labels) -> Result<Labels>> {
     let [destination, replacement, source, pattern] = [1, 2, 3, 4].map(|index| text(&args[index]));
     let (regex, _) = anchored_regex(pattern)?;
     check_name(destination, "destination", "label_replace")?;
+    Ok(move |request: &Request, labels: &Labels| {
+        let Some(captures) = regex.captures(labels.get(source).unwrap_or_default()) else {
+            return Ok(labels.clone());
+        };
+        let mut value = String::new();
+        captures.expand(replacement, &mut value);
+        set_label(request, labels, destination, &value)
+    })
+}
+
+/// Evaluates `label_replace`.
+pub(crate) fn replace(evaluator: &mut Evaluator<'_>, args: &[Node]) -> Result<Vec<StepSeries>> {
+    let mut vector = evaluator.vector(&args[0])?;
+    let replace = replacer(args)?;
     for series in &mut vector {
         evaluator.count_work(1)?;
-        if let Some(captures) = regex.captures(series.labels.get(source).unwrap_or_default()) {
-            let mut value = String::new();
-            captures.expand(replacement, &mut value);
-            series.labels = set_label(&evaluator.request, &series.labels, destination, &value)?;
-        }
+        series.labels = replace(&evaluator.request, &series.labels)?;
     }
     merge_duplicates(vector)
 }

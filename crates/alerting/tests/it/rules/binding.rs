@@ -113,7 +113,7 @@ fn expression(random: &mut Random, depth: u32) -> String {
     let range = pick(random, &["[2s]", "[10s]", "[10s]", "[45s]", "[5m]"]);
     let inner = |random: &mut Random| expression(random, depth - 1);
     // Cases 0 to 4 have no subexpression. The higher cases recurse.
-    match if depth == 0 { random.below(5) } else { 4 + random.below(9) } {
+    match if depth == 0 { random.below(5) } else { 4 + random.below(10) } {
         0 => selector(random, FLOATS, ""),
         1 | 2 => {
             let all = ["rate", "increase", "delta", "count_over_time", "last_over_time", "changes"];
@@ -149,6 +149,17 @@ fn expression(random: &mut Random, depth: u32) -> String {
             let op = pick(random, &["and", "or", "unless"]);
             let matching = pick(random, &["", "on (a)", "ignoring (a)", "on ()"]);
             format!("({} {op} {matching} {})", inner(random), inner(random))
+        }
+        11 => {
+            let changes = [
+                "'c', 'new', '', ''",
+                "'c', '$1', '__name__', '(l.*)'",
+                "'a', '', 'a', '1'",
+                "'b', '$1', 'a', '(.*)'",
+                "'__name__', 'name$1', 'a', '(0|1)'",
+                "'', '', '', ''",
+            ];
+            format!("label_replace({}, {})", inner(random), pick(random, &changes))
         }
         _ => {
             let op = pick(random, &["-", "/", ">=", "== bool"]);
@@ -257,6 +268,7 @@ fn windows_stay_bound_while_they_slide_across_blocks() {
         "histogram_quantile(0.5, increase(wait_seconds[5m]))",
         "sum without (b) (rate(jobs_total[1m])) / on (a) limit",
         "count_over_time(level[30s]) unless jobs_total offset 8s > 20",
+        "label_replace(rate(jobs_total[10s]), 'c', '$1', 'a', '(0|1)') or level",
     ]
     .map(with_bindings);
     for second in 0..560 {
@@ -267,6 +279,35 @@ fn windows_stay_bound_while_they_slide_across_blocks() {
             assert!(samples.is_some() || second < 100, "{:?} at {second}", query.0);
         }
     }
+}
+
+/// With `or`, the right side is always evaluated.
+#[test]
+fn a_right_side_is_skipped_only_if_it_cannot_fail() {
+    let mut fixture = Fixture::new(5);
+    for _ in 0..200 {
+        fixture.work();
+        fixture.snapshot();
+    }
+    let mixed = [
+        "(level or on (__name__) jobs_total) * 2",
+        "sum by (__name__) (level{a='0'} or jobs_total{a='1'}) * 2",
+    ];
+    let mut texts = Vec::from(mixed.map(str::to_owned));
+    texts.extend((0..600).map(|index| expression(&mut fixture.random, index % 4)));
+    let (mut skipped, mut failed) = (0, 0);
+    for text in texts {
+        let source = CountingSource(&fixture.history, AtomicUsize::new(0));
+        let run = |op: &str| {
+            let query = Query::parse(&format!("vector(1) > 2 {op} ({text})")).expect(&text);
+            query.instant(&source, fixture.now_ms, &Settings::default()).err()
+        };
+        let error = run("and");
+        skipped += usize::from(source.1.load(Relaxed) == 0);
+        failed += usize::from(error.is_some());
+        assert_eq!(format!("{error:?}"), format!("{:?}", run("or")), "{text}");
+    }
+    assert!(skipped > 100 && failed > 10, "{skipped} were skipped, and {failed} failed");
 }
 
 #[test]
