@@ -127,8 +127,13 @@ fn every_alert_must_fire_in_some_run() {
     let alerts = bundles.iter().flat_map(|bundle| bundle.alerts()).map(|alert| alert.name);
     // The simulated loops report appends and applies apart. `tests/it/raft_loops.rs` has one that does not.
     // The drill has the crash loops, the election storms and the short pauses.
-    let elsewhere =
-        ["RaftTurnsSlow", "RaftNodeRestarting", "RaftLeaderUnstable", "RaftLeaderPaused"];
+    let elsewhere = [
+        "RaftTurnsSlow",
+        "RaftNodeRestarting",
+        "RaftLeaderUnstable",
+        "RaftLeaderPaused",
+        "RaftLogsLost",
+    ];
     let required = REQUIRED_ALERTS.iter().copied().chain(elsewhere);
     assert_eq!(BTreeSet::from_iter(alerts), BTreeSet::from_iter(required));
 }

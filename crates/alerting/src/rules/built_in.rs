@@ -15,10 +15,11 @@ use tachometer_support::thresholds::{DEFAULT_LATENCY, EXPECTED_LATENCY_SERIES, L
 fn limit(alert: &str, latency: f64) -> Option<f64> {
     let limits = Latencies::expecting(latency);
     let seconds = match alert {
-        "RaftWritesSlow" | "RaftReadsSlow" | "RaftCommitLatencyHigh" | "RaftLeaderUnstable" => {
-            limits.request
-        }
-        "RaftLeaderPaused" => limits.request,
+        "RaftWritesSlow"
+        | "RaftReadsSlow"
+        | "RaftCommitLatencyHigh"
+        | "RaftLeaderUnstable"
+        | "RaftLeaderPaused" => limits.request,
         "RaftApplySlow" => limits.apply,
         "RaftDiskSlow" | "RaftTurnsSlow" => limits.append,
         "RaftFollowerSlow" => limits.round_trip,

@@ -74,6 +74,20 @@ fn often_unavailable() -> String {
     )
 }
 
+/// Returns the condition that a node has no log, in a group that had members and has none now. A new
+/// cluster looks the same, so the alert reads its own series to outlast the range. One former member of
+/// several does not suffice, because a node that is being replaced may see only itself.
+fn logs_lost() -> String {
+    let nodes = node_labels();
+    format!(
+        "(raft_current_term == 0 and raft_member == 0 unless ignoring ({nodes}) raft_member == 1) \
+         and ignoring (alertname, alertstate, component, severity, {nodes}) \
+         (count without ({nodes}) (max_over_time(raft_member[10m]) == 1) > 1 \
+         or max without ({nodes}) (max_over_time(raft_cluster_size[10m]) and max_over_time(raft_member[10m]) == 1) == 1 \
+         or last_over_time(ALERTS{{alertname=\"RaftLogsLost\"}}[10m]))"
+    )
+}
+
 /// Returns the condition that the leader keeps changing while the group's clients suffer. The alerts of
 /// one leader miss that, because it is replaced before their holds have passed.
 fn unstable_leader() -> String {
@@ -175,7 +189,14 @@ bundle! {
         /// Whether the node is in its group's membership: 1, or 0 if it waits to be added or has
         /// been removed.
         pub member: Gauge = "member"
-            => asks("Is the node a member of its group?"), titled("Member"), combined(Max), states(YES_NO);
+            => asks("Is the node a member of its group?"), titled("Member"), combined(Max), states(YES_NO),
+               alert(Alert::when("RaftLogsLost", logs_lost())
+                   .hold(Duration::from_secs(15))
+                   .severity(Severity::Critical)
+                   .component("consensus")
+                   .summary("The Raft group has lost its logs")
+                   .description("This node has no log, and no visible node is a member of its group any more. Writes fail.")
+                   .action("Check that the nodes have their data directories. Restore those, or form the group again."));
         /// How long a voter has been without a quorum: a leader without responses from a majority
         /// of each set of voters, or another voter without a leader. 0 while it has one.
         pub quorum_absent: Gauge = "quorum_absent_seconds", unit(Unit::Seconds)

@@ -58,8 +58,10 @@ pub(super) struct Replica {
     pub loop_stalled: f64,
     /// For how long its loop has not run, if it says.
     pub loop_silence: Option<f64>,
-    /// Whether one of its last samples showed that its loop did not run.
-    pub was_stuck: bool,
+    /// The longest such silence in its last samples.
+    pub recent_silence: f64,
+    /// Whether one of its last samples showed that its loop was stalled or blocked.
+    pub was_stalled: bool,
     pub has_ready_loop: bool,
     /// Whether it counts the slow turns that both append and apply separately. If a `Ready` loop does
     /// not, its slow appends and applies may include each other's time.
@@ -211,6 +213,10 @@ fn may_be_equal(a: &[String], b: &[String]) -> bool {
 }
 
 impl Process {
+    pub fn keeps_restarting(&self) -> bool {
+        self.restarts > 1.0
+    }
+
     /// Whether this process may have had a replica in the group of `peer`.
     pub fn may_know(&self, peer: &Replica) -> bool {
         may_be_equal(&self.cluster, &peer.cluster)
@@ -225,6 +231,12 @@ impl Follower {
 }
 
 impl Replica {
+    /// Whether its loop has lately not run while that of `leader` did. A silence that both shared is
+    /// that of an idle group.
+    pub fn was_stuck(&self, leader: &Replica) -> bool {
+        self.was_stalled || self.recent_silence > leader.recent_silence + SILENCE
+    }
+
     pub fn follows(&self, id: &str) -> bool {
         self.leader.is_some() && self.leader == id.parse().ok()
     }

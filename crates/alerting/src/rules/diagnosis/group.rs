@@ -44,12 +44,12 @@ impl<'a> GroupFindings<'a> {
         // its IDs link it to the group.
         let processes = evidence.processes.values();
         let mut lost: Vec<_> =
-            processes.filter(|it| it.failure.is_some() || it.restarts > 1.0).collect();
+            processes.filter(|it| it.failure.is_some() || it.keeps_restarting()).collect();
         // A retired target may have had the same ID. The last one is kept.
         lost.sort_by_key(|process| (process.failure.is_some(), process.recency));
         for process in lost {
             let is_known = |(peer, id): &(&Replica, &str)| {
-                let is_followed = process.restarts > 1.0 && peer.follows(id);
+                let is_followed = process.keeps_restarting() && peer.follows(id);
                 (peer.followers.contains_key(*id) || peer.members.contains(*id) || is_followed)
                     && !replicas.contains_key(id)
                     && process.may_know(peer)
@@ -186,7 +186,7 @@ impl<'a> GroupFindings<'a> {
     /// Whether `replica` is seen to have run well during the problem that `leader` has with it.
     fn is_seen_running(&self, replica: &Replica, leader: &Replica, follower: &Follower) -> bool {
         let was_lost = self.evidence.process_of(replica).is_some_and(|process| process.was_lost);
-        if replica.was_stuck || was_lost || self.has_just_started(replica, leader) {
+        if replica.was_stuck(leader) || was_lost || self.has_just_started(replica, leader) {
             return false;
         }
         if !follower.is_silent() {
@@ -394,7 +394,7 @@ impl<'a> GroupFindings<'a> {
                 );
                 (UNKNOWN, Stuck, predicate)
             }
-            (Some(_), None) if replica.is_some_and(|replica| replica.was_stuck) => {
+            (Some(_), None) if replica.is_some_and(|replica| replica.was_stuck(leader)) => {
                 let predicate =
                     "had a loop that did not run until a few seconds ago, and runs again";
                 (UNKNOWN, Recovered, predicate.to_owned())

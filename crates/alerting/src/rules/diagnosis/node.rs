@@ -126,10 +126,10 @@ fn cannot_be_scraped(evidence: &Evidence, process: &Process, id: &str) -> Option
 
 fn has_stopped(evidence: &Evidence, replica: &Replica) -> Option<Verdict> {
     // A scrape can come between the start of a process and that of its node.
-    let restarts = || keeps_restarting(evidence, evidence.process_of(replica)?);
+    let restarting = evidence.process_of(replica).filter(|process| process.keeps_restarting());
     let (cause, predicate) = match replica.failure {
         0 if !replica.is_stopped || evidence.is_removed(replica.group) => return None,
-        0 if restarts().is_some() => return restarts(),
+        0 if restarting.is_some() => return keeps_restarting(evidence, restarting?),
         // Groups come and go, so any other fault of the node says more.
         0 if replica.runs_elsewhere => {
             let predicate = "has stopped in at least one of its groups, and runs in others";
@@ -203,7 +203,7 @@ fn was_paused(evidence: &Evidence, process: &Process) -> Option<Verdict> {
 
 fn keeps_restarting(_: &Evidence, process: &Process) -> Option<Verdict> {
     let restarts = process.restarts;
-    (restarts > 1.0).then(|| {
+    process.keeps_restarting().then(|| {
         (
             RESTARTS,
             Unreachable,

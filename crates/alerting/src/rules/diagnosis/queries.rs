@@ -234,9 +234,12 @@ impl Evidence {
         })?;
         read("raft_loop_silence_seconds", |replica, _, value| replica.loop_silence = Some(value))?;
         let blocking = "raft_operations_oldest_age_seconds{operation=~\"ready|log_write|apply\"}";
-        for gauge in ["raft_loop_silence_seconds", "raft_loop_stalled_seconds", blocking] {
-            read(&lately_above(gauge, SILENCE), |replica, _, _| replica.was_stuck = true)?;
+        for gauge in ["raft_loop_stalled_seconds", blocking] {
+            read(&lately_above(gauge, SILENCE), |replica, _, _| replica.was_stalled = true)?;
         }
+        read(&lately_above("raft_loop_silence_seconds", 1.0), |replica, _, value| {
+            replica.recent_silence = value
+        })?;
         read("raft_loop_stalled_seconds > 0", |replica, _, value| replica.loop_stalled = value)
     }
 
@@ -284,8 +287,12 @@ impl Evidence {
             let median = quantile(0.5, histogram);
             read(&median, &|replica, _, value| of(replica).median = value)?;
             let (least, earlier) = (limits.noticeable, quantile_of(0.5, histogram, true));
-            let steady = format!("{median} > {least} and ({count} >= 1 or {earlier} > {least})");
-            read(&steady, &|replica, _, value| of(replica).steady_median = value)?;
+            read(&format!("{count} >= 1 or {earlier} > {least}"), &|replica, _, _| {
+                let operations = of(replica);
+                if operations.median > least {
+                    operations.steady_median = operations.median;
+                }
+            })?;
             read(&sum, &|replica, _, value| of(replica).share = value)?;
             let slow = format!(
                 "{} > {limit} and ({sum} > {FREQUENT_SHARE} or {sum} / {count} > {limit})",

@@ -40,6 +40,58 @@ fn the_errors_that_a_stopped_loop_has_caused_are_not_a_network_problem() {
 }
 
 #[test]
+fn a_group_that_was_idle_had_no_stopped_loop() {
+    for (silence_of_n3, expected) in [(60.0, "3 n3 network"), (70.0, "3 n3 unknown")] {
+        let fleet = Fleet::new(3);
+        fleet.run(2, [true; 2], |nodes| {
+            nodes.iter().for_each(|node| node.condition.loop_silence.set(60.0));
+            nodes[2].condition.loop_silence.set(silence_of_n3);
+        });
+        fleet.run(12, [true, false], |nodes| {
+            nodes.iter().for_each(|node| node.condition.loop_silence.set(0.1));
+        });
+        assert_eq!(fleet.diagnoses(), [expected]);
+    }
+}
+
+/// Takes the nodes out of their group, and leaves them in `term`.
+fn leave(nodes: &[Node], term: f64) {
+    for node in nodes {
+        node.raft.current_term.set(term);
+        node.raft.current_leader.set(-1.0);
+        [&node.condition.member, &node.condition.serving, &node.raft.isr_size]
+            .into_iter()
+            .for_each(|gauge| gauge.set(0.0));
+    }
+}
+
+#[test]
+fn a_group_without_its_logs_pages_until_it_has_a_member_again() {
+    let fleet = Fleet::new(3);
+    leave(&fleet.nodes, 0.0);
+    for seconds in [20, 100, 1_300] {
+        fleet.run(seconds, [true; 2], |_| {});
+        assert!(fleet.firing().contains(&"RaftLogsLost".to_owned()), "{seconds}");
+        assert!(!fleet.health.report().ok);
+    }
+    assert!(fleet.sentences().starts_with("The nodes have started without their logs"));
+    assert_eq!(fleet.diagnoses(), ["- - unknown"]);
+    fleet.run(2, [true; 2], |nodes| nodes[0].condition.member.set(1.0));
+    assert_eq!(fleet.firing(), [""; 0]);
+}
+
+#[test]
+fn nodes_that_are_replaced_or_removed_have_not_lost_the_logs_of_their_group() {
+    // A wiped node that sees only itself, one that is seen beside members, and removed nodes.
+    for (visible, staying, term) in [(1, 0, 0.0), (3, 2, 0.0), (3, 0, 7.0)] {
+        let fleet = Fleet::new(visible);
+        leave(&fleet.nodes[staying..], term);
+        fleet.run(25, [true; 2], |_| {});
+        assert_eq!(fleet.firing(), [""; 0], "{visible} {staying} {term}");
+    }
+}
+
+#[test]
 fn a_process_that_returns_from_a_long_pause_has_no_network_problem() {
     // The first scrape may get the snapshot from before the pause.
     for (paused_seconds, expected) in [(0.0, "3 n3 unknown"), (180.0, "3 n3 paused")] {
