@@ -12,6 +12,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tachometer::catalogue::raft::{RaftMetrics, Rpc, RpcError};
 use tachometer::history::HistoryBuilder;
+use tachometer::limits::MAX_LABEL_VALUE_BYTES;
 use tachometer::query::{
     Answer, InstantSample, Matcher, Query, QueryError, Series, Settings, Source,
 };
@@ -113,7 +114,7 @@ fn expression(random: &mut Random, depth: u32) -> String {
     let range = pick(random, &["[2s]", "[10s]", "[10s]", "[45s]", "[5m]"]);
     let inner = |random: &mut Random| expression(random, depth - 1);
     // Cases 0 to 4 have no subexpression. The higher cases recurse.
-    match if depth == 0 { random.below(5) } else { 4 + random.below(10) } {
+    match if depth == 0 { random.below(5) } else { 4 + random.below(9) } {
         0 => selector(random, FLOATS, ""),
         1 | 2 => {
             let all = ["rate", "increase", "delta", "count_over_time", "last_over_time", "changes"];
@@ -149,17 +150,6 @@ fn expression(random: &mut Random, depth: u32) -> String {
             let op = pick(random, &["and", "or", "unless"]);
             let matching = pick(random, &["", "on (a)", "ignoring (a)", "on ()"]);
             format!("({} {op} {matching} {})", inner(random), inner(random))
-        }
-        11 => {
-            let changes = [
-                "'c', 'new', '', ''",
-                "'c', '$1', '__name__', '(l.*)'",
-                "'a', '', 'a', '1'",
-                "'b', '$1', 'a', '(.*)'",
-                "'__name__', 'name$1', 'a', '(0|1)'",
-                "'', '', '', ''",
-            ];
-            format!("label_replace({}, {})", inner(random), pick(random, &changes))
         }
         _ => {
             let op = pick(random, &["-", "/", ">=", "== bool"]);
@@ -237,13 +227,36 @@ fn with_bindings(text: &str) -> (Query, Bindings) {
 
 #[test]
 fn random_expressions_match_the_general_evaluator() {
+    compare_random_queries(expression);
+}
+
+#[test]
+fn replaced_labels_match_the_general_evaluator() {
+    compare_random_queries(|random, depth| {
+        let too_long = format!("'c', '{}', 'a', '2'", "x".repeat(MAX_LABEL_VALUE_BYTES + 1));
+        let changes = [
+            "'c', 'new', '', ''",
+            "'c', '$1', '__name__', '(l.*)'",
+            "'a', '', 'a', '1'",
+            "'b', '$1', 'a', '(.*)'",
+            "'__name__', 'name$1', 'a', '(0|1)'",
+            "'', '', '', ''",
+            &too_long,
+        ];
+        let inner = expression(random, depth / 2);
+        let rest = pick(random, &["", " * 2", " or level", " and on (b) jobs_total"]);
+        format!("label_replace({inner}, {}){rest}", pick(random, &changes))
+    });
+}
+
+/// Compares the queries that `generate` returns for each depth.
+fn compare_random_queries(generate: fn(&mut Random, u32) -> String) {
     let (mut evaluations, mut bound) = (0, 0);
     for seed in 0..3 {
         let mut fixture = Fixture::new(seed);
         let settings = Settings { left_open: seed != 1, ..Settings::default() };
-        let mut queries: Vec<_> = (0..80)
-            .map(|index| with_bindings(&expression(&mut fixture.random, index % 4)))
-            .collect();
+        let mut queries: Vec<_> =
+            (0..80).map(|index| with_bindings(&generate(&mut fixture.random, index % 4))).collect();
         for _ in 0..300 {
             fixture.work();
             fixture.snapshot();
