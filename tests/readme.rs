@@ -122,17 +122,21 @@ fn targets_without_a_test_binary_have_no_unit_tests() {
 }
 
 /// Reads the median time of one step of the application benchmark, in nanoseconds, from a file of
-/// raw results. Subtracts the row `nothing`, which is the overhead of timing.
-fn median_step(file: &str, scenario: &str, library: &str) -> u64 {
+/// raw results: first that of all rounds, and then that of each. Subtracts the row `nothing`, which
+/// is the overhead of timing.
+fn median_steps(file: &str, scenario: &str, library: &str) -> Vec<u64> {
     let results = read(Path::new(env!("CARGO_MANIFEST_DIR")).join("benches/results").join(file));
-    let median = |library: &str| {
-        let row = results.lines().find_map(|line| {
+    let medians = |library: &str| {
+        let rows = results.lines().filter_map(|line| {
             line.strip_prefix(scenario)?.trim_start().strip_prefix(&format!("{library}  "))
         });
         // The columns after the library are `first_ns` and `p50_ns`.
-        row.unwrap().split_whitespace().nth(1).unwrap().parse::<u64>().unwrap()
+        Vec::from_iter(
+            rows.map(|row| row.split_whitespace().nth(1).unwrap().parse::<u64>().unwrap()),
+        )
     };
-    median(library) - median("nothing")
+    let overhead = medians("nothing")[0];
+    medians(library).iter().map(|nanoseconds| nanoseconds - overhead).collect()
 }
 
 #[test]
@@ -145,25 +149,30 @@ fn the_chart_shows_the_raw_results() {
         ("OpenTelemetry", "application-others.txt", "opentelemetry_sdk, bound"),
     ];
     let scenarios = [("warm", "Warm caches"), ("cold", "Cold caches")].map(|(scenario, title)| {
-        (title, LIBRARIES.map(|(name, file, library)| (name, median_step(file, scenario, library))))
+        (
+            title,
+            LIBRARIES.map(|(name, file, library)| (name, median_steps(file, scenario, library))),
+        )
     });
-    let longest = scenarios.iter().flat_map(|(_, bars)| bars).map(|bar| bar.1).max().unwrap();
+    let longest = scenarios.iter().flat_map(|(_, bars)| bars).map(|bar| bar.1[0]).max().unwrap();
     let mut lines = vec![
         r#"<svg xmlns="http://www.w3.org/2000/svg" width="680" height="296" font-family="sans-serif" font-size="14">"#.to_owned(),
         r#"<rect width="680" height="296" fill="white"/>"#.to_owned(),
     ];
     for (top, (title, bars)) in [24, 168].into_iter().zip(scenarios) {
         lines.push(format!(r#"<text x="12" y="{top}" font-weight="bold">{title}: median time per step (lower is better)</text>"#));
-        for (y, (name, nanoseconds)) in (top + 12..).step_by(26).zip(bars) {
+        for (y, (name, steps)) in (top + 12..).step_by(26).zip(bars) {
             // All positions are in pixels. Bars start at 130, and the longest is 460 wide.
-            let width = nanoseconds * 460 / longest;
+            let width = steps[0] * 460 / longest;
             let (baseline, end) = (y + 15, width + 136);
             let color = if name == "tachometer" { "#1f6feb" } else { "#9aa4b1" };
             lines.push(format!(r#"<text x="120" y="{baseline}" text-anchor="end">{name}</text>"#));
             lines.push(format!(
                 r#"<rect x="130" y="{y}" width="{width}" height="20" fill="{color}"/>"#
             ));
-            lines.push(format!(r#"<text x="{end}" y="{baseline}">{nanoseconds} ns</text>"#));
+            let (least, most) = (steps.iter().min().unwrap(), steps.iter().max().unwrap());
+            let time = if least == most { most.to_string() } else { format!("{least} to {most}") };
+            lines.push(format!(r#"<text x="{end}" y="{baseline}">{time} ns</text>"#));
         }
     }
     test_support::generated::assert_up_to_date(
