@@ -71,6 +71,8 @@ pub(super) struct Replica {
     pub slow_turn_share: f64,
     pub appends: Operations,
     pub applies: Operations,
+    /// Whether it appends or applies without reporting that, so that its storage may be slow.
+    pub has_unseen_work: bool,
     /// The longest recent append, however rare such appends are.
     pub longest_append: f64,
     /// The snapshots that it has failed to send in the last minute.

@@ -132,7 +132,9 @@ impl<'a> GroupFindings<'a> {
         let writes = &leader.writes;
         let is_at_fault = |id: &str| self.faulty.get(id).is_some_and(|it| it.strength >= Slow);
         let stage = dominant(writes.stages.iter());
-        let is_queued = writes.slow > 0.0 && matches!(stage, Some("waiting" | "apply"));
+        // Without ticks, a wait for the followers looks like one for the loop.
+        let is_waiting = stage == Some("waiting") && leader.loop_silence.is_some();
+        let is_queued = writes.slow > 0.0 && (is_waiting || stage == Some("apply"));
         // Writes that time out have no stages.
         let times_out = writes.error_share > 1.0 - FAILED_SHARE;
         if is_at_fault(&leader.id)
@@ -193,7 +195,9 @@ impl<'a> GroupFindings<'a> {
             // It responds, so it runs. Its disk or its process may be what delays the responses.
             let is_newer = self.time_into(replica, leader, 0.0) >= 0.0;
             let is_slow = follower.round_trip > self.evidence.limits.round_trip;
-            return is_newer || if is_slow { follower.was_slow } else { follower.silence < 1.0 };
+            let is_shown =
+                is_newer || if is_slow { follower.was_slow } else { follower.silence < 1.0 };
+            return is_shown && !replica.has_unseen_work;
         }
         let time = self.time_into(replica, leader, follower.silence);
         match replica.loop_silence {
@@ -262,7 +266,8 @@ impl<'a> GroupFindings<'a> {
                 Some(_) if self.cut_link(leader, replica).is_some() => continue,
                 Some(_) => {
                     let predicate = format!(
-                        "has a network problem: it is running and its storage is fast, but it has been cut off from its leader, node {name}, for {time}"
+                        "has a network problem: {}, but it has been cut off from its leader, node {name}, for {time}",
+                        how_it_runs(replica)
                     );
                     (NETWORK, Unreachable, predicate)
                 }
@@ -375,18 +380,19 @@ impl<'a> GroupFindings<'a> {
         }
         let loop_silence =
             replica.and_then(|replica| replica.loop_silence).filter(|it| *it > SILENCE);
-        let verdict = match (self.link_problem(leader, id), loop_silence) {
+        let verdict = match (self.link_problem(leader, id), loop_silence, running) {
             _ if replica.is_some_and(|replica| self.has_just_started(replica, leader)) => is_back(),
-            (None, _) => lags(leader, follower),
-            (Some(problem), None) if running.is_some() => {
+            (None, ..) => lags(leader, follower),
+            (Some(problem), None, Some(running)) => {
                 let predicate = format!(
-                    "has a network problem: it is running and its storage is fast, but its leader, node {}, sees {problem}",
+                    "has a network problem: {}, but its leader, node {}, sees {problem}",
+                    how_it_runs(running),
                     leader.id
                 );
                 (NETWORK, if follower.is_silent() { Unreachable } else { Slow }, predicate)
             }
             // A node that has gone idle and is then cut off looks the same.
-            (Some(problem), Some(silence)) => {
+            (Some(problem), Some(silence), _) => {
                 let predicate = format!(
                     "has a silent loop: it has not run for {}, while its leader, node {}, sees {problem}; it is stuck, unless it is idle and cut off",
                     duration(silence),
@@ -394,12 +400,12 @@ impl<'a> GroupFindings<'a> {
                 );
                 (UNKNOWN, Stuck, predicate)
             }
-            (Some(_), None) if replica.is_some_and(|replica| replica.was_stuck(leader)) => {
+            (Some(_), None, None) if replica.is_some_and(|replica| replica.was_stuck(leader)) => {
                 let predicate =
                     "had a loop that did not run until a few seconds ago, and runs again";
                 (UNKNOWN, Recovered, predicate.to_owned())
             }
-            (Some(problem), None) => {
+            (Some(problem), None, None) => {
                 let missing = if replica.is_some() {
                     "its own metrics do not show why"
                 } else {
@@ -416,6 +422,10 @@ impl<'a> GroupFindings<'a> {
         self.faulty
             .insert(id, Node::new(self.evidence, &leader.cluster, id, instance).finding(verdict));
     }
+}
+
+fn how_it_runs(replica: &Replica) -> &'static str {
+    if replica.has_unseen_work { "it is running" } else { "it is running and its storage is fast" }
 }
 
 /// Returns the verdict on a follower that responds, but is behind.

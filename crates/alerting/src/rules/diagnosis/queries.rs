@@ -293,6 +293,11 @@ impl Evidence {
                     operations.steady_median = operations.median;
                 }
             })?;
+            let has_work =
+                format!("raft_last_log_index == 0 or {} > 0", rate("raft_entries_committed_total"));
+            read(&format!("({has_work}) unless {count} > 0"), &|replica, _, _| {
+                replica.has_unseen_work = true
+            })?;
             read(&sum, &|replica, _, value| of(replica).share = value)?;
             let slow = format!(
                 "{} > {limit} and ({sum} > {FREQUENT_SHARE} or {sum} / {count} > {limit})",

@@ -72,6 +72,8 @@ impl Fleet {
             node.condition.serving.set((id == 1).into());
             node.raft.running.set(1.0);
             node.raft.cluster_size.set(3.0);
+            node.raft.last_log_index.set(1.0);
+            node.raft.commit_index.set(1.0);
             node.raft.isr_size.set(if id == 1 { 3.0 } else { 0.0 });
             node.raft.current_leader.set(1.0);
             node
