@@ -1,7 +1,7 @@
 //! Decides whether a node has a quorum and can serve clients, and exports the evidence for a
 //! diagnosis: the node's ID, the cause of its failure, and what its slowest writes waited for.
 
-use super::presence::Silence;
+use super::presence::{Expectation, Silence};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tachometer_catalogue::raft::RaftConditionMetrics;
@@ -28,6 +28,7 @@ pub(crate) struct Standing<'a, Id> {
     /// The sets of voters. During a joint change, the outgoing set comes first.
     pub voter_sets: &'a [BTreeSet<Id>],
     pub has_leader: bool,
+    pub is_idle: bool,
     /// Set if this node is the leader.
     pub leading: Option<Leading<'a, Id>>,
 }
@@ -73,7 +74,7 @@ impl<Id: Ord> Standing<'_, Id> {
     /// known to have had none.
     fn quorum_absence(&self) -> Option<Duration> {
         let Some(leading) = &self.leading else {
-            let needs_leader = self.is_voter() && self.is_member();
+            let needs_leader = self.is_voter() && self.is_member() && !self.is_idle;
             return (needs_leader && !self.has_leader).then_some(Duration::ZERO);
         };
         let silence = |id: &Id| if id == self.id { None } else { (leading.silence)(id) };
@@ -99,6 +100,8 @@ struct State {
     identity: Option<Gauge>,
     /// Whether the node is a leader with a quorum that accepts proposals.
     can_commit: bool,
+    /// Whether the node has no leader, and will look for one when it has work.
+    is_dormant: bool,
     /// When the node was first seen without a quorum, and for how long it had had none by then.
     quorum_lost: Option<(Stamp, Duration)>,
     /// A leader's [`Leading::waiting_at`], and since when it has been the same.
@@ -134,6 +137,7 @@ impl Condition {
         let mut state = self.state.lock();
         let leading = standing.leading.as_ref();
         state.can_commit = absence.is_none() && leading.is_some_and(|it| it.accepts_proposals);
+        state.is_dormant = standing.is_idle && !standing.has_leader;
         state.quorum_lost = absence.map(|absence| state.quorum_lost.unwrap_or((now, absence)));
         state.indexes = leading.map(|leading| leading.indexes).unwrap_or_default();
         let waiting_at = leading.and_then(|leading| leading.waiting_at);
@@ -158,11 +162,12 @@ impl Condition {
         state.work_wait = (has_work && activity.silence.is_some())
             .then(|| unchanged_since(state.work_wait, activity.open_writes, now));
         let stopped_for = silence.map_or(Duration::ZERO, |silence| match state.work_wait {
-            _ if silence.should_tick => silence.duration,
+            _ if silence.expectation == Expectation::Ticks => silence.duration,
             Some((_, since)) => elapsed(since).min(silence.duration),
             None => Duration::ZERO,
         });
-        let is_stopped = stopped_for > STALL_LIMIT && !activity.is_blocked;
+        let has_ticked = silence.is_some_and(|it| it.expectation != Expectation::NoTicks);
+        let is_stopped = stopped_for > STALL_LIMIT && has_ticked && !activity.is_blocked;
         self.metrics.loop_stalled.set(if is_stopped { stopped_for.as_secs_f64() } else { 0.0 });
 
         let commit_wait = state.commit_wait.map(|(_, since)| elapsed(since)).unwrap_or_default();
@@ -176,7 +181,7 @@ impl Condition {
         let is_serving = state.can_commit && longest_wait <= STALL_LIMIT;
         // A silent leader may be idle, or its loop may have stopped. It must neither fire an alert
         // nor suppress those of its followers.
-        let is_unknown = is_serving && silence.is_some();
+        let is_unknown = is_serving && silence.is_some() || state.is_dormant;
         self.metrics.serving.set(if is_unknown { f64::NAN } else { is_serving.into() });
         if let Some(previous) = state.published_at.replace(now).filter(|_| is_serving) {
             self.metrics.serving_time.add(now.ns_since(previous));
@@ -239,8 +244,14 @@ mod tests {
                 accepts_proposals: true,
             });
             let voter_sets = &sets(voters);
-            let standing =
-                Standing { id: &1, is_listed: true, voter_sets, has_leader: true, leading };
+            let standing = Standing {
+                id: &1,
+                is_listed: true,
+                voter_sets,
+                has_leader: true,
+                is_idle: false,
+                leading,
+            };
             assert_eq!(standing.quorum_absence(), expected.map(Duration::from_secs), "{voters:?}");
         }
     }
@@ -258,8 +269,14 @@ mod tests {
         ];
         for (voters, [is_listed, is_member, lacks_quorum]) in cases {
             let voter_sets = &sets(voters);
-            let standing =
-                Standing { id: &1, is_listed, voter_sets, has_leader: false, leading: None };
+            let standing = Standing {
+                id: &1,
+                is_listed,
+                voter_sets,
+                has_leader: false,
+                is_idle: false,
+                leading: None,
+            };
             let actual = [standing.is_member(), standing.quorum_absence().is_some()];
             assert_eq!(actual, [is_member, lacks_quorum], "{voters:?}");
         }

@@ -37,7 +37,7 @@ pub(crate) struct Peer {
 /// The progress of a follower when the gauges were last set.
 #[derive(Default)]
 struct Progress {
-    /// The index of the last entry that the follower had confirmed.
+    /// The last index that the follower has confirmed to this leader.
     matched: Option<u64>,
     /// The index of the first entry that the follower was missing, and the time of its append. The
     /// time is copied here because [`AppendHistory`] loses it when the entry is purged.
@@ -85,8 +85,16 @@ impl Peer {
     /// Called when this node becomes the leader.
     pub fn reset_for_new_leader(&self, running: u64) {
         self.link.restart(running);
-        // Discard the saved append time, because another leader may have replaced that entry.
-        self.progress.lock().oldest_missing = None;
+        // Another leader may have replaced the entries.
+        *self.progress.lock() = Progress::default();
+    }
+
+    /// Counts the entries up to `matched`. Of those before the follower's first confirmation, only the
+    /// ones after `elected_at_index` are known to come from this leader.
+    pub fn count_replicated(&self, matched: Option<u64>, elected_at_index: u64) {
+        let Some(index) = matched else { return };
+        let previous = self.progress.lock().matched.replace(index).unwrap_or(elected_at_index);
+        self.metrics.entries_replicated.add(index.saturating_sub(previous));
     }
 
     /// Sets the gauges of a follower. The follower has confirmed the entries up to the index
@@ -99,16 +107,12 @@ impl Peer {
         append_history: &AppendHistory,
     ) {
         let mut progress = self.progress.lock();
-        if let (Some(old_index), Some(new_index)) = (progress.matched, matched) {
-            self.metrics.entries_replicated.add(new_index.saturating_sub(old_index));
-        }
         let missing_since = match progress.oldest_missing {
             _ if lag == 0 => None,
             Some((index, time)) if index == first_missing => Some(time),
             _ => append_history.appended_at(first_missing),
         };
-        *progress =
-            Progress { matched, oldest_missing: missing_since.map(|time| (first_missing, time)) };
+        progress.oldest_missing = missing_since.map(|time| (first_missing, time));
         let age = Duration::from_nanos(missing_since.map_or(0, Stamp::elapsed_ns));
         self.publish(true, matched.unwrap_or(0), lag, age);
     }

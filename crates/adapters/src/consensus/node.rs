@@ -129,9 +129,10 @@ impl Node {
             replication: None,
             knows_progress: false,
             accepts_proposals: true,
+            is_idle: false,
         };
         state.running = Some(Running { id, status, counts_ticks: false });
-        for word in [&words.log_end, &words.durable, &words.applied] {
+        for word in [&words.log_end, &words.inherited_end, &words.durable, &words.applied] {
             word.store(0, Relaxed);
         }
         words.committed.store(UNKNOWN, Relaxed);
@@ -171,6 +172,7 @@ impl Node {
             standing: Standing::new(id),
         };
         node.check(now);
+        node.timeline.presence.expect(Expectation::NoTicks);
         node
     }
 
@@ -193,6 +195,7 @@ impl Node {
         (self.ticks, self.ticked_at) = (self.ticks + 1, now);
         let expectation = if self.always_ticks { Expectation::Ticks } else { Expectation::MayIdle };
         self.timeline.presence.expect(expectation);
+        self.shared.words.is_idle.store(false, Relaxed);
         self.keep_append_times(now);
         if self.standing.is_stale | self.find_late_peers() {
             self.publish_standing();
@@ -204,6 +207,7 @@ impl Node {
     /// [`Probe::always_ticks`].
     pub fn idle(&mut self) {
         self.always_ticks = true;
+        self.shared.words.is_idle.store(true, Relaxed);
         let running = self.now().wrapping_sub(self.away);
         self.peers.iter().for_each(|peer| peer.link.on_cancelled(running));
         if self.ticks > 0 {

@@ -14,8 +14,10 @@ use tachometer_engine::adapter::RunningClock;
 /// What it means if the loop is silent.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Expectation {
-    /// Nothing, because it has never ticked.
+    /// Nothing, because no task shows its presence.
     None,
+    /// It has never ticked, so it may be idle or wait for its peers.
+    NoTicks,
     /// It may be idle.
     MayIdle,
     Ticks,
@@ -25,7 +27,7 @@ pub(crate) enum Expectation {
 #[derive(Clone, Copy)]
 pub(crate) struct Silence {
     pub duration: Duration,
-    pub should_tick: bool,
+    pub expectation: Expectation,
 }
 
 #[derive(Debug, Default)]
@@ -78,21 +80,29 @@ impl Presence {
         self.on_seen(now, u64::MAX);
     }
 
+    fn expectation(&self) -> Expectation {
+        use Expectation::{MayIdle, NoTicks, Ticks};
+        let stored = self.expectation.load(Relaxed);
+        [NoTicks, MayIdle, Ticks]
+            .into_iter()
+            .find(|it| *it as u8 == stored)
+            .unwrap_or(Expectation::None)
+    }
+
     /// Returns the time since the task was last seen, or `None` if the loop has never ticked.
     pub fn last_seen(&self, now: u64) -> Option<Duration> {
         let ticks = now.saturating_sub(self.seen_at.load(Relaxed));
-        let has_ticked = self.expectation.load(Relaxed) != Expectation::None as u8;
+        let has_ticked = matches!(self.expectation(), Expectation::MayIdle | Expectation::Ticks);
         has_ticked.then(|| Duration::from_nanos(to_ns(ticks)))
     }
 
-    /// Like [`Presence::last_seen`], but without the pauses of the process.
+    /// Returns the time since the task was last seen, without the pauses of the process.
     pub fn silence(&self, now: u64) -> Option<Silence> {
-        let expectation = self.expectation.load(Relaxed);
+        let expectation = self.expectation();
         // A loop has not stopped just because its whole process was paused.
         let ticks = now.saturating_sub(self.seen_at.load(Relaxed));
         let duration = Duration::from_nanos(to_ns(ticks - paused(ticks)));
-        let should_tick = expectation == Expectation::Ticks as u8;
-        (expectation != Expectation::None as u8).then_some(Silence { duration, should_tick })
+        (expectation != Expectation::None).then_some(Silence { duration, expectation })
     }
 }
 

@@ -48,7 +48,13 @@ pub(super) struct Words {
     pub applied: AtomicU64,
     /// Whether the loop is in an append or an apply.
     pub is_blocked: AtomicBool,
+    /// Whether a follower's progress has been reported since the role last changed.
     pub knows_progress: AtomicBool,
+    /// Whether the application has declared the group idle.
+    pub is_idle: AtomicBool,
+    /// The value of `log_end` when the role last changed. A leader that appends no entry of its own
+    /// need not commit the earlier ones.
+    pub inherited_end: AtomicU64,
     /// The number of nodes that have started, which changes under the lock of the [`State`]. A node may
     /// start before its predecessor is dropped, so this number tells it whether it is still the newest.
     pub starts: AtomicU64,
@@ -85,7 +91,11 @@ impl Shared {
         let (words, replica) = (&self.words, &self.replica);
         status.committed = Some(words.committed.load(Relaxed)).filter(|index| *index != UNKNOWN);
         status.last_index = words.log_end.load(Relaxed).saturating_sub(1);
-        status.waiting_at = status.committed.filter(|index| *index < status.last_index);
+        let has_own_entries = status.last_index >= words.inherited_end.load(Relaxed);
+        status.waiting_at =
+            status.committed.filter(|index| *index < status.last_index && has_own_entries);
+        status.is_idle = words.is_idle.load(Relaxed)
+            && replica.writes.get().is_none_or(|writes| writes.open().is_none());
         status.durable = words.durable.load(Relaxed);
         status.last_applied = words.applied.load(Relaxed);
         status.knows_progress = words.knows_progress.load(Relaxed);

@@ -44,6 +44,8 @@ pub(crate) struct Status<Id> {
     /// Whether the confirmed indexes are reported at all.
     pub knows_progress: bool,
     pub accepts_proposals: bool,
+    /// Whether the group is declared idle, and no client waits.
+    pub is_idle: bool,
 }
 
 /// Decides whether a leader considers a follower to be up.
@@ -198,6 +200,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
             is_listed: roles.contains_key(id),
             voter_sets: &status.voter_sets,
             has_leader: status.leader.is_some(),
+            is_idle: status.is_idle,
             leading: status.replication.is_some().then_some(Leading {
                 silence: &silence,
                 waiting_at: status.waiting_at,
@@ -234,7 +237,8 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         };
         let is_newly_elected = Duration::from_nanos(leadership.elected_at.elapsed_ns()) <= timeout;
         let is_voter = |member: &Id| status.roles.get(member) == Some(&true);
-        let (mut largest_lag, mut in_sync) = (0, u32::from(is_voter(id)));
+        let (mut largest_lag, mut in_sync) =
+            (0, u32::from(is_voter(id) || status.roles.is_empty()));
         let history = self.append_history.lock();
         for (member, peer) in peers {
             let Some(&matched) = replication.get(member) else {
@@ -252,6 +256,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
                 _ => 0,
             });
             let lag = last_index.saturating_sub(replicated);
+            peer.count_replicated(matched, leadership.last_index_at_election);
             peer.publish_progress(matched, replicated.saturating_add(1), lag, &history);
             peer.link.is_voter.store(is_voter(member), Relaxed);
             largest_lag = largest_lag.max(lag);
@@ -269,6 +274,8 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
     }
 
     fn publish_no_followers(&self) {
+        // A node that restarts can lead in the same term again.
+        *self.leadership.lock() = None;
         self.members.for_each_peer(Peer::publish_no_progress);
         self.metrics.max_follower_lag_entries.set(0.0);
         self.metrics.isr_size.set(0.0);

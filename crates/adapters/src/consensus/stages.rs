@@ -193,7 +193,7 @@ impl Timing {
     #[inline(always)]
     pub fn unknown(start: u64, end: u64) -> Timing {
         let mut nanos = [0; STAGES];
-        nanos[WriteStage::Response as usize] = to_ns(end.saturating_sub(start));
+        nanos[WriteStage::Waiting as usize] = to_ns(end.saturating_sub(start));
         Timing { start, log: 0, nanos }
     }
 

@@ -243,7 +243,7 @@ impl Timeline {
         {
             Some(write) if proposed.is_none() && write.appended.at >= arrived => write,
             Some(write) => Write { proposed: start, ..write },
-            None => Write::at_once(start, start, ended),
+            None => Write::at_once(start, ended, ended),
         })
     }
 

@@ -87,6 +87,7 @@ fn status<Id: NodeId, N: Node>(metrics: &RaftMetrics<Id, N>) -> Option<Status<Id
         last_index: metrics.last_log_index.unwrap_or(0),
         durable: u64::MAX,
         knows_progress: true,
+        is_idle: false,
         accepts_proposals: true,
         // openraft 0.9 does not report the commit index in its metrics.
         committed: None,

@@ -84,6 +84,7 @@ fn status<C: RaftTypeConfig>(metrics: &RaftMetrics<C>) -> Option<Status<C::NodeI
         last_index: metrics.last_log_index.unwrap_or(0),
         durable: u64::MAX,
         knows_progress: true,
+        is_idle: false,
         accepts_proposals: true,
         committed: index_of::<C>(&metrics.local_committed),
         waiting_at: None,

@@ -2,7 +2,9 @@
 
 mod calls;
 mod faults;
+mod omissions;
 mod requests;
+mod routine;
 mod stalls;
 
 use std::collections::BTreeSet;

@@ -69,7 +69,7 @@ fn often_unavailable() -> String {
     format!(
         "sum {nodes} (rate(raft_serving_seconds_total[1m])) < 0.5 \
          and 2 * count {nodes} (raft_member offset 1m == 1 and last_over_time(raft_member[20s] offset 40s)) \
-         > max {nodes} (raft_cluster_size offset 1m) and count {nodes} (last_over_time(raft_member[20s])) \
+         > max {nodes} (max_over_time(raft_cluster_size[1m]) > 0) and count {nodes} (last_over_time(raft_member[20s])) \
          and max {nodes} (raft_isr_size > 0 and raft_isr_size offset 1m > 0 or changes(raft_current_term[1m]) > 0)"
     )
 }
@@ -221,7 +221,7 @@ bundle! {
                    .action("Check this node's network connection."));
         /// Whether the node is a leader that can commit: 1 if it has a quorum and accepts proposals,
         /// and no commit, log write, apply or turn of its loop has been outstanding for 3 s;
-        /// otherwise 0. NaN while its loop is silent and may be idle.
+        /// otherwise 0. NaN while its loop is silent and may be idle, or is idle without a leader.
         pub serving: Gauge = "serving"
             => asks("Which node accepts writes?"), titled("Serving"), combined(Min), states(YES_NO),
                // Only a leader has in-sync replicas.

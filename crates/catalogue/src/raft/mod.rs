@@ -124,7 +124,7 @@ bundle! {
                alert(Alert::when(
                        "RaftCommitsStalled",
                        unless_served("raft_last_log_index - raft_commit_index > 0 and changes(raft_commit_index[15s]) == 0 \
-                                      unless raft_member == 0 \
+                                      unless raft_member == 0 unless raft_serving != 0 \
                                       unless (raft_member and raft_isr_size == 0 and raft_current_leader >= 0)"),
                    )
                    .hold(Duration::from_secs(10))
@@ -137,7 +137,8 @@ bundle! {
         /// ID of the leader known to this node; -1 if there is none.
         pub current_leader: Gauge = "current_leader"
             => asks("Which node does each node consider the leader?"), titled("Known leader"), low_is_worse(),
-               alert(Alert::when("RaftNoLeader", unless_served("raft_current_leader < 0 and raft_running == 1 unless raft_member == 0"))
+               alert(Alert::when("RaftNoLeader", unless_served("raft_current_leader < 0 and raft_running == 1 unless raft_member == 0 \
+                                                                unless raft_serving != 0"))
                    .hold(Duration::from_secs(5))
                    .severity(Severity::Critical)
                    .component("consensus")

@@ -63,9 +63,11 @@ impl Node {
     pub fn proposed(&mut self, indexes: Range<u64>, waited: Duration) {
         let at = self.now();
         self.on_event();
-        // If the loop stops, no append will show that a write is waiting.
-        self.shared.words.log_end.store(indexes.end, Relaxed);
-        self.entries.unappended_since.get_or_insert(at);
+        if indexes.end > self.log.appended_end {
+            // If the loop stops, no append will show that a write is waiting.
+            self.shared.words.log_end.store(indexes.end, Relaxed);
+            self.entries.unappended_since.get_or_insert(at);
+        }
         if self.timeline.has_clients() || indexes.is_empty() {
             return;
         }

@@ -19,7 +19,7 @@ const KEEP_INTERVAL_NS: u64 = 500 * MS;
 #[repr(C)]
 pub(super) struct Log {
     /// The index after the last entry that has been passed to the log, or 0 before the log is known.
-    appended_end: u64,
+    pub appended_end: u64,
     appends: Queue<Append>,
     /// The ID, the last index and the operation of each snapshot that is being installed.
     installs: VecDeque<(u64, u64, Operation<'static>)>,
@@ -65,6 +65,7 @@ impl Node {
         let (replica, purged) = (&self.shared.replica, entries.start.saturating_sub(1));
         if self.log.appended_end == 0 {
             self.log.appended_end = entries.end.max(1);
+            self.shared.words.inherited_end.store(entries.end, Relaxed);
             replica.append_history.lock().start_with_entries(entries.clone(), Stamp::now());
             self.count_commits_after(entries.end.saturating_sub(1));
         } else if entries.start > self.log.first_index.max(1) {

@@ -115,7 +115,6 @@ impl Node {
 
     /// Reports that a request to `peer` has failed.
     pub fn failed(&mut self, peer: u64, rpc: Rpc, error: RpcError) {
-        self.knows_responses = true;
         if let Some(peer) = self.peer(peer) {
             peer.member.as_peer().metrics.requests(rpc).failed(error);
         }

@@ -101,6 +101,13 @@ impl Node {
             replica.metrics.leader_changes.inc();
         }
         drop(state);
+        let words = &self.shared.words;
+        if self.entries.unappended_since.is_some() {
+            words.log_end.store(self.log.appended_end, Relaxed);
+        }
+        words.inherited_end.store(words.log_end.load(Relaxed), Relaxed);
+        words.knows_progress.store(false, Relaxed);
+        words.is_idle.store(false, Relaxed);
         if self.is_leader {
             self.now();
             self.timeline.prepare_to_lead();
@@ -144,7 +151,10 @@ impl Node {
 
     /// Sets the number of ticks without a response after which a leader considers a peer down. By
     /// default, a peer is down once it has left a request unanswered for 3 s.
+    ///
+    /// This declares that the loop reports each response with [`answered`](Self::answered).
     pub fn set_peer_timeout(&mut self, ticks: u64) {
+        self.knows_responses = true;
         self.standing.peer_timeout = Some(ticks);
         self.publish_standing();
     }
