@@ -2,7 +2,7 @@
 //! `x_count`. Most rules and dashboards query these. They are computed from the stored histogram,
 //! with the same bounds as in a scrape response.
 
-use super::first_readings::FirstReadings;
+use super::first_readings::Reading;
 use super::merged::Mergeable;
 use super::query_series::QuerySeries;
 use crate::float_histogram;
@@ -19,7 +19,7 @@ use tachometer_query::{
 use tachometer_support::sync::Mutex;
 
 /// The label that holds the upper bound of a bucket.
-const BOUND_LABEL: &str = "le";
+pub(super) const BOUND_LABEL: &str = "le";
 
 /// The part of a histogram that a derived series exposes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -218,23 +218,31 @@ struct ClassicSeries {
 }
 
 impl Mergeable for ClassicSeries {
-    fn first_readings(&self) -> &FirstReadings {
-        self.parent.histogram.first_readings()
+    fn stored(&self) -> &QuerySeries {
+        &self.parent.histogram
     }
 
-    fn stored_floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
-        let definition = &self.parent.histogram.data.key.definition;
+    fn stored_readings(&self, from_ms: i64, to_ms: i64) -> Vec<(i64, Reading)> {
+        let definition = &self.stored().data.key.definition;
         let divisor = definition.unit.divisor() as f64;
-        let value_of = |cumulative: &Cumulative| match self.part {
-            Part::Sum if definition.kind == Kind::FloatHistogram => {
-                float_histogram::decode_sum(cumulative.sum)
-            }
-            Part::Sum => cumulative.sum as f64 / divisor,
-            Part::Count => cumulative.counts.last().map_or(0.0, |count| *count as f64),
-            Part::Bucket(index) => cumulative.counts.get(index).map_or(0.0, |count| *count as f64),
+        let reading = |Cumulative { counts, sum }: &Cumulative| {
+            let count = counts.last().map_or(0.0, |count| *count as f64);
+            let (value, guard) = match self.part {
+                Part::Sum if definition.kind == Kind::FloatHistogram => {
+                    (float_histogram::decode_sum(*sum), count)
+                }
+                Part::Sum => (*sum as f64 / divisor, count),
+                Part::Count => (count, f64::NAN),
+                Part::Bucket(index) => {
+                    let up_to = counts.get(index).map_or(0.0, |count| *count as f64);
+                    (up_to, count - up_to)
+                }
+            };
+            Reading { value, guard }
         };
-        let sample = |row: &Row| (row.time, row.cumulative.as_ref().map_or(STALE, value_of));
-        out.extend(self.parent.rows(from_ms, to_ms).iter().map(sample));
+        let stale = Reading { value: STALE, guard: f64::NAN };
+        let sample = |row: &Row| (row.time, row.cumulative.as_ref().map_or(stale, reading));
+        self.parent.rows(from_ms, to_ms).iter().map(sample).collect()
     }
 }
 
@@ -248,22 +256,9 @@ impl Series for ClassicSeries {
     }
 
     fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
-        let start = out.len();
-        self.stored_floats(from_ms, to_ms, out);
-        let (samples, first_readings) = (&mut out[start..], self.first_readings());
-        if !matches!(self.part, Part::Bucket(_)) || !first_readings.affect(samples) {
-            return first_readings.raise(samples);
-        }
-        let split = |(&(time, up_to), row): (&(i64, f64), &Row)| {
-            let count = row.cumulative.as_ref().and_then(|cumulative| cumulative.counts.last());
-            (time, [up_to, count.map_or(0.0, |count| *count as f64) - up_to])
-        };
-        let rows = self.parent.rows(from_ms, to_ms);
-        let mut raised: Vec<_> = samples.iter().zip(rows.iter()).map(split).collect();
-        first_readings.raise(&mut raised);
-        for (sample, (_, [up_to, _])) in samples.iter_mut().zip(raised) {
-            sample.1 = up_to;
-        }
+        let mut readings = self.stored_readings(from_ms, to_ms);
+        self.stored().first_readings.raise(&mut readings);
+        out.extend(readings.into_iter().map(|(time, reading)| (time, reading.value)));
     }
 
     fn histograms(&self, _: i64, _: i64, _: &mut Vec<(i64, Arc<Distribution>)>) {}

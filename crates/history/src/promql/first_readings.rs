@@ -36,19 +36,27 @@ impl Total for f64 {
     }
 }
 
-/// The numbers of a histogram's values up to a bound and above it. If the second falls, values have
-/// moved between buckets, and a rise of the first is no increase.
-impl Total for [f64; 2] {
+/// A float sample, with a second number that falls if the first is not comparable with earlier ones.
+#[derive(Clone, Copy)]
+pub(super) struct Reading {
+    pub(super) value: f64,
+    /// For a bucket, the number of values above its bound. If that falls, values have moved between
+    /// buckets, and a rise of the bucket is no increase. For a sum, the number of values. NaN if
+    /// there is no such number.
+    pub(super) guard: f64,
+}
+
+impl Total for Reading {
     fn is_reading(&self) -> bool {
-        self[0].is_reading()
+        self.value.is_reading()
     }
 
     fn is_below(&self, earlier: &Self) -> bool {
-        self[0] < earlier[0] || self[1] < earlier[1]
+        self.value < earlier.value || self.guard < earlier.guard
     }
 
     fn moved(&self, first: &Self, base: &Self) -> Self {
-        [0, 1].map(|index| self[index].moved(&first[index], &base[index]))
+        Reading { value: self.value.moved(&first.value, &base.value), ..*self }
     }
 }
 
@@ -76,12 +84,12 @@ pub(super) struct FirstReadings(Vec<i64>);
 
 impl FirstReadings {
     pub(super) fn of(data: &SeriesData, scrapes: Option<&Scrapes>) -> FirstReadings {
+        // A gauge may be a counter without a type, whose falls are real resets.
+        if !is_cumulative(data.key.definition.kind) && !data.key.is_summary_sum {
+            return FirstReadings::default();
+        }
         let ranges = data.continuous_ranges(data.rows.after, i64::MAX);
-        // A gauge may be a counter without a type, so its start must not look like a reset of a
-        // series that it replaces. Its later falls may be real resets.
-        let is_total = is_cumulative(data.key.definition.kind) || data.key.is_summary_sum;
-        let ranges = ranges.iter().take(if is_total { usize::MAX } else { 1 });
-        let unknown = ranges.filter(|range| range.origin == Origin::Unknown);
+        let unknown = ranges.iter().filter(|range| range.origin == Origin::Unknown);
         let sample_time = |row_ms: i64| {
             let Some(scrapes) = scrapes else { return Some(row_ms) };
             let all = scrapes.within(i64::MIN, i64::MAX);
@@ -90,21 +98,19 @@ impl FirstReadings {
         FirstReadings(unknown.filter_map(|range| sample_time(range.first.time)).collect())
     }
 
-    /// Returns the first readings of several series whose samples are merged.
-    pub(super) fn merged<'a>(all: impl Iterator<Item = &'a FirstReadings>) -> FirstReadings {
-        let mut times: Vec<i64> = all.flat_map(|readings| &readings.0).copied().collect();
+    /// Returns the first readings of several series whose samples are merged, and those at `times`.
+    pub(super) fn merged<'a>(
+        all: impl Iterator<Item = &'a FirstReadings>,
+        mut times: Vec<i64>,
+    ) -> FirstReadings {
+        times.extend(all.flat_map(|readings| &readings.0));
         times.sort_unstable();
         FirstReadings(times)
     }
 
-    /// Whether a first reading follows the first of `samples`.
-    pub(super) fn affect<T>(&self, samples: &[(i64, T)]) -> bool {
-        self.0.last().zip(samples.first()).is_some_and(|(last, (time, _))| last > time)
-    }
-
     /// Raises the `samples` from each lower first reading until the next reset.
     pub(super) fn raise<T: Total>(&self, samples: &mut [(i64, T)]) {
-        if !self.affect(samples) {
+        if self.0.last().zip(samples.first()).is_none_or(|(last, (time, _))| last <= time) {
             return;
         }
         let count_until = |time: i64| self.0.partition_point(|first| *first <= time);

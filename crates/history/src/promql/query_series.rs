@@ -1,11 +1,12 @@
 //! Reads the samples of one selected series, without holding the store's lock.
 
+use super::classic::BOUND_LABEL;
 use super::distribution::distribution;
-use super::first_readings::FirstReadings;
+use super::first_readings::{FirstReadings, Reading};
 use super::merged::Mergeable;
 use super::scrapes::{Scrapes, times_of};
 use super::window_cache::WindowCache;
-use crate::reading::SeriesData;
+use crate::reading::{ContinuousRange, SeriesData};
 use crate::store::series::Series as StoredSeries;
 use crate::total::HistogramTotal;
 use std::sync::{Arc, OnceLock};
@@ -26,7 +27,7 @@ pub(super) struct QuerySeries {
     /// of the series.
     zeros: Vec<i64>,
     /// Empty unless the query counts the increases of the series.
-    first_readings: FirstReadings,
+    pub(super) first_readings: FirstReadings,
     /// Set for a scraped series. Its samples have the times of the scrapes, instead of the times of
     /// the rows that store them.
     scrapes: Option<Scrapes>,
@@ -103,6 +104,24 @@ impl QuerySeries {
         });
     }
 
+    /// Returns the continuous range that has the stored sample at `time_ms`.
+    pub(super) fn range_at(&self, time_ms: i64) -> Option<ContinuousRange<'_>> {
+        let row_ms = match &self.scrapes {
+            Some(scrapes) => scrapes.within(time_ms, time_ms).first()?.row_ms,
+            None => time_ms,
+        };
+        let ranges = self.data.continuous_ranges(self.data.rows.after, i64::MAX);
+        ranges.into_iter().find(|range| (range.first.time..=range.last.time).contains(&row_ms))
+    }
+
+    /// [`Series::floats`] before first readings have raised them.
+    fn stored_floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
+        match &self.scrapes {
+            Some(scrapes) => self.scraped_floats(scrapes, from_ms, to_ms, out),
+            None => self.row_floats(from_ms, to_ms, out),
+        }
+    }
+
     /// [`Series::floats`] of a series whose samples have the times of their rows.
     fn row_floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
         let is_in_range = |time: i64| (from_ms..=to_ms).contains(&time);
@@ -168,15 +187,16 @@ impl QuerySeries {
 }
 
 impl Mergeable for QuerySeries {
-    fn first_readings(&self) -> &FirstReadings {
-        &self.first_readings
+    fn stored(&self) -> &QuerySeries {
+        self
     }
 
-    fn stored_floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
-        match &self.scrapes {
-            Some(scrapes) => self.scraped_floats(scrapes, from_ms, to_ms, out),
-            None => self.row_floats(from_ms, to_ms, out),
-        }
+    fn stored_readings(&self, from_ms: i64, to_ms: i64) -> Vec<(i64, Reading)> {
+        // A bucket that is stored on its own may hold any of the values that were above its bound.
+        let guard = if self.labels.get(BOUND_LABEL).is_some() { 0.0 } else { f64::NAN };
+        let mut floats = Vec::new();
+        self.stored_floats(from_ms, to_ms, &mut floats);
+        floats.into_iter().map(|(time, value)| (time, Reading { value, guard })).collect()
     }
 
     fn stored_histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {

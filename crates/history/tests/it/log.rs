@@ -15,6 +15,7 @@ mod kill;
 mod limited;
 mod opening;
 mod read_only;
+mod redefined;
 mod refused;
 mod restart;
 mod slowest;
