@@ -311,6 +311,16 @@ fn values_are_formatted_with_their_unit() {
 }
 
 #[test]
+fn a_value_that_is_not_a_number_is_shown_as_missing() {
+    let mut view = view();
+    for line in view.panels.iter_mut().flat_map(|panel| &mut panel.lines) {
+        line.points.push(Some(f64::NAN));
+    }
+    let text = render_plain(&view, &State::new(Duration::from_secs(300)), (80, 40)).unwrap();
+    assert!(!text.contains("NaN") && text.matches(" -│").count() == 3, "{text}");
+}
+
+#[test]
 fn a_value_that_rounds_up_moves_to_the_next_unit_or_loses_a_decimal() {
     for (value, unit, expected) in [
         (9.996, "number", "10.0"),

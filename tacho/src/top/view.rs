@@ -252,7 +252,8 @@ impl Panel {
 }
 
 impl Line {
+    /// Returns the newest value. NaN, such as a quantile of an empty histogram, counts as missing.
     pub fn last(&self) -> Option<f64> {
-        self.points.last().copied().flatten()
+        self.points.last().copied().flatten().filter(|value| !value.is_nan())
     }
 }

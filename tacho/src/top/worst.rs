@@ -76,9 +76,8 @@ impl<'a> Order<'a> {
     /// Sorts by the latest value, worst first, and then by name. Lines that have ended come last.
     pub fn sort(self, lines: &mut [Line]) {
         let badness = |line: &Line| {
-            let latest = line.last().filter(|value| !value.is_nan());
             // Adding zero turns -0 into 0, because `total_cmp` distinguishes them.
-            latest.map_or(f64::NEG_INFINITY, |value| self.badness(value) + 0.0)
+            line.last().map_or(f64::NEG_INFINITY, |value| self.badness(value) + 0.0)
         };
         lines.sort_by(|a, b| badness(b).total_cmp(&badness(a)).then_with(|| a.name.cmp(&b.name)));
     }
