@@ -162,7 +162,7 @@
 //! | Limit | At the limit | Reported in |
 //! |---|---|---|
 //! | [`DEFAULT_HISTORY_BYTES`], or a quarter of the control group's memory limit | Retention is shortened. New series are rejected once the series themselves use two thirds of the limit. Series that rules read have priority. | Health, the log, `tachometer_history_dropped_chunks_total`, `tachometer_history_refused_series_total` |
-//! | [`HISTORY_GAP`] between two snapshots | Rows do not age during a longer gap. | [`Window::longest_gap`](crate::history::Window::longest_gap) |
+//! | [`HISTORY_GAP`] between two snapshots | Rows do not age during a longer gap. | [`Window::longest_gap`] |
 //! | An eighth of the memory limit for the slowest operations, and 4 per metric in each step of a coarser tier | The oldest operations are dropped. A step keeps its slowest operations. | – |
 //! | [`HISTORY_PATIENCE`] for loading persisted history | Readers get what has been loaded so far. | `tachometer_history_log_replay_seconds` |
 //! | [`DEFAULT_HISTORY_DISK_BYTES`] per directory | The oldest segments are deleted, starting with the coarsest tier. | Health (unless the limit and the tiers are the defaults), the log, `tachometer_history_log_deleted_segments_total{reason="bytes"}` |
@@ -227,6 +227,24 @@
 //! | [`MAX_ARTIFACT_TEXT_BYTES`] per string | The string is truncated and ends with `…`. | The artifact |
 //! | [`MAX_JSON_BYTES`] per artifact, [`MAX_DECODED_BYTES`] of memory for its metrics | The metrics are omitted. | The artifact's `metrics_left_out` |
 //! | [`ARTIFACT_PERIOD`] between writes | Changes go into the next write. They are lost only if the process receives a `SIGKILL` first. | – |
+//!
+// An item that the enabled features lack links to the list of features.
+#![cfg_attr(
+    feature = "history",
+    doc = "[`Window::longest_gap`]: crate::history::Window::longest_gap"
+)]
+#![cfg_attr(not(feature = "history"), doc = manual_link!("`Window::longest_gap`", "features"))]
+#![cfg_attr(not(feature = "rules"), doc = manual_link!("`MAX_RECORDED_BYTES`", "features"))]
+#![cfg_attr(not(feature = "rules"), doc = manual_link!("`MAX_RULE_FILES_EXPANDED_BYTES`", "features"))]
+#![cfg_attr(not(feature = "rules"), doc = manual_link!("`MAX_RULE_FILE_EXPANDED_BYTES`", "features"))]
+#![cfg_attr(not(feature = "rules"), doc = manual_link!("`MAX_RULE_FILE_REGEX_BYTES`", "features"))]
+#![cfg_attr(not(feature = "push"), doc = manual_link!("`MAX_PUSH_LINES_BYTES`", "features"))]
+#![cfg_attr(not(feature = "source"), doc = manual_link!("`SOURCE_SERIES_BYTES`", "features"))]
+#![cfg_attr(
+    not(any(feature = "config", feature = "http", feature = "notify", feature = "push", feature = "source")),
+    doc = manual_link!("`MAX_PEM_BYTES`", "features"),
+    doc = manual_link!("`MAX_SECRET_BYTES`", "features")
+)]
 
 pub use tachometer_adapters::limits::*;
 #[cfg(feature = "rules")]
