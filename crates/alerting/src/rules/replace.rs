@@ -157,6 +157,10 @@ impl Rules {
         let unchanged = self.iter().filter(|(_, rule, state)| !rule.is_alert && !state.is_changed);
         let known = unchanged.map(|(_, rule, _)| recording_key(rule)).collect();
         let new_groups = GroupState::from_files(files, &self.settings);
+        let keys = |groups: &[GroupState]| {
+            rules_of(groups).map(|(.., rule)| recording_key(rule)).collect::<HashSet<_>>()
+        };
+        let only_adds = keys(&self.groups).is_subset(&keys(&new_groups));
         let old_groups = mem::replace(&mut self.groups, new_groups);
         let successors = successors(&old_groups, &self.groups);
         for (group_index, mut old) in old_groups.into_iter().enumerate() {
@@ -198,7 +202,10 @@ impl Rules {
                 new.interval_number = old.interval_number.filter(|_| kept.len() == new.rules.len());
             }
         }
-        mark_changed(&mut self.groups, &known);
+        // If rules are only added, no alert has lost an input that it would have to wait for.
+        if !only_adds || !self.orphans.0.is_empty() {
+            mark_changed(&mut self.groups, &known);
+        }
         windows::assign(&mut self.groups);
         self.orphans.place(&mut self.groups);
         // A rule that has received alerts continues their series at once.

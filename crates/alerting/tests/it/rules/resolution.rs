@@ -241,6 +241,13 @@ fn a_new_recording_rule_delays_no_resolution() {
     assert_eq!(resolutions_after_reload("{alert: A, expr: level > 5}", after, 14), [14, 14]);
 }
 
+#[test]
+fn a_reload_that_only_adds_rules_delays_no_resolution() {
+    let before = "{alert: A, expr: level > 5 unless r > 10}";
+    let added = "{record: r, expr: 'min_over_time(level[2m])'}, {alert: B, expr: r > 5}";
+    assert_eq!(resolutions_after_reload(before, &format!("{added}, {before}"), 30), [30; 4]);
+}
+
 #[derive(Default)]
 struct TransitionLog(Mutex<Vec<(String, AlertState)>>);
 
