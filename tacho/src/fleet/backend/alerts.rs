@@ -1,11 +1,34 @@
 //! Makes a fleet's health cover the alerts that its backend's own rules fire, which its dashboard
 //! shows too.
 
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+use std::time::Duration;
+
 use serde_json::Value;
-use tachometer::Backend;
 use tachometer::declare::Severity;
 use tachometer::health::CheckOutcome;
+use tachometer::rules::{Group, RuleFile};
+use tachometer::{Backend, catalogue, generate};
+use tachometer_alerting::generate::raft_target_rules;
 use tachometer_alerting::severity;
+
+/// The names of the rules that `tacho generate` writes.
+static BUILT_IN: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
+    let mut files = generate::rules(&catalogue::declarations()).expect("the rules are valid");
+    files.push(raft_target_rules(Duration::ZERO));
+    let rules = files.iter().flat_map(RuleFile::groups).flat_map(Group::rules);
+    rules.map(|rule| rule.name().to_owned()).collect()
+});
+
+/// Returns the severity with which an alert counts. A server is often shared, so an alert that is not
+/// built in may be about anything, and is at most a warning.
+fn severity_of(alert: &Value) -> Severity {
+    let label = |name: &str| alert["labels"][name].as_str().unwrap_or_default();
+    // As for the fleet's own alerts, a missing or unknown severity counts as a warning.
+    let stated = severity::parse(label("severity")).unwrap_or(Severity::Warning);
+    if BUILT_IN.contains(label("alertname")) { stated } else { stated.min(Severity::Warning) }
+}
 
 /// Reports the backend's most severe firing alert.
 pub(super) fn check(backend: &Backend) -> CheckOutcome {
@@ -18,10 +41,6 @@ pub(super) fn check(backend: &Backend) -> CheckOutcome {
             ));
         }
     };
-    // As for the fleet's own alerts, a missing or unknown severity counts as a warning.
-    let severity_of = |alert: &Value| {
-        alert["labels"]["severity"].as_str().and_then(severity::parse).unwrap_or(Severity::Warning)
-    };
     let counts = |alert: &&Value| alert["state"] == "firing" && severity_of(alert) > Severity::None;
     let firing: Vec<_> = alerts.iter().filter(counts).collect();
     let Some(worst) = firing.iter().max_by_key(|alert| severity_of(alert)) else {
@@ -32,7 +51,7 @@ pub(super) fn check(backend: &Backend) -> CheckOutcome {
         0 => format!("{name} is firing in {address}"),
         others => format!("{name} and {others} more are firing in {address}"),
     };
-    // The state is at most critical, so that another team's alert cannot make the fleet unready.
+    // The state is at most critical, so that an alert of the backend cannot make the fleet unready.
     if severity_of(worst) >= Severity::Critical {
         CheckOutcome::critical(what)
     } else {

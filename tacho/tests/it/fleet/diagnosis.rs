@@ -168,7 +168,8 @@ fn the_rules_and_alerts_of_the_backend_stay_visible() {
     fs::write(&file, json!({ "groups": ours }).to_string()).expect("the file is written");
     let fleet = reading(&backend.url, |args| args.rules = vec![file]);
 
-    wait_for_health(&fleet, "critical", "Theirs is firing");
+    wait_for_health(&fleet, "warning", "Theirs is firing");
+    assert_eq!(get_text(&fleet, "/health").0, 200);
     let expected = ["Ours", "Shared", "Theirs"];
     wait_for_json(&fleet, "/api/v1/alerts", |response| {
         all(&response["data"]["alerts"], "/labels/alertname") == expected
@@ -192,6 +193,21 @@ fn the_rules_and_alerts_of_the_backend_stay_visible() {
     pages.sort();
     assert_eq!(pages, ["a", "b", "c", "d", "fleet_backend"]);
     fleet.stop();
+}
+
+#[test]
+fn a_built_in_alert_of_the_backend_keeps_its_severity() {
+    for name in ["RaftNoQuorum", "RaftClusterDown"] {
+        let rules = ["Before", name, "Unrelated"].map(
+            |name| json!({ "alert": name, "expr": "vector(1)", "labels": { "severity": "critical" } }),
+        );
+        let file = json!({ "groups": [{ "name": "a", "rules": rules }] }).to_string();
+        let backend = Server::live(cluster(1, &[]), Some(&file));
+        let fleet = reading(&backend.url, |_| {});
+        wait_for_health(&fleet, "critical", &format!("{name} and 2 more are firing"));
+        assert_eq!(get_text(&fleet, "/health").0, 503);
+        fleet.stop();
+    }
 }
 
 /// Starts a target whose response is `text()`, and returns its address.
