@@ -8,10 +8,13 @@ use std::collections::BTreeMap;
 
 use tachometer::query::{MatchOp, Matcher, Query, QueryError};
 use tachometer::rules::Rule;
-use tachometer_query::syntax::{Inspect, Node, Selector, TimeModifiers};
+use tachometer_query::syntax::{Inspect, Node, Op, Selector, TimeModifiers};
 
 /// The most steps at which a rule is evaluated to fill one range.
 const MAX_STEPS: i64 = 300;
+
+/// The range and step in which the last results of a rule that keeps them are looked for.
+const MEMORY: &str = "1h:10s";
 
 /// Returns the step at which to evaluate a rule over `range_ms`, in whole seconds.
 pub(super) fn step_ms(range_ms: i64) -> i64 {
@@ -27,7 +30,7 @@ impl Rewriter {
     pub(super) fn new<'a>(rules: impl Iterator<Item = &'a Rule>) -> Result<Self, QueryError> {
         let mut rewriter = Rewriter::default();
         for rule in rules {
-            let mut expression = rule.query().root().clone();
+            let mut expression = without_recursion(rule)?;
             rewriter.replace(&mut expression)?;
             rewriter.0.insert(rule.name().to_owned(), expression);
         }
@@ -98,6 +101,17 @@ impl Rewriter {
         let text = filtered(expression.to_string(), &selector.matchers);
         // Of these functions, only this one keeps the metric's name.
         Some(if function == "last_over_time" { named(&text, name) } else { text })
+    }
+}
+
+/// Returns the expression of `rule`. If that keeps its last results with `or` and its own name, a
+/// subquery finds them instead.
+fn without_recursion(rule: &Rule) -> Result<Node, QueryError> {
+    match rule.query().root() {
+        Node::Binary(binary) if binary.op == Op::Or && binary.rhs.to_string() == rule.name() => {
+            parse(&format!("last_over_time(({})[{MEMORY}])", binary.lhs))
+        }
+        other => Ok(other.clone()),
     }
 }
 

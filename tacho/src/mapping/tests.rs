@@ -5,6 +5,8 @@ use test_support::promql::memory::MemorySource;
 
 use super::*;
 
+mod paging;
+
 const START_MS: i64 = 1_700_000_000_000;
 /// The seconds after the start at which the leader `a` removes `d`, at which `c` stops responding,
 /// at which the loop of `a` gets stuck, and at which `b` loses its leader.
@@ -81,7 +83,10 @@ fn mapped_series_follow_the_cluster() {
         ("raft_serving", FULL, &[0.0, 0.0]),
         // A stuck leader must not accuse its followers.
         ("raft_serving", STUCK, &[1.0, 0.0]),
-        ("raft_serving", STUCK + 15, &[0.0, 0.0]),
+        ("raft_serving == bool 1", STUCK + 15, &[0.0, 0.0]),
+        ("raft_serving", STUCK + 30, &[0.0, 0.0]),
+        ("raft_isr_size", SILENT, &[3.0, 0.0]),
+        ("raft_isr_size", SILENT + 15, &[2.0, 0.0]),
         ("raft_follower_silence_seconds", STUCK + 15, &[]),
         // One scrape during an election says nothing about its length.
         ("raft_quorum_absent_seconds", LEADERLESS + 14, &[0.0, 1.0]),

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use serde_json::Value;
 use test_support::loopback::{free_addresses, wait_for};
 use test_support::servers::{Server, ServerProcess, http_request};
 
@@ -61,6 +62,7 @@ impl Member {
             .arg(format!("--advertise-client-urls=http://{}", self.client))
             .arg(format!("--listen-metrics-urls=http://{}", self.metrics))
             .args(["--heartbeat-interval=100", "--election-timeout=2000"])
+            .arg("--quota-backend-bytes=2000000")
             .stdout(Stdio::null())
             .stderr(Stdio::null());
         self.process =
@@ -71,6 +73,13 @@ impl Member {
     pub fn page(&self) -> String {
         let response = http_request(self.metrics, "GET", "/metrics", "", b"");
         response.map(|(_, body)| body).unwrap_or_default()
+    }
+
+    /// Calls a method of etcd's API, and returns its response or its error.
+    pub fn call(&self, method: &str, request: &Value) -> Value {
+        let (path, body) = (format!("/v3/{method}"), request.to_string());
+        let response = http_request(self.client, "POST", &path, "", body.as_bytes());
+        serde_json::from_str(&response.expect("a response").1).expect("JSON")
     }
 
     /// Waits until the member has a leader, and returns the member's own ID.
@@ -87,7 +96,7 @@ impl Member {
 /// `rule_files` is a list of names in `folder`, which may be empty.
 pub fn start_prometheus(folder: &Path, members: &[Member], rule_files: &str) -> Server {
     let mut config = format!(
-        "global: {{scrape_interval: {INTERVAL}s, scrape_timeout: {INTERVAL}s}}\n\
+        "global: {{scrape_interval: {INTERVAL}s, scrape_timeout: {INTERVAL}s, evaluation_interval: {INTERVAL}s}}\n\
          rule_files: [{rule_files}]\nscrape_configs:\n- job_name: etcd\n  static_configs:\n"
     );
     for Member { name, metrics, .. } in members {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::thread::sleep;
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 use test_support::loopback::{wait, wait_for, wait_until};
 use test_support::servers::{Server, http_request, unix_time};
@@ -203,5 +203,78 @@ fn a_rolling_restart_does_not_page_and_a_slow_disk_is_named() {
     }
     cluster.expect(&[order[2]], "disk");
     cluster.assert_only_warned();
+    cluster.assert_past_is_unchanged();
+}
+
+#[test]
+#[ignore = "needs etcd and Prometheus"]
+fn an_exceeded_quota_pages_until_writes_work_again() {
+    let mut cluster = Cluster::start();
+    // A second Prometheus evaluates the mapping and the generated rules itself.
+    let folder = cluster.folder.path().join("standalone");
+    let line = format!("generate rules --bundle raft --interval {INTERVAL}s --out");
+    assert!(output(tacho(&line).arg(&folder)).0.status.success());
+    std::fs::write(folder.join("etcd.yml"), include_str!("../../../src/mapping/etcd.yml"))
+        .expect("the file is written");
+    let standalone = start_prometheus(&folder, &cluster.members, "etcd.yml, 'raft*.yml'");
+    let servers = [cluster.fleets[0].1, cluster.fleets[1].1, standalone.address];
+    let expect_pages = |expected: &[&str]| {
+        for server in servers {
+            wait(|| {
+                let alerts = firing(server);
+                let labels = alerts.iter().map(|alert| &alert["labels"]);
+                let pages = labels.filter(|labels| labels["severity"] == "critical");
+                let is_expected = pages.map(|labels| &labels["alertname"]).eq(expected);
+                is_expected.then_some(()).ok_or_else(|| format!("not {expected:?}: {alerts:#?}"))
+            });
+        }
+    };
+    wait_for_number(&standalone.address, "count(raft_serving)", 3.0);
+
+    // Only a follower gets requests.
+    let leader = cluster.leader();
+    let follower = (leader + 1) % 3;
+    let put = |member: &Member, bytes: usize| {
+        let response = member.call("kv/put", &json!({ "key": "YQ==", "value": "A".repeat(bytes) }));
+        response["error"].is_null()
+    };
+    wait_until("the database is full", || !put(&cluster.members[follower], 100_000));
+    // A query over a backend looks for refusals every 10 s.
+    for _ in 0..24 {
+        assert!(!put(&cluster.members[follower], 4));
+        sleep(Duration::from_millis(500));
+    }
+    expect_pages(&["RaftWritesFailing"]);
+
+    // The alarm outlasts the lack of space, and the page outlasts the clients' attempts.
+    let member = &cluster.members[follower];
+    let deleted = member.call("kv/deleterange", &json!({ "key": "YQ==" }));
+    let revision = &deleted["header"]["revision"];
+    member.call("kv/compaction", &json!({ "revision": revision, "physical": true }));
+    for member in &cluster.members {
+        wait_until("the database has shrunk", || {
+            member.call("maintenance/defragment", &json!({}));
+            let status = member.call("maintenance/status", &json!({}));
+            status["dbSize"].as_str().is_some_and(|bytes| bytes.len() < "1000000".len())
+        });
+    }
+    for server in servers {
+        wait_for_number(&server, "count(etcd_mvcc_db_total_size_in_bytes offset 5s < 1e6)", 3.0);
+    }
+    cluster.expect(&[leader], "disk");
+    expect_pages(&["RaftWritesFailing"]);
+    let (_, _, report) = diagnose(&format!("--prometheus http://{}", standalone.address));
+    let text = report["faults"][0]["text"].as_str().unwrap_or_default();
+    assert!(text.ends_with("refuses writes because its group has run out of space."), "{report}");
+
+    let member = &cluster.members[follower];
+    let mut alarms = member.call("maintenance/alarm", &json!({}));
+    for alarm in alarms["alarms"].as_array_mut().expect("an alarm") {
+        alarm["action"] = json!("DEACTIVATE");
+        member.call("maintenance/alarm", alarm);
+    }
+    assert!(put(member, 4));
+    expect_pages(&[]);
+    cluster.expect(&[], "");
     cluster.assert_past_is_unchanged();
 }

@@ -136,6 +136,7 @@ fn has_stopped(evidence: &Evidence, replica: &Replica) -> Option<Verdict> {
             return Some((DOWN, Undecided, predicate.to_owned()));
         }
         0 => (DOWN, "is down: its process is running, but its Raft node is not"),
+        1 if !replica.is_stopped => (DISK, "refuses writes because its group has run out of space"),
         1 => (DISK, "has stopped because its disk failed or is full"),
         2 => (STATE_MACHINE, "has stopped after an error in its state machine"),
         _ => (UNKNOWN, "has stopped after a fatal error, whose cause only its log shows"),
