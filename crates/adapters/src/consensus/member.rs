@@ -37,8 +37,9 @@ pub(crate) struct Peer {
 /// The progress of a follower when the gauges were last set.
 #[derive(Default)]
 struct Progress {
-    /// The last index that the follower has confirmed to this leader.
-    matched: Option<u64>,
+    /// The term and the index of the follower's last confirmation. A node that restarts can lead in the
+    /// same term again, so this is never reset.
+    confirmed: Option<(u64, u64)>,
     /// The index of the first entry that the follower was missing, and the time of its append. The
     /// time is copied here because [`AppendHistory`] loses it when the entry is purged.
     oldest_missing: Option<(u64, Stamp)>,
@@ -85,15 +86,16 @@ impl Peer {
     /// Called when this node becomes the leader.
     pub fn reset_for_new_leader(&self, running: u64) {
         self.link.restart(running);
-        // Another leader may have replaced the entries.
-        *self.progress.lock() = Progress::default();
+        // Discard the saved append time, because another leader may have replaced that entry.
+        self.progress.lock().oldest_missing = None;
     }
 
-    /// Counts the entries up to `matched`. Of those before the follower's first confirmation, only the
-    /// ones after `elected_at_index` are known to come from this leader.
-    pub fn count_replicated(&self, matched: Option<u64>, elected_at_index: u64) {
+    /// Counts the entries up to `matched`. Of those before the follower's first confirmation in `term`,
+    /// only the ones after `elected_at_index` are known to come from this leader.
+    pub fn count_replicated(&self, matched: Option<u64>, term: u64, elected_at_index: u64) {
         let Some(index) = matched else { return };
-        let previous = self.progress.lock().matched.replace(index).unwrap_or(elected_at_index);
+        let previous = self.progress.lock().confirmed.replace((term, index));
+        let previous = previous.filter(|it| it.0 == term).map_or(elected_at_index, |it| it.1);
         self.metrics.entries_replicated.add(index.saturating_sub(previous));
     }
 
@@ -150,7 +152,7 @@ impl Peer {
 
     /// Resets the gauges of [`Peer::publish_progress`] when this node is not the peer's leader.
     pub fn publish_no_progress(&self) {
-        *self.progress.lock() = Progress::default();
+        self.progress.lock().oldest_missing = None;
         self.publish(false, 0, 0, Duration::ZERO);
     }
 

@@ -256,7 +256,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
                 _ => 0,
             });
             let lag = last_index.saturating_sub(replicated);
-            peer.count_replicated(matched, leadership.last_index_at_election);
+            peer.count_replicated(matched, term, leadership.last_index_at_election);
             peer.publish_progress(matched, replicated.saturating_add(1), lag, &history);
             peer.link.is_voter.store(is_voter(member), Relaxed);
             largest_lag = largest_lag.max(lag);
@@ -274,8 +274,6 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
     }
 
     fn publish_no_followers(&self) {
-        // A node that restarts can lead in the same term again.
-        *self.leadership.lock() = None;
         self.members.for_each_peer(Peer::publish_no_progress);
         self.metrics.max_follower_lag_entries.set(0.0);
         self.metrics.isr_size.set(0.0);
