@@ -31,6 +31,8 @@ pub(super) struct Replica {
     pub is_stopped: bool,
     /// If it is stopped, whether its node still runs in another group.
     pub runs_elsewhere: bool,
+    /// How often it was seen to stop in the last minute.
+    pub stops: f64,
     /// Whether it waits to be added to its group, or has been removed.
     pub is_outsider: bool,
     pub voters: f64,

@@ -4,7 +4,7 @@
 //! healthy nodes look slow or silent. What a leader reports about its followers counts only if the
 //! leader is not itself at fault. The network is blamed only between nodes that are seen to run.
 
-use super::cause::{ELECTIONS, NETWORK, OVERLOAD, UNKNOWN};
+use super::cause::{ELECTIONS, NETWORK, OVERLOAD, RESTARTS, UNKNOWN};
 use super::evidence::{Evidence, Follower, Replica, SILENCE, TIME_TO_SHOW, dominant, mean};
 use super::finding::Strength::{Recovered, Slow, Stuck, Undecided, Unreachable};
 use super::finding::{Finding, Node, Verdict, duration, percent};
@@ -109,6 +109,16 @@ impl<'a> GroupFindings<'a> {
         });
         // Each restart may have cost an election.
         let limit = LEADER_CHANGES + self.faulty.len() as f64;
+        // A process that restarts has a finding of its own.
+        let has_kept_process =
+            |it: &Replica| self.evidence.process_of(it).is_none_or(|it| it.restarts == 0.0);
+        let stops: f64 = voters.iter().filter(|it| has_kept_process(it)).map(|it| it.stops).sum();
+        if changes > limit && 2.0 * stops >= changes {
+            let text = format!(
+                "The group keeps losing its leader: its Raft nodes have stopped {stops} times in the last minute, while their processes ran on."
+            );
+            return Some(Finding::without_node(voters[0], RESTARTS, text));
+        }
         let problem = if changes > limit {
             format!("its leader has changed {changes} times in the last minute")
         } else if failures > limit

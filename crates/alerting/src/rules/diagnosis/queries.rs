@@ -203,6 +203,7 @@ impl Evidence {
             |query: &str, set: fn(&mut Replica, &Labels, f64)| self.of_replica(run, query, set);
         read("time() - timestamp(raft_node_info)", |replica, _, value| replica.sample_age = value)?;
         read("raft_running == 0", |replica, _, _| replica.is_stopped = true)?;
+        read("resets(raft_running[1m]) > 0", |replica, _, value| replica.stops = value)?;
         read("raft_member == 0", |replica, _, _| replica.is_outsider = true)?;
         read("raft_cluster_size", |replica, _, value| replica.voters = value)?;
         read("raft_failure_cause > 0", |replica, _, value| replica.failure = value as u8)?;

@@ -160,6 +160,21 @@ fn nodes_that_have_all_just_started_are_not_said_to_be_down() {
 }
 
 #[test]
+fn leaders_that_are_stopped_within_their_processes_are_no_election_storm() {
+    for (stops, expected) in [(8, "- - restarts"), (1, "- - elections")] {
+        let fleet = Fleet::new(3);
+        for round in 0..8 {
+            let running = &fleet.nodes[round % 3].raft.running;
+            fleet.run(1, [true; 2], |_| running.set((round >= stops).into()));
+            running.set(1.0);
+            fleet.nodes.iter().for_each(|node| node.raft.leader_changes.inc());
+            fleet.run(4, [true; 2], |_| {});
+        }
+        assert_eq!(fleet.diagnoses(), [expected]);
+    }
+}
+
+#[test]
 fn an_election_storm_after_a_restart_is_one_row() {
     let fleet = Fleet::new(3);
     restart_all(&fleet);
