@@ -76,7 +76,7 @@ pub struct Node {
     /// Whether the loop has looked for messages since the end of `excused`.
     has_polled: bool,
     is_leader: bool,
-    /// Whether the application has ever reported how a request ended.
+    /// Whether the application is known to report the responses of peers.
     knows_responses: bool,
     /// When `hold` began, and the value of `held` by then.
     hold_since: u64,

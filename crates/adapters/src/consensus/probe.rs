@@ -48,12 +48,11 @@ pub(super) struct Words {
     pub applied: AtomicU64,
     /// Whether the loop is in an append or an apply.
     pub is_blocked: AtomicBool,
-    /// Whether a follower's progress has been reported since the role last changed.
     pub knows_progress: AtomicBool,
     /// Whether the application has declared the group idle.
     pub is_idle: AtomicBool,
-    /// The value of `log_end` when the role last changed. A leader that appends no entry of its own
-    /// need not commit the earlier ones.
+    /// The end of the entries that have been in the log since the role last changed. A leader that
+    /// appends no entry of its own need not commit those.
     pub inherited_end: AtomicU64,
     /// The number of nodes that have started, which changes under the lock of the [`State`]. A node may
     /// start before its predecessor is dropped, so this number tells it whether it is still the newest.
@@ -98,7 +97,8 @@ impl Shared {
             && replica.writes.get().is_none_or(|writes| writes.open().is_none());
         status.durable = words.durable.load(Relaxed);
         status.last_applied = words.applied.load(Relaxed);
-        status.knows_progress = words.knows_progress.load(Relaxed);
+        // Followers need not confirm anything until their leader has appended an entry.
+        status.knows_progress = words.knows_progress.load(Relaxed) && has_own_entries;
         for (peer, matched) in status.replication.iter_mut().flatten() {
             let member = replica.members.get_or_register(&replica.metrics, peer);
             *matched = member.peer.get().map(|it| it.link.acknowledged()).filter(|it| *it > 0);

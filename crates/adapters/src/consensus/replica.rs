@@ -150,7 +150,9 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
     /// Sets the gauges that follow from the `status` of the node `id`.
     pub fn update(&self, id: &Id, status: &Status<Id>, liveness: Liveness<'_>) {
         let metrics = &self.metrics;
-        metrics.current_term.set(status.term as f64);
+        // A node that has not reported its role must not look like one that has lost its log.
+        let is_known = status.state != NodeState::None || status.term > 0;
+        metrics.current_term.set(if is_known { status.term as f64 } else { f64::NAN });
         metrics.current_leader.set(status.leader.as_ref().map_or(NO_LEADER, id_as_gauge_value));
         metrics.last_log_index.set(status.last_index as f64);
         metrics.commit_index.set(status.committed.map_or(f64::NAN, |index| index as f64));

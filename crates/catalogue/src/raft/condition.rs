@@ -80,7 +80,8 @@ fn often_unavailable() -> String {
 fn logs_lost() -> String {
     let nodes = node_labels();
     format!(
-        "(raft_current_term == 0 and raft_member == 0 unless ignoring ({nodes}) raft_member == 1) \
+        "(raft_current_term == 0 and raft_last_log_index == 0 and raft_running == 1 and raft_member == 0 \
+         unless ignoring ({nodes}) raft_member == 1) \
          and ignoring (alertname, alertstate, component, severity, {nodes}) \
          (count without ({nodes}) (max_over_time(raft_member[10m]) == 1) > 1 \
          or max without ({nodes}) (max_over_time(raft_cluster_size[10m]) and max_over_time(raft_member[10m]) == 1) == 1 \

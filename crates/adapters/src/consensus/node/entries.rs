@@ -23,7 +23,7 @@ const PROPOSAL_RESOLUTION_NS: u64 = 10_000;
 #[repr(C)]
 pub(super) struct Entries {
     /// The commit index plus one, or 0 before it is reported.
-    committed_end: u64,
+    pub committed_end: u64,
     applied: u64,
     /// The last index and the start of each apply in progress.
     applies: Queue<(u64, u64)>,

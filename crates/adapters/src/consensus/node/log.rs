@@ -49,6 +49,7 @@ impl Node {
         }
         self.shared.words.log_end.store(entries.end, Relaxed);
         self.shared.words.durable.store(durable, Relaxed);
+        self.cut_inherited(entries.end);
         let installs = &mut self.log.installs;
         // If an entry after a snapshot is durable, then so is the snapshot.
         if !installs.is_empty() && entries.start <= durable {
@@ -192,8 +193,15 @@ impl Node {
         history.append(indexes.start, indexes.end - indexes.start, bytes, Stamp::from_bits(at));
     }
 
+    #[inline]
+    fn cut_inherited(&self, end: u64) {
+        let inherited_end = &self.shared.words.inherited_end;
+        inherited_end.store(inherited_end.load(Relaxed).min(end), Relaxed);
+    }
+
     #[cold]
     fn cut_log(&mut self, end: u64) {
+        self.cut_inherited(end);
         self.count_commits_after(end.saturating_sub(1));
         self.shared.replica.append_history.lock().truncate(end);
     }

@@ -103,10 +103,9 @@ impl Node {
         drop(state);
         let words = &self.shared.words;
         if self.entries.unappended_since.is_some() {
-            words.log_end.store(self.log.appended_end, Relaxed);
+            words.log_end.store(self.log.appended_end.max(self.entries.committed_end), Relaxed);
         }
         words.inherited_end.store(words.log_end.load(Relaxed), Relaxed);
-        words.knows_progress.store(false, Relaxed);
         words.is_idle.store(false, Relaxed);
         if self.is_leader {
             self.now();

@@ -3,7 +3,7 @@
 use super::Lab;
 use std::time::Duration;
 use tachometer::catalogue::raft::{Rpc, RpcError};
-use tachometer::facade::consensus::Probe;
+use tachometer::facade::consensus::{Probe, Role};
 use test_support::run_isolated;
 
 #[test]
@@ -69,6 +69,27 @@ fn a_commit_that_hangs_although_the_quorum_has_its_entries_ends_serving() {
             }
             assert_eq!(lab.gauge("raft_serving"), 0.0);
         });
+    });
+}
+
+#[test]
+fn a_new_leader_whose_followers_confirm_nothing_has_no_replica_in_sync() {
+    run_isolated(|| {
+        // The leader appends after the log that it had, or replaces its end.
+        for first in [101, 51] {
+            Lab::run(|lab| {
+                let mut node = lab.leader(&Probe::register(&lab.registry).unwrap());
+                node.append_began(1..101, 1);
+                node.append_ended();
+                node.matched(2, 50);
+                node.committed(50);
+                node.set_role(2, Role::Leader);
+                node.append_began(first..first + 2, 1);
+                node.append_ended();
+                (0..50).for_each(|_| lab.beat(&mut node, &[2, 3]));
+                assert_eq!(["raft_serving", "raft_isr_size"].map(|it| lab.gauge(it)), [0.0, 1.0]);
+            });
+        }
     });
 }
 

@@ -50,6 +50,22 @@ fn a_handover_by_a_sole_voter_that_has_just_added_its_peers() {
 }
 
 #[test]
+fn a_sole_voter_that_takes_long_to_replay_its_log() {
+    assert_quiet(|lab, probe, node| {
+        node.set_members(&[&[1]], &[]);
+        node.set_role(1, Role::Leader);
+        beat_for(lab, node, 5);
+        *node = probe.start(1);
+        lab.wait(25_000);
+        node.set_role(0, Role::Leaderless);
+        lab.wait(10_000);
+        lab.assert_fired(&[]);
+        lab.wait(10_000);
+        assert!(lab.fired.remove("RaftLogsLost"), "only now is it known to be empty");
+    });
+}
+
+#[test]
 fn a_failed_request_of_a_loop_that_reports_no_responses() {
     assert_quiet(|lab, _, node| {
         lead(node, 1);
@@ -77,7 +93,9 @@ fn a_leader_whose_proposals_of_an_earlier_term_were_dropped() {
         lead(node, 1);
         node.committed(0);
         node.proposed(1..10, Duration::ZERO);
+        node.committed(3);
         node.set_role(2, Role::Follower(2));
+        assert_eq!(lab.gauge("raft_last_log_index"), 3.0);
         node.set_role(3, Role::Leader);
         node.proposed(4..5, Duration::ZERO);
         node.committed(4);

@@ -45,6 +45,8 @@ pub(super) struct Replica {
     /// The ID of the leader that it follows.
     pub leader: Option<f64>,
     pub term: f64,
+    /// Whether it is known to have neither a term nor an entry.
+    pub is_empty: bool,
     /// The changes of leader in the last minute, and whether there was one in the last seconds.
     pub leader_changes: f64,
     pub has_new_leader: bool,

@@ -62,8 +62,9 @@ scenarios! {
         / {"raft_quorum_absent_seconds{instance=\"a\"}" "0+5x200"} {"raft_serving{instance=\"b\"}" "1x200"};
     // The members are lost 11 minutes before the end, which is beyond the rule's range.
     "RaftLogsLost": {"raft_member{instance=\"a\"}" "1x10 0x190"} {"raft_member{instance=\"b\"}" "1x10 0x190"}
-        {"raft_current_term{instance=\"a\"}" "4x10 0x190"}
-        / {"raft_member{instance=\"a\"}" "0x200"} {"raft_member{instance=\"b\"}" "0x200"} {"raft_current_term{instance=\"a\"}" "0x200"};
+        {"raft_current_term{instance=\"a\"}" "4x10 0x190"} {"raft_last_log_index{instance=\"a\"}" "0x200"} {"raft_running{instance=\"a\"}" "1x200"}
+        / {"raft_member{instance=\"a\"}" "0x200"} {"raft_member{instance=\"b\"}" "0x200"} {"raft_current_term{instance=\"a\"}" "0x200"}
+        {"raft_last_log_index{instance=\"a\"}" "0x200"} {"raft_running{instance=\"a\"}" "1x200"};
     "RaftNodeIsolated": {"raft_quorum_absent_seconds{instance=\"a\"}" "0+5x200"} {"raft_serving{instance=\"b\"}" "1x200"}
         / {"raft_quorum_absent_seconds{instance=\"a\"}" "0+5x200"} {"raft_serving{instance=\"b\",group=\"g\"}" "1x200"};
     "RaftWritesFailing": {"raft_proposals_total{result=\"error\"}" "0+5x200"} {"raft_serving" "1x200"}

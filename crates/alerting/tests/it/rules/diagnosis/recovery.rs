@@ -58,6 +58,7 @@ fn a_group_that_was_idle_had_no_stopped_loop() {
 fn leave(nodes: &[Node], term: f64) {
     for node in nodes {
         node.raft.current_term.set(term);
+        node.raft.last_log_index.set(term.min(1.0));
         node.raft.current_leader.set(-1.0);
         [&node.condition.member, &node.condition.serving, &node.raft.isr_size]
             .into_iter()
