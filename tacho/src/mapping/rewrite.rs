@@ -3,8 +3,10 @@
 //!
 //! Each read of a rule's series `m` becomes `(EXPRESSION or m)`, so other series of that name are
 //! still found. The expression comes first, because recorded results lag behind their inputs.
+//! A name with a colon is a step that only these rules record. Unless it keeps its last results, it
+//! becomes just its expression, so that a condition does not outlast its end by that lag.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tachometer::query::{MatchOp, Matcher, Query, QueryError};
 use tachometer::rules::Rule;
@@ -21,18 +23,26 @@ pub(super) fn step_ms(range_ms: i64) -> i64 {
     (range_ms / MAX_STEPS / 1_000).max(1) * 1_000
 }
 
-/// The expressions of recording rules, by the name that they record.
 #[derive(Debug, Default)]
-pub(super) struct Rewriter(BTreeMap<String, Node>);
+pub(super) struct Rewriter {
+    /// The expressions of recording rules, by the name that they record.
+    expressions: BTreeMap<String, Node>,
+    /// The names whose recorded series are not read.
+    steps: BTreeSet<String>,
+}
 
 impl Rewriter {
     /// Each rule may read the rules before it.
     pub(super) fn new<'a>(rules: impl Iterator<Item = &'a Rule>) -> Result<Self, QueryError> {
         let mut rewriter = Rewriter::default();
         for rule in rules {
-            let mut expression = without_recursion(rule)?;
+            let remembered = without_recursion(rule)?;
+            if remembered.is_none() && rule.name().contains(':') {
+                rewriter.steps.insert(rule.name().to_owned());
+            }
+            let mut expression = remembered.unwrap_or_else(|| rule.query().root().clone());
             rewriter.replace(&mut expression)?;
-            rewriter.0.insert(rule.name().to_owned(), expression);
+            rewriter.expressions.insert(rule.name().to_owned(), expression);
         }
         Ok(rewriter)
     }
@@ -40,7 +50,7 @@ impl Rewriter {
     /// Returns the name and the expression of the rule whose series `matchers` select by name.
     pub(super) fn rule<'a>(&'a self, matchers: &'a [Matcher]) -> Option<(&'a str, &'a Node)> {
         let name = matchers.iter().find_map(Matcher::metric)?;
-        Some((name, self.0.get(name)?))
+        Some((name, self.expressions.get(name)?))
     }
 
     pub(super) fn rewrite(&self, query: &Query) -> Result<Query, QueryError> {
@@ -62,7 +72,11 @@ impl Rewriter {
             Node::Call(..) => self.of_call(node),
             _ => None,
         };
+        let is_step = |name| self.steps.contains(name);
+        let reads_step = matches!(&*node, Node::Selector(selector)
+            if selector.matchers.iter().find_map(Matcher::metric).is_some_and(is_step));
         match expansion {
+            Some(text) if reads_step => *node = parse(&text)?,
             Some(text) => *node = parse(&format!("({text} or {node})"))?,
             None => node.children_mut().into_iter().try_for_each(|child| self.replace(child))?,
         }
@@ -104,14 +118,14 @@ impl Rewriter {
     }
 }
 
-/// Returns the expression of `rule`. If that keeps its last results with `or` and its own name, a
+/// If `rule` keeps its last results with `or` and its own name, returns an expression in which a
 /// subquery finds them instead.
-fn without_recursion(rule: &Rule) -> Result<Node, QueryError> {
+fn without_recursion(rule: &Rule) -> Result<Option<Node>, QueryError> {
     match rule.query().root() {
         Node::Binary(binary) if binary.op == Op::Or && binary.rhs.to_string() == rule.name() => {
-            parse(&format!("last_over_time(({})[{MEMORY}])", binary.lhs))
+            parse(&format!("last_over_time(({})[{MEMORY}])", binary.lhs)).map(Some)
         }
-        other => Ok(other.clone()),
+        _ => Ok(None),
     }
 }
 

@@ -141,6 +141,24 @@ fn expanded_rules_give_the_results_of_recorded_rules() {
 }
 
 #[test]
+fn a_recorded_step_that_lags_does_not_prolong_a_condition() {
+    let lagging = |name: &str, second: i64| {
+        let labels = [("__name__", name), ("instance", "a")];
+        let source = cluster().with(&labels, &[(START_MS + second * 1_000, 1.0)]);
+        Mapped::new(Arc::new(source))
+    };
+    let mapped = Mapped::new(Arc::new(cluster()));
+    for (step, query, second) in [
+        ("etcd:refusing_writes", "raft_failure_cause", FULL + 15),
+        ("etcd:refusing_writes", "raft_serving", FULL + 15),
+        ("etcd:active_leader", "raft_follower_silence_seconds", STUCK + 15),
+    ] {
+        let expected = evaluate(&mapped, query, second);
+        assert_eq!(evaluate(&lagging(step, second), query, second), expected, "{query}");
+    }
+}
+
+#[test]
 fn rules_can_be_expanded() {
     for rule in rules() {
         assert!(!rule.is_alert() && rule.labels().next().is_none(), "{}", rule.name());
