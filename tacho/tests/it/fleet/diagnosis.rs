@@ -239,6 +239,25 @@ fn the_exported_diagnosis_gives_way_to_a_scraped_metric() {
 }
 
 #[test]
+fn the_age_of_a_scrape_counts_once() {
+    let stopped_node = target(|| {
+        "raft_node_info{node=\"1\"} 1\nraft_member 1\nraft_running 0\nraft_failed 1\nraft_serving 0\n"
+            .to_owned()
+    });
+    let fleet = Fleet::start(&args(&[format!("n1={stopped_node}")])).expect("the fleet starts");
+    wait_for_number(&fleet, "count_over_time(fleet_target_age_seconds[1m]) > bool 2", 1.0);
+    // A snapshot in the same millisecond as a scrape looks like part of it, so try the next one.
+    wait(|| {
+        let time = number(&fleet, "timestamp(raft_node_info)").expect("a scrape") + 0.002;
+        let (_, result) =
+            diagnose(&format!("--url http://{} --at {time:.3}", fleet.listen_address()));
+        let is_expected = result["faults"][0]["evidence"] == json!(["node 1, 2.0 ms ago"]);
+        is_expected.then_some(()).ok_or_else(|| format!("{result:#}"))
+    });
+    fleet.stop();
+}
+
+#[test]
 fn federated_samples_keep_their_age() {
     let start_ms = now() * 1_000;
     let federate = target(move || {

@@ -165,6 +165,8 @@ pub(super) struct Process {
     pub restarts: f64,
     /// The seconds since a fleet last scraped it.
     pub age: f64,
+    /// The age of the sample that says so.
+    pub sample_age: f64,
     /// The share of the last seconds during which it did not run.
     pub paused: f64,
     /// The same for the last minute. It exceeds 1 after a pause that began earlier.
@@ -284,7 +286,15 @@ impl Evidence {
 
     /// Returns the age of a replica's series in seconds.
     pub fn age(&self, replica: &Replica) -> f64 {
-        replica.sample_age + self.process_of(replica).map_or(0.0, |it| it.age)
+        match self.process_of(replica) {
+            // They were relayed together with the age that they had by then.
+            Some(process) if process.sample_age == replica.sample_age => {
+                replica.sample_age + process.age
+            }
+            // A fleet's history has them at the time of the scrape, and repeats them if it gets no more.
+            Some(process) if process.failure.is_some() => replica.sample_age.max(process.age),
+            _ => replica.sample_age,
+        }
     }
 
     /// Whether the last scrape of a replica's process failed.

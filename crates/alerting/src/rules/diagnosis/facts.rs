@@ -16,12 +16,9 @@ pub(super) fn facts(evidence: &Evidence, finding: &Finding, group: Option<usize>
     let replicas = group.into_iter().flat_map(|group| evidence.members(group));
     let count = replicas.clone().count();
     let lines = replicas.take(MAX_REPLICAS).map(|replica| {
-        format!(
-            "node {}, {} ago: {}",
-            replica.id,
-            duration(evidence.age(replica)),
-            of_replica(replica).join(", ")
-        )
+        let facts = of_replica(replica).join(", ");
+        let colon = if facts.is_empty() { "" } else { ": " };
+        format!("node {}, {} ago{colon}{facts}", replica.id, duration(evidence.age(replica)))
     });
     let rest = (count > MAX_REPLICAS).then(|| format!("{} more nodes", count - MAX_REPLICAS));
     process.into_iter().chain(lines).chain(rest).collect()

@@ -153,6 +153,9 @@ impl Evidence {
 
     pub fn read_processes(&mut self, run: Run<'_>) -> Result<(), QueryError> {
         self.of_target(run, "fleet_target_age_seconds", |process, value| process.age = value)?;
+        self.of_target(run, "time() - timestamp(fleet_target_age_seconds)", |process, value| {
+            process.sample_age = value
+        })?;
         let failed = lately_above("fleet_target_failed_scrapes", 1.0);
         self.of_target(run, &failed, |process, _| process.was_lost = true)?;
         let mut read = |query: &str, set: fn(&mut Process, f64)| self.of_process(run, query, set);
