@@ -381,12 +381,17 @@ impl<'a> GroupFindings<'a> {
     }
 
     /// Adds the finding about a follower that `leader` has a problem with.
-    fn accuse(&mut self, leader: &Replica, id: &'a str) {
+    fn accuse(&mut self, leader: &'a Replica, id: &'a str) {
         let (replica, follower) = (self.replicas.get(id).copied(), &leader.followers[id]);
         let running = replica.filter(|replica| self.is_seen_running(replica, leader, follower));
         if let Some(link) = running.and_then(|replica| self.cut_link(leader, replica)) {
             self.unattributed = Some(link);
             return;
+        }
+        // Only a good link to another node shows that the leader's end works.
+        let has_problem = |id: &String| self.link_problem(leader, id).is_some();
+        if running.is_some() && !follower.is_silent() && leader.followers.keys().all(has_problem) {
+            return self.suspect_leader(leader, &[id], false);
         }
         let loop_silence =
             replica.and_then(|replica| replica.loop_silence).filter(|it| *it > SILENCE);

@@ -101,6 +101,31 @@ fn one_cut_link_is_not_a_node_that_is_cut_off() {
 }
 
 #[test]
+fn a_bad_link_is_the_followers_only_if_the_leader_has_a_good_one() {
+    for (is_slow, other_responds, expected) in [
+        (true, true, &["2 n2 network"][..]),
+        (false, true, &["2 n2 network"]),
+        (true, false, &["- - network", "3 n3 disk"]),
+        (false, false, &["- - network", "3 n3 disk"]),
+    ] {
+        let fleet = Fleet::new(3);
+        fleet.run(40, [true, other_responds], |nodes| {
+            if is_slow {
+                nodes[0].condition.follower_round_trip.at(["2"]).set(0.8);
+            } else {
+                lose_requests(&fleet, 0);
+            }
+            if !other_responds {
+                nodes[2].operations.oldest_age.at(["log_write"]).set(13.0);
+            }
+        });
+        let mut diagnoses = fleet.diagnoses();
+        diagnoses.sort();
+        assert_eq!(diagnoses, expected, "{}", fleet.sentences());
+    }
+}
+
+#[test]
 fn a_leader_whose_clock_is_off_accuses_only_the_follower_that_is_silent() {
     let fleet = Fleet::new(3);
     let start = fleet.unix_seconds();
