@@ -76,12 +76,14 @@ fn often_unavailable() -> String {
 
 /// Returns the condition that a node has no log, in a group that had members and has none now. A new
 /// cluster looks the same, so the alert reads its own series to outlast the range. One former member of
-/// several does not suffice, because a node that is being replaced may see only itself.
+/// several does not suffice, because a node that is being replaced may see only itself. A node that still
+/// replays its log has NaN for its term, or does not run yet.
 fn logs_lost() -> String {
     let nodes = node_labels();
     format!(
         "(raft_current_term == 0 and raft_last_log_index == 0 and raft_running == 1 and raft_member == 0 \
-         unless ignoring ({nodes}) raft_member == 1) \
+         unless ignoring ({nodes}) (raft_member == 1 or raft_current_term != raft_current_term \
+         or raft_running == 0 and raft_current_term == 0)) \
          and ignoring (alertname, alertstate, component, severity, {nodes}) \
          (count without ({nodes}) (max_over_time(raft_member[10m]) == 1) > 1 \
          or max without ({nodes}) (max_over_time(raft_cluster_size[10m]) and max_over_time(raft_member[10m]) == 1) == 1 \

@@ -219,9 +219,8 @@ impl Evidence {
             },
         )?;
         read("raft_current_leader >= 0", |replica, _, value| replica.leader = Some(value))?;
-        read("raft_current_term == 0 and raft_last_log_index == 0", |replica, _, _| {
-            replica.is_empty = true
-        })?;
+        let empty = "raft_current_term == 0 and raft_last_log_index == 0 and raft_running == 1";
+        read(empty, |replica, _, _| replica.is_empty = true)?;
         read("raft_current_term", |replica, _, value| replica.term = value)?;
         read(&growth("raft_leader_changes_total", "1m"), |replica, _, value| {
             replica.leader_changes = value

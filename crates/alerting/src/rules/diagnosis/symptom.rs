@@ -228,7 +228,7 @@ impl GroupFindings<'_> {
 
     fn explain_missing_leader(&self, origin: &Replica) -> Option<Finding> {
         let is_silent = |replica: &&Replica| replica.loop_silence.is_some_and(|it| it > SILENCE);
-        let text = if origin.is_empty && self.replicas.values().all(|it| it.is_outsider) {
+        let text = if self.replicas.values().all(|it| it.is_outsider && it.is_empty) {
             "The nodes have started without their logs and wait to be added, and the evidence does not show why."
         } else if self.replicas.values().all(is_silent) {
             "No visible node's loop is running, and the evidence does not show whether they are idle or stuck."

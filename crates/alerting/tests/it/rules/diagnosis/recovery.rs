@@ -82,6 +82,22 @@ fn a_group_without_its_logs_pages_until_it_has_a_member_again() {
 }
 
 #[test]
+fn an_empty_node_does_not_page_while_the_others_replay_their_logs() {
+    // Until then, the probe has no term, and an openraft node does not run.
+    for (term, running) in [(f64::NAN, 1.0), (0.0, 0.0)] {
+        let fleet = Fleet::new(3);
+        leave(&fleet.nodes, 0.0);
+        for node in &fleet.nodes[1..] {
+            node.raft.current_term.set(term);
+            node.raft.running.set(running);
+        }
+        fleet.run(40, [true; 2], |_| {});
+        assert!(!fleet.firing().contains(&"RaftLogsLost".to_owned()), "{term}");
+        assert!(!fleet.sentences().contains("without their logs"), "{term}");
+    }
+}
+
+#[test]
 fn nodes_that_are_replaced_or_removed_have_not_lost_the_logs_of_their_group() {
     // A wiped node that sees only itself, one that is seen beside members, and removed nodes.
     for (visible, staying, term) in [(1, 0, 0.0), (3, 2, 0.0), (3, 0, 7.0)] {
