@@ -90,7 +90,7 @@ impl Shared {
         let (words, replica) = (&self.words, &self.replica);
         status.committed = Some(words.committed.load(Relaxed)).filter(|index| *index != UNKNOWN);
         status.last_index = words.log_end.load(Relaxed).saturating_sub(1);
-        let has_own_entries = status.last_index >= words.inherited_end.load(Relaxed);
+        let has_own_entries = words.log_end.load(Relaxed) > words.inherited_end.load(Relaxed);
         status.waiting_at =
             status.committed.filter(|index| *index < status.last_index && has_own_entries);
         status.is_idle = words.is_idle.load(Relaxed)

@@ -51,6 +51,23 @@ fn slow_responses_are_blamed_on_the_network_only_if_the_storage_is_seen() {
 }
 
 #[test]
+fn the_followers_of_a_new_leader_with_an_unknown_log_stay_in_sync() {
+    run_isolated(|| {
+        Lab::run(|lab| {
+            let probe = Probe::register(&lab.registry).unwrap();
+            let mut node = probe.start(1);
+            node.set_members(&[&[1, 2, 3]], &[]);
+            node.set_role(1, Role::Leader);
+            node.matched(2, 5);
+            node.matched(3, 5);
+            node.set_role(2, Role::Leader);
+            (0..50).for_each(|_| lab.beat(&mut node, &[2, 3]));
+            assert_eq!(lab.gauge("raft_isr_size"), 3.0);
+        });
+    });
+}
+
+#[test]
 fn a_dead_leader_that_never_ticked_does_not_hide_the_outage() {
     run_isolated(|| {
         for has_write in [false, true] {
