@@ -13,6 +13,8 @@ use tachometer_support::thresholds::Latencies;
 pub(super) const SILENCE: f64 = 3.0;
 /// The seconds after which a stuck node shows it in its own series.
 pub(super) const TIME_TO_SHOW: f64 = 2.0;
+/// The seconds after which a history repeats the samples of a scrape with a later time.
+const REPEATED_AFTER: f64 = 240.0;
 
 /// One replica whose series are visible. A value is 0 if it is negligible or unknown.
 #[derive(Debug, Default)]
@@ -291,8 +293,8 @@ impl Evidence {
             Some(process) if process.sample_age == replica.sample_age => {
                 replica.sample_age + process.age
             }
-            // A fleet's history has them at the time of the scrape, and repeats them if it gets no more.
-            Some(process) if process.failure.is_some() => replica.sample_age.max(process.age),
+            // A fleet's history has them at the time of the scrape, until it repeats them.
+            Some(process) if process.age >= REPEATED_AFTER => replica.sample_age.max(process.age),
             _ => replica.sample_age,
         }
     }
