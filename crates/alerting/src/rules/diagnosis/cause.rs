@@ -31,7 +31,7 @@ pub(super) const RESTARTS: FaultCause = cause(
     "restarts",
     "keep restarting",
     "consensus",
-    "Read the end of the node's log from before a restart, and check whether its supervisor or the kernel killed it.",
+    "Read the end of the node's log from before a restart, and check whether the application, its supervisor or the kernel stopped it.",
 );
 pub(super) const PAUSED: FaultCause = cause(
     "paused",
