@@ -58,6 +58,8 @@ pub(super) struct Replica {
     pub reaches: BTreeSet<String>,
     /// Whether it has recently received entries or heartbeats.
     pub hears_leader: bool,
+    /// A learner has no election timeout, so it follows a dead leader until there is another.
+    pub is_learner: bool,
     /// The age of the oldest operation in progress, by kind.
     pub stalled: BTreeMap<String, f64>,
     /// For how long its loop has not run, although it should have.

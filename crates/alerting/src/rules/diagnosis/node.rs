@@ -86,7 +86,7 @@ fn cannot_be_scraped(evidence: &Evidence, process: &Process, id: &str) -> Option
         let is_heard = other.followers.get(id).is_some_and(|follower| !follower.is_silent());
         // A replica of another cluster may have a visible peer with the same ID.
         let is_own = |peer: &Replica| peer.id == id && !evidence.is_lost(peer);
-        (is_heard || (other.follows(id) && other.id != id))
+        (is_heard || (other.follows(id) && other.id != id && !other.is_learner))
             && process.may_know(other)
             && !evidence.is_lost(other)
             && !evidence.members(other.group).any(is_own)

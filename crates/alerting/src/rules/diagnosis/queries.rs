@@ -218,6 +218,9 @@ impl Evidence {
                 replica.members.insert(id_of(labels).to_owned());
             },
         )?;
+        read("raft_node_state == 4", |replica, labels, _| {
+            replica.is_learner |= id_of(labels) == replica.id
+        })?;
         read("raft_current_leader >= 0", |replica, _, value| replica.leader = Some(value))?;
         let empty = "raft_current_term == 0 and raft_last_log_index == 0 and raft_running == 1";
         read(empty, |replica, _, _| replica.is_empty = true)?;

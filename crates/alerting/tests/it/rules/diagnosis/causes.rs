@@ -2,7 +2,7 @@
 
 use super::{Fleet, MS, Node};
 use tachometer::catalogue::process::StarvationMetrics;
-use tachometer::catalogue::raft::{Outcome, Rpc, RpcError, WriteStage};
+use tachometer::catalogue::raft::{NodeState, Outcome, Rpc, RpcError, WriteStage};
 use tachometer::rules::AlertState;
 
 /// Records one write of the leader, with its milliseconds in each stage.
@@ -122,6 +122,22 @@ fn a_bad_link_is_the_followers_only_if_the_leader_has_a_good_one() {
         let mut diagnoses = fleet.diagnoses();
         diagnoses.sort();
         assert_eq!(diagnoses, expected, "{}", fleet.sentences());
+    }
+}
+
+#[test]
+fn a_learner_that_still_follows_a_dead_leader_does_not_vouch_for_it() {
+    for (state, expected) in
+        [(NodeState::Follower, "3 n3 unknown"), (NodeState::Learner, "3 n3 down")]
+    {
+        let fleet = Fleet::new(2);
+        fleet.about_n3("fleet_target_node", &[("node", "3")]).set(1.0);
+        fleet.about_n3("fleet_target_up", &[]).set(0.0);
+        fleet.about_n3("fleet_target_failure", &[]).set(1.0);
+        fleet.nodes[1].raft.current_leader.set(3.0);
+        fleet.nodes[1].raft.node_state.at(["2"]).set(state.value());
+        fleet.run(20, [true, false], |_| {});
+        assert_eq!(fleet.diagnoses(), [expected]);
     }
 }
 
