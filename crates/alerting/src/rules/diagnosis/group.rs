@@ -14,6 +14,8 @@ use tachometer_support::thresholds::{ERROR_SHARE, FAILED_SHARE, LEADER_CHANGES, 
 
 /// The share of the time for which a node that can take no more is busy.
 const SATURATED_SHARE: f64 = 0.5;
+/// An operation's time counts when it ends, so a long stall then seems to take more than all of the time.
+const ENDED_STALL_SHARE: f64 = 1.5;
 /// The CPUs that a loop uses if it computes all the time.
 const SATURATED_CPUS: f64 = 0.8;
 /// The seconds without a quorum that no election accounts for.
@@ -155,6 +157,9 @@ impl<'a> GroupFindings<'a> {
             return None;
         }
         let storage = leader.appends.share + leader.applies.share + leader.slow_turn_share;
+        if leader.was_stalled && storage > ENDED_STALL_SHARE {
+            return None;
+        }
         let cpu = self.evidence.process_of(leader).map_or(0.0, |process| process.cpu);
         let has_fast_commits =
             leader.median_commit > 0.0 && leader.median_commit < self.evidence.limits.request;

@@ -290,3 +290,24 @@ fn a_process_that_answers_no_scrape_pages_only_while_it_leads() {
         assert_eq!(fleet.firing() == ["FleetTargetStale"], pages, "{leader}, {failure}");
     }
 }
+
+#[test]
+fn the_end_of_a_long_stall_is_not_an_overload() {
+    let fleet = Fleet::new(3);
+    let age = || fleet.nodes[0].operations.oldest_age.at(["apply"]);
+    fleet.run(60, [true; 2], |nodes| {
+        age().add(1.0);
+        nodes[0].raft.proposals.at(Outcome::Error).inc();
+    });
+    assert_eq!(fleet.diagnoses(), ["1 n1 state_machine"]);
+    age().set(0.0);
+    fleet.nodes[0].raft.apply_duration.record(60_000 * MS);
+    for _ in 0..20 {
+        fleet.run(1, [true; 2], |nodes| {
+            nodes[0].raft.proposals.at(Outcome::Error).inc();
+            nodes[0].raft.entries_committed.add(20);
+            (0..200).for_each(|_| nodes[0].raft.apply_duration.record(MS / 10));
+        });
+        assert!(!fleet.sentences().contains("overloaded"), "{}", fleet.sentences());
+    }
+}
