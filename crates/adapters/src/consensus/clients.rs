@@ -17,6 +17,9 @@ pub(crate) struct WriteState {
     /// The low half counts the writes that have not ended, and the high half those that succeeded.
     /// Relaxed: it is a statistic that synchronizes no other data.
     counts: AtomicU64,
+    /// The arrival of a write during whose wait no other write has ended, or 0. That write is still
+    /// open, because its own end also clears this. Relaxed, like `counts`.
+    unanswered_since: AtomicU64,
     timeline: Arc<Timeline>,
     outcomes: [Counter; 2],
 }
@@ -25,13 +28,28 @@ impl WriteState {
     pub fn new(timeline: &Arc<Timeline>, metrics: &RaftMetrics) -> WriteState {
         timeline.expect_clients();
         let outcomes = [Outcome::Ok, Outcome::Error].map(|it| metrics.proposals.handle(it));
-        WriteState { counts: AtomicU64::new(0), timeline: timeline.clone(), outcomes }
+        let (counts, unanswered_since) = Default::default();
+        WriteState { counts, unanswered_since, timeline: timeline.clone(), outcomes }
     }
 
     /// If writes are open, returns a number that changes when one succeeds.
     pub fn open(&self) -> Option<u32> {
         let counts = self.counts.load(Relaxed);
         (counts as u32 > 0).then_some((counts >> 32) as u32)
+    }
+
+    /// Returns for how long a write has waited while none ended. A write that the application has
+    /// forgotten therefore only counts until the next one ends.
+    pub fn unanswered(&self) -> Duration {
+        // Read the clock first, so that a write cannot seem older than it became.
+        let (now, since) = (now(), self.unanswered_since.load(Relaxed));
+        Duration::from_nanos(if since == 0 { 0 } else { to_ns(now.saturating_sub(since)) })
+    }
+
+    /// Leaves the writes that are open now out of [`WriteState::unanswered`].
+    #[inline]
+    pub fn clear_unanswered(&self) {
+        self.unanswered_since.store(0, Relaxed);
     }
 }
 
@@ -49,7 +67,11 @@ impl Writes {
     pub fn start(&self) -> PendingWrite {
         let arrived = self.0.as_ref().map_or(0, |state| {
             state.counts.fetch_add(1, Relaxed);
-            now()
+            let now = now();
+            if state.unanswered_since.load(Relaxed) == 0 {
+                state.unanswered_since.store(now, Relaxed);
+            }
+            now
         });
         PendingWrite { state: self.0.clone(), arrived, commands: None }
     }
@@ -93,6 +115,7 @@ impl PendingWrite {
     pub fn succeeded_each(mut self, index: u64, arrivals: impl IntoIterator<Item = (Stamp, u64)>) {
         let Some(state) = self.state.take() else { return };
         state.counts.fetch_add((1 << 32) - 1, Relaxed);
+        state.clear_unanswered();
         let recorder = &state.timeline.recorder;
         let timing = state.timeline.time_write(index, None, self.arrived, now());
         let (mut recording, mut earliest) = (recorder.record(), self.arrived);
@@ -113,6 +136,7 @@ impl Drop for PendingWrite {
     fn drop(&mut self) {
         if let Some(state) = &self.state {
             state.counts.fetch_sub(1, Relaxed);
+            state.clear_unanswered();
             state.outcomes[1].add(self.commands.unwrap_or(1));
             state.timeline.list_failure(None, self.arrived, now());
         }

@@ -56,6 +56,8 @@ pub(crate) struct Activity {
     pub is_blocked: bool,
     /// If clients wait for writes, a number that changes when a write succeeds.
     pub open_writes: Option<u32>,
+    /// For how long a client's write has waited while no write ended.
+    pub unanswered: Duration,
 }
 
 impl<Id: Ord> Standing<'_, Id> {
@@ -177,8 +179,9 @@ impl Condition {
             state.log_wait.filter(|(at, _)| elapsed(*at) < age).unwrap_or((now, last));
         state.log_wait = Some((seen_at, last));
         let log_wait = if applied > last { Duration::ZERO } else { age };
-        let longest_wait = commit_wait.max(log_wait).max(activity.other_operation).max(stopped_for);
-        let is_serving = state.can_commit && longest_wait <= STALL_LIMIT;
+        let waits =
+            [commit_wait, log_wait, activity.other_operation, stopped_for, activity.unanswered];
+        let is_serving = state.can_commit && waits.iter().all(|wait| *wait <= STALL_LIMIT);
         // A silent leader may be idle, or its loop may have stopped. It must neither fire an alert
         // nor suppress those of its followers.
         let is_unknown = is_serving && silence.is_some() || state.is_dormant;

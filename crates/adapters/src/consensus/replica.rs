@@ -137,6 +137,10 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
     /// Called when the node becomes the leader.
     pub fn on_elected(&self) {
         self.members.for_each_peer(|peer| peer.reset_for_new_leader(self.running()));
+        // A write from before the election may never get an answer, even from a good leader.
+        if let Some(writes) = self.writes.get() {
+            writes.clear_unanswered();
+        }
     }
 
     /// Records the result and the duration of an election in which this node was a candidate.
@@ -291,6 +295,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
             silence: self.timeline.presence.silence(now()),
             is_blocked,
             open_writes: self.writes.get().and_then(|writes| writes.open()),
+            unanswered: self.writes.get().map_or(Duration::ZERO, |writes| writes.unanswered()),
         });
         if let Some(Reads(Some(reads))) = self.reads.get() {
             self.condition.metrics.reads_overdue.set(reads.count_overdue() as f64);

@@ -223,8 +223,9 @@ bundle! {
                                  node leads its group.")
                    .action("Check this node's network connection."));
         /// Whether the node is a leader that can commit: 1 if it has a quorum and accepts proposals,
-        /// and no commit, log write, apply or turn of its loop has been outstanding for 3 s;
-        /// otherwise 0. NaN while its loop is silent and may be idle, or is idle without a leader.
+        /// and no commit, log write, apply or turn of its loop has been outstanding for 3 s, nor a
+        /// client's write while no other ended; otherwise 0. NaN while its loop is silent and may be
+        /// idle, or is idle without a leader.
         pub serving: Gauge = "serving"
             => asks("Which node accepts writes?"), titled("Serving"), combined(Min), states(YES_NO),
                // Only a leader has in-sync replicas.

@@ -57,6 +57,63 @@ fn writes_that_time_out_in_a_queue_page() {
 }
 
 #[test]
+fn writes_that_never_leave_a_queue_page_unless_others_end() {
+    run_isolated(|| {
+        // The writes that hang at first, and those that hang and that succeed in each later beat.
+        for (stuck, hanging, succeeding, pages) in
+            [(8, 0, 0, true), (0, 1, 0, true), (1, 0, 1, false)]
+        {
+            Lab::run(|lab| {
+                let probe = Probe::register(&lab.registry).unwrap();
+                let (mut node, writes) = (lab.leader(&probe), probe.writes());
+                let mut open = Vec::from_iter((0..stuck).map(|_| writes.start()));
+                for index in 1..=150 {
+                    open.extend((0..hanging).map(|_| writes.start()));
+                    let answered = Vec::from_iter((0..succeeding).map(|_| writes.start()));
+                    // The loop also has entries of its own.
+                    lab.replicate(&mut node, index, [0; 3]);
+                    answered.into_iter().for_each(|write| write.succeeded(index));
+                    lab.beat(&mut node, &[2, 3]);
+                }
+                lab.assert_fired(if pages { &["RaftWritesFailing"] } else { &[] });
+                assert!(lab.diagnoses.is_empty(), "{:?}", lab.diagnoses);
+                assert_eq!(lab.gauge("raft_serving"), f64::from(!pages));
+                writes.start().succeeded(150);
+                assert_eq!(lab.gauge("raft_serving"), 1.0);
+            });
+        }
+    });
+}
+
+#[test]
+fn a_forgotten_write_does_not_count_after_another_write_or_an_election() {
+    run_isolated(|| {
+        for loses_leadership in [false, true] {
+            Lab::run(|lab| {
+                let probe = Probe::register(&lab.registry).unwrap();
+                let (mut node, writes) = (lab.leader(&probe), probe.writes());
+                let _forgotten = writes.start();
+                if loses_leadership {
+                    node.set_role(2, Role::Follower(2));
+                    node.set_role(3, Role::Leader);
+                } else {
+                    let write = writes.start();
+                    lab.replicate(&mut node, 1, [0; 3]);
+                    write.succeeded(1);
+                }
+                (0..200).for_each(|_| lab.beat(&mut node, &[2, 3]));
+                lab.assert_fired(&[]);
+                assert_eq!(lab.gauge("raft_serving"), 1.0);
+
+                let _stuck = writes.start();
+                (0..150).for_each(|_| lab.beat(&mut node, &[2, 3]));
+                lab.assert_fired(&["RaftWritesFailing"]);
+            });
+        }
+    });
+}
+
+#[test]
 fn slow_and_failing_reads_page() {
     run_isolated(|| {
         for (succeeds, alert) in [(true, "RaftReadsSlow"), (false, "RaftReadsFailing")] {

@@ -79,12 +79,13 @@ fn a_silent_loop_is_stuck_only_if_it_should_tick_or_work_waits() {
                     node.idle();
                 }
                 lab.wait(2_000);
-                let _write = has_work.then(|| probe.writes().start());
+                let write = has_work.then(|| probe.writes().start());
                 lab.wait(20_000);
                 let is_stuck = always_ticks && !is_idle || has_work;
                 lab.assert_fired(if is_stuck { &stuck } else { &[] });
                 assert_eq!(lab.gauge("raft_serving").is_nan(), !is_stuck);
                 assert_eq!(lab.gauge("raft_loop_silence_seconds"), 22.0);
+                drop(write);
                 lab.beat(&mut node, &[2, 3]);
                 assert_eq!(
                     ["raft_serving", "raft_loop_stalled_seconds"].map(|it| lab.gauge(it)),

@@ -162,7 +162,7 @@ fn doubt(found: &GroupFindings<'_>) -> Option<String> {
         return Some("A leader does not report on all of its followers.".to_owned());
     }
     let text = "A group has no visible leader that is known to serve it: the leader is not scraped, \
-                is being elected, or has a silent loop, or raft_serving is missing.";
+                is being elected, has a silent loop or leaves writes waiting, or raft_serving is missing.";
     found.serving.is_none().then(|| text.to_owned())
 }
 
