@@ -3,6 +3,8 @@
 //! A program is a file, or a folder with a `main.rs`. The frozen source is compiled from a copy in
 //! which `crate` means the program's module and an added `start` function calls its private `main`.
 
+mod substitutions;
+
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
@@ -52,7 +54,8 @@ fn entries(folder: &Path) -> io::Result<Vec<PathBuf>> {
 
 fn adapt_source(file: &Path, module: &str, is_root: bool) -> io::Result<String> {
     let text = fs::read_to_string(file)?;
-    let mut text = text.replace("crate::", &format!("crate::programs::{module}::"));
+    let text = text.replace("crate::", &format!("crate::programs::{module}::"));
+    let mut text = substitutions::apply(file, text);
     if is_root {
         text += "\npub fn start() -> std::process::ExitCode {\n";
         text += "    std::process::Termination::report(main())\n}\n";

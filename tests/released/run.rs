@@ -8,9 +8,13 @@ mod programs {
 }
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use harness::{checksums, features, http_client, runner};
 use libtest_mimic::{Arguments, Trial};
+
+/// The time limit that `substitutions.rs` gives the programs instead of a shorter one.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn trial(name: &str, test: impl FnOnce() -> harness::Result + Send + 'static) -> Trial {
     Trial::test(name, || Ok(test()?))

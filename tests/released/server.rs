@@ -82,6 +82,8 @@ fn read(stream: &mut TcpStream) -> Option<Request> {
             }
         }
         match stream.read(&mut piece) {
+            // On Linux, a read with a timeout is interrupted when a stopped process continues.
+            Err(error) if error.kind() == std::io::ErrorKind::Interrupted => {}
             Ok(0) | Err(_) => return None,
             Ok(length) => bytes.extend_from_slice(&piece[..length]),
         }
