@@ -23,6 +23,12 @@ const SUBSTITUTIONS: &[Substitution] = &[
         from: ".start()?;\n        engine.refresh();\n        let health",
         to: ".interval(crate::TIMEOUT).start()?;\n        engine.refresh();\n        let health",
     },
+    // The example counts its firing alerts, and `ProcessPaused` would be one more.
+    Substitution {
+        files: &["7362652c/programs/documented.rs"],
+        from: ".start_without_listener()",
+        to: ".process_metrics(false).start_without_listener()",
+    },
     // A listener gives its client 5 s to send a request.
     Substitution {
         files: &[
