@@ -33,6 +33,7 @@ fn main() -> ExitCode {
         trial("7362652c/features", || features::features_are_kept("7362652c")),
         trial("8fec224c/features", || features::features_are_kept("8fec224c")),
         trial("041370af/features", || features::features_are_kept("041370af")),
+        trial("01cf7474/features", || features::features_are_kept("01cf7474")),
     ];
     trials.extend(programs::ALL.iter().map(|(name, _)| trial(name, || runner::run(name))));
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()

@@ -8,7 +8,7 @@ use clap::{Arg, Command, CommandFactory, Parser as _};
 use serde_json::Value;
 use tacho::cli::Cli;
 
-use crate::common::command::tacho;
+use crate::common::command::{output, tacho};
 
 const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/released");
 
@@ -82,6 +82,39 @@ fn commands_of_8fec224c_are_accepted() {
     assert_accepted("8fec224c/lists/commands.txt");
 }
 
+#[test]
+fn commands_of_01cf7474_are_accepted() {
+    assert_accepted("01cf7474/lists/commands.txt");
+}
+
+#[test]
+fn alerts_of_01cf7474_are_generated() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (result, _, err) = output(tacho("generate rules --out").arg(folder.path()));
+    assert!(result.status.success(), "{err}");
+    let read = |path| std::fs::read_to_string(path).expect("text");
+    let files = folder.path().read_dir().expect("a folder");
+    let rules: String = files.map(|file| read(file.expect("a file").path())).collect();
+    let list = read(format!("{RELEASED}/01cf7474/lists/alerts.txt").into());
+    let missing: Vec<_> =
+        list.lines().filter(|name| !rules.contains(&format!("alert: {name}\n"))).collect();
+    assert!(missing.is_empty(), "{missing:?} are missing");
+}
+
+/// `01cf7474/programs/incident.rs` in `tests/released` describes the history.
+#[test]
+fn an_incident_recorded_by_01cf7474_is_diagnosed() {
+    let history = format!("{RELEASED}/01cf7474/data/incident/history");
+    let (result, out, err) = output(tacho("diagnose --json").arg(history));
+    assert_eq!(result.status.code(), Some(1), "{out}{err}");
+    let report: Value = serde_json::from_str(&out).expect("JSON");
+    assert_eq!(report["status"], "faulty", "{out}");
+    assert_eq!(report["replicas"], 3, "{out}");
+    assert_eq!(report["groups"], 1, "{out}");
+    assert_eq!(report["faults"][0]["node"], "1", "{out}");
+    assert_eq!(report["faults"][0]["cause"], "disk", "{out}");
+}
+
 /// A child process that is killed on drop.
 struct KillOnDrop(Child);
 
@@ -111,6 +144,11 @@ fn an_archive_packed_by_8fec224c_opens() {
 #[test]
 fn an_archive_packed_by_041370af_opens() {
     assert_archive_opens("041370af");
+}
+
+#[test]
+fn an_archive_packed_by_01cf7474_opens() {
+    assert_archive_opens("01cf7474");
 }
 
 /// Opens the archive that `release` packed, and queries it. `programs/files.rs` in `tests/released`

@@ -9,7 +9,7 @@ use sha2::{Digest as _, Sha256};
 use super::{Result, root};
 
 /// Everything in these folders is frozen.
-const FROZEN: [&str; 12] = [
+const FROZEN: [&str; 14] = [
     "data",
     "lists",
     "programs",
@@ -17,11 +17,13 @@ const FROZEN: [&str; 12] = [
     "7362652c",
     "8fec224c",
     "041370af",
+    "01cf7474",
     "api/src/release_7d59e481",
     "api/src/release_018ab02",
     "api/src/release_7362652c",
     "api/src/release_8fec224c",
     "api/src/release_041370af",
+    "api/src/release_01cf7474",
 ];
 
 pub fn frozen_files_are_unchanged() -> Result {

@@ -22,6 +22,7 @@ pub fn run(program: &str) -> Result {
                 "7362652c/data/files",
                 "8fec224c/data/files",
                 "041370af/data/files",
+                "01cf7474/data/files",
             ];
             return check_data(program, &folders);
         }
@@ -29,12 +30,21 @@ pub fn run(program: &str) -> Result {
         "7362652c/kinds" => {
             return check_data(
                 program,
-                &["7362652c/data/kinds", "8fec224c/data/kinds", "041370af/data/kinds"],
+                &[
+                    "7362652c/data/kinds",
+                    "8fec224c/data/kinds",
+                    "041370af/data/kinds",
+                    "01cf7474/data/kinds",
+                ],
             );
         }
         "8fec224c/slowest" => {
-            return check_data(program, &["8fec224c/data/slowest", "041370af/data/slowest"]);
+            return check_data(
+                program,
+                &["8fec224c/data/slowest", "041370af/data/slowest", "01cf7474/data/slowest"],
+            );
         }
+        "01cf7474/incident" => return check_data(program, &["01cf7474/data/incident"]),
         "7d59e481/event_store" => command.args(["--for", "0s"]),
         // Any longer soak asserts that a snapshot is made within 250 ms of wall time.
         "7d59e481/history_soak" => command.arg("0"),

@@ -48,3 +48,12 @@ mod release_041370af {
     #[cfg(feature = "all")]
     mod all;
 }
+
+#[rustfmt::skip]
+mod release_01cf7474 {
+    mod none;
+    #[cfg(feature = "openraft")]
+    mod openraft;
+    #[cfg(feature = "all")]
+    mod all;
+}
