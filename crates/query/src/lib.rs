@@ -43,6 +43,7 @@ pub mod literal;
 mod matcher;
 pub mod number;
 mod parse;
+mod pattern;
 mod query;
 mod request;
 mod results;

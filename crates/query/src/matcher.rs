@@ -1,17 +1,12 @@
 //! [`Matcher`]: a selector's condition on one label.
 
-use super::current::charge;
 use super::error::QueryError;
 use super::labels::{Labels, METRIC_NAME};
-use regex::{Regex, RegexBuilder};
+use super::pattern::{REGEX_PARTS, anchored_regex};
+use regex::Regex;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
-use tachometer_support::limits::MAX_QUERY_REGEX_BYTES;
-
-/// The number of automata and caches in a compiled regular expression. The `regex` crate limits the
-/// size of each part separately, so the total can be this many times the limit.
-const REGEX_PARTS: usize = 4;
 
 /// The comparison operator of a label matcher.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,7 +47,7 @@ pub struct Matcher {
     name: String,
     op: MatchOp,
     value: String,
-    regex: Option<Regex>,
+    regex: Option<Arc<Regex>>,
     /// The sorted values that match, in place of `regex`. See [`any_of`].
     alternatives: Option<Arc<[String]>>,
     /// The size limit within which `regex` was compiled, or 0 if there is no `regex`.
@@ -142,69 +137,5 @@ pub fn listed_values(matcher: &Matcher) -> Option<&[String]> {
 impl fmt::Debug for Matcher {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}{}{:?}", self.name, self.op.as_str(), self.value)
-    }
-}
-
-/// Compiles a regular expression that must match the whole text. Also returns its approximate size
-/// in bytes, which is charged to the current request's memory limit.
-pub(crate) fn anchored_regex(pattern: &str) -> Result<(Regex, usize), QueryError> {
-    // Compile the bare pattern first: `a)(b` is invalid, but would be valid inside the group that
-    // anchoring adds.
-    let compile_anchored =
-        |pattern: &str| compile(pattern).and_then(|_| compile(&format!("^(?s:{pattern})$")));
-    let regex = compile_anchored(pattern).or_else(|error| match error {
-        regex::Error::Syntax(_) => {
-            compile_anchored(&escape_literal_braces(pattern)).map_err(|_| error)
-        }
-        error => Err(error),
-    });
-    let (regex, bytes) = regex.map_err(|error| regex_error(pattern, error))?;
-    charge(bytes)?;
-    Ok((regex, bytes))
-}
-
-/// Escapes each opening brace that does not start a repetition such as `{2,3}`. Go, and so
-/// Prometheus, matches the braces in `a{b}` literally, whereas the `regex` crate rejects them.
-fn escape_literal_braces(pattern: &str) -> String {
-    let is_repetition = |rest: &str| {
-        let digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-        let counts = rest.split_once('}').map_or("", |(counts, _)| counts);
-        let (min, max) = counts.split_once(',').unwrap_or((counts, ""));
-        !min.is_empty() && digits(min) && digits(max)
-    };
-    let mut out = String::with_capacity(pattern.len() + 1);
-    let mut is_escaped = false;
-    for (offset, character) in pattern.char_indices() {
-        if character == '{' && !is_escaped && !is_repetition(&pattern[offset + 1..]) {
-            out.push('\\');
-        }
-        is_escaped = character == '\\' && !is_escaped;
-        out.push(character);
-    }
-    out
-}
-
-/// Compiles a pattern and estimates its size in bytes. The `regex` crate does not report the size,
-/// so the estimate is based on the smallest size limit within which the pattern compiles. The
-/// limits tried are 1/64, 1/16 and 1/4 of the maximum, and then the maximum.
-fn compile(pattern: &str) -> Result<(Regex, usize), regex::Error> {
-    let mut limit = MAX_QUERY_REGEX_BYTES >> 6;
-    loop {
-        let mut builder = RegexBuilder::new(pattern);
-        match builder.size_limit(limit).dfa_size_limit(limit).build() {
-            Err(regex::Error::CompiledTooBig(_)) if limit < MAX_QUERY_REGEX_BYTES => limit <<= 2,
-            result => return result.map(|regex| (regex, REGEX_PARTS * limit)),
-        }
-    }
-}
-
-fn regex_error(pattern: &str, error: regex::Error) -> QueryError {
-    match error {
-        regex::Error::CompiledTooBig(_) => QueryError::TooMany {
-            what: "bytes of a compiled regular expression",
-            limit: MAX_QUERY_REGEX_BYTES as u64,
-            advice: "simplify the expression or use smaller repetition counts",
-        },
-        error => QueryError::invalid(format!("regular expression {pattern:?}: {error}")),
     }
 }
