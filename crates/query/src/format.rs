@@ -190,21 +190,3 @@ fn quoted(text: &str) -> String {
     }
     format!("\"{out}\"")
 }
-
-#[cfg(test)]
-mod tests {
-    use crate::Query;
-    use crate::syntax::Inspect;
-
-    #[test]
-    fn an_empty_ignoring_clause_is_kept_before_a_group_modifier() {
-        for (text, expected) in [
-            ("a * ignoring() group_left b", "a * ignoring () group_left () b"),
-            ("a * ignoring() group_right(x) b", "a * ignoring () group_right (x) b"),
-            ("a * ignoring() b", "a * b"),
-        ] {
-            assert_eq!(Query::parse(text).unwrap().root().to_string(), expected);
-            assert!(Query::parse(expected).is_ok(), "{expected}");
-        }
-    }
-}

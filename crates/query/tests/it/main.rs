@@ -5,6 +5,7 @@ mod calculated;
 mod compare;
 mod context;
 mod different;
+mod formatting;
 mod generated;
 mod limits;
 mod misspelt;
