@@ -11,7 +11,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 #[cfg(windows)]
 use tokio::signal::windows::{CtrlBreak, CtrlC, ctrl_break, ctrl_c};
 use tokio::sync::watch;
-use tokio::time::MissedTickBehavior;
+use tokio::time::{Instant, MissedTickBehavior};
 
 use crate::alerts;
 use crate::load::{Load, Totals};
@@ -27,6 +27,9 @@ use crate::timeline::Timeline;
 
 /// The interval between status lines.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A timer that is later than this shows that the process was paused.
+const MIN_PAUSE: Duration = Duration::from_millis(100);
 
 /// Builds the runtime for the clients and the cluster.
 pub fn runtime(workers: u16) -> anyhow::Result<Runtime> {
@@ -233,11 +236,11 @@ impl StopSignals {
         Ok(Self { signals: signals.context("cannot install signal handlers")? })
     }
 
-    /// Waits for a signal, or until `duration` has elapsed if one is given.
+    /// Waits for a signal, or until the process has run for `duration` if one is given.
     pub async fn wait(&mut self, duration: Option<Duration>) -> StopReason {
         let timeout_elapsed = async {
             match duration {
-                Some(duration) => tokio::time::sleep(duration).await,
+                Some(duration) => sleep_excluding_pauses(duration).await,
                 None => std::future::pending().await,
             }
         };
@@ -245,6 +248,21 @@ impl StopSignals {
             () = timeout_elapsed => StopReason::Elapsed,
             _ = self.signals.0.recv() => StopReason::Interrupted,
             _ = self.signals.1.recv() => StopReason::Interrupted,
+        }
+    }
+}
+
+/// Sleeps for `duration` plus the time in which the process is paused, so that a pause cannot use
+/// up a run.
+async fn sleep_excluding_pauses(duration: Duration) {
+    let mut now = Instant::now();
+    let mut end = now + duration;
+    while now < end {
+        let due = end.min(now + MIN_PAUSE);
+        tokio::time::sleep_until(due).await;
+        now = Instant::now();
+        if now - due > MIN_PAUSE {
+            end += now - due;
         }
     }
 }
@@ -269,4 +287,20 @@ pub(crate) fn task_result(
     task: Result<anyhow::Result<()>, tokio::task::JoinError>,
 ) -> anyhow::Result<()> {
     task.context("a task of the run panicked")?
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_pause_does_not_count_towards_the_duration() {
+        let start = Instant::now();
+        sleep_excluding_pauses(Duration::from_millis(1_250)).await;
+        assert_eq!(start.elapsed(), Duration::from_millis(1_250));
+
+        let (start, pause) = (Instant::now(), Duration::from_secs(60));
+        tokio::join!(sleep_excluding_pauses(Duration::from_secs(2)), tokio::time::advance(pause));
+        assert_eq!(start.elapsed(), Duration::from_secs(62) - MIN_PAUSE);
+    }
 }

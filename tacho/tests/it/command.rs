@@ -25,8 +25,8 @@ fn a_run_ends_with_a_summary_and_leaves_nothing_behind() {
 
 #[test]
 fn the_summary_can_be_json() {
-    let line = "--clients 8 --log memory --for 500ms --listen off --json --no-metrics";
-    let (output, out, err) = output(tacho(line));
+    let line = "--clients 8 --log memory --for 90s --listen off --json --no-metrics";
+    let (output, out, err) = output_until(&mut tacho(line), |err| estimate_writes(err) > 0);
     assert!(output.status.success(), "{err}");
     let summary: serde_json::Value = serde_json::from_str(&out).expect("JSON");
     assert_eq!(summary["metrics"], false);
