@@ -1,4 +1,4 @@
-# The checks of each commit: the steps of .ci/run, spread over jobs.
+# The checks of each commit: the test command and the steps of `./check all`, spread over jobs.
 name: CI
 
 on:
@@ -64,7 +64,7 @@ jobs:
         with:
           key: ${{ matrix.name }}
       # The cache keeps only Cargo's own files intact.
-      - run: rm -rf target/tools && .ci/install
+      - run: rm -rf target/tools && .ci/install all
       - run: ./check ${{ matrix.steps }}
 
   # Advisories appear without a commit, so they are checked on a schedule.

@@ -14,6 +14,8 @@ jobs:
   publish:
     needs: checks
     runs-on: ubuntu-24.04
+    # `./check all` installs Debian's packages.
+    container: rust:1.95-bookworm
     # The first release waits for the registry's limit on new crates.
     timeout-minutes: 330
     permissions:
@@ -24,7 +26,8 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
-      - run: rustup toolchain install --profile minimal "$RUSTUP_TOOLCHAIN"
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: rustup toolchain install --profile minimal --component clippy,rustfmt "$RUSTUP_TOOLCHAIN"
       - run: .ci/release
         env:
           CARGO_REGISTRY_TOKEN: ${{ secrets.CARGO_REGISTRY_TOKEN }}
