@@ -13,6 +13,9 @@ use tachometer_support::sync::Mutex;
 /// the same time, so the delays do not add up.
 const MAX_WAIT: Duration = Duration::from_secs(2);
 
+/// A wait has this many steps, so that a pause of the process uses up only one of them.
+const WAIT_STEPS: u32 = 8;
+
 /// The queue of requests to one server.
 ///
 /// Each request has a channel that closes once the request has connected or failed. The next
@@ -43,7 +46,10 @@ impl Ticket {
     /// returned sender lets the next request start.
     pub(super) fn wait(self, timeout: Duration) -> Sender<()> {
         if let Some(previous) = self.previous {
-            let _ = previous.recv_timeout(timeout.min(MAX_WAIT));
+            // Once the channel has closed, the remaining steps return at once.
+            for _ in 0..WAIT_STEPS {
+                let _ = previous.recv_timeout(timeout.min(MAX_WAIT) / WAIT_STEPS);
+            }
         }
         self.release_next
     }
