@@ -109,9 +109,16 @@ fn rules_fire_and_resolve_while_a_follower_is_cut_off() {
     std::fs::write(&file, rules).expect("the file is written");
     let line = "--clients 8 --rate 200 --log memory --for 90s --isolate-follower 2500ms \
                 --listen off --json --rules";
-    let (output, out, err) = output_until(tacho(line).arg(&file), |err| {
-        has_in_order(err, &["was cut off", "firing: Lonely{", "resolved: Lonely{"])
-    });
+    // After a pause of the machine, nodes that were not cut off can be without a leader too.
+    let recovered_node = |err: &str| {
+        (1..=3).find(|node| {
+            let alert = |state| format!("{state}: Lonely{{group=\"demo/0\",replica=\"{node}\"");
+            let cut_off = format!("node {node}, a follower, was cut off");
+            has_in_order(err, &[&cut_off, &alert("firing"), &alert("resolved")])
+        })
+    };
+    let (output, out, err) =
+        output_until(tacho(line).arg(&file), |err| recovered_node(err).is_some());
     assert!(output.status.success(), "{err}");
     let summary: serde_json::Value = serde_json::from_str(&out).expect("JSON");
     let events = summary["events"].as_array().expect("events");
@@ -120,8 +127,9 @@ fn rules_fire_and_resolve_while_a_follower_is_cut_off() {
         let found = events.iter().skip(from).position(predicate);
         from + found.unwrap_or_else(|| panic!("{out}"))
     };
-    let isolated = find_event(0, &|event| event["event"] == "follower_isolated");
-    let node = events[isolated]["node"].to_string();
+    let node = recovered_node(&err).expect("a node");
+    let isolated =
+        find_event(0, &|event| event["event"] == "follower_isolated" && event["node"] == node);
     let alert = |event: &serde_json::Value, state: &str| {
         let replica_label = format!("replica=\"{node}\"");
         let labels = event["labels"].as_str().unwrap_or_default();

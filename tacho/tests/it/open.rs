@@ -302,7 +302,8 @@ fn run_and_open(leader: f64, builder: MonitorBuilder) -> (Process, String, Strin
     raft.current_leader.set(leader);
     let text = format!("push.flush_within = '2m'\nhistory.directory = {:?}", folder.path());
     let (config, shared) = Config::parse_all(&text).expect("settings");
-    let builder = builder.config(config, shared);
+    // A pause of the machine would fire `ProcessPaused`.
+    let builder = builder.config(config, shared).process_metrics(false);
     let monitor = builder.registry(&registry).manual(&clock).start_without_listener();
     let monitor = monitor.expect("the monitor starts");
     for _ in 0..60 {

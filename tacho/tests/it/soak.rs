@@ -88,7 +88,7 @@ fn passed_and_failed_soaks_leave_artifacts_that_can_be_compared() {
     let seed = line("seed");
     assert!(seed.contains(" 7 ") && seed.ends_with(" 8"), "{seed}");
     assert!(line("soak_operation_duration_seconds, count").contains('%'), "{diff}");
-    assert!(line("p99.9").contains("µs") || line("p99.9").contains("ms"), "{diff}");
+    assert!([" µs", " ms", " s "].iter().any(|unit| line("p99.9").contains(unit)), "{diff}");
     assert!(line("resident, last").contains("MiB"), "{diff}");
     let same = run_artifact_command("diff", &[&file, &file]);
     assert!(same.contains('=') && !same.contains(" % "), "{same}");

@@ -29,6 +29,17 @@ pub fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
     wait_for(what, || condition().then_some(()));
 }
 
+/// Repeats a socket call while it is interrupted. Linux interrupts a call that has a timeout when
+/// the process is stopped and continued.
+pub fn uninterrupted<T>(mut call: impl FnMut() -> std::io::Result<T>) -> std::io::Result<T> {
+    loop {
+        match call() {
+            Err(error) if error.kind() == std::io::ErrorKind::Interrupted => {}
+            result => return result,
+        }
+    }
+}
+
 /// Blocks the calling thread until the process exits, like a peer that never responds.
 pub fn hang() {
     loop {

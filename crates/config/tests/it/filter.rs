@@ -3,6 +3,7 @@
 use tachometer::config::{Config, TargetUrl};
 use tachometer::{Listener, Monitor, Registry};
 use test_support::http::{client::get, tools};
+use test_support::loopback::uninterrupted;
 use test_support::process::isolated_stderr;
 use test_support::{manual_engine, run_isolated};
 
@@ -67,7 +68,7 @@ fn a_target_at_a_unix_socket_is_filtered_by_the_file_or_the_environment() {
     let pusher = pusher.flush_within(test_support::loopback::WAIT_TIMEOUT).start().unwrap();
     assert!(pusher.stop().is_complete());
     let mut datagram = [0; 100];
-    let len = socket.recv(&mut datagram).unwrap();
+    let len = uninterrupted(|| socket.recv(&mut datagram)).unwrap();
     assert_eq!(&datagram[..len], b"sent_total:21|c\n");
     std::fs::remove_file(path).unwrap();
 }

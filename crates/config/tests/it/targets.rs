@@ -6,6 +6,7 @@ use std::time::Duration;
 use tachometer::config::{Config, TargetUrl};
 use tachometer::{Engine, Pusher, Registry};
 use test_support::http::tools;
+use test_support::loopback::uninterrupted;
 use test_support::push::fake::{FakeServer, free_address, wait_until};
 use test_support::push::real;
 
@@ -309,7 +310,7 @@ fn statsd_and_graphite_get_their_lines() {
     let engine = engine(&config);
     let _pusher = start_pusher(&config, &engine);
     let mut datagram = [0; 2048];
-    let length = statsd.recv(&mut datagram).unwrap();
+    let length = uninterrupted(|| statsd.recv(&mut datagram)).unwrap();
     let lines = String::from_utf8_lossy(&datagram[..length]).into_owned();
     assert!(lines.contains(":7|c") && !lines.contains('#'), "{lines}");
     let (mut stream, _) = carbon.accept().unwrap();

@@ -30,7 +30,9 @@ fn config_file(name: &str, text: &str) -> PathBuf {
 /// Returns a builder for `registry` with a manual clock, which `advance` moves.
 fn manual_builder(registry: &Registry) -> (MonitorBuilder, ManualClock) {
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
-    (Monitor::builder().registry(registry).manual(&clock).listen("127.0.0.1:0"), clock)
+    // A pause of the machine would fire `ProcessPaused`.
+    let builder = Monitor::builder().process_metrics(false);
+    (builder.registry(registry).manual(&clock).listen("127.0.0.1:0"), clock)
 }
 
 /// Advances the clock by `seconds`, and takes a snapshot after each second.

@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 use tachometer::limits;
 use tachometer::{Counter, Family, Pusher, Target, Unit};
+use test_support::loopback::uninterrupted;
 use test_support::push::fake;
 use test_support::push::fake::{FakeServer, free_address, send_text, wait_until};
 use test_support::push::fixture::{PushFixture, wait_until_delivered, with_short_intervals};
@@ -95,7 +96,7 @@ impl StatsdTotals {
         socket.set_read_timeout(Some(fake::WAIT_TIMEOUT)).unwrap();
         let mut datagram = [0; 65_536];
         while !is_done(self) {
-            let len = socket.recv(&mut datagram).expect("a datagram in time");
+            let len = uninterrupted(|| socket.recv(&mut datagram)).expect("a datagram in time");
             self.add(&datagram[..len]);
         }
     }
@@ -104,7 +105,7 @@ impl StatsdTotals {
     pub fn drain(&mut self, socket: &UdpSocket) {
         socket.set_nonblocking(true).unwrap();
         let mut datagram = [0; 65_536];
-        while let Ok(len) = socket.recv(&mut datagram) {
+        while let Ok(len) = uninterrupted(|| socket.recv(&mut datagram)) {
             self.add(&datagram[..len]);
         }
         socket.set_nonblocking(false).unwrap();
@@ -260,7 +261,7 @@ fn many_datagrams_are_sent_in_bursts_with_pauses() {
     let mut datagrams = 0;
     // There is one counter more than `LINES`: `raft_commits_total`.
     while totals.counters.len() <= LINES {
-        let len = socket.recv(&mut datagram).unwrap();
+        let len = uninterrupted(|| socket.recv(&mut datagram)).unwrap();
         totals.add(&datagram[..len]);
         datagrams += 1;
     }

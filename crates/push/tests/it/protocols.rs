@@ -8,7 +8,7 @@ use tachometer::push::{Page, Part, Payload, Protocol};
 use tachometer::{
     Encoder, OtlpEncoder, Registry, Snapshot, StatsdEncoder, Target, Temporality, TextEncoder,
 };
-use test_support::loopback::hang;
+use test_support::loopback::{hang, uninterrupted};
 use test_support::push::fake::{self, FakeServer, send_text, wait_until};
 
 #[test]
@@ -70,7 +70,7 @@ fn datagrams_carry_whole_lines() {
     let mut received = String::new();
     let mut datagram = [0; 65_536];
     while received.len() < exposition.len() {
-        let len = server.recv(&mut datagram).unwrap();
+        let len = uninterrupted(|| server.recv(&mut datagram)).unwrap();
         let piece = std::str::from_utf8(&datagram[..len]).unwrap();
         assert!(piece.ends_with('\n'));
         assert!(len <= 200 || piece.lines().count() == 1, "{piece}");

@@ -4,7 +4,7 @@ use crate::node::{Node, SHORT_DELAY, text_target};
 use std::io::Read as _;
 use std::time::Duration;
 use tachometer::{Error, Pusher, Target, TextEncoder};
-use test_support::loopback::WAIT_TIMEOUT;
+use test_support::loopback::{WAIT_TIMEOUT, uninterrupted};
 use test_support::push::fake::{FakeServer, send_text, wait_until};
 
 #[test]
@@ -78,7 +78,7 @@ fn an_address_may_name_its_transport() {
         .start()
         .unwrap();
     node.engine.refresh();
-    assert!(statsd.recv(&mut [0; 2_048]).unwrap() > 0);
+    assert!(uninterrupted(|| statsd.recv(&mut [0; 2_048])).unwrap() > 0);
     assert!(carbon.accept().unwrap().0.read(&mut [0; 64]).unwrap() > 0);
 }
 

@@ -4,7 +4,7 @@ use crate::lines::StatsdTotals;
 use std::os::unix::net::UnixDatagram;
 use std::path::PathBuf;
 use tachometer::{Counter, Family, Pusher, Target};
-use test_support::loopback::{NEVER, WAIT_TIMEOUT, wait_until};
+use test_support::loopback::{NEVER, WAIT_TIMEOUT, uninterrupted, wait_until};
 use test_support::push::fixture::{PushFixture, wait_until_delivered, with_short_intervals};
 
 /// The path of a socket, whose file is removed on drop.
@@ -52,7 +52,7 @@ fn receive_until(
 ) {
     let mut datagram = [0; 65_536];
     while !is_done(totals) {
-        let len = socket.recv(&mut datagram).expect("a datagram in time");
+        let len = uninterrupted(|| socket.recv(&mut datagram)).expect("a datagram in time");
         totals.add(&datagram[..len]);
     }
 }

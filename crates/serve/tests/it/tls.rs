@@ -9,6 +9,7 @@ use std::time::Duration;
 use tachometer::{Engine, Listener, ManualClock, Registry};
 use test_support::http::client::Client;
 use test_support::http::tools;
+use test_support::loopback::uninterrupted;
 
 fn engine() -> Engine {
     let registry = Registry::new();
@@ -99,7 +100,7 @@ fn slow_client_receives_all_pipelined_responses() {
     let mut received = Vec::new();
     let mut chunk = [0; 100_000];
     loop {
-        match client.read(&mut chunk).unwrap() {
+        match uninterrupted(|| client.read(&mut chunk)).unwrap() {
             0 => break,
             len => received.extend_from_slice(&chunk[..len]),
         }
@@ -119,7 +120,7 @@ fn non_tls_clients_do_not_affect_others() {
     let send_request = |client: &mut TlsClient| {
         client.write_all(b"GET /health/live HTTP/1.1\r\nHost: t\r\n\r\n").unwrap();
         let mut response = [0; 4096];
-        let len = client.read(&mut response).unwrap();
+        let len = uninterrupted(|| client.read(&mut response)).unwrap();
         assert!(response[..len].starts_with(b"HTTP/1.1 200 OK"));
     };
     send_request(&mut scraper);

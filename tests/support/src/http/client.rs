@@ -1,5 +1,6 @@
 //! A minimal HTTP client that lets tests control every byte that is sent.
 
+use crate::loopback::uninterrupted;
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
@@ -144,7 +145,7 @@ impl Client {
     /// Appends more bytes to `unread`. Returns `false` at the end of the stream.
     fn read_more(&mut self) -> bool {
         let mut bytes = [0; 64 << 10];
-        match self.stream.read(&mut bytes) {
+        match uninterrupted(|| self.stream.read(&mut bytes)) {
             Ok(0) => false,
             Ok(len) => {
                 self.unread.extend_from_slice(&bytes[..len]);

@@ -1,5 +1,6 @@
 //! A minimal scrape target for Prometheus.
 
+use crate::loopback::uninterrupted;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
@@ -56,7 +57,7 @@ fn respond(
 ) -> std::io::Result<()> {
     let (mut request, mut buffer) = (Vec::new(), [0; 1024]);
     while !request.ends_with(b"\r\n\r\n") {
-        match stream.read(&mut buffer)? {
+        match uninterrupted(|| stream.read(&mut buffer))? {
             0 => return Ok(()),
             read => request.extend_from_slice(&buffer[..read]),
         }

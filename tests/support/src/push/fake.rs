@@ -2,6 +2,7 @@
 
 pub use crate::loopback::{WAIT_TIMEOUT, free_address, wait_until};
 
+use crate::loopback::uninterrupted;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -159,7 +160,7 @@ fn read_request(stream: &mut TcpStream) -> Option<Request> {
             let (head, bytes) = (text(&bytes[..begin - 4]), bytes.split_off(begin));
             return Some(Request { head, body: text(&bytes), bytes, at: Instant::now() });
         }
-        match stream.read(&mut chunk) {
+        match uninterrupted(|| stream.read(&mut chunk)) {
             Ok(0) if framing.is_none() && !text(&bytes).contains("HTTP/1.1") => {
                 let body = text(&bytes);
                 return Some(Request { head: String::new(), body, bytes, at: Instant::now() });

@@ -9,7 +9,9 @@ use std::time::Duration;
 use tachometer::notify::{Alertmanager, Callback, Notifier, Webhook};
 use tachometer::rules::AlertState::{Firing, Resolved};
 use tachometer_engine::runtime::EngineExt as _;
-use test_support::loopback::{WAIT_TIMEOUT, free_address, refusing_address, wait_until};
+use test_support::loopback::{
+    WAIT_TIMEOUT, free_address, refusing_address, uninterrupted, wait_until,
+};
 use test_support::process::{thread_id, wait_until_blocked};
 use test_support::push::fake::{FakeServer, send_text};
 
@@ -220,7 +222,7 @@ fn validating_server() -> ValidatingServer {
             let mut buffer = [0; 4096];
             // The body is a JSON array of objects, so `}]` ends the request.
             while !text.ends_with("}]") {
-                let len = stream.read(&mut buffer).unwrap();
+                let len = uninterrupted(|| stream.read(&mut buffer)).unwrap();
                 text += std::str::from_utf8(&buffer[..len]).unwrap();
             }
             let (_, body) = text.split_once("\r\n\r\n").unwrap();

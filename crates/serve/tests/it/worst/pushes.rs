@@ -6,7 +6,7 @@ use std::net::UdpSocket;
 use std::time::Duration;
 use tachometer::push::TargetStatus;
 use tachometer::{Pusher, Target, TextEncoder, Worst};
-use test_support::loopback::wait_until;
+use test_support::loopback::{uninterrupted, wait_until};
 use test_support::prometheus::server::Prometheus;
 use test_support::push::fake::FakeServer;
 use test_support::push::fixture::with_short_intervals;
@@ -72,7 +72,7 @@ fn targets_of_totals_and_of_increases_get_every_update_once() {
     push(&process, targets, STEPS, || {
         expected += JOBS;
         wait_until("the increases of a step", || {
-            while let Ok(len) = increases.recv(&mut buffer) {
+            while let Ok(len) = uninterrupted(|| increases.recv(&mut buffer)) {
                 let lines = std::str::from_utf8(&buffer[..len]).unwrap().lines();
                 for rest in lines.filter_map(|line| line.strip_prefix("jobs_total:")) {
                     jobs += rest.split('|').next().unwrap().parse::<u64>().unwrap();
