@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_query::Labels;
 use tachometer_support::labels::CLUSTER_LABELS;
-use tachometer_support::thresholds::Latencies;
+use tachometer_support::thresholds::{Latencies, PEER_RATIO};
 
 /// A follower that has not responded for this many seconds is silent, and so is a loop.
 pub(super) const SILENCE: f64 = 3.0;
@@ -81,8 +81,6 @@ pub(super) struct Replica {
     pub applies: Operations,
     /// Whether it appends or applies without reporting that, so that its storage may be slow.
     pub has_unseen_work: bool,
-    /// The longest recent append, however rare such appends are.
-    pub longest_append: f64,
     /// The snapshots that it has failed to send in the last minute.
     pub failed_snapshots: f64,
     /// The followers by ID. Empty unless the replica is a leader.
@@ -105,7 +103,10 @@ pub(super) struct Operations {
     pub median: f64,
     /// The median, if it comes from many operations or has lasted for a while.
     pub steady_median: f64,
-    /// The share of the time that they fill.
+    /// The longest one, however rare such operations are, if it alone makes a write slow.
+    pub longest: f64,
+    /// The share of the time that they fill. An operation's whole time counts when it ends, so this
+    /// says nothing about the load after a [stall](Replica::stall).
     pub share: f64,
 }
 
@@ -114,6 +115,8 @@ pub(super) struct Operations {
 pub(super) struct Requests {
     /// The 99th percentile, if it exceeds its limit because of more than a single delay.
     pub slow: f64,
+    /// It is read only for writes.
+    pub median: f64,
     pub error_share: f64,
     /// The time per second of all successful requests, by stage.
     pub stages: BTreeMap<String, f64>,
@@ -247,6 +250,15 @@ impl Replica {
     /// that of an idle group.
     pub fn was_stuck(&self, leader: &Replica) -> bool {
         self.was_stalled || self.recent_silence > leader.recent_silence + SILENCE
+    }
+
+    /// Returns the stage of an unusually long append or apply that accounts for its slow or failed writes.
+    pub fn stall(&self) -> Option<&'static str> {
+        let least =
+            if self.writes.slow > 0.0 { SILENCE.min(self.writes.slow / 2.0) } else { SILENCE };
+        let all = [("log_write", &self.appends), ("apply", &self.applies)].into_iter();
+        let stalls = all.filter(|(_, it)| it.longest > least.max(PEER_RATIO * it.median));
+        stalls.max_by(|a, b| a.1.longest.total_cmp(&b.1.longest)).map(|(stage, _)| stage)
     }
 
     pub fn follows(&self, id: &str) -> bool {

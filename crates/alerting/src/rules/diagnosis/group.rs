@@ -4,20 +4,14 @@
 //! healthy nodes look slow or silent. What a leader reports about its followers counts only if the
 //! leader is not itself at fault. The network is blamed only between nodes that are seen to run.
 
-use super::cause::{ELECTIONS, NETWORK, OVERLOAD, RESTARTS, UNKNOWN};
-use super::evidence::{Evidence, Follower, Replica, SILENCE, TIME_TO_SHOW, dominant, mean};
+use super::cause::{ELECTIONS, NETWORK, RESTARTS, UNKNOWN};
+use super::evidence::{Evidence, Follower, Replica, SILENCE, TIME_TO_SHOW, mean};
 use super::finding::Strength::{Recovered, Slow, Stuck, Undecided, Unreachable};
 use super::finding::{Finding, Node, Verdict, duration, percent};
 use super::node::{is_back, of_process, of_replica, waits_for};
 use std::collections::BTreeMap;
-use tachometer_support::thresholds::{ERROR_SHARE, FAILED_SHARE, LEADER_CHANGES, PEER_RATIO};
+use tachometer_support::thresholds::{ERROR_SHARE, LEADER_CHANGES, PEER_RATIO};
 
-/// The share of the time for which a node that can take no more is busy.
-const SATURATED_SHARE: f64 = 0.5;
-/// An operation's time counts when it ends, so a long stall then seems to take more than all of the time.
-const ENDED_STALL_SHARE: f64 = 1.5;
-/// The CPUs that a loop uses if it computes all the time.
-const SATURATED_CPUS: f64 = 0.8;
 /// The seconds without a quorum that no election accounts for.
 const LONG_ABSENCE: f64 = 10.0;
 
@@ -136,54 +130,6 @@ impl<'a> GroupFindings<'a> {
         let text =
             format!("The group keeps holding elections: {problem}, and no node shows a fault.");
         Some(Finding::without_node(voters[0], ELECTIONS, text))
-    }
-
-    /// Finds a leader that works as fast as it can, and whose clients wait for their turn.
-    fn overload(&self) -> Option<Finding> {
-        let leader = self.serving?;
-        let writes = &leader.writes;
-        let is_at_fault = |id: &str| self.faulty.get(id).is_some_and(|it| it.strength >= Slow);
-        let stage = dominant(writes.stages.iter());
-        // Without ticks, a wait for the followers looks like one for the loop.
-        let is_waiting = stage == Some("waiting") && leader.loop_silence.is_some();
-        let is_queued = writes.slow > 0.0 && (is_waiting || stage == Some("apply"));
-        // Writes that time out have no stages.
-        let times_out = writes.error_share > 1.0 - FAILED_SHARE;
-        if is_at_fault(&leader.id)
-            || leader.commits_per_second < 1.0
-            || !(is_queued || times_out)
-            || leader.followers.keys().any(|id| is_at_fault(id) && waits_for(leader, id, 0.0))
-        {
-            return None;
-        }
-        let storage = leader.appends.share + leader.applies.share + leader.slow_turn_share;
-        if leader.was_stalled && storage > ENDED_STALL_SHARE {
-            return None;
-        }
-        let cpu = self.evidence.process_of(leader).map_or(0.0, |process| process.cpu);
-        let has_fast_commits =
-            leader.median_commit > 0.0 && leader.median_commit < self.evidence.limits.request;
-        // The time that writes wait per second is the mean length of their queue.
-        let queued = writes.stages.get("waiting").copied().unwrap_or_default();
-        let state = if storage > SATURATED_SHARE {
-            format!("appends or applies for {} of the time", percent(storage))
-        } else if is_queued && has_fast_commits && queued > 1.0 {
-            format!("has about {queued:.0} writes in its queue")
-        } else if cpu > SATURATED_CPUS && has_fast_commits {
-            format!("uses {cpu:.1} CPUs")
-        } else {
-            return None;
-        };
-        let effect = if writes.error_share > FAILED_SHARE {
-            format!("{} of the writes fail", percent(writes.error_share))
-        } else {
-            format!("writes take up to {}", duration(writes.slow))
-        };
-        let text = format!(
-            "The group is overloaded: its leader commits {:.0} entries per second and {state}, but {effect}.",
-            leader.commits_per_second
-        );
-        Some(Finding::without_node(leader, OVERLOAD, text))
     }
 
     /// Returns for how long a problem had lasted when the series of `replica` were taken, if it had

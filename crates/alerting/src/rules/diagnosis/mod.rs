@@ -19,6 +19,7 @@ mod facts;
 mod finding;
 mod group;
 mod node;
+mod overload;
 mod queries;
 pub(super) mod reader;
 mod relays;

@@ -279,10 +279,6 @@ impl Evidence {
         let unflushed =
             format!("avg_over_time(raft_unflushed_age_seconds[15s]) > {}", limits.append);
         read(&unflushed, &|replica, _, value| replica.appends.slow = value)?;
-        let longest = quantile(1.0, "raft_log_append_duration_seconds");
-        read(&format!("{longest} > {}", limits.request), &|replica, _, value| {
-            replica.longest_append = value
-        })?;
         let failures = "raft_snapshot_transfers_total{direction=\"send\", result=\"error\"}";
         read(&growth(failures, "1m"), &|replica, _, value| replica.failed_snapshots = value)?;
 
@@ -307,6 +303,8 @@ impl Evidence {
             read(&format!("({has_work}) unless {count} > 0"), &|replica, _, _| {
                 replica.has_unseen_work = true
             })?;
+            let longest = format!("{} > {}", quantile(1.0, histogram), limits.request);
+            read(&longest, &|replica, _, value| of(replica).longest = value)?;
             read(&sum, &|replica, _, value| of(replica).share = value)?;
             let slow = format!(
                 "{} > {limit} and ({sum} > {FREQUENT_SHARE} or {sum} / {count} > {limit})",
@@ -328,6 +326,9 @@ impl Evidence {
         })?;
         read(&quantile(0.5, "raft_commit_latency_seconds"), &|replica, _, value| {
             replica.median_commit = value
+        })?;
+        read(&quantile(0.5, "raft_write_duration_seconds"), &|replica, _, value| {
+            replica.writes.median = value
         })?;
         let slow_stages = format!("{} > 0", rate("raft_slowest_write_stage_seconds_total"));
         read(&slow_stages, &|replica, labels, value| {

@@ -147,7 +147,11 @@ impl GroupFindings<'_> {
         if let Some(elections) = self.election_of(leader) {
             return elections.clone();
         }
-        let stage = dominant(leader.slow_stages.iter());
+        let stage = match dominant(leader.slow_stages.iter()) {
+            // The writes that queue behind a stall wait for as long as the one that is in it.
+            stage @ (Some("waiting") | None) => leader.stall().or(stage),
+            stage => stage,
+        };
         let slow_turns = self.slow_turns(leader);
         if let Some(finding) = stage.and_then(|stage| self.occasionally_slow(leader, stage)) {
             // A turn that both appends and applies can end up in either stage.
@@ -155,10 +159,10 @@ impl GroupFindings<'_> {
         }
         // A leader that is blocked in an append or a turn cannot commit or answer earlier writes either.
         let are_followers_fast = leader.followers.values().all(|it| it.quorum_wait < 0.1);
-        if leader.longest_append > 0.0 && are_followers_fast {
+        if leader.appends.longest > 0.0 && are_followers_fast {
             let predicate = format!(
                 "has a slow disk: some log appends take up to {}",
-                duration(leader.longest_append)
+                duration(leader.appends.longest)
             );
             return Node::of(self.evidence, leader).finding((DISK, Slow, predicate));
         }

@@ -4,6 +4,7 @@
 
 mod causes;
 mod loops;
+mod overload;
 mod reads;
 mod recovery;
 mod survey;

@@ -6,7 +6,7 @@ use tachometer::catalogue::raft::{NodeState, Outcome, Rpc, RpcError, WriteStage}
 use tachometer::rules::AlertState;
 
 /// Records one write of the leader, with its milliseconds in each stage.
-fn write(leader: &Node, stages: &[(WriteStage, u64)]) {
+pub(super) fn write(leader: &Node, stages: &[(WriteStage, u64)]) {
     let total: u64 = stages.iter().map(|(_, millis)| millis * MS).sum();
     leader.operations.write_duration.record(total);
     leader.raft.entries_committed.inc();

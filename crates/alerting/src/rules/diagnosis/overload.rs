@@ -1,0 +1,65 @@
+//! Tells a group that has more work than it can do from one whose storage is slow or stalls.
+
+use super::cause::OVERLOAD;
+use super::evidence::dominant;
+use super::finding::Strength::Slow;
+use super::finding::{Finding, duration, percent};
+use super::group::GroupFindings;
+use super::node::waits_for;
+use tachometer_support::thresholds::FAILED_SHARE;
+
+/// The share of the time for which a node that can take no more is busy.
+const SATURATED_SHARE: f64 = 0.5;
+/// The CPUs that a loop uses if it computes all the time.
+const SATURATED_CPUS: f64 = 0.8;
+/// In a queue that does not drain, the median write takes at least this share of the 99th percentile.
+const STANDING_SHARE: f64 = 0.1;
+
+impl GroupFindings<'_> {
+    /// Finds a leader that works as fast as it can, and whose clients wait for their turn.
+    pub fn overload(&self) -> Option<Finding> {
+        let leader = self.serving?;
+        let writes = &leader.writes;
+        let is_at_fault = |id: &str| self.faulty.get(id).is_some_and(|it| it.strength >= Slow);
+        let stage = dominant(writes.stages.iter());
+        // Without ticks, a wait for the followers looks like one for the loop.
+        let is_waiting = stage == Some("waiting") && leader.loop_silence.is_some();
+        let is_standing = writes.slow > 0.0 && writes.median > STANDING_SHARE * writes.slow;
+        let is_queued = is_standing && (is_waiting || stage == Some("apply"));
+        // Writes that time out have no stages.
+        let times_out = writes.error_share > 1.0 - FAILED_SHARE;
+        if is_at_fault(&leader.id)
+            || leader.stall().is_some()
+            || leader.commits_per_second < 1.0
+            || !(is_queued || times_out)
+            || leader.followers.keys().any(|id| is_at_fault(id) && waits_for(leader, id, 0.0))
+        {
+            return None;
+        }
+        let storage = leader.appends.share + leader.applies.share + leader.slow_turn_share;
+        let cpu = self.evidence.process_of(leader).map_or(0.0, |process| process.cpu);
+        let has_fast_commits =
+            leader.median_commit > 0.0 && leader.median_commit < self.evidence.limits.request;
+        // The time that writes wait per second is the mean length of their queue.
+        let queued = writes.stages.get("waiting").copied().unwrap_or_default();
+        let state = if storage > SATURATED_SHARE {
+            format!("appends or applies for {} of the time", percent(storage))
+        } else if is_queued && has_fast_commits && queued > 1.0 {
+            format!("has about {queued:.0} writes in its queue")
+        } else if cpu > SATURATED_CPUS && has_fast_commits {
+            format!("uses {cpu:.1} CPUs")
+        } else {
+            return None;
+        };
+        let effect = if writes.error_share > FAILED_SHARE {
+            format!("{} of the writes fail", percent(writes.error_share))
+        } else {
+            format!("writes take up to {}", duration(writes.slow))
+        };
+        let text = format!(
+            "The group is overloaded: its leader commits {:.0} entries per second and {state}, but {effect}.",
+            leader.commits_per_second
+        );
+        Some(Finding::without_node(leader, OVERLOAD, text))
+    }
+}
