@@ -4,6 +4,8 @@
 //! A timestamp passes through the log, network and state machine of every node. It stays valid
 //! because all nodes share one process and one clock.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
 /// A point in time, or [`Stamp::NONE`] if the operation is not timed.
@@ -26,6 +28,17 @@ impl Stamp {
     #[inline]
     pub fn ns_since(self, earlier: Stamp) -> u64 {
         tachometer::Stamp::from(self).ns_since(earlier.into())
+    }
+
+    /// Returns the time `duration` before this one. [`Stamp::NONE`] stays as it is.
+    #[inline]
+    pub(crate) fn earlier_by(self, duration: Duration) -> Stamp {
+        if duration.is_zero() || self == Stamp::NONE {
+            return self;
+        }
+        const TICKS: u64 = 1 << 32;
+        let ticks_per_ns = TICKS as f64 / Stamp(TICKS).ns_since(Stamp(0)) as f64;
+        Stamp(self.0.saturating_sub((duration.as_nanos() as f64 * ticks_per_ns) as u64).max(1))
     }
 
     /// The stamp as a number.

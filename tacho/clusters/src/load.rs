@@ -96,11 +96,12 @@ impl Worker {
         self.is_stopped.load(Ordering::Relaxed)
     }
 
-    /// Waits until the next operation is due. Returns at once if the client is behind schedule.
-    pub async fn wait_until_due(&mut self) {
-        if let Some(schedule) = &mut self.schedule {
-            schedule.tick().await;
-        }
+    /// Waits until the next operation is due. If the client is behind schedule, returns at once, with
+    /// the time since then. The lateness of the timer itself does not count.
+    pub async fn wait_until_due(&mut self) -> Duration {
+        let Some(schedule) = &mut self.schedule else { return Duration::ZERO };
+        let ready = Instant::now();
+        ready.saturating_duration_since(schedule.tick().await)
     }
 
     /// Counts an operation's outcome. `Ok` holds the number of retries.
@@ -177,5 +178,26 @@ pub async fn join_or_abort(mut clients: JoinSet<()>) {
     let all_done = async { while clients.join_next().await.is_some() {} };
     if tokio::time::timeout(GRACE_PERIOD, all_done).await.is_err() {
         clients.shutdown().await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clock::Stamp;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_operations_after_a_stall_are_timed_from_when_they_were_due() {
+        let schedule = Some(interval_at(Instant::now(), Duration::from_millis(10)));
+        let (all_counters, is_stopped) = Default::default();
+        let mut worker = Worker { number: 0, all_counters, is_stopped, schedule };
+        tokio::time::advance(Duration::from_millis(25)).await;
+        // The clock may have started just now.
+        let sent = Stamp::from_bits(Stamp::now().to_bits() + (1 << 40));
+        for expected_ms in [25.0, 15.0, 5.0, 0.0] {
+            let overdue = worker.wait_until_due().await;
+            assert_eq!((sent.ns_since(sent.earlier_by(overdue)) as f64 / 1e6).round(), expected_ms);
+            assert_eq!(Stamp::NONE.earlier_by(overdue), Stamp::NONE);
+        }
     }
 }

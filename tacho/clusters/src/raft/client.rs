@@ -109,12 +109,24 @@ impl Client {
 
     /// Stores `value` under `key`, and waits until the write is committed and applied.
     pub async fn put(&mut self, key: u64, value: Value) -> Result<Acknowledgement, TimedOut> {
+        self.put_overdue(key, value, Duration::ZERO).await
+    }
+
+    /// Like [`Client::put`], for a write whose latency began `overdue` ago. Without that time, a stall
+    /// would seem to delay only one write of each client.
+    pub(super) async fn put_overdue(
+        &mut self,
+        key: u64,
+        value: Value,
+        overdue: Duration,
+    ) -> Result<Acknowledgement, TimedOut> {
         let is_timed = profile_as_hook(|| self.timing.selects_next());
         let mut first_proposed_at = Stamp::NONE;
         let mut deadline = None;
         let mut retries = 0;
         loop {
-            if let Some(revision) = self.attempt(key, value, is_timed, &mut first_proposed_at).await
+            if let Some(revision) =
+                self.attempt(key, value, is_timed, overdue, &mut first_proposed_at).await
             {
                 let _section = enter_hook();
                 if first_proposed_at != Stamp::NONE
@@ -143,15 +155,17 @@ impl Client {
         key: u64,
         value: Value,
         is_timed: bool,
+        overdue: Duration,
         first_proposed_at: &mut Stamp,
     ) -> Option<u64> {
         if self.leader.is_none() {
             self.leader = self.router.leader_endpoint();
         }
         let leader = self.leader.as_ref()?;
-        let proposed_at =
+        let mut proposed_at =
             profile_as_hook(|| if is_timed { leader.probe.stamp() } else { Stamp::NONE });
         if *first_proposed_at == Stamp::NONE {
+            proposed_at = proposed_at.earlier_by(overdue);
             *first_proposed_at = proposed_at;
         }
         self.attempts += 1;

@@ -20,8 +20,9 @@ async fn write_until_stopped(mut client: Client, mut worker: Worker) {
     let (index, clients) = (worker.number(), worker.client_count());
     let mut writes = 0;
     while !worker.is_stopped() {
-        worker.wait_until_due().await;
-        let result = client.put((index + writes * clients) % KEYS, value(index, writes)).await;
+        let overdue = worker.wait_until_due().await;
+        let key = (index + writes * clients) % KEYS;
+        let result = client.put_overdue(key, value(index, writes), overdue).await;
         worker.count_outcome(result.map(|ack| ack.retries));
         writes += 1;
     }
@@ -41,6 +42,7 @@ async fn write_to_each_group(active_groups: ActiveGroups, mut worker: Worker) {
     let key_count = KEYS.div_ceil(active_groups.count() as u64);
     let mut writes = 0;
     while !worker.is_stopped() {
+        // The time by which a write is overdue is left out, because another group has caused it.
         worker.wait_until_due().await;
         // The clients start at evenly spaced groups, and move on by one group per write. Holding
         // `group` delays its removal until the write completes.

@@ -5,7 +5,8 @@
 //!
 //! Each command is timestamped when it is proposed, and its latencies are measured from that time:
 //! until its commit, and until its response. If `sample_every` is above one, only one command in
-//! `sample_every` is timed, and its latencies are recorded `sample_every` times.
+//! `sample_every` is timed, and its latencies are recorded `sample_every` times. A command that a
+//! client with a fixed rate sends late has the time at which it was due.
 
 use std::any::type_name;
 use std::error::Error;
