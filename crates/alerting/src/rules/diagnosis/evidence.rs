@@ -79,6 +79,10 @@ pub(super) struct Replica {
     pub slow_turn_share: f64,
     pub appends: Operations,
     pub applies: Operations,
+    /// The work of its state machine, if slow batches keep that busy.
+    pub batches: Work,
+    /// The same for the last minute without a slow batch, if that was recent.
+    pub earlier_batches: Work,
     /// Whether it appends or applies without reporting that, so that its storage may be slow.
     pub has_unseen_work: bool,
     /// The snapshots that it has failed to send in the last minute.
@@ -108,6 +112,13 @@ pub(super) struct Operations {
     /// The share of the time that they fill. An operation's whole time counts when it ends, so this
     /// says nothing about the load after a [stall](Replica::stall).
     pub share: f64,
+}
+
+/// What a state machine gets done.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Work {
+    pub entries_per_second: f64,
+    pub time_per_entry: f64,
 }
 
 /// The recent writes or reads of a replica.
@@ -259,6 +270,10 @@ impl Replica {
         let all = [("log_write", &self.appends), ("apply", &self.applies)].into_iter();
         let stalls = all.filter(|(_, it)| it.longest > least.max(PEER_RATIO * it.median));
         stalls.max_by(|a, b| a.1.longest.total_cmp(&b.1.longest)).map(|(stage, _)| stage)
+    }
+
+    pub fn has_slow_applies(&self) -> bool {
+        self.applies.slow > 0.0 || self.stalled.contains_key("apply")
     }
 
     pub fn follows(&self, id: &str) -> bool {

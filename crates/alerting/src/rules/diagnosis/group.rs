@@ -4,9 +4,9 @@
 //! healthy nodes look slow or silent. What a leader reports about its followers counts only if the
 //! leader is not itself at fault. The network is blamed only between nodes that are seen to run.
 
-use super::cause::{ELECTIONS, NETWORK, RESTARTS, UNKNOWN};
+use super::cause::{ELECTIONS, NETWORK, OVERLOAD, RESTARTS, STATE_MACHINE, UNKNOWN};
 use super::evidence::{Evidence, Follower, Replica, SILENCE, TIME_TO_SHOW, mean};
-use super::finding::Strength::{Recovered, Slow, Stuck, Undecided, Unreachable};
+use super::finding::Strength::{Gone, Recovered, Slow, Stuck, Undecided, Unreachable};
 use super::finding::{Finding, Node, Verdict, duration, percent};
 use super::node::{is_back, of_process, of_replica, waits_for};
 use std::collections::BTreeMap;
@@ -25,6 +25,8 @@ pub(super) struct GroupFindings<'a> {
     pub faulty: BTreeMap<&'a str, Finding>,
     /// A problem that cannot be attributed to one node.
     pub unattributed: Option<Finding>,
+    /// Whether that problem is the amount of work, which makes every stage of a request look slow.
+    pub is_saturated: bool,
 }
 
 impl<'a> GroupFindings<'a> {
@@ -60,9 +62,24 @@ impl<'a> GroupFindings<'a> {
         // An old sample can show a leader that has since been replaced.
         let serving = members.clone().filter(|replica| replica.is_serving);
         let serving = serving.max_by(|a, b| a.term.total_cmp(&b.term));
-        let mut findings =
-            GroupFindings { evidence, replicas, serving, faulty, unattributed: None };
+        let mut findings = GroupFindings {
+            evidence,
+            replicas,
+            serving,
+            faulty,
+            unattributed: None,
+            is_saturated: false,
+        };
+        if let Some(finding) = evidence.large_batches(group) {
+            // A node that is in a long batch seems stuck to itself, and silent to the others.
+            findings.faulty.retain(|_, it| {
+                it.strength == Gone || (it.strength != Recovered && it.cause != STATE_MACHINE)
+            });
+            return GroupFindings { unattributed: Some(finding), is_saturated: true, ..findings };
+        }
         findings.unattributed = findings.elections().or_else(|| findings.overload());
+        findings.is_saturated =
+            findings.unattributed.as_ref().is_some_and(|it| it.cause == OVERLOAD);
         let is_disturbed = findings.unattributed.is_some();
         if let Some(leader) = serving {
             findings.find_isolated(leader, if is_disturbed { LONG_ABSENCE } else { TIME_TO_SHOW });

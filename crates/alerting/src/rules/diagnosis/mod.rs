@@ -12,6 +12,7 @@
 //! [`survey`] does the same without alerts, and [`mod@write`] explains one slow write. [`rows`] groups
 //! alerts for display, and falls back on [`by_labels`] for those that are not about a Raft node.
 
+mod batches;
 pub(super) mod by_labels;
 mod cause;
 mod evidence;

@@ -17,7 +17,7 @@ const WINDOWS: [&str; 3] = ["15s", "50s", "2m"];
 pub(super) const FREQUENT_SHARE: f64 = 0.1;
 
 /// Joins the expressions for each of [`WINDOWS`].
-fn recent(expression: impl Fn(&str) -> String) -> String {
+pub(super) fn recent(expression: impl Fn(&str) -> String) -> String {
     format!("({})", WINDOWS.map(expression).join(" or "))
 }
 
@@ -102,7 +102,7 @@ impl Evidence {
     }
 
     /// Calls `set` with each sample of a query and the replica that it comes from.
-    fn of_replica(
+    pub fn of_replica(
         &mut self,
         run: Run<'_>,
         query: &str,

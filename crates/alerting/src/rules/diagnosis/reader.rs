@@ -108,6 +108,7 @@ impl Reader {
         evidence.add_replicas(&self.of_alerting.run(reading, IDENTITIES)?);
         if !evidence.replicas.is_empty() {
             evidence.read_replicas(&mut |text| self.of_alerting.run(reading, text))?;
+            evidence.read_batches(&mut |text| self.of_alerting.run(reading, text))?;
             evidence.find_partial_stops();
         }
         Ok(evidence)

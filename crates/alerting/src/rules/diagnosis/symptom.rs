@@ -1,6 +1,6 @@
 //! Chooses, among the findings about a group, the one that explains a symptom.
 
-use super::cause::{CPU, DISK, OVERLOAD, STATE_MACHINE, UNKNOWN};
+use super::cause::{CPU, DISK, STATE_MACHINE, UNKNOWN};
 use super::evidence::{Replica, SILENCE, dominant};
 use super::finding::Strength::{Recovered, Slow, Undecided};
 use super::finding::{Finding, Node, duration};
@@ -70,7 +70,7 @@ impl GroupFindings<'_> {
         let own = self.faulty.get(&*origin.id);
         let current = own.filter(|finding| finding.strength != Recovered);
         let shared = self.unattributed.as_ref();
-        let overload = shared.filter(|finding| finding.cause == OVERLOAD);
+        let overload = shared.filter(|_| self.is_saturated);
         let strongest = self.faulty.values().rev().max_by_key(|finding| finding.strength);
         let any =
             current.or(strongest.filter(|it| it.strength >= Slow)).or(shared).or(own).or(strongest);
@@ -104,7 +104,7 @@ impl GroupFindings<'_> {
                 .or_else(|| (origin.writes.slow > 0.0).then(|| self.explain_slow_writes(origin)))
                 .unwrap_or_else(|| unexplained(origin, &format!("Writes fail on node {id}"))),
             Symptom::SlowStage(stage) => {
-                own.cloned().or_else(|| self.occasionally_slow(origin, stage))?
+                own.or(overload).cloned().or_else(|| self.occasionally_slow(origin, stage))?
             }
             Symptom::SlowTurns => {
                 (own.cloned().or_else(|| self.slow_turns(origin)).or(shared.cloned()))

@@ -26,3 +26,31 @@ fn writes_that_queue_behind_a_stall_are_no_overload() {
         assert_eq!(fleet.diagnoses(), [expected]);
     }
 }
+
+#[test]
+fn slow_batches_are_an_overload_if_only_the_load_has_changed() {
+    // The earlier entries per second and their milliseconds, and the nodes that then take 5 ms for each of 200.
+    for (entries, millis, slow, expected) in [
+        (20, 5, 3, "- - overload"),
+        (200, 1, 3, "- - state_machine"),
+        (0, 0, 3, "- - unknown"),
+        (20, 5, 1, "1 n1 state_machine"),
+    ] {
+        let fleet = Fleet::new(3);
+        fleet.run(10, [true; 2], |nodes| {
+            for node in nodes {
+                node.raft.apply_duration.record_n(entries / 5 * millis * MS, 5);
+                node.raft.last_applied.add(entries as f64);
+            }
+        });
+        fleet.run(18, [true; 2], |nodes| {
+            for (index, node) in nodes.iter().enumerate() {
+                node.raft.apply_duration.record(if index < slow { 1_000 * MS } else { 200 * MS });
+                node.raft.last_applied.add(200.0);
+            }
+        });
+        assert_eq!(fleet.diagnoses(), [expected]);
+        fleet.run(1, [true; 2], |nodes| nodes[0].operations.oldest_age.at(["apply"]).set(4.0));
+        assert_eq!(fleet.diagnoses(), [expected], "in a long batch");
+    }
+}

@@ -1,0 +1,115 @@
+//! Tells batches that are slow because the load has made them large from a slow state machine.
+//!
+//! The load is the same for all nodes, so all of them must be busy with slow batches. The time per
+//! entry and the rate of entries are then compared with those from before the batches became slow.
+
+use super::cause::{OVERLOAD, UNKNOWN};
+use super::evidence::{Evidence, Replica, Work, mean};
+use super::finding::{Finding, duration};
+use super::queries::{Run, recent};
+use tachometer_query::QueryError;
+use tachometer_support::thresholds::PEER_RATIO;
+
+const APPLIES: &str = "raft_apply_duration_seconds";
+/// The least share of the time that the batches fill. A leader and its followers may take turns.
+const BUSY_SHARE: f64 = 0.3;
+/// The factor by which the load or the time per entry must grow to count as a change.
+const GROWTH: f64 = 1.5;
+/// Searching the past is costly. With more replicas it is left out, and the cause is unknown.
+const MAX_SEARCHED_REPLICAS: usize = 100;
+
+fn share(window: &str) -> String {
+    format!("(histogram_sum(rate({APPLIES}[{window}])) or rate({APPLIES}_sum[{window}]))")
+}
+
+/// Like the time of a batch, its entries count when it ends.
+fn entries(window: &str) -> String {
+    format!("(rate(raft_last_applied[{window}]) > 0)")
+}
+
+fn time_per_entry(window: &str) -> String {
+    format!("{} / {}", share(window), entries(window))
+}
+
+fn quantile(quantile: f64, window: &str) -> String {
+    format!(
+        "(histogram_quantile({quantile}, rate({APPLIES}[{window}])) \
+         or histogram_quantile({quantile}, rate({APPLIES}_bucket[{window}])))"
+    )
+}
+
+impl Evidence {
+    /// Reads [`Replica::batches`] and [`Replica::earlier_batches`], as far as they can matter.
+    pub fn read_batches(&mut self, run: Run<'_>) -> Result<(), QueryError> {
+        if !self.replicas.iter().any(Replica::has_slow_applies) {
+            return Ok(());
+        }
+        let limit = self.limits.apply;
+        let now = |value: fn(&str) -> String| {
+            recent(|window| {
+                let (value, share, p99) = (value(window), share(window), quantile(0.99, window));
+                format!("{value} and {share} > {BUSY_SHARE} and {p99} > {limit}")
+            })
+        };
+        self.of_replica(run, &now(entries), |it, _, rate| it.batches.entries_per_second = rate)?;
+        self.of_replica(run, &now(time_per_entry), |it, _, time| it.batches.time_per_entry = time)?;
+        if self.replicas.len() > MAX_SEARCHED_REPLICAS
+            || (0..self.groups.len()).all(|group| self.all_busy(group).is_none())
+        {
+            return Ok(());
+        }
+        // The few entries of an idle group have no commands.
+        let calm = format!("{} <= {limit} and {} > 0.2", quantile(1.0, "1m"), entries("1m"));
+        let earlier = |value: fn(&str) -> String| {
+            format!("last_over_time(({} and {calm})[10m:10s])", value("1m"))
+        };
+        self.of_replica(run, &earlier(entries), |it, _, rate| {
+            it.earlier_batches.entries_per_second = rate
+        })?;
+        self.of_replica(run, &earlier(time_per_entry), |it, _, time| {
+            it.earlier_batches.time_per_entry = time
+        })
+    }
+
+    /// Returns the running members of a group, if slow batches keep all of them busy.
+    fn all_busy(&self, group: usize) -> Option<Vec<&Replica>> {
+        let runs = |it: &&Replica| !it.is_stopped && !it.is_outsider && !self.is_lost(it);
+        let members: Vec<_> = self.members(group).filter(runs).collect();
+        // A follower that sees only itself may be catching up.
+        let is_group = members.len() > 1 || members.iter().any(|it| it.follows(&it.id));
+        let are_busy = members.iter().all(|it| it.batches.time_per_entry > 0.0);
+        (is_group && are_busy && members.iter().any(|it| it.has_slow_applies())).then_some(members)
+    }
+
+    /// Returns the finding about a group's slow batches, unless a state machine is to blame for them.
+    pub fn large_batches(&self, group: usize) -> Option<Finding> {
+        let members = self.all_busy(group)?;
+        let is_slow = |it: &&Replica| match it.earlier_batches.time_per_entry {
+            0.0 => PEER_RATIO * it.batches.time_per_entry > self.limits.apply,
+            earlier => it.batches.time_per_entry > GROWTH * earlier,
+        };
+        if members.iter().any(is_slow) {
+            return None;
+        }
+        let rate_in = |work: fn(&Replica) -> Work| {
+            mean(members.iter().map(|it| work(it).entries_per_second).filter(|rate| *rate > 0.0))
+        };
+        let rate = rate_in(|it| it.batches)?;
+        let time = duration(mean(members.iter().map(|it| it.batches.time_per_entry))?);
+        let (cause, text) = match rate_in(|it| it.earlier_batches) {
+            Some(earlier) if rate > GROWTH * earlier => (
+                OVERLOAD,
+                format!(
+                    "The group is overloaded: an entry still takes only {time} to apply, but the load has risen to {rate:.0} entries per second, so its batches are large and slow."
+                ),
+            ),
+            _ => (
+                UNKNOWN,
+                format!(
+                    "The group applies {rate:.0} entries per second in large, slow batches, at {time} each, and the evidence does not show whether it is overloaded or its state machine has become slower."
+                ),
+            ),
+        };
+        Some(Finding::without_node(members[0], cause, text))
+    }
+}
