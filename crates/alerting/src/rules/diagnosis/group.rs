@@ -4,7 +4,7 @@
 //! healthy nodes look slow or silent. What a leader reports about its followers counts only if the
 //! leader is not itself at fault. The network is blamed only between nodes that are seen to run.
 
-use super::cause::{ELECTIONS, NETWORK, OVERLOAD, RESTARTS, STATE_MACHINE, UNKNOWN};
+use super::cause::{ELECTIONS, NETWORK, RESTARTS, STATE_MACHINE, UNKNOWN};
 use super::evidence::{Evidence, Follower, Replica, SILENCE, TIME_TO_SHOW, mean};
 use super::finding::Strength::{Gone, Recovered, Slow, Stuck, Undecided, Unreachable};
 use super::finding::{Finding, Node, Verdict, duration, percent};
@@ -77,9 +77,13 @@ impl<'a> GroupFindings<'a> {
             });
             return GroupFindings { unattributed: Some(finding), is_saturated: true, ..findings };
         }
-        findings.unattributed = findings.elections().or_else(|| findings.overload());
-        findings.is_saturated =
-            findings.unattributed.as_ref().is_some_and(|it| it.cause == OVERLOAD);
+        let elections = findings.elections();
+        let overload = match serving {
+            Some(leader) if elections.is_none() => findings.overload(leader),
+            _ => findings.collapse(),
+        };
+        findings.is_saturated = overload.is_some();
+        findings.unattributed = overload.or(elections);
         let is_disturbed = findings.unattributed.is_some();
         if let Some(leader) = serving {
             findings.find_isolated(leader, if is_disturbed { LONG_ABSENCE } else { TIME_TO_SHOW });

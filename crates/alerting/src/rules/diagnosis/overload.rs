@@ -1,7 +1,7 @@
 //! Tells a group that has more work than it can do from one whose storage is slow or stalls.
 
 use super::cause::OVERLOAD;
-use super::evidence::dominant;
+use super::evidence::{Replica, dominant};
 use super::finding::Strength::Slow;
 use super::finding::{Finding, duration, percent};
 use super::group::GroupFindings;
@@ -15,10 +15,44 @@ const SATURATED_CPUS: f64 = 0.8;
 /// In a queue that does not drain, the median write takes at least this share of the 99th percentile.
 const STANDING_SHARE: f64 = 0.1;
 
+/// Whether nearly all writes fail. Those have no stages.
+fn times_out(replica: &Replica) -> bool {
+    replica.writes.error_share > 1.0 - FAILED_SHARE
+}
+
+fn busy_share(replica: &Replica) -> f64 {
+    replica.appends.share + replica.applies.share + replica.slow_turn_share
+}
+
 impl GroupFindings<'_> {
+    /// Finds an overload that has cost the group its leader, or keeps its leader from serving. Elections
+    /// with another cause leave the storage idle while they make writes fail.
+    pub fn collapse(&self) -> Option<Finding> {
+        let replicas = self.replicas.values().copied();
+        let has_successes = |it: &Replica| it.writes.median > 0.0 && !times_out(it);
+        if !self.faulty.is_empty()
+            || replicas.clone().any(|it| has_successes(it) || it.stall().is_some())
+        {
+            return None;
+        }
+        // Clients that retry at once can make nearly all writes fail within seconds of any outage. The
+        // busy time is then from before it, and went into writes that succeeded.
+        let is_in_vain = |it: &Replica| it.writes.median == 0.0 || it.writes.slow > 0.0;
+        let failing =
+            replicas.filter(|it| times_out(it) && is_in_vain(it) && it.commits_per_second >= 1.0);
+        let busiest = failing.max_by(|a, b| busy_share(a).total_cmp(&busy_share(b)))?;
+        let text = format!(
+            "The group is overloaded: no leader serves it steadily and {} of the writes fail, while a node without a fault commits {:.0} entries per second and appends or applies for {} of the time.",
+            percent(busiest.writes.error_share),
+            busiest.commits_per_second,
+            percent(busy_share(busiest))
+        );
+        (busy_share(busiest) > SATURATED_SHARE)
+            .then(|| Finding::without_node(busiest, OVERLOAD, text))
+    }
+
     /// Finds a leader that works as fast as it can, and whose clients wait for their turn.
-    pub fn overload(&self) -> Option<Finding> {
-        let leader = self.serving?;
+    pub fn overload(&self, leader: &Replica) -> Option<Finding> {
         let writes = &leader.writes;
         let is_at_fault = |id: &str| self.faulty.get(id).is_some_and(|it| it.strength >= Slow);
         let stage = dominant(writes.stages.iter());
@@ -26,17 +60,15 @@ impl GroupFindings<'_> {
         let is_waiting = stage == Some("waiting") && leader.loop_silence.is_some();
         let is_standing = writes.slow > 0.0 && writes.median > STANDING_SHARE * writes.slow;
         let is_queued = is_standing && (is_waiting || stage == Some("apply"));
-        // Writes that time out have no stages.
-        let times_out = writes.error_share > 1.0 - FAILED_SHARE;
         if is_at_fault(&leader.id)
             || leader.stall().is_some()
             || leader.commits_per_second < 1.0
-            || !(is_queued || times_out)
+            || !(is_queued || times_out(leader))
             || leader.followers.keys().any(|id| is_at_fault(id) && waits_for(leader, id, 0.0))
         {
             return None;
         }
-        let storage = leader.appends.share + leader.applies.share + leader.slow_turn_share;
+        let storage = busy_share(leader);
         let cpu = self.evidence.process_of(leader).map_or(0.0, |process| process.cpu);
         let has_fast_commits =
             leader.median_commit > 0.0 && leader.median_commit < self.evidence.limits.request;

@@ -1,8 +1,8 @@
 //! Overloads, and the faults that look like one.
 
-use super::causes::write;
+use super::causes::{lose_requests, write};
 use super::{Fleet, MS};
-use tachometer::catalogue::raft::WriteStage;
+use tachometer::catalogue::raft::{Outcome, WriteStage};
 
 #[test]
 fn writes_that_queue_behind_a_stall_are_no_overload() {
@@ -52,5 +52,31 @@ fn slow_batches_are_an_overload_if_only_the_load_has_changed() {
         assert_eq!(fleet.diagnoses(), [expected]);
         fleet.run(1, [true; 2], |nodes| nodes[0].operations.oldest_age.at(["apply"]).set(4.0));
         assert_eq!(fleet.diagnoses(), [expected], "in a long batch");
+    }
+}
+
+#[test]
+fn an_overload_explains_the_elections_and_the_lost_requests_that_it_causes() {
+    // The appends of 1 ms, the changes of leader and the fast writes in each second.
+    for (appends, changes, successes, expected) in [
+        (900, 1, 0, "- - overload"),
+        (900, 0, 0, "- - overload"),
+        (20, 1, 0, "- - elections"),
+        (900, 1, 50, "- - elections"),
+    ] {
+        let fleet = Fleet::new(3);
+        fleet.run(18, [true; 2], |nodes| {
+            for node in nodes {
+                node.raft.log_append_duration.record_n(MS, appends);
+                node.raft.apply_duration.record(MS);
+                node.raft.entries_committed.add(appends);
+                node.raft.leader_changes.add(changes);
+            }
+            nodes[0].condition.serving.set(0.0);
+            nodes[0].raft.proposals.at(Outcome::Error).add(2_000);
+            (0..successes).for_each(|_| write(&nodes[0], &[(WriteStage::LogWrite, 1)]));
+            (0..2).for_each(|follower| lose_requests(&fleet, follower));
+        });
+        assert_eq!(fleet.diagnoses(), [expected], "{appends} {changes} {successes}");
     }
 }
