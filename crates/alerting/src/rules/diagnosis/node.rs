@@ -14,14 +14,17 @@ use tachometer_support::thresholds::{
 
 /// A snapshot that takes more seconds to build is stuck.
 const LONGEST_SNAPSHOT_BUILD: f64 = 30.0;
+/// The most seconds for which a lack of CPU time holds up one operation of a process that still runs.
+const LONGEST_STARVATION: f64 = 30.0;
 
 enum Check {
     Process(fn(&Evidence, &Process) -> Option<Verdict>),
     Replica(fn(&Evidence, &Replica) -> Option<Verdict>),
 }
 
-const CHECKS: [Check; 13] = [
+const CHECKS: [Check; 14] = [
     Check::Replica(has_stopped),
+    Check::Replica(hangs_while_starved),
     // A process that does not run makes the operations that it interrupts look slow or stuck.
     Check::Process(is_starved),
     Check::Process(is_paused),
@@ -144,9 +147,23 @@ fn has_stopped(evidence: &Evidence, replica: &Replica) -> Option<Verdict> {
     Some((cause, Gone, predicate.to_owned()))
 }
 
+/// The kernel sums the throttled time over the CPUs, so it is compared with the CPUs in use.
+fn is_throttled(process: &Process) -> bool {
+    process.throttled > STARVED_SHARE * process.cpu.max(1.0)
+}
+
+/// Finds a hang in a starved process that has lasted too long for the starvation to explain it.
+fn hangs_while_starved(evidence: &Evidence, replica: &Replica) -> Option<Verdict> {
+    let process = evidence.process_of(replica).filter(|it| is_starved(evidence, it).is_some())?;
+    let ages = ["log_write", "apply"].into_iter().filter_map(|it| replica.stalled.get(it).copied());
+    let age = ages.fold(replica.loop_stalled, f64::max) - 60.0 * process.paused_in_minute;
+    let hang = has_stuck_loop(evidence, replica).or_else(|| has_stuck_operation(evidence, replica));
+    hang.filter(|_| age > LONGEST_STARVATION)
+}
+
 /// Returns how a process is kept from the CPUs, whatever its peers get.
 pub(super) fn starvation(process: &Process) -> Option<String> {
-    if process.throttled > STARVED_SHARE {
+    if is_throttled(process) {
         Some(format!(
             "its CPU limit holds its threads back for {} per second",
             duration(process.throttled)
@@ -177,7 +194,7 @@ fn is_starved(evidence: &Evidence, process: &Process) -> Option<Verdict> {
     // A process that is stopped does not wait for a CPU.
     let explains_pauses = process.paused > PAUSED_SHARE
         && process.cpu_wait > 2.0 * process.paused.max(usual.unwrap_or_default());
-    (process.throttled > STARVED_SHARE || stands_out || explains_pauses)
+    (is_throttled(process) || stands_out || explains_pauses)
         .then(|| (CPU, Slow, format!("is starved of CPU: {how}")))
 }
 

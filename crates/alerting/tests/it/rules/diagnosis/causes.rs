@@ -167,6 +167,24 @@ fn a_process_that_does_not_run_is_paused_unless_it_waits_for_a_cpu() {
 }
 
 #[test]
+fn throttling_explains_a_stall_only_if_it_is_large_enough() {
+    for (cpus, age, expected) in
+        [(15.7, 4.0, "3 n3 disk"), (0.5, 4.0, "3 n3 cpu"), (0.5, 120.0, "3 n3 disk")]
+    {
+        let fleet = Fleet::new(3);
+        let [used, throttled] =
+            ["process_cpu_seconds_total", "process_cgroup_cpu_throttled_seconds_total"]
+                .map(|name| fleet.about_n3(name, &[]));
+        fleet.run(16, [true; 2], |_| {
+            used.add(cpus);
+            throttled.add(0.3);
+        });
+        fleet.run(1, [true; 2], |nodes| nodes[2].operations.oldest_age.at(["log_write"]).set(age));
+        assert_eq!(fleet.diagnoses(), [expected], "{cpus} {age}");
+    }
+}
+
+#[test]
 fn short_pauses_page_only_if_the_clients_of_a_leader_wait_too_long() {
     // The paused node, the pauses in each second, the writes in each second, and whether that pages.
     for (node, pauses, writes, pages) in
