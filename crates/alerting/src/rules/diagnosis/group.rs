@@ -411,8 +411,13 @@ impl<'a> GroupFindings<'a> {
     }
 }
 
-fn how_it_runs(replica: &Replica) -> &'static str {
-    if replica.has_unseen_work { "it is running" } else { "it is running and its storage is fast" }
+/// Says only what was timed. Only a `Ready` loop always reports when its entries are durable.
+fn how_it_runs(replica: &Replica) -> String {
+    if replica.has_unseen_work || replica.appends.median == 0.0 {
+        return "it is running".to_owned();
+    }
+    let caveat = if replica.has_ready_loop { "" } else { " (without any untimed flush)" };
+    format!("it is running and its appends take {}{caveat}", duration(replica.appends.median))
 }
 
 /// Returns the verdict on a follower that responds, but is behind.

@@ -88,6 +88,16 @@ fn the_network_is_blamed_only_if_the_followers_loop_runs() {
 }
 
 #[test]
+fn a_network_problem_says_only_what_was_timed_of_the_storage() {
+    let fleet = Fleet::new(3);
+    fleet.run(10, [true, false], |_| {});
+    assert!(fleet.sentences().contains("it is running, but"), "{}", fleet.sentences());
+    fleet.run(2, [true, false], |nodes| nodes[2].raft.log_append_duration.record(2 * MS));
+    let expected = "its appends take 2.0 ms (without any untimed flush), but";
+    assert!(fleet.sentences().contains(expected), "{}", fleet.sentences());
+}
+
+#[test]
 fn one_cut_link_is_not_a_node_that_is_cut_off() {
     for (reaches_node_2, expected) in [(true, "- - network"), (false, "3 n3 network")] {
         let fleet = Fleet::new(3);
