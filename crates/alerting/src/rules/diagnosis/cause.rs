@@ -81,11 +81,28 @@ pub(super) const OVERLOAD: FaultCause = cause(
     "consensus",
     "Reduce or shed the load, write in larger batches, or divide it among more groups.",
 );
+pub(super) const SPLIT_BRAIN: FaultCause = cause(
+    "split_brain",
+    "lead different memberships",
+    "consensus",
+    "Keep clients away from the node, and save the writes that only it has. Then empty it, and add it to the group as a new member.",
+);
 pub(super) const UNKNOWN: FaultCause =
     FaultCause { name: "unknown", of_all: "have the same problem", component: None, advice: None };
 
-const ALL: [FaultCause; 10] =
-    [DOWN, RESTARTS, PAUSED, CPU, STUCK_LOOP, DISK, STATE_MACHINE, NETWORK, ELECTIONS, OVERLOAD];
+const ALL: [FaultCause; 11] = [
+    DOWN,
+    RESTARTS,
+    PAUSED,
+    CPU,
+    STUCK_LOOP,
+    DISK,
+    STATE_MACHINE,
+    NETWORK,
+    ELECTIONS,
+    OVERLOAD,
+    SPLIT_BRAIN,
+];
 
 impl FaultCause {
     pub fn named(name: &str) -> FaultCause {

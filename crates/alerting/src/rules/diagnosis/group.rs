@@ -70,6 +70,8 @@ impl<'a> GroupFindings<'a> {
             unattributed: None,
             is_saturated: false,
         };
+        findings.find_split_brain();
+        let serving = findings.serving;
         if let Some(finding) = evidence.large_batches(group) {
             // A node that is in a long batch seems stuck to itself, and silent to the others.
             findings.faulty.retain(|_, it| {
@@ -155,7 +157,7 @@ impl<'a> GroupFindings<'a> {
 
     /// Returns for how long a problem had lasted when the series of `replica` were taken, if it had
     /// lasted for `seconds` when those of `observer` were taken.
-    fn time_into(&self, replica: &Replica, observer: &Replica, seconds: f64) -> f64 {
+    pub fn time_into(&self, replica: &Replica, observer: &Replica, seconds: f64) -> f64 {
         seconds + self.evidence.age(observer) - self.evidence.age(replica)
     }
 

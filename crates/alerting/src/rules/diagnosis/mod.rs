@@ -19,6 +19,7 @@ mod evidence;
 mod facts;
 mod finding;
 mod group;
+mod membership;
 mod node;
 mod overload;
 mod queries;

@@ -1,6 +1,6 @@
 //! Chooses, among the findings about a group, the one that explains a symptom.
 
-use super::cause::{CPU, DISK, STATE_MACHINE, UNKNOWN};
+use super::cause::{CPU, DISK, SPLIT_BRAIN, STATE_MACHINE, UNKNOWN};
 use super::evidence::{Replica, SILENCE, dominant};
 use super::finding::Strength::{Recovered, Slow, Undecided};
 use super::finding::{Finding, Node, duration};
@@ -21,6 +21,7 @@ pub(super) enum Symptom<'a> {
     SlowStage(&'static str),
     SlowTurns,
     LeaderChanges,
+    SeveralLeaders,
     /// Another problem that any node of the group may cause, such as a lost quorum.
     Consensus,
     /// Another problem of its own.
@@ -44,6 +45,7 @@ impl<'a> Symptom<'a> {
             ("RaftApplySlow", _) => Symptom::SlowStage("apply"),
             ("RaftTurnsSlow", _) => Symptom::SlowTurns,
             ("RaftLeaderFlapping" | "RaftLeaderUnstable", _) => Symptom::LeaderChanges,
+            ("RaftGroupsMixed", _) => Symptom::SeveralLeaders,
             (_, Some("consensus")) => Symptom::Consensus,
             (_, Some("metrics")) => Symptom::Metrics,
             _ => Symptom::Own,
@@ -77,6 +79,9 @@ impl GroupFindings<'_> {
         let id = &origin.id;
         Some(match symptom {
             Symptom::Metrics => return own.cloned(),
+            Symptom::SeveralLeaders => {
+                self.faulty.values().find(|it| it.cause == SPLIT_BRAIN)?.clone()
+            }
             Symptom::Own => own
                 .cloned()
                 .or(shared.cloned())

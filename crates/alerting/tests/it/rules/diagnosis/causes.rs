@@ -136,6 +136,23 @@ fn a_bad_link_is_the_followers_only_if_the_leader_has_a_good_one() {
 }
 
 #[test]
+fn a_member_that_serves_another_membership_is_a_split_brain_whatever_its_term() {
+    let fleet = Fleet::new(3);
+    let rival = &fleet.nodes[2];
+    fleet.nodes[0].raft.current_term.set(3.0);
+    rival.condition.serving.set(1.0);
+    rival.raft.cluster_size.set(1.0);
+    for (term, seconds) in [(1.0, 18), (5.0, 1)] {
+        fleet.run(seconds, [true, false], |_| rival.raft.current_term.set(term));
+        assert_eq!(fleet.diagnoses(), ["3 n3 split_brain"]);
+    }
+    // A successor has the former leader in its membership.
+    let former = rival.raft.peer("1");
+    fleet.run(1, [true, false], |_| former.last_heartbeat.set(fleet.unix_seconds()));
+    assert!(!fleet.sentences().contains("another membership"));
+}
+
+#[test]
 fn a_learner_that_still_follows_a_dead_leader_does_not_vouch_for_it() {
     for (state, expected) in
         [(NodeState::Follower, "3 n3 unknown"), (NodeState::Learner, "3 n3 down")]
