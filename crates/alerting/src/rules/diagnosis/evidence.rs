@@ -205,6 +205,8 @@ pub(super) struct Evidence {
     pub groups: Vec<Vec<usize>>,
     /// The processes of Raft nodes by their instance and cluster.
     pub processes: BTreeMap<(String, Vec<String>), Process>,
+    /// A fleet's targets that cannot be scraped and have no known Raft ID.
+    pub unidentified: BTreeMap<String, ScrapeFailure>,
     pub topology: Arc<Topology>,
     pub relays: Relays,
     /// The index of each replica, by the values of [`Topology::replica_labels`]. The first replica of
@@ -283,9 +285,17 @@ impl Replica {
 
 impl Evidence {
     pub fn new(topology: Arc<Topology>, relays: Relays, limits: Latencies) -> Evidence {
-        let (replicas, groups, processes, by_labels) = Default::default();
-        let mut evidence =
-            Evidence { limits, replicas, groups, processes, topology, relays, by_labels };
+        let (replicas, groups, processes, unidentified, by_labels) = Default::default();
+        let mut evidence = Evidence {
+            limits,
+            replicas,
+            groups,
+            processes,
+            unidentified,
+            topology,
+            relays,
+            by_labels,
+        };
         for labels in &Arc::clone(&evidence.topology).processes {
             evidence.add_process(labels);
         }

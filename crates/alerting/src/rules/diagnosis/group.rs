@@ -101,6 +101,9 @@ impl<'a> GroupFindings<'a> {
                 findings.accuse_silent(leader);
             }
         }
+        if findings.unattributed.as_ref().is_none_or(|it| it.cause == UNKNOWN) {
+            findings.unattributed = findings.unseen_members().or(findings.unattributed.take());
+        }
         if is_disturbed {
             // A problem that lasts explains more than one that has passed.
             findings.faulty.retain(|_, finding| finding.strength != Recovered);

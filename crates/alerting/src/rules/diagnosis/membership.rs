@@ -1,11 +1,42 @@
 //! Compares the members that a group's nodes know with the nodes that are there.
 
-use super::cause::SPLIT_BRAIN;
-use super::evidence::{Replica, TIME_TO_SHOW};
-use super::finding::{Node, Strength};
+use super::cause::{DOWN, SPLIT_BRAIN, UNKNOWN};
+use super::evidence::{Replica, ScrapeFailure, TIME_TO_SHOW};
+use super::finding::{Finding, Node, Strength};
 use super::group::GroupFindings;
+use std::collections::BTreeSet;
+
+/// The most targets that a sentence lists.
+const MAX_TARGETS: usize = 5;
 
 impl GroupFindings<'_> {
+    /// Explains a lost quorum by the targets that have been down ever since a fleet started.
+    pub fn unseen_members(&self) -> Option<Finding> {
+        let origin = self.replicas.values().find(|it| it.quorum_absent > TIME_TO_SHOW)?;
+        let is_unseen = |id: &&str| {
+            !self.replicas.contains_key(id)
+                && self.faulty.get(id).is_none_or(|it| it.strength == Strength::Undecided)
+        };
+        let members = origin.members.iter().chain(origin.followers.keys()).map(String::as_str);
+        let unseen: BTreeSet<_> = members.filter(is_unseen).collect();
+        let targets = &self.evidence.unidentified;
+        if self.serving.is_some() || unseen.is_empty() || targets.is_empty() {
+            return None;
+        }
+        let all_refuse = targets.values().all(|it| *it == ScrapeFailure::Refused);
+        // Any further target may be another service, and then so may each of them.
+        let cause = if all_refuse && targets.len() == unseen.len() { DOWN } else { UNKNOWN };
+        let names: Vec<_> = targets.keys().map(String::as_str).take(MAX_TARGETS).collect();
+        let text = format!(
+            "The group has no quorum: it has members that are not visible ({}), and targets whose Raft IDs are not known {} ({}{}).",
+            Vec::from_iter(unseen).join(", "),
+            if all_refuse { "refuse connections" } else { "cannot be scraped" },
+            names.join(", "),
+            if targets.len() > names.len() { " and others" } else { "" },
+        );
+        Some(Finding::without_node(origin, cause, text))
+    }
+
     /// Finds the members that serve another membership, while their leader serves and waits for them.
     pub fn find_split_brain(&mut self) {
         let serves = |it: &&Replica| it.is_serving && !it.is_outsider && !self.evidence.is_lost(it);

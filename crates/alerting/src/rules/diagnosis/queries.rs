@@ -142,13 +142,22 @@ impl Evidence {
         targets
             .retain(|(labels, _)| self.processes_at(&label(labels, "instance"), None).is_empty());
         targets.iter().for_each(|(labels, _)| _ = self.add_process(labels));
-        self.of_target(run, "fleet_target_failure > 0", |process, value| {
-            process.failure = Some(match value as u8 {
-                1 => Refused,
-                2 => NoResponse,
-                _ => Other,
-            });
-        })
+        let failure = |value: f64| match value as u8 {
+            1 => Refused,
+            2 => NoResponse,
+            _ => Other,
+        };
+        let failures = run("fleet_target_failure > 0")?;
+        for (labels, value) in &failures {
+            let instance = self.relays.process(labels).unwrap_or_default();
+            if self.processes_at(instance, None).is_empty() {
+                self.unidentified.insert(instance.to_owned(), failure(*value));
+            }
+        }
+        self.set_processes(failures, false, |process, value| {
+            process.failure = Some(failure(value))
+        });
+        Ok(())
     }
 
     pub fn read_processes(&mut self, run: Run<'_>) -> Result<(), QueryError> {

@@ -206,3 +206,27 @@ fn an_election_storm_after_a_restart_is_one_row() {
     }
     assert_eq!(fleet.diagnoses(), ["- - elections"]);
 }
+
+#[test]
+fn a_fleet_that_starts_during_an_outage_names_the_targets_that_it_has_never_scraped() {
+    let fleet = Fleet::new(1);
+    let failure = |instance| {
+        let scope = fleet.registry.scope([("instance", instance)]).unwrap();
+        scope.gauge("fleet_target_failure", "About a target.").unwrap()
+    };
+    let [n2, n3, web] = ["n2", "n3", "web"].map(failure);
+    n2.set(1.0);
+    fleet.nodes[0].condition.serving.set(0.0);
+    fleet.nodes[0].condition.quorum_absent.set(20.0);
+    for (of_n3, of_web, expected, text) in [
+        (1.0, 0.0, "- - down", "refuse connections (n2, n3)"),
+        (3.0, 0.0, "- - unknown", "cannot be scraped (n2, n3)"),
+        (1.0, 1.0, "- - unknown", "refuse connections (n2, n3, web)"),
+    ] {
+        n3.set(of_n3);
+        web.set(of_web);
+        fleet.run(5, [false; 2], |_| {});
+        assert_eq!(fleet.diagnoses(), [expected]);
+        assert!(fleet.sentences().contains(text), "{}", fleet.sentences());
+    }
+}
