@@ -1,7 +1,8 @@
 //! Lists the measurements behind a finding, for a reader who wants to check it.
 
-use super::evidence::{Evidence, Operations, Process, Replica};
+use super::evidence::{Evidence, Operations, Process, Replica, Work, dominant};
 use super::finding::{Finding, duration, percent};
+use std::collections::BTreeMap;
 
 /// The most replicas whose measurements are listed for one finding.
 const MAX_REPLICAS: usize = 7;
@@ -29,6 +30,23 @@ fn fact(value: f64, text: impl Fn(f64) -> String) -> Option<String> {
     (value > 0.0).then(|| text(value))
 }
 
+/// Returns the stage in which requests spend most of their time, if they are `slow`.
+fn main_stage(requests: &str, slow: f64, stages: &BTreeMap<String, f64>) -> Option<String> {
+    let stage = dominant(stages.iter()).filter(|_| slow > 0.0)?;
+    let share = percent(stages[stage] / stages.values().sum::<f64>());
+    Some(format!("{requests} spend {share} in {stage}"))
+}
+
+fn work(verb: &str, work: Work) -> Option<String> {
+    fact(work.time_per_entry, |time| {
+        format!(
+            "{verb} {:.0} entries per second at {} each",
+            work.entries_per_second,
+            duration(time)
+        )
+    })
+}
+
 fn of_process(process: &Process) -> Vec<String> {
     let facts = [
         process.failure.map(|_| "its last scrape failed".to_owned()),
@@ -51,13 +69,23 @@ fn of_replica(replica: &Replica) -> Vec<String> {
     let own = [
         fact(replica.term, |term| format!("term {term}")),
         replica.is_serving.then(|| "serving".to_owned()),
+        fact(replica.voters, |count| format!("membership of {count}"))
+            .filter(|_| replica.is_serving),
         fact(replica.quorum_absent, |time| format!("no quorum for {}", duration(time))),
         fact(replica.leader_changes, |count| format!("{count} leader changes in a minute")),
         replica.loop_silence.map(|time| format!("loop last ran {} before", duration(time))),
         operations("append", &replica.appends),
+        fact(replica.appends.longest, |time| format!("longest append {}", duration(time))),
         operations("apply", &replica.applies),
+        fact(replica.applies.longest, |time| format!("longest apply {}", duration(time))),
+        work("applies", replica.batches),
+        work("earlier applied", replica.earlier_batches),
         fact(replica.writes.slow, |time| format!("p99 of writes {}", duration(time))),
         fact(replica.writes.error_share, |share| format!("{} of writes fail", percent(share))),
+        main_stage("the slowest writes", replica.writes.slow, &replica.slow_stages),
+        fact(replica.reads.slow, |time| format!("p99 of reads {}", duration(time))),
+        fact(replica.reads.error_share, |share| format!("{} of reads fail", percent(share))),
+        main_stage("reads", replica.reads.slow, &replica.reads.stages),
     ];
     let stalled = replica
         .stalled
@@ -69,5 +97,10 @@ fn of_replica(replica: &Replica) -> Vec<String> {
         }
         fact(follower.round_trip, |time| format!("round trip to node {id} {}", duration(time)))
     });
-    own.into_iter().flatten().chain(stalled).chain(followers).collect()
+    let errors = replica.followers.iter().filter_map(|(id, follower)| {
+        fact(follower.error_share, |share| {
+            format!("{} of requests to node {id} fail", percent(share))
+        })
+    });
+    own.into_iter().flatten().chain(stalled).chain(followers).chain(errors).collect()
 }

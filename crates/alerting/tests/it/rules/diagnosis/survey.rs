@@ -3,6 +3,7 @@
 use super::{Fleet, MS};
 use std::time::Duration;
 use tachometer::Unregister as _;
+use tachometer::catalogue::raft::WriteStage;
 use tachometer::query::{STALE, Settings};
 use tachometer_alerting::rules::status::{Survey, survey};
 use test_support::promql::memory::MemorySource;
@@ -33,6 +34,22 @@ fn a_past_fault_is_found_by_the_limits_of_the_expected_latency() {
     assert!(faulty.faults[0].evidence.iter().any(|line| line.contains("median append 2")));
     assert_eq!(faults(&survey_at(&fleet, during, Some(Duration::from_secs(1)))), [""; 0]);
     assert_eq!(faults(&survey_at(&fleet, before, Some(Duration::from_millis(1)))), ["2 disk"]);
+}
+
+#[test]
+fn the_evidence_for_rare_stalls_has_their_length_and_their_stage() {
+    let fleet = Fleet::new(1);
+    fleet.run(3, [true; 2], |nodes| {
+        nodes[0].raft.log_append_duration.record_n(MS, 200);
+        nodes[0].raft.log_append_duration.record(300 * MS);
+        super::causes::write(&nodes[0], &[(WriteStage::LogWrite, 300), (WriteStage::Apply, 100)]);
+    });
+    let found = survey_at(&fleet, fleet.unix_seconds(), None);
+    assert_eq!(faults(&found), ["1 disk"]);
+    let evidence = found.faults[0].evidence.concat();
+    for fact in ["longest append 30", "the slowest writes spend 75 % in log_write"] {
+        assert!(evidence.contains(fact), "{evidence}");
+    }
 }
 
 #[test]
