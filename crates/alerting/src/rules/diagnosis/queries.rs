@@ -15,6 +15,8 @@ pub(super) type Run<'a> = &'a mut dyn FnMut(&str) -> Result<Samples, QueryError>
 const WINDOWS: [&str; 3] = ["15s", "50s", "2m"];
 /// The share of the time that operations must fill so that their 99th percentile is more than chance.
 pub(super) const FREQUENT_SHARE: f64 = 0.1;
+/// The value of `NodeState::Learner`. The rules are also built without the catalogue.
+const LEARNER: u8 = 4;
 
 /// Joins the expressions for each of [`WINDOWS`].
 pub(super) fn recent(expression: impl Fn(&str) -> String) -> String {
@@ -227,7 +229,7 @@ impl Evidence {
                 replica.members.insert(id_of(labels).to_owned());
             },
         )?;
-        read("raft_node_state == 4", |replica, labels, _| {
+        read(&format!("raft_node_state == {LEARNER}"), |replica, labels, _| {
             replica.is_learner |= id_of(labels) == replica.id
         })?;
         read("raft_current_leader >= 0", |replica, _, value| replica.leader = Some(value))?;
