@@ -40,7 +40,7 @@ use group::GroupFindings;
 use reader::{Reader, Reading};
 use std::collections::{BTreeMap, HashMap};
 use symptom::Symptom;
-use tachometer_query::Labels;
+use tachometer_query::{Labels, QueryError};
 use tachometer_support::labels::CLUSTER_LABELS;
 
 /// The annotations that hold a diagnosis: its sentence, its cause, the Raft ID and the process.
@@ -50,6 +50,8 @@ const NODE: &str = "diagnosis_node";
 const INSTANCE: &str = "diagnosis_instance";
 /// Precedes the name of a stage at the end of the descriptions of slow writes.
 const SLOWEST_STAGE: &str = " The slowest writes spent the most time in ";
+/// Precedes the error of a query at the end of a description.
+const FAILED: &str = " The diagnosis failed: ";
 
 /// The diagnosis of an alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -136,25 +138,43 @@ pub(super) fn annotate(
     if alerts.is_empty() {
         return reader.release_if_unused(reading.now_ms);
     }
-    // Without complete evidence, a diagnosis could blame a healthy node, so none is given. A query
-    // limit that is reached here is reached by the rules too, which report it.
-    let Ok(evidence) = reader.read(&mut reading, alerts.iter().copied(), None) else { return };
-    let findings = diagnose(&evidence, &alerts);
+    // Without complete evidence, a diagnosis could blame a healthy node, so none is given.
+    let evidence = reader.read(&mut reading, alerts.iter().copied(), None);
+    let findings = evidence.map(|evidence| diagnose(&evidence, &alerts));
 
     let states = groups.iter_mut().flat_map(|group| &mut group.rules);
     let alerts = states.flat_map(|state| state.alerts.values_mut());
     let copies = transitions.iter_mut().map(|transition| &mut transition.alert);
     for alert in alerts.chain(copies).filter(|alert| alert.is_active()) {
-        if let Some(finding) = findings.get(&alert.labels) {
-            alert.annotations = annotations(alert, finding);
+        match findings.as_ref().map(|findings| findings.get(&alert.labels)) {
+            Ok(Some(finding)) => alert.annotations = annotations(alert, finding),
+            Err(error) if name_of(&alert.labels).starts_with("Raft") => {
+                alert.annotations = with_error(&alert.annotations, error);
+            }
+            _ => {}
         }
     }
+}
+
+/// Adds to a description why there is no diagnosis. One with the cause `unknown` would make unrelated
+/// alerts one fault, and so hold their notifications back.
+fn with_error(annotations: &Labels, error: &QueryError) -> Labels {
+    let own = without_error(annotations.get("description").unwrap_or_default());
+    let description = format!("{own}{FAILED}{error}");
+    let others = annotations.iter().filter(|(name, _)| *name != "description");
+    Labels::new(others.chain([("description", &*description)]))
+}
+
+/// An alert keeps its description for as long as its rule is not evaluated again.
+fn without_error(description: &str) -> &str {
+    description.split_once(FAILED).map_or(description, |(own, _)| own)
 }
 
 /// Returns the annotations of `alert` with those of `finding`, and without what contradicts it.
 fn annotations(alert: &Alert, finding: &Finding) -> Labels {
     let mut all: BTreeMap<_, _> = alert.annotations.iter().collect();
     if is_diagnosed(name_of(&alert.labels)) {
+        all.entry("description").and_modify(|text| *text = without_error(text));
         all.extend(finding.cause.advice.map(|advice| ("action", advice)));
         let parts = all.get("description").and_then(|text| text.split_once(SLOWEST_STAGE));
         if let Some((description, stage)) = parts {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use tachometer::Unregister as _;
 use tachometer::catalogue::raft::WriteStage;
 use tachometer::query::{STALE, Settings};
+use tachometer::rules::{RuleFile, RuleSettings, Rules};
 use tachometer_alerting::rules::status::{Survey, survey};
 use test_support::promql::memory::MemorySource;
 
@@ -145,5 +146,24 @@ fn a_dead_node_is_found_in_its_own_cluster_whatever_the_names_of_the_others() {
             assert_eq!(faults(&survey), [expected], "{label}");
             assert_eq!(survey.faults[0].cluster, [(label.to_owned(), "staging".to_owned())]);
         }
+    }
+}
+
+#[test]
+fn an_alert_says_why_its_diagnosis_failed() {
+    let text = "groups: [{name: a, rules: [{record: other, expr: 'vector(1)'}]}, {name: b, interval: 1h, \
+                rules: [{alert: RaftStuck, expr: 'vector(1)', annotations: {description: Stuck.}}]}]";
+    let query = Settings { max_samples: 10, ..Settings::default() };
+    let source = scraped(MemorySource::default(), &[], 3);
+    let error = survey(&source, 300_000, &query, None).unwrap_err();
+    let file = RuleFile::parse("rules.yml", text).unwrap();
+    let mut rules = Rules::new([file], RuleSettings { query, ..RuleSettings::default() });
+    for time_ms in [300_000, 301_000] {
+        assert_eq!(rules.evaluate(time_ms, &source).failures, 0);
+        let annotations = Vec::from_iter(rules.alerts().next().unwrap().2.annotations.iter());
+        assert_eq!(
+            annotations,
+            [("description", &*format!("Stuck. The diagnosis failed: {error}"))]
+        );
     }
 }
