@@ -11,9 +11,12 @@ use tachometer_net::url::Url;
 use tachometer_support::input::read_at_most;
 
 /// The content type and decompressed body of a response.
-pub(super) struct Response {
-    pub(super) content_type: String,
-    pub(super) body: Vec<u8>,
+#[derive(Debug)]
+pub struct Response {
+    /// The value of the `Content-Type` header.
+    pub content_type: String,
+    /// The body.
+    pub body: Vec<u8>,
 }
 
 /// Creates a client for an HTTP URL, or for a Unix socket if `url` starts with `unix:`.

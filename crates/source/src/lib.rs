@@ -30,6 +30,8 @@ mod series;
 mod set;
 mod settings;
 mod status;
+#[doc(hidden)]
+pub mod steps;
 
 pub use command::CommandSource;
 pub use error::SourceError;

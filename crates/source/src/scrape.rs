@@ -83,8 +83,13 @@ impl PageSource {
     }
 }
 
+/// Requests the metrics of `source` once.
+pub fn fetch(source: &PageSource, limits: &PollLimits) -> Result<Response, SourceError> {
+    http::get(&source.client, &source.accept_header(), limits)
+}
+
 /// Parses `response` in the format that its content type names.
-fn parse_response(response: &Response, limits: &PollLimits) -> Result<Samples, SourceError> {
+pub fn parse_response(response: &Response, limits: &PollLimits) -> Result<Samples, SourceError> {
     let Some(format) = PageFormat::of_content_type(&response.content_type) else {
         // The server chooses the content type, so limit how much of it the error quotes.
         let kind: String = response.content_type.chars().take(80).collect();
@@ -129,7 +134,7 @@ impl Source for PageSource {
     fn poll(&mut self, limits: &PollLimits) -> Result<Samples, SourceError> {
         let start = std::time::Instant::now();
         self.polls_until_json = self.polls_until_json.saturating_sub(1);
-        let response = http::get(&self.client, &self.accept_header(), limits)?;
+        let response = fetch(self, limits)?;
         let result = parse_response(&response, limits);
         let is_json = PageFormat::of_content_type(&response.content_type) == Some(PageFormat::Json);
         let has_other_formats = self.formats.iter().any(|format| *format != PageFormat::Json);
@@ -139,7 +144,7 @@ impl Source for PageSource {
         // The JSON is not a tachometer snapshot. Retry, and stop requesting JSON for a while.
         self.polls_until_json = JSON_RETRY_POLLS;
         let remaining = PollLimits { time: limits.time.saturating_sub(start.elapsed()), ..*limits };
-        match http::get(&self.client, &self.accept_header(), &remaining) {
+        match fetch(self, &remaining) {
             Err(SourceError::TimedOut { .. }) => Err(SourceError::TimedOut { limit: limits.time }),
             response => parse_response(&response?, limits),
         }

@@ -250,6 +250,24 @@ impl Sources {
     }
 }
 
+/// Begins a poll of the source `name` as its thread would, but does not call the source yet. With
+/// a manual clock, this lets polls overlap. Does nothing if there is no such source.
+pub fn begin_poll(sources: &Sources, name: &str) {
+    let set = &sources.shared;
+    if let Some(entry) = set.entries().iter().find(|entry| entry.name == name) {
+        set.store_last_poll(entry);
+        entry.begin_poll(set.engine.now());
+    }
+}
+
+/// Calls the source `name`, and ends the poll that [`begin_poll`] began.
+pub fn finish_poll(sources: &Sources, name: &str) {
+    let set = &sources.shared;
+    if let Some(entry) = set.entries().iter().find(|entry| entry.name == name) {
+        set.finish_poll(entry, &mut **entry.source.lock());
+    }
+}
+
 impl SourceSet {
     /// Returns a copy of the list of sources, or an empty list in a forked child.
     fn entries(&self) -> Vec<Arc<PolledSource>> {
@@ -263,9 +281,13 @@ impl SourceSet {
     /// Polls one source, unless it is already being polled.
     fn poll(&self, entry: &PolledSource) {
         let Some(mut source) = entry.source.try_lock() else { return };
-        if !entry.begin_poll(self.engine.now()) {
-            return;
+        if entry.begin_poll(self.engine.now()) {
+            self.finish_poll(entry, &mut **source);
         }
+    }
+
+    /// Calls the `source` of an entry whose poll has begun, and publishes the result.
+    fn finish_poll(&self, entry: &PolledSource, source: &mut dyn Source) {
         self.schedule_watchdog(entry);
         let limits = entry.settings.limits;
         let result = catch_unwind(AssertUnwindSafe(|| source.poll(&limits)));
@@ -349,15 +371,7 @@ impl SourceSet {
         let until_due =
             || entry.next_poll_at().saturating_sub(self.engine.now().elapsed).min(MAX_SLEEP);
         if until_due().is_zero() {
-            if entry.awaits_snapshot()
-                && entry.settings.interval
-                    >= self.engine.interval().min(MIN_FORCED_SNAPSHOT_INTERVAL)
-                && needs_scrape_times(&self.registry)
-            {
-                // Take a snapshot before the new poll replaces the previous one. No snapshot has
-                // included the previous poll yet, so the history would otherwise miss it.
-                self.engine.refresh();
-            }
+            self.store_last_poll(entry);
             self.poll(entry);
             // While another thread polls the source, `until_due` stays zero. Wait briefly instead
             // of spinning.
@@ -366,6 +380,17 @@ impl SourceSet {
             }
         }
         until_due()
+    }
+
+    /// Takes a snapshot if none has included the last poll of `entry` yet. The history would
+    /// otherwise miss that poll, because the next one replaces it.
+    fn store_last_poll(&self, entry: &PolledSource) {
+        if entry.awaits_snapshot()
+            && entry.settings.interval >= self.engine.interval().min(MIN_FORCED_SNAPSHOT_INTERVAL)
+            && needs_scrape_times(&self.registry)
+        {
+            self.engine.refresh();
+        }
     }
 
     /// Schedules the watchdog for no later than the earliest time at which `entry` can time out or
