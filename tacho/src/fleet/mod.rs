@@ -14,10 +14,13 @@ pub mod args;
 mod backend;
 pub mod dashboard;
 mod diagnosis;
+mod environment;
 mod left_out;
 pub mod peers;
 mod recorder;
 mod relayed;
+#[doc(hidden)]
+pub mod replay;
 mod replicas;
 mod serve;
 mod slowest;
@@ -48,9 +51,10 @@ use crate::settings;
 use crate::terminal;
 use backend::Watched;
 use dashboard::{Dashboard, Node};
+use environment::Environment;
 use recorder::FleetRecorder;
 use targets::{Target, TargetConfigs};
-use watcher::WatcherHandle;
+use watcher::{Watcher, WatcherHandle};
 
 /// Scrapes the targets until the process is interrupted.
 pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
@@ -79,7 +83,8 @@ pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
 /// A running fleet.
 #[derive(Debug)]
 pub struct Fleet {
-    watcher: WatcherHandle,
+    /// `None` with a manual clock.
+    watcher: Option<WatcherHandle>,
     dashboard_location: Option<String>,
     /// Says that the user's rules replace the built-in alerts, if they do.
     notice: Option<&'static str>,
@@ -99,6 +104,7 @@ struct Shared {
 
 /// The state that only the watcher thread uses.
 struct WatcherContext {
+    environment: Environment,
     config_file: Option<PathBuf>,
     /// The contents of the configuration file when it was last read, even if they were invalid.
     config_text: Option<Vec<u8>>,
@@ -120,6 +126,16 @@ struct WatcherContext {
 impl Fleet {
     /// Starts scraping and serving.
     pub fn start(args: &FleetArgs) -> anyhow::Result<Self> {
+        Self::start_in(args, Environment::default())
+    }
+
+    fn start_in(args: &FleetArgs, environment: Environment) -> anyhow::Result<Self> {
+        let (fleet, watcher) = Self::assemble(args, environment)?;
+        Ok(Self { watcher: Some(WatcherHandle::start(watcher)?), ..fleet })
+    }
+
+    /// Starts everything except the watcher's thread.
+    fn assemble(args: &FleetArgs, environment: Environment) -> anyhow::Result<(Self, Watcher)> {
         // Read the text before the configuration is loaded, so that no change is missed.
         let config_text = args.config.as_deref().and_then(watcher::read_config_text);
         let (mut config, process_sections) = load_config(args)?;
@@ -144,6 +160,9 @@ impl Fleet {
         // Give the monitor no sources. The fleet manages them itself, so that it can reload them.
         let monitor_config = Config { sources: TargetConfigs::new(), listener, ..config };
         let mut builder = Monitor::builder();
+        if let Some(clock) = &environment.clock {
+            builder = builder.manual(clock).process_metrics(false);
+        }
         if let Some(backend) = backend.clone() {
             if rules.as_ref().is_none_or(|files| !files.is_empty()) {
                 builder = builder.rules(backend::rules()?);
@@ -170,7 +189,13 @@ impl Fleet {
         // The fleet reports failed scrapes itself, so the sources must not log them too.
         let sources = tachometer_source::unreported_sources().start(monitor.engine())?;
         let mut active_targets = TargetConfigs::new();
-        targets::sync_sources(&sources, &mut active_targets, &target_configs, &recorder)?;
+        targets::sync_sources(
+            &sources,
+            &mut active_targets,
+            &target_configs,
+            &recorder,
+            &environment,
+        )?;
 
         let shared = Arc::new(Shared {
             sources: sources.clone(),
@@ -188,6 +213,7 @@ impl Fleet {
         let location = |listener| monitor.config().listener.location(listener, "/");
         let dashboard_location = monitor.listener().map(location);
         let context = WatcherContext {
+            environment,
             config_file: args.config.clone(),
             config_text,
             process_sections,
@@ -199,13 +225,8 @@ impl Fleet {
             backend,
             uses_built_in_rules,
         };
-        Ok(Self {
-            watcher: WatcherHandle::start(shared, context)?,
-            dashboard_location,
-            notice,
-            sources,
-            monitor,
-        })
+        let fleet = Self { watcher: None, dashboard_location, notice, sources, monitor };
+        Ok((fleet, Watcher::new(shared, context)))
     }
 
     /// Returns the dashboard's location, for display.
@@ -230,7 +251,9 @@ impl Fleet {
 
     /// Stops the watcher thread and the monitor.
     pub fn stop(self) {
-        self.watcher.stop();
+        if let Some(watcher) = self.watcher {
+            watcher.stop();
+        }
         self.monitor.stop();
     }
 }

@@ -20,6 +20,7 @@ use tachometer_engine::diagnostics::{Part, registry_condition};
 
 use super::dashboard::Node;
 use super::diagnosis::DiagnosisSeries;
+use super::environment::Environment;
 use super::peers::Slowness;
 use super::relayed::Relayed;
 use super::replicas::Replicas;
@@ -86,7 +87,11 @@ impl FleetRecorder {
 
     /// Wraps a source so that it drops the metrics whose type differs from their declaration in the
     /// catalogue.
-    pub fn with_type_check(&self, source: Box<dyn Source>) -> TypeCheckedSource {
+    pub(super) fn with_type_check(
+        &self,
+        source: Box<dyn Source>,
+        environment: &Environment,
+    ) -> TypeCheckedSource {
         let conflicting_series = self.fleet.contradicting.member([source.name()]);
         let recovery_message =
             format!("target {}: all metrics have the expected types again", source.name());
@@ -95,6 +100,7 @@ impl FleetRecorder {
         self.relayed_intervals.lock().push(Arc::downgrade(&relayed.interval));
         TypeCheckedSource {
             relayed,
+            environment: environment.clone(),
             diagnoses: self.diagnoses.clone(),
             failures: self.replicas.failures(source.name()),
             source,

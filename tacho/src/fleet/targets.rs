@@ -10,6 +10,7 @@ use tachometer::config::{Config, SourceConfig, SourceType, Span, TargetUrl};
 use tachometer::limits::DEFAULT_SOURCE_TIME_LIMIT;
 use tachometer::source::{PageSource, Sources};
 
+use super::environment::Environment;
 use super::recorder::FleetRecorder;
 use super::slowest::WithOperations;
 use crate::access;
@@ -94,20 +95,31 @@ pub fn merge(
 /// If a source cannot be created, for example because its token file is missing, nothing is
 /// changed. If a source cannot be started, all other changes are still applied, and the first such
 /// error is returned.
-pub fn sync_sources(
+pub(super) fn sync_sources(
     sources: &Sources,
     active_configs: &mut TargetConfigs,
     configs: &TargetConfigs,
     recorder: &FleetRecorder,
+    environment: &Environment,
 ) -> anyhow::Result<()> {
     let failure = |name: &str| format!("cannot scrape target {name}");
     let mut new_sources = Vec::new();
     for (name, config) in configs {
         if active_configs.get(name) != Some(config) {
-            let (source, settings) = config.source(name).with_context(|| failure(name))?;
-            let source = WithOperations::new(source, config, recorder.registry());
-            new_sources.push((name, Box::new(source.with_context(|| failure(name))?), settings));
+            let (mut source, settings) = config.source(name).with_context(|| failure(name))?;
+            if let Some(scraper) = &environment.scraper {
+                source = scraper.source(name, config).with_context(|| failure(name))?;
+            }
+            // A fleet on a manual clock has no targets that it could ask.
+            if environment.clock.is_none() {
+                let fetching = WithOperations::new(source, config, recorder.registry());
+                source = Box::new(fetching.with_context(|| failure(name))?);
+            }
+            new_sources.push((name, source, settings));
         }
+    }
+    if let Some(scraper) = &environment.scraper {
+        scraper.note_targets(configs);
     }
 
     active_configs.retain(|name, active_config| {
@@ -120,7 +132,8 @@ pub fn sync_sources(
 
     let mut result = Ok(());
     for (name, source, settings) in new_sources {
-        let add_result = sources.add(recorder.with_type_check(source), settings.up_metric(true));
+        let source = recorder.with_type_check(source, environment);
+        let add_result = sources.add(source, settings.up_metric(true));
         if add_result.is_ok() {
             active_configs.insert(name.clone(), configs[name].clone());
         }

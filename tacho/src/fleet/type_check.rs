@@ -68,6 +68,7 @@ pub struct TypeCheckedSource {
     pub failures: super::replicas::Failures,
     /// Adds the age of samples that have timestamps.
     pub(super) relayed: super::relayed::Relayed,
+    pub(super) environment: super::environment::Environment,
     /// Gives way if the target has a metric of the same name.
     pub(super) diagnoses: Arc<super::diagnosis::DiagnosisSeries>,
 }
@@ -90,7 +91,7 @@ impl Source for TypeCheckedSource {
         self.failures.record(result.as_ref().err());
         let mut samples = result?;
         self.diagnoses.give_way_to(self.source.name(), &samples);
-        self.relayed.add_ages(&mut samples, crate::time::now_ms());
+        self.relayed.add_ages(&mut samples, self.environment.now_ms());
         let mut first_conflict = None;
         samples.families.retain_mut(|family| {
             family.kind = self.declared_types.infer_kind(&family.name, family.kind);

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::Context;
 use tachometer::Snapshot;
@@ -24,6 +24,7 @@ use tachometer::rules::{AlertState, Group, Rules};
 use tachometer::source::SourceStatus;
 use tachometer_alerting::generate::raft_target_rules;
 use tachometer_engine::adapter::declare_bundle;
+use tachometer_engine::runtime::EngineExt as _;
 use tachometer_support::input::read_file;
 
 use super::backend::Contents;
@@ -31,10 +32,9 @@ use super::left_out::LeftOutReporter;
 use super::{Shared, WatcherContext, bundle_rules, peers, replicas, targets};
 use crate::mapping;
 use crate::terminal;
-use crate::time::now_ms;
 
-/// The interval between calls to [`Watcher::update`].
-const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
+/// The interval between calls to [`Watcher::step`].
+pub(super) const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 /// For this long after a target goes up or down, every update takes a snapshot, so that alerts fire
 /// on time instead of at the next poll.
 const EAGER_SNAPSHOT_WINDOW: Duration = Duration::from_secs(5);
@@ -50,17 +50,11 @@ pub(super) struct WatcherHandle {
 }
 
 impl WatcherHandle {
-    pub(super) fn start(shared: Arc<Shared>, context: WatcherContext) -> anyhow::Result<Self> {
+    pub(super) fn start(mut watcher: Watcher) -> anyhow::Result<Self> {
         let (stop, stop_receiver) = sync_channel(1);
-        let monitor = context.monitor.clone();
-        let mut watcher = Watcher::new(shared, context);
         let run = move || {
-            let engine = monitor.engine();
             loop {
-                watcher.update(&engine.snapshot());
-                if watcher.needs_snapshot() {
-                    engine.refresh();
-                }
+                watcher.step();
                 match stop_receiver.recv_timeout(UPDATE_INTERVAL) {
                     Err(RecvTimeoutError::Timeout) => {}
                     Ok(()) | Err(RecvTimeoutError::Disconnected) => return,
@@ -78,7 +72,7 @@ impl WatcherHandle {
     }
 }
 
-struct Watcher {
+pub(super) struct Watcher {
     shared: Arc<Shared>,
     context: WatcherContext,
     /// The bundles for which no target has series yet.
@@ -96,10 +90,10 @@ struct Watcher {
     left_out: LeftOutReporter,
     /// Whether each polled target is up.
     up: BTreeMap<String, bool>,
-    up_changed_at: Option<Instant>,
+    up_changed_at: Option<Duration>,
     /// The generation (sequence number) of the last snapshot that was searched for bundles.
     generation: u64,
-    peers_ranked_at: Option<Instant>,
+    peers_ranked_at: Option<Duration>,
     /// The last problem printed for each target.
     reported_problems: BTreeMap<String, String>,
     /// The query API's default settings.
@@ -107,7 +101,7 @@ struct Watcher {
 }
 
 impl Watcher {
-    fn new(shared: Arc<Shared>, context: WatcherContext) -> Self {
+    pub(super) fn new(shared: Arc<Shared>, context: WatcherContext) -> Self {
         Self {
             shared,
             context,
@@ -126,6 +120,23 @@ impl Watcher {
         }
     }
 
+    /// Does the work of one interval.
+    pub(super) fn step(&mut self) {
+        self.update(&self.context.monitor.engine().snapshot());
+        if self.needs_snapshot() {
+            self.context.monitor.engine().refresh();
+        }
+    }
+
+    /// Returns the time on the engine's monotonic clock.
+    fn elapsed(&self) -> Duration {
+        self.context.monitor.engine().handle().now().elapsed
+    }
+
+    fn now_ms(&self) -> i64 {
+        self.context.environment.now_ms()
+    }
+
     fn update(&mut self, snapshot: &Snapshot) {
         self.reload();
         let status = self.shared.sources.status();
@@ -142,7 +153,7 @@ impl Watcher {
             polled_targets.map(|target| (target.name.clone(), target.up)).collect();
         if up != self.up {
             self.up = up;
-            self.up_changed_at = Some(Instant::now());
+            self.up_changed_at = Some(self.elapsed());
         }
         let nodes = self.context.recorder.record_nodes(snapshot, &status);
         *self.shared.nodes.lock() = nodes;
@@ -150,7 +161,7 @@ impl Watcher {
         if snapshot.generation() != self.generation {
             self.generation = snapshot.generation();
             let metrics = if self.is_mapping { &replicas::METRICS[..] } else { &[] };
-            let recorded = mapping::recorded(&*self.shared.query_source, metrics, now_ms());
+            let recorded = mapping::recorded(&*self.shared.query_source, metrics, self.now_ms());
             self.context.recorder.record_replicas(snapshot, &recorded, &status);
             let remote = self.context.backend.as_ref().map(|backend| backend.contents());
             self.declare_bundles(snapshot, remote.as_deref());
@@ -158,10 +169,11 @@ impl Watcher {
         }
         self.context.recorder.record_diagnoses(&self.context.monitor.health().report().diagnoses);
 
-        if self.peers_ranked_at.is_none_or(|time| time.elapsed() >= RANK_INTERVAL) {
-            self.peers_ranked_at = Some(Instant::now());
+        if self.peers_ranked_at.is_none_or(|time| self.elapsed() - time >= RANK_INTERVAL) {
+            self.peers_ranked_at = Some(self.elapsed());
             // Ignore errors. A failing backend is reported to the clients that query it.
-            let ranks = peers::rank(&*self.shared.query_source, now_ms(), &self.query_settings);
+            let ranks =
+                peers::rank(&*self.shared.query_source, self.now_ms(), &self.query_settings);
             self.context.recorder.record_peers(&ranks.unwrap_or_default());
         }
     }
@@ -170,8 +182,8 @@ impl Watcher {
     /// the next scrape. This is needed if a target has just gone up or down, or if a target is down
     /// and an alert is due to fire.
     fn needs_snapshot(&self) -> bool {
-        let is_due = |rules: &Rules| has_due_alert(rules, now_ms());
-        self.up_changed_at.is_some_and(|at| at.elapsed() < EAGER_SNAPSHOT_WINDOW)
+        let is_due = |rules: &Rules| has_due_alert(rules, self.now_ms());
+        self.up_changed_at.is_some_and(|at| self.elapsed() - at < EAGER_SNAPSHOT_WINDOW)
             || (self.up.values().any(|up| !up)
                 && self.context.monitor.rules().is_some_and(|rules| rules.read(is_due)))
     }
@@ -233,8 +245,8 @@ impl Watcher {
         }
         let configs =
             targets::merge(&context.command_line_targets, &config, context.default_interval)?;
-        let sources = &self.shared.sources;
-        targets::sync_sources(sources, &mut context.active_targets, &configs, &context.recorder)
+        let WatcherContext { active_targets, recorder, environment, .. } = context;
+        targets::sync_sources(&self.shared.sources, active_targets, &configs, recorder, environment)
     }
 
     /// Declares the bundles for which a target or the backend has series, so that the dashboard
