@@ -1,6 +1,7 @@
 //! The service's clients, which know whether it works.
 
 use anyhow::{Context as _, bail};
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpStream};
@@ -9,6 +10,32 @@ use std::time::{Duration, Instant};
 
 /// A write fails if no node has accepted it after this long.
 const GIVE_UP: Duration = Duration::from_secs(3);
+
+/// The start and the duration of a write in milliseconds, and the node that accepted it, if one did.
+#[derive(Clone, Copy, Debug, Deserialize, Serialize)]
+pub struct Request(u32, u32, Option<usize>);
+
+impl Request {
+    pub fn new(start: f64, end: f64, node: Option<usize>) -> Self {
+        Self((1e3 * start).round() as u32, (1e3 * (end - start)).ceil() as u32, node)
+    }
+
+    pub fn start(self) -> f64 {
+        f64::from(self.0) / 1e3
+    }
+
+    pub fn duration(self) -> f64 {
+        f64::from(self.1) / 1e3
+    }
+
+    pub fn end(self) -> f64 {
+        self.start() + self.duration()
+    }
+
+    pub fn node(self) -> Option<usize> {
+        self.2
+    }
+}
 
 pub struct Connection(BufReader<TcpStream>);
 

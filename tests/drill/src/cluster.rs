@@ -5,8 +5,9 @@ use crate::fault::Answer;
 use crate::plan::{Application, Kind, LEADER, Plan};
 use crate::process::{Process, sleep, wait_until};
 use crate::proxy::{self, Acceptor, Valve};
+use crate::recording::Event;
 use crate::run::Recorder;
-use crate::{Setup, monitor};
+use crate::{Setup, journal, monitor};
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 use std::fs;
@@ -81,6 +82,8 @@ pub struct Cluster<'a> {
     pub addresses: Addresses,
     pub nodes: Vec<Node>,
     pub monitors: Vec<Process>,
+    /// With `--record`, the inputs of the fleets that have been killed.
+    pub events: Vec<Event>,
     /// The fleet's requests to the plan's subject, in the kinds that disturb them.
     pub scrapes: Arc<Valve>,
     /// The Raft traffic between the plan's subject and the first leader.
@@ -123,6 +126,7 @@ impl<'a> Cluster<'a> {
             addresses,
             nodes,
             monitors: Vec::new(),
+            events: Vec::new(),
             scrapes,
             link,
             has_short_timeouts: false,
@@ -237,6 +241,14 @@ impl<'a> Cluster<'a> {
         Ok(())
     }
 
+    pub fn kill_monitors(&mut self) -> anyhow::Result<()> {
+        self.monitors.clear();
+        if self.setup.record.is_some() {
+            self.events.extend(journal::read(self.directory, self.recorder.origin)?);
+        }
+        Ok(())
+    }
+
     pub fn scrape_address(&self, node: usize) -> SocketAddr {
         let is_proxied = matches!(self.plan.kind, Kind::FailedScrape | Kind::LateSnapshot);
         if is_proxied && node == self.plan.subject {
@@ -278,8 +290,14 @@ impl<'a> Cluster<'a> {
         self.plan.nodes[node].id
     }
 
-    pub fn ask_leader(&self, request: &Value) -> anyhow::Result<Value> {
-        self.ask(self.leader()?.0, request)
+    /// Repeats `request` until a leader accepts it, because an election can interrupt it.
+    pub fn ask_leader(&self, request: &Value) -> anyhow::Result<()> {
+        let mut answer = Ok(Value::Null);
+        let waited = wait_until("the leader accepts a request", || {
+            answer = self.leader().and_then(|(leader, _)| self.ask(leader, request));
+            answer.is_ok()
+        });
+        answer.and(waited)
     }
 
     pub fn make_leader(&self, node: usize) -> anyhow::Result<()> {

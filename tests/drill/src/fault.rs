@@ -1,5 +1,7 @@
 //! The faults, and what may truthfully be said about each.
 
+use serde::{Deserialize, Deserializer, Serialize};
+
 /// Delays are in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
@@ -78,7 +80,8 @@ impl Fault {
 }
 
 /// What a sentence must name in order to explain a [`Truth`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
 pub enum Answer {
     Node,
     NoNode,
@@ -88,21 +91,26 @@ pub enum Answer {
 }
 
 /// Something that the drill did or saw happen. It never comes from the monitoring.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct Truth {
-    pub cause: &'static str,
+    pub cause: String,
     /// The nodes that are not healthy because of it.
     pub nodes: Vec<usize>,
     pub answer: Answer,
     pub since: f64,
     /// When it may no longer be said. An injected cause other than `down` has no end, because its
     /// evidence is read from windows of time that outlast a run.
+    #[serde(deserialize_with = "null_as_infinity")]
     pub until: f64,
 }
 
+fn null_as_infinity<'de, D: Deserializer<'de>>(json: D) -> Result<f64, D::Error> {
+    Ok(Option::deserialize(json)?.unwrap_or(f64::INFINITY))
+}
+
 impl Truth {
-    pub fn new(cause: &'static str, nodes: Vec<usize>, answer: Answer, since: f64) -> Self {
-        Self { cause, nodes, answer, since, until: f64::INFINITY }
+    pub fn new(cause: &str, nodes: Vec<usize>, answer: Answer, since: f64) -> Self {
+        Self { cause: cause.to_owned(), nodes, answer, since, until: f64::INFINITY }
     }
 
     /// Whether a sentence that names these nodes says where the fault is.

@@ -116,9 +116,10 @@ impl Injection {
             // A node may refuse, because of the fault.
             Fault::FailingSnapshots => drop(cluster.ask(node, &json!("take_snapshot"))),
             Fault::RestlessLeaders if start - self.repeated >= 1.5 => {
-                let successor = (cluster.leader()?.0 + 1) % plan.voters;
+                let leader = cluster.leader()?.0;
+                let successor = (leader + 1) % plan.voters;
                 // If this fails, the next attempt is soon.
-                let _ = cluster.ask_leader(&json!({ "transfer_leader": cluster.id(successor) }));
+                let _ = cluster.ask(leader, &json!({ "transfer_leader": cluster.id(successor) }));
                 self.repeated = start;
             }
             _ => {}

@@ -5,33 +5,40 @@ mod clients;
 mod cluster;
 mod fault;
 mod inject;
+mod journal;
 mod monitor;
 mod operator;
 mod plan;
 mod process;
 mod proxy;
 mod record;
+mod recording;
+mod replay;
 mod report;
 mod routine;
 mod run;
 mod score;
 
 use anyhow::{Context as _, ensure};
-use clap::Parser;
+use clap::{Parser, Subcommand};
 use cluster::Addresses;
 use plan::{Application, Kind, Plan};
+use report::Run;
 use run::Recorder;
-use score::Score;
 use std::ops::Range;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Mutex;
 use std::time::Instant;
-use std::{env, thread};
+use std::{env, fs, thread};
+use tacho::fleet::FleetArgs;
 
 /// Injects faults into a cluster of real processes, and scores what the monitoring reports.
 #[derive(Debug, Parser)]
+#[command(disable_help_subcommand = true)]
 struct Args {
+    #[command(subcommand)]
+    child: Option<Child>,
     /// Seeds and ranges of seeds, such as 3,7,100..200. A range excludes its end.
     #[arg(long, default_value = "0..39", value_delimiter = ',', value_parser = parse_seeds)]
     seeds: Vec<Range<u64>>,
@@ -44,6 +51,20 @@ struct Args {
     /// Watch the nodes with Prometheus, Alertmanager and `tacho diagnose` instead of a fleet.
     #[arg(long)]
     prometheus: bool,
+    /// Keep the inputs of each run in this directory, for --replay.
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["prometheus", "tacho"])]
+    record: Option<PathBuf>,
+    /// Score these recordings, or those in these directories, instead of running clusters.
+    #[arg(long, value_name = "PATH", num_args = 1..)]
+    #[arg(conflicts_with_all = ["seeds", "kind", "application", "prometheus", "record", "smoke"])]
+    #[arg(conflicts_with_all = ["node", "raft_node", "tacho", "data", "list"])]
+    replay: Vec<PathBuf>,
+    /// Require every check to pass in every run, whatever its target.
+    #[arg(long)]
+    strict: bool,
+    /// Make only the checks that a busy machine cannot fail, and run only the kinds that allow it.
+    #[arg(long, conflicts_with_all = ["prometheus", "record"])]
+    smoke: bool,
     /// Number of runs at a time.
     #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u16).range(1..=Addresses::SLOTS.into()))]
     jobs: u16,
@@ -68,6 +89,20 @@ struct Args {
     list: bool,
 }
 
+/// The processes that the drill starts from its own program.
+#[derive(Debug, Subcommand)]
+enum Child {
+    #[command(hide = true)]
+    Fleet {
+        #[command(flatten)]
+        args: Box<FleetArgs>,
+        #[arg(long)]
+        journal_in: PathBuf,
+    },
+    #[command(hide = true)]
+    ReplayOne { path: PathBuf },
+}
+
 fn parse_seeds(text: &str) -> anyhow::Result<Range<u64>> {
     match text.split_once("..") {
         Some((start, end)) => Ok(start.parse()?..end.parse()?),
@@ -75,8 +110,10 @@ fn parse_seeds(text: &str) -> anyhow::Result<Range<u64>> {
     }
 }
 
-/// The programs that all runs use.
+/// The mode and the programs of all live runs.
 struct Setup {
+    smoke: bool,
+    record: Option<PathBuf>,
     prometheus: bool,
     node: PathBuf,
     raft_node: PathBuf,
@@ -87,24 +124,27 @@ struct Setup {
 impl Setup {
     fn find(args: &Args) -> anyhow::Result<Self> {
         let drill = env::current_exe()?;
-        let find = |path: Option<PathBuf>, name: &str, package: &str| {
+        let find = |path: Option<PathBuf>, name: &str| {
             let path = path.unwrap_or_else(|| drill.with_file_name(name));
             path.canonicalize().with_context(|| {
-                format!("cannot find {}; run `cargo build -p {package}`", path.display())
+                format!("cannot find {}; `./check drill` builds it", path.display())
             })
         };
+        let tacho = if args.record.is_some() { Some(drill.clone()) } else { args.tacho.clone() };
         Ok(Self {
-            node: find(args.node.clone(), "cluster-node", "cluster-node")?,
-            raft_node: find(args.raft_node.clone(), "raft-node", "raft-node")?,
+            smoke: args.smoke,
+            record: args.record.clone(),
+            node: find(args.node.clone(), "cluster-node")?,
+            raft_node: find(args.raft_node.clone(), "raft-node")?,
             prometheus: args.prometheus,
-            tacho: find(args.tacho.clone(), "tacho", "tacho")?,
-            preload: find(None, "libdrill_disk.so", "drill")?,
+            tacho: find(tacho, "tacho")?,
+            preload: find(None, "examples/libdrill_disk.so")?,
         })
     }
 }
 
 /// Runs one plan and prints its result. Returns `None` if the run could not be completed.
-fn run_and_print(plan: &Plan, args: &Args, setup: &Setup, slot: u16) -> Option<Score> {
+fn run_and_print(plan: &Plan, args: &Args, setup: &Setup, slot: u16) -> Option<Run> {
     let recorder = Recorder::new();
     let mut details = String::new();
     let prefix = format!("drill-{}-", plan.seed);
@@ -113,13 +153,24 @@ fn run_and_print(plan: &Plan, args: &Args, setup: &Setup, slot: u16) -> Option<S
         let (addresses, path) = (Addresses { slot }, directory.path());
         let result = run::run(plan, setup, addresses, path, &recorder, args.verbose);
         if args.verbose {
-            details = format!("{}    files: {}\n", recorder.timeline(), directory.keep().display());
+            let timeline = recorder.record().timeline();
+            details = format!("{timeline}    files: {}\n", directory.keep().display());
         }
         result
     });
     let line = result.as_ref().map_or_else(|error| format!("ERROR {error:#}"), report::line);
     print!("{plan} | {line}\n{details}");
-    result.ok()
+    Some((plan.kind, plan.application, result.ok()?))
+}
+
+/// The same for a recording.
+fn replay_and_print(path: &Path, args: &Args) -> Option<Run> {
+    let print_error = |error: &anyhow::Error| println!("{} | ERROR {error:#}", path.display());
+    let replay::Outcome { title, score, timeline } =
+        replay::in_child(path).inspect_err(print_error).ok()?;
+    let details = if args.verbose { timeline.as_str() } else { "" };
+    print!("{} | {}\n{details}", title.plan, report::line(&score));
+    Some((title.kind, title.application, score))
 }
 
 fn main() -> ExitCode {
@@ -128,11 +179,24 @@ fn main() -> ExitCode {
 }
 
 fn drill(args: &Args) -> anyhow::Result<()> {
+    match &args.child {
+        Some(Child::Fleet { args, journal_in }) => journal::run_fleet(args, journal_in),
+        Some(Child::ReplayOne { path }) => replay::print_outcome(path),
+        None if args.replay.is_empty() => run_live(args),
+        None => score_all(args, &replay::find(&args.replay)?, 0.0, |path, _| {
+            replay_and_print(path, args)
+        }),
+    }
+}
+
+fn run_live(args: &Args) -> anyhow::Result<()> {
     let plans = args.seeds.iter().cloned().flatten().map(Plan::new);
     let is_selected = |plan: &Plan| {
         (args.kind.is_empty() || args.kind.contains(&plan.kind))
             && (args.application.is_empty() || args.application.contains(&plan.application))
             && !(args.prometheus && plan.kind.needs_fleet())
+            && !(args.record.is_some() && plan.stalls_fleet())
+            && (!args.smoke || plan.kind.suits_smoke())
     };
     let mut plans: Vec<Plan> = plans.filter(is_selected).collect();
     ensure!(!plans.is_empty(), "no seed is selected; pass a longer range to --seeds");
@@ -141,18 +205,32 @@ fn drill(args: &Args) -> anyhow::Result<()> {
         return Ok(());
     }
     let setup = Setup::find(args)?;
+    if let Some(directory) = &args.record {
+        fs::create_dir_all(directory)
+            .with_context(|| format!("cannot create {}", directory.display()))?;
+    }
     process::catch_interrupts();
     // A long run that started last would end long after the others.
     plans.sort_by_key(|plan| !plan.is_long);
+    // Starting all clusters at once would starve them.
+    score_all(args, &plans, 0.5, |plan, slot| run_and_print(plan, args, &setup, slot))
+}
 
+/// Calls `run` with each plan or recording and the number of its job, and judges the scores. The
+/// jobs start `stagger` seconds apart.
+fn score_all<T: Sync>(
+    args: &Args,
+    plans: &[T],
+    stagger: f64,
+    run: impl Fn(&T, u16) -> Option<Run> + Sync,
+) -> anyhow::Result<()> {
     let (start, queue, scores) = (Instant::now(), Mutex::new(plans.iter()), Mutex::new(Vec::new()));
     let next = || queue.lock().unwrap().next().filter(|_| !process::is_interrupted());
     let work = |slot: u16| {
-        // Starting all clusters at once would starve them.
-        let _ = process::sleep(0.5 * f64::from(slot));
+        let _ = process::sleep(stagger * f64::from(slot));
         while let Some(plan) = next() {
-            let score = run_and_print(plan, args, &setup, slot);
-            scores.lock().unwrap().extend(score.map(|score| (plan.kind, plan.application, score)));
+            let score = run(plan, slot);
+            scores.lock().unwrap().extend(score);
         }
     };
     thread::scope(|scope| {
@@ -172,7 +250,5 @@ fn drill(args: &Args) -> anyhow::Result<()> {
         per_run(libc::RUSAGE_SELF),
     );
     ensure!(scores.len() == plans.len(), "{} runs were not completed", plans.len() - scores.len());
-    let missed = report::missed_targets(&scores, args.prometheus);
-    ensure!(missed.is_empty(), "these checks missed their targets: {missed:?}");
-    Ok(())
+    report::judge(&scores, args.prometheus, args.strict || args.smoke)
 }

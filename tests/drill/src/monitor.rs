@@ -17,6 +17,9 @@ pub fn start_fleet(cluster: &Cluster<'_>) -> anyhow::Result<Process> {
     let text = format!("[notify.pager]\ntype = \"webhook\"\nurls = [\"http://{webhook}/\"]\n");
     fs::write(&config, text + "[notify.log]\ntype = \"log\"\n")?;
     let mut command = tacho(cluster.setup, cluster.plan, &["fleet"])?;
+    if cluster.setup.record.is_some() {
+        command.arg("--journal-in").arg(cluster.directory);
+    }
     command.arg("--config").arg(config).arg(format!("--listen={}", cluster.addresses.monitor()));
     for (index, node) in cluster.plan.nodes.iter().enumerate() {
         let name = node.name.as_ref().map(|name| format!("{name}=")).unwrap_or_default();

@@ -9,6 +9,9 @@ use std::io::{self, BufRead, BufReader, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
+/// The path of a dashboard's updates.
+pub const LIVE: &str = "/api/v1/live";
+
 /// An alert in the API or in a notification.
 #[derive(Clone, Debug, Default, Deserialize)]
 pub struct Alert {
@@ -75,7 +78,7 @@ impl View {
         Self::parse(&update(address)?)
     }
 
-    fn parse(text: &str) -> anyhow::Result<Self> {
+    pub fn parse(text: &str) -> anyhow::Result<Self> {
         #[derive(Deserialize)]
         struct Response {
             data: Update,
@@ -156,7 +159,7 @@ pub fn get(address: SocketAddr, path: &str) -> anyhow::Result<String> {
 
 /// Returns the JSON of the first event in the dashboard's stream.
 pub fn update(address: SocketAddr) -> anyhow::Result<String> {
-    for line in BufReader::new(request(address, "/api/v1/live")?).lines() {
+    for line in BufReader::new(request(address, LIVE)?).lines() {
         if let Some(json) = line?.strip_prefix("data: ") {
             return Ok(json.to_owned());
         }

@@ -3,10 +3,12 @@
 use crate::fault::Fault;
 use clap::ValueEnum;
 use fastrand::Rng;
+use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// What happens in a run. Consecutive seeds take the kinds in turn.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Deserialize, Serialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum Kind {
     Kill,
     KillMinority,
@@ -61,6 +63,13 @@ impl Kind {
         matches!(self, Self::KillAll | Self::DeadlockAll | Self::AllDisksSlow)
     }
 
+    /// Whether a run can be completed, and its fault shows, however slow the machine is.
+    pub fn suits_smoke(self) -> bool {
+        use Kind::*;
+        matches!(self, Kill | KillMinority | KillMajority | KillAll | Pause | HungDisk | Partition)
+            || matches!(self, RollingRestart | Join | Removal | LeaderTransfer | FleetRestart)
+    }
+
     /// Whether the operation is on the fleet or on its scrapes.
     pub fn needs_fleet(self) -> bool {
         matches!(self, Self::FailedScrape | Self::LateSnapshot | Self::FleetRestart)
@@ -74,7 +83,8 @@ impl fmt::Display for Kind {
 }
 
 /// The program that the nodes run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Deserialize, Serialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum Application {
     /// `examples/cluster`, whose probe sees everything by itself.
     Openraft,
@@ -135,6 +145,15 @@ pub struct Plan {
     pub variant: bool,
     /// For the choices that are made during the run.
     pub random: Rng,
+}
+
+/// What a report says about a plan. A recording stores it, so the meaning of a seed may change.
+#[derive(Debug, Deserialize, Serialize)]
+pub struct Title {
+    pub seed: u64,
+    pub kind: Kind,
+    pub application: Application,
+    pub plan: String,
 }
 
 impl Plan {
@@ -225,6 +244,16 @@ impl Plan {
             variant,
             random,
         }
+    }
+
+    pub fn title(&self) -> Title {
+        let Self { seed, kind, application, .. } = *self;
+        Title { seed, kind, application, plan: self.to_string() }
+    }
+
+    /// Whether the operation stops a thread of the fleet, which a replay cannot repeat.
+    pub fn stalls_fleet(&self) -> bool {
+        self.kind == Kind::LateSnapshot && !self.variant
     }
 
     /// Whether the faults leave no majority of the voters.

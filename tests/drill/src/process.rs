@@ -25,6 +25,17 @@ pub fn is_interrupted() -> bool {
     INTERRUPTED.load(Ordering::Relaxed)
 }
 
+/// Returns the time on a monotonic clock that all processes share.
+pub fn uptime() -> Duration {
+    // SAFETY: `timespec` consists of integers, and the pointer to it is valid during the call.
+    let time = unsafe {
+        let mut time: libc::timespec = mem::zeroed();
+        libc::clock_gettime(libc::CLOCK_MONOTONIC, &mut time);
+        time
+    };
+    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
+}
+
 pub fn sleep(seconds: f64) -> anyhow::Result<()> {
     let end = Instant::now() + Duration::from_secs_f64(seconds);
     while let Some(left) = end.checked_duration_since(Instant::now()) {

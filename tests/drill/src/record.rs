@@ -1,7 +1,10 @@
 //! What happened in a run, and what was said about it. All times are in seconds.
 
+use crate::clients::Request;
 use crate::fault::{Answer, Truth};
 use crate::operator::{Alert, Diagnosis, Row, View};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// Bad writes that are at most this far apart belong to one period of suffering.
 const GAP: f64 = 1.5;
@@ -52,7 +55,7 @@ impl Default for Pace {
     }
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct Identity {
     pub id: String,
     pub instance: String,
@@ -80,10 +83,18 @@ pub struct Record {
     pub truths: Vec<Truth>,
     /// When the drill's actions left no quorum.
     pub quorum_lost: Option<f64>,
-    /// The start and end of each write that failed or was slow.
-    pub bad_writes: Vec<(f64, f64)>,
-    /// When each node began to accept writes.
-    pub leaders: Vec<(f64, usize)>,
+    /// When each node began to run outside the membership, or none did any more.
+    pub outsiders: Vec<(f64, Option<usize>)>,
+    /// The clients' writes, in the order in which they ended.
+    pub requests: Vec<Request>,
+    /// A write that takes longer is slow.
+    pub expected_latency: f64,
+    /// The most time that a thread of the drill lost to the machine in 5 s of sleeping.
+    pub delay: f64,
+    /// A replay has no views from the nodes.
+    pub is_replay: bool,
+    /// Further lines for the timeline.
+    pub notes: Vec<(f64, String)>,
     pub samples: Vec<Sample>,
     /// What was said after the recovery about the time `ended`.
     pub hindsight: Option<View>,
@@ -119,8 +130,43 @@ impl Record {
         self.samples.iter().filter(|sample| sample.node.is_none())
     }
 
+    /// Returns the nodes that began to accept writes, in order.
     pub fn leaders_since(&self, since: f64) -> Vec<usize> {
-        self.leaders.iter().filter(|(at, _)| *at >= since).map(|(_, node)| *node).collect()
+        let accepted = self.requests.iter().filter_map(|write| Some((write.end(), write.node()?)));
+        let mut leaders: Vec<_> = accepted.collect();
+        leaders.dedup_by_key(|(_, node)| *node);
+        leaders.iter().filter(|(at, _)| *at >= since).map(|(_, node)| *node).collect()
+    }
+
+    pub fn outsider(&self, at: f64) -> Option<usize> {
+        self.outsiders.iter().rfind(|(since, _)| *since <= at)?.1
+    }
+
+    /// Returns the notes, the notifications and the changes of each view, with their seconds since
+    /// the first fault.
+    pub fn timeline(&self) -> String {
+        let (mut lines, mut outlines) = (self.notes.clone(), BTreeMap::new());
+        lines.extend(self.ended.map(|at| (at, "healing".to_owned())));
+        for Sample { at, node, view, .. } in &self.samples {
+            let outline = view.outline();
+            if outlines.insert(node, outline.clone()).as_deref().unwrap_or("healthy") != outline {
+                let sentences = view.rows.iter().flat_map(|row| &row.diagnosis);
+                let text: String = sentences.map(|found| format!(" {}", found.text)).collect();
+                lines.push((*at, format!("{}: {outline}{text}", self.viewer(*node))));
+            }
+        }
+        for (at, alert) in &self.notifications {
+            let diagnosis = alert.annotations.get("diagnosis").map_or("", String::as_str);
+            let level = if alert.is_firing() { alert.label("severity") } else { "resolved" };
+            lines.push((*at, format!("webhook: {level} {} {diagnosis}", alert.name())));
+        }
+        lines.sort_by(|a, b| a.0.total_cmp(&b.0));
+        lines.iter().map(|(at, text)| format!("    {:+6.1} {text}\n", at - self.began)).collect()
+    }
+
+    /// Names the source of a [`Sample`].
+    pub fn viewer(&self, node: Option<usize>) -> String {
+        node.map_or("cluster".to_owned(), |node| self.name(node))
     }
 
     pub fn name(&self, node: usize) -> String {
@@ -176,7 +222,10 @@ impl Record {
     /// Returns the length of the longest period in which clients suffered between two times, and
     /// when the last such period ended.
     pub fn suffering(&self, since: f64, until: f64) -> (f64, f64) {
-        let writes = self.bad_writes.iter().map(|(start, end)| (start.max(since), end.min(until)));
+        let is_bad =
+            |write: &&Request| write.node().is_none() || write.duration() > self.expected_latency;
+        let writes = self.requests.iter().filter(is_bad);
+        let writes = writes.map(|write| (write.start().max(since), write.end().min(until)));
         let mut writes: Vec<_> = writes.filter(|(start, end)| start < end).collect();
         writes.sort_by(|a, b| a.0.total_cmp(&b.0));
         let (mut longest, mut from, mut to) = (0.0_f64, 0.0, f64::NEG_INFINITY);

@@ -2,9 +2,13 @@
 
 use crate::plan::{Application, Kind};
 use crate::score::{Check, Score};
+use anyhow::ensure;
 use std::collections::BTreeMap;
 
 pub type Run = (Kind, Application, Score);
+
+/// With fewer runs, chance would decide whether a rate meets its target.
+const MIN_RUNS_FOR_RATES: usize = 100;
 
 /// Returns the verdicts and times of one run.
 pub fn line(score: &Score) -> String {
@@ -13,6 +17,10 @@ pub fn line(score: &Score) -> String {
     });
     let failures: String = failures.collect();
     let verdict = if failures.is_empty() { "ok".to_owned() } else { format!("FAILED{failures}") };
+    let verdict = match &score.unjudged[..] {
+        [] => verdict,
+        checks => format!("{verdict}, NOT JUDGED on a disturbed machine: {checks:?}"),
+    };
     let times = [
         ("diagnosed", score.diagnosed),
         ("paged", score.paged),
@@ -75,8 +83,25 @@ fn spread(mut times: Vec<f64>) -> String {
     times.last().map_or("-".to_owned(), format)
 }
 
+/// Fails if a check misses its target, or with `is_strict`, if it fails in any run.
+pub fn judge(runs: &[Run], uses_prometheus: bool, is_strict: bool) -> anyhow::Result<()> {
+    if is_strict {
+        let failed = runs.iter().filter(|run| run.2.verdicts.values().any(Result::is_err)).count();
+        ensure!(failed == 0, "{failed} of {} runs failed a check", runs.len());
+        return Ok(());
+    }
+    let mut missed = missed_targets(runs, uses_prometheus);
+    if runs.len() < MIN_RUNS_FOR_RATES {
+        let rates = [Check::Node, Check::Cause, Check::Past, Check::Truthful];
+        println!("The rates of {rates:?} are not judged: that needs {MIN_RUNS_FOR_RATES} runs.");
+        missed.retain(|check| !rates.contains(check));
+    }
+    ensure!(missed.is_empty(), "these checks missed their targets: {missed:?}");
+    Ok(())
+}
+
 /// Returns the checks that miss their target.
-pub fn missed_targets(runs: &[Run], uses_prometheus: bool) -> Vec<Check> {
+fn missed_targets(runs: &[Run], uses_prometheus: bool) -> Vec<Check> {
     let (all, informed) = (runs.iter().map(|run| &run.2).collect(), with_optional_calls(runs));
     let right = if uses_prometheus { 90 } else { 95 };
     let is_missed = |check: &Check| {
@@ -102,6 +127,18 @@ mod tests {
         let score = |run| Score { verdicts: [(check, verdict(run))].into(), ..Score::default() };
         let runs = Vec::from_iter((0..runs).map(|run| (Kind::Kill, application, score(run))));
         missed_targets(&runs, uses_prometheus) == [check]
+    }
+
+    #[test]
+    fn a_rate_is_judged_only_on_many_runs_or_strictly() {
+        let passes = |check, count, is_strict| {
+            let score =
+                || Score { verdicts: [(check, Err(String::new()))].into(), ..Score::default() };
+            let runs = (0..count).map(|_| (Kind::Kill, Application::RaftFull, score()));
+            judge(&Vec::from_iter(runs), false, is_strict).is_ok()
+        };
+        assert!(passes(Check::Cause, 99, false) && !passes(Check::Cause, 100, false));
+        assert!(!passes(Check::Cause, 1, true) && !passes(Check::Pages, 1, false));
     }
 
     #[test]

@@ -65,7 +65,7 @@ pub fn perform(cluster: &mut Cluster<'_>, recorder: &Recorder) -> anyhow::Result
         }
         Kind::LateSnapshot => delay_snapshot(cluster, recorder, 6.0 + 1.5 * random.f64())?,
         Kind::FleetRestart => {
-            cluster.monitors.clear();
+            cluster.kill_monitors()?;
             sleep(1.0 + 4.0 * random.f64())?;
             cluster.start_monitors()?;
             return Ok(20.0);

@@ -1,22 +1,23 @@
 //! One run: starts a cluster, applies the plan, and records what clients and operators see.
 
-use crate::clients::Client;
+use crate::clients::{Client, Request};
 use crate::cluster::{Addresses, Cluster};
 use crate::fault::{Answer, Fault, Truth};
 use crate::inject::{self, Injection};
 use crate::operator::{self, View};
 use crate::plan::{DEFAULT_LATENCY, LEADER, Plan};
-use crate::process::sleep;
+use crate::process::{sleep, uptime, wait_until};
 use crate::record::{Identity, Pace, Record, Sample};
+use crate::recording::{Header, Recording};
 use crate::score::Score;
 use crate::{Setup, monitor, routine};
-use anyhow::ensure;
+use anyhow::Context as _;
 use std::fs;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
-use std::time::{Instant, SystemTime};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// The seconds for which the faults of a long run last.
 const LONG_WATCH: f64 = 180.0;
@@ -25,26 +26,25 @@ const RECOVERY_WATCH: f64 = 30.0;
 
 /// Collects the [`Record`] of a run from its threads.
 pub struct Recorder {
-    start: Instant,
+    /// The [`uptime`] at which the run started.
+    pub origin: Duration,
+    started: SystemTime,
     record: Mutex<Record>,
-    outsider: Mutex<Option<usize>>,
-    notes: Mutex<Vec<(f64, String)>>,
     is_over: AtomicBool,
 }
 
 impl Recorder {
     pub fn new() -> Arc<Self> {
         Arc::new(Self {
-            start: Instant::now(),
+            origin: uptime(),
+            started: SystemTime::now(),
             record: Mutex::default(),
-            outsider: Mutex::default(),
-            notes: Mutex::default(),
             is_over: AtomicBool::new(false),
         })
     }
 
     pub fn now(&self) -> f64 {
-        self.start.elapsed().as_secs_f64()
+        (uptime() - self.origin).as_secs_f64()
     }
 
     pub fn record(&self) -> MutexGuard<'_, Record> {
@@ -53,7 +53,7 @@ impl Recorder {
 
     /// Adds a line to the timeline.
     pub fn note(&self, text: String) {
-        self.notes.lock().unwrap().push((self.now(), text));
+        self.record().notes.push((self.now(), text));
     }
 
     /// Records something that is true from now on.
@@ -63,14 +63,7 @@ impl Recorder {
 
     /// Sets the node that runs outside the membership.
     pub fn set_outsider(&self, node: Option<usize>) {
-        *self.outsider.lock().unwrap() = node;
-    }
-
-    /// Returns the notes, with their seconds since the first fault.
-    pub fn timeline(&self) -> String {
-        let began = self.record().began;
-        let notes = self.notes.lock().unwrap();
-        notes.iter().map(|(at, text)| format!("    {:+6.1} {text}\n", at - began)).collect()
+        self.record().outsiders.push((self.now(), node));
     }
 
     /// Calls `step` every `period` seconds, or as often as it can, until the run is over.
@@ -85,25 +78,15 @@ impl Recorder {
     }
 
     /// Polls the dashboard of `node`, or the view of the whole cluster.
-    fn watch(
-        &self,
-        node: Option<usize>,
-        name: &str,
-        period: f64,
-        read: impl Fn() -> anyhow::Result<View>,
-    ) {
-        let mut last_outline = "healthy".to_owned();
+    fn watch(&self, node: Option<usize>, period: f64, read: impl Fn() -> anyhow::Result<View>) {
+        let (name, mut last_error) = (self.record().viewer(node), None);
         self.repeat(period, || {
-            let outsider = *self.outsider.lock().unwrap();
+            let outsider = self.record().outsider(self.now());
             let view = read();
-            let outline = view.as_ref().map_or_else(|error| format!("({error})"), View::outline);
-            if outline != last_outline {
-                let rows = view.iter().flat_map(|view| &view.rows);
-                let sentences = rows.flat_map(|row| &row.diagnosis);
-                let text: String =
-                    sentences.map(|sentence| format!(" {}", sentence.text)).collect();
-                self.note(format!("{name}: {outline}{text}"));
-                last_outline = outline;
+            let error = view.as_ref().err().map(ToString::to_string);
+            if error != last_error {
+                self.note(format!("{name}: ({})", error.as_deref().unwrap_or("answers again")));
+                last_error = error;
             }
             if let Ok(view) = view {
                 self.record().samples.push(Sample { at: self.now(), node, outsider, view });
@@ -111,16 +94,26 @@ impl Recorder {
         });
     }
 
-    fn write(&self, mut client: Client, period: f64, expected_latency: f64) {
+    fn write(&self, mut client: Client, period: f64) {
         self.repeat(period, || {
             let start = self.now();
             let leader = client.write();
-            let (end, mut record) = (self.now(), self.record());
-            if leader.is_none() || end - start > expected_latency {
-                record.bad_writes.push((start, end));
-            }
-            let last = record.leaders.last().map(|(_, leader)| *leader);
-            record.leaders.extend(leader.filter(|_| leader != last).map(|leader| (end, leader)));
+            let request = Request::new(start, self.now(), leader);
+            self.record().requests.push(request);
+        });
+    }
+
+    /// Measures [`Record::delay`]. Both a pause and a lack of CPU time make sleeps end late.
+    fn watch_machine(&self) {
+        const PERIOD: f64 = 0.05;
+        const SLEEPS: usize = 100;
+        let mut wakes = Vec::new();
+        self.repeat(PERIOD, || {
+            let (now, sleeps) = (self.now(), wakes.len().min(SLEEPS));
+            wakes.push(now);
+            let took = now - wakes[wakes.len() - 1 - sleeps];
+            let mut record = self.record();
+            record.delay = record.delay.max(took - PERIOD * sleeps as f64);
         });
     }
 }
@@ -146,9 +139,6 @@ pub fn run(
 ) -> anyhow::Result<Score> {
     let receiver = recorder.clone();
     let _webhook = operator::webhook(addresses.webhook(), move |alert| {
-        let diagnosis = alert.annotations.get("diagnosis").map_or("", String::as_str);
-        let level = if alert.is_firing() { alert.label("severity") } else { "resolved" };
-        receiver.note(format!("webhook: {level} {} {diagnosis}", alert.name()));
         receiver.record().notifications.push((receiver.now(), alert));
     })?;
     let nodes = 0..plan.nodes.len();
@@ -159,9 +149,13 @@ pub fn run(
         || (plan.faults.is_empty() && plan.expected_latency() == DEFAULT_LATENCY);
     let pace = if setup.prometheus { Pace::PROMETHEUS } else { Pace::FLEET };
     recorder.record().pace = pace;
-    thread::scope(|scope| {
-        let mut cluster = Cluster::start(plan, setup, recorder, addresses, directory)?;
+    recorder.record().expected_latency = plan.expected_latency();
+    let (length, events) = thread::scope(|scope| {
         let _finish = Finish(recorder);
+        if setup.smoke {
+            scope.spawn(|| recorder.watch_machine());
+        }
+        let mut cluster = Cluster::start(plan, setup, recorder, addresses, directory)?;
         cluster.start_monitors()?;
         let identity =
             |node| Identity { id: cluster.id(node).to_string(), instance: cluster.instance(node) };
@@ -171,16 +165,16 @@ pub fn run(
             true => monitor::diagnose(setup, addresses.monitor(), None),
             false => View::read(addresses.monitor()),
         };
-        scope.spawn(move || recorder.watch(None, "cluster", pace.poll, read_cluster));
+        scope.spawn(move || recorder.watch(None, pace.poll, read_cluster));
         for node in nodes.clone().filter(|_| watches_nodes) {
             let read = move || View::read(addresses.metrics(node));
-            scope.spawn(move || recorder.watch(Some(node), &name(node), 1.0, read));
+            scope.spawn(move || recorder.watch(Some(node), 1.0, read));
         }
         let clients = plan.writes_per_second.min(4);
         for _ in 0..clients {
             let client = Client::new(nodes.clone().map(|node| addresses.service(node)).collect());
             let period = f64::from(clients) / f64::from(plan.writes_per_second);
-            scope.spawn(move || recorder.write(client, period, plan.expected_latency()));
+            scope.spawn(move || recorder.write(client, period));
             sleep(period / f64::from(clients))?;
         }
 
@@ -208,8 +202,23 @@ pub fn run(
             endure(&mut cluster, save)?;
         }
         cluster.check_processes()?;
-        Ok(Score::new(&recorder.record(), recorder.now()))
-    })
+        cluster.kill_monitors()?;
+        anyhow::Ok((recorder.now(), std::mem::take(&mut cluster.events)))
+    })?;
+    let mut record = recorder.record();
+    // Leave out what was seen while the nodes were being stopped.
+    record.requests.retain(|request| request.end() <= length);
+    record.samples.retain(|sample| sample.at <= length);
+    if let Some(directory) = &setup.record {
+        let start = recorder.started.duration_since(UNIX_EPOCH)?;
+        let header = Header::new(plan.title(), start, length, &record);
+        Recording { header, events }.save(directory)?;
+    }
+    Ok(score(setup, &record, length))
+}
+
+fn score(setup: &Setup, record: &Record, now: f64) -> Score {
+    if setup.smoke { Score::smoke(record, now) } else { Score::new(record, now) }
 }
 
 /// Lets the monitoring see a healthy cluster, and marks the beginning of the run.
@@ -222,10 +231,11 @@ fn warm_up(cluster: &Cluster<'_>, watches_nodes: bool) -> anyhow::Result<()> {
         recorder.note("the leader has changed by itself".to_owned());
         cluster.make_leader(LEADER)?;
     }
-    recorder.record().began = recorder.now();
     let has_samples = |node| recorder.record().samples.iter().any(|sample| sample.node == node);
-    let mut views = (0..plan.nodes.len()).filter(|_| watches_nodes).map(Some).chain([None]);
-    ensure!(views.all(has_samples), "cannot read a view:\n{}", recorder.timeline());
+    let views = || (0..plan.nodes.len()).filter(|_| watches_nodes).map(Some).chain([None]);
+    wait_until("each view can be read", || views().all(has_samples))
+        .with_context(|| recorder.record().timeline())?;
+    recorder.record().began = recorder.now();
     Ok(())
 }
 
@@ -235,16 +245,20 @@ fn endure(
     at_worst: impl Fn() -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     let (plan, recorder) = (cluster.plan, cluster.recorder);
+    let setup = cluster.setup;
     let mut injection = Injection::begin(cluster)?;
     recorder.record().quorum_lost = plan.loses_quorum().then(|| recorder.now());
     let (start, longest) = (recorder.now(), recorder.record().pace.longest_watch);
     let limit = match plan.faults[0].1 {
-        _ if plan.is_long => LONG_WATCH,
+        _ if plan.is_long || setup.smoke => LONG_WATCH,
         // A snapshot may take 30 s.
         Fault::HungSnapshot => longest + 30.0,
         _ => longest,
     };
-    let is_settled = || !plan.is_long && Score::new(&recorder.record(), recorder.now()).is_settled;
+    // A recording must not depend on how soon this fleet finds the fault.
+    let may_end_early = setup.smoke || !(plan.is_long || setup.record.is_some());
+    let is_settled =
+        || may_end_early && score(setup, &recorder.record(), recorder.now()).is_settled;
     while recorder.now() - start < limit && !is_settled() {
         injection.sustain(cluster)?;
     }
@@ -252,10 +266,11 @@ fn endure(
     recorder.record().ended = Some(recorder.now());
     inject::check_effect(cluster)?;
     at_worst()?;
-    recorder.note("healing".to_owned());
     injection.heal(cluster)?;
     recorder.note("recovered".to_owned());
-    sleep(RECOVERY_WATCH)?;
+    if !setup.smoke {
+        sleep(RECOVERY_WATCH)?;
+    }
     if cluster.setup.prometheus {
         let view = monitor::diagnose(cluster.setup, cluster.addresses.monitor(), Some(incident))?;
         recorder.note(format!("afterwards: {}", view.outline()));

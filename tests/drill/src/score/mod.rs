@@ -1,11 +1,13 @@
 //! Compares what the monitoring reported in a run with what happened. All times are in seconds.
 
+mod smoke;
 #[cfg(test)]
 mod tests;
 
 use crate::fault::{Answer, Truth};
 use crate::operator::{Alert, Diagnosis, Row, View};
 use crate::record::Record;
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Writes that fail or are slow for this long are an outage, which must page.
@@ -16,7 +18,7 @@ const BLIP: f64 = 8.0;
 const QUORUM_DEADLINE: f64 = 15.0;
 
 /// A requirement on a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 pub enum Check {
     /// Clients do not suffer without a fault. Otherwise the machine is too busy for the drill.
     Fair,
@@ -44,22 +46,26 @@ pub enum Check {
     Quiet,
     /// A node outside the membership fires nothing, and has no row in the fleet.
     Outsider,
+    /// With `--smoke`: in the end a fault has a row, and a lost quorum is reported and pages.
+    Noticed,
 }
 
 impl Check {
-    pub const ALL: [Self; 13] = {
+    pub const ALL: [Self; 14] = {
         use Check::*;
         [
             Fair, Before, Node, Cause, Past, Innocent, Truthful, OneRow, Pages, Quorum, Warns,
-            Quiet, Outsider,
+            Quiet, Outsider, Noticed,
         ]
     };
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Deserialize, Serialize)]
 pub struct Score {
     /// The checks that apply to the run. A failed one has its evidence.
     pub verdicts: BTreeMap<Check, Result<(), String>>,
+    /// The checks that do not count, because the machine disturbed the run.
+    pub unjudged: Vec<Check>,
     /// The time until the first row became right and stayed so.
     pub diagnosed: Option<f64>,
     pub paged: Option<f64>,
@@ -215,7 +221,7 @@ impl Score {
         self.verdicts.extend([
             (Check::Node, require(is_located, &names)),
             (Check::Cause, require(self.diagnosed.is_some(), cause_in(first))),
-            (Check::OneRow, unless(record.faults().filter(is_split).map(|fault| fault.cause))),
+            (Check::OneRow, unless(record.faults().filter(is_split).map(|fault| &fault.cause))),
         ]);
         if let Some(view) = &record.hindsight {
             let verdict = require(record.is_right(view), cause_in(view.rows.first()));
@@ -226,7 +232,7 @@ impl Score {
     fn judge_quorum(&mut self, record: &Record) {
         let Some(lost) = record.quorum_lost else { return };
         let survives = |node| record.faults().all(|fault| !fault.nodes.contains(&node));
-        if !(0..record.nodes.len()).any(survives) {
+        if record.is_replay || !(0..record.nodes.len()).any(survives) {
             return;
         }
         let report = record.samples.iter().find(|sample| {

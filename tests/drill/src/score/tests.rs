@@ -1,6 +1,7 @@
 //! Shows that each verdict can pass and fail.
 
 use super::*;
+use crate::clients::Request;
 use crate::record::{Identity, Sample};
 
 const FLEET: Option<usize> = None;
@@ -67,7 +68,7 @@ impl Record {
     /// From 10 s, a write that takes 0.5 s starts every `period` seconds.
     fn suffers(mut self, writes: u32, period: f64) -> Self {
         let starts = (0..writes).map(|write| 10.0 + period * f64::from(write));
-        self.bad_writes.extend(starts.map(|start| (start, start + 0.5)));
+        self.requests.extend(starts.map(|start| Request::new(start, start + 0.5, Some(0))));
         self
     }
 
@@ -263,4 +264,27 @@ fn clients_that_suffer_without_a_fault_make_a_run_unfair() {
     assert_eq!(Record::routine().suffers(16, 1.0).passes(Check::Fair), Some(false));
     let early = Record { began: 20.0, ..Record::kill() }.suffers(10, 1.0);
     assert_eq!(early.passes(Check::Fair), Some(false));
+}
+
+#[test]
+fn a_smoke_run_may_be_late_on_a_disturbed_machine_but_not_silent() {
+    let failures = |record: &Record| {
+        let verdicts = Score::smoke(record, 60.0).verdicts.into_values();
+        Vec::from_iter(verdicts.filter_map(Result::err))
+    };
+    let record = Record { quorum_lost: Some(10.0), delay: 3.0, ..Record::kill() };
+    let record = record.shows(20.0, FLEET, [blames("1", "paused")]);
+    assert_eq!(failures(&record), ["no row"]);
+    let record = record.shows(50.0, FLEET, [blames("1", "paused"), blames("3", "down")]);
+    assert_eq!(failures(&record), ["no page"]);
+    let record = record.notifies(50.0, "critical");
+    assert_eq!(failures(&record), ["no RaftNoQuorum"]);
+    let record = record.shows(50.0, Some(0), [row("", alert("RaftNoQuorum", "critical"))]);
+    assert!(failures(&record).is_empty());
+    assert_eq!(Score::smoke(&record, 60.0).unjudged, [Check::Quorum]);
+    assert_eq!(failures(&Record { delay: 0.1, ..record }), ["late"]);
+
+    let paged = Record::routine().notifies(20.0, "critical");
+    assert_eq!(failures(&paged), ["Alert"]);
+    assert!(failures(&paged.suffers(16, 1.0)).is_empty());
 }
