@@ -5,7 +5,8 @@
 //! The crate documentation of `tachometer-kernel` defines the terms and the numbered claims that
 //! the models check.
 //!
-//! The models are in `tests`, and `README.md` describes them. Run them with `./check models`.
+//! The models are in `tests`, and `README.md` describes them. Run them with
+//! `cargo test -p loom-tests`.
 
 #![cfg(tachometer_loom)]
 

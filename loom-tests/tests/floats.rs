@@ -5,7 +5,9 @@
 //!
 //! The set of float cells is a static, even under loom. These models therefore run in their own
 //! process, in which the first slot is always a float cell and is never reused.
-#![cfg(tachometer_loom)]
+
+#[cfg(not(tachometer_loom))]
+compile_error!("run the models with `cargo test -p loom-tests [FILTER]`, without `--test`");
 
 use loom_tests::Kind::{Counter, Float};
 use loom_tests::Start::{self, Idle, Shardless, Warm};

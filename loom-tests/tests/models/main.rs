@@ -1,6 +1,8 @@
 //! The loom models of the kernel, tachometer's lock-free core, by topic. Each module also has
 //! mutation tests, which break one step of the protocol and check that a model then fails.
-#![cfg(tachometer_loom)]
+
+#[cfg(not(tachometer_loom))]
+compile_error!("run the models with `cargo test -p loom-tests [FILTER]`, without `--test`");
 
 mod binding;
 mod causality;
