@@ -2,13 +2,16 @@
 //! limits are checked by `tacho bench` instead, which alternates between timing each path
 //! and timing its baseline.
 
+mod aggregator;
+
 use criterion::{Criterion, criterion_group, criterion_main};
 use std::hint::black_box;
 use std::num::NonZeroU32;
 use std::sync::atomic::{AtomicU64, Ordering, compiler_fence};
-use tachometer::{
-    Counter, EnumFamily, Family, Gauge, Histogram, LabelSet, Registry, StageTimer, Stages, Stamp,
-    TypedFamily, Unit, UpDownCounter, group, labels,
+use std::time::Duration;
+use tachometer_engine::{
+    Counter, EnumFamily, Family, Gauge, Histogram, LabelSet, Operations, Registry, StageTimer,
+    Stages, Stamp, TypedFamily, Unit, UpDownCounter, group, labels,
 };
 
 labels! { enum Outcome("outcome") { Ok = "ok", Failed = "failed" } }
@@ -43,7 +46,7 @@ fn handles(c: &mut Criterion) {
 
 fn timers(c: &mut Criterion) {
     c.bench_function("timer", |b| b.iter(|| black_box(&LATENCY).start().stop()));
-    let writes = tachometer::Operations::with_capacity(64);
+    let writes = Operations::with_capacity(64);
     c.bench_function("operation in progress", |b| b.iter(|| drop(black_box(&writes).start())));
     c.bench_function("operation in progress, timed", |b| {
         b.iter(|| black_box(&LATENCY).record_duration(black_box(&writes).start().stop()));
@@ -163,5 +166,13 @@ fn exemplars(c: &mut Criterion) {
     });
 }
 
-criterion_group!(benches, handles, exemplars, timers, stages, groups_and_families, lower_bounds);
+criterion_group! {
+    name = benches;
+    // Options on the command line override these times.
+    config = Criterion::default()
+        .warm_up_time(Duration::from_millis(500))
+        .measurement_time(Duration::from_secs(2));
+    targets = handles, exemplars, timers, stages, groups_and_families, lower_bounds,
+        aggregator::beside_an_aggregator
+}
 criterion_main!(benches);
