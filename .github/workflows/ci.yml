@@ -52,7 +52,7 @@ jobs:
           - { name: lints, steps: lints }
           - { name: platforms, steps: oldest platforms portable prost }
           - { name: servers and browser, steps: examples external }
-          - { name: instructions and drill, steps: instructions drill }
+          - { name: instructions and drill, steps: instructions replay drill }
     runs-on: ubuntu-24.04
     container: rust:1.95-bookworm
     timeout-minutes: 60
