@@ -6,9 +6,9 @@
 use super::store::{Machine, Types};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
-use openraft::raft::{AppendEntriesRequest, SnapshotResponse, VoteRequest, VoteResponse};
-// openraft 0.10.2 calls this type `AppendResult`, so import it under that name.
-use openraft::raft::AppendEntriesResponse as AppendResult;
+use openraft::raft::{
+    AppendEntriesRequest, AppendResult, SnapshotResponse, VoteRequest, VoteResponse,
+};
 use openraft::type_config::alias::{SnapshotOf, VoteOf};
 use openraft_0_10 as openraft;
 use std::collections::BTreeMap;

@@ -6,8 +6,8 @@ use crate::protocol::{Connection, Request, Types};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, StreamAppendResult,
+    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::type_config::alias::{SnapshotOf, VoteOf};
 use openraft::{OptionalSend, RPCTypes};
@@ -84,8 +84,10 @@ impl RaftNetworkV2<Types> for Link {
         &mut self,
         request: AppendEntriesRequest<Types>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        self.call(RPCTypes::AppendEntries, Request::Append(request), option).await
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
+        let result: StreamAppendResult<Types> =
+            self.call(RPCTypes::AppendEntries, Request::Append(request), option).await?;
+        Ok(result.map_err(Into::into))
     }
 
     async fn vote(

@@ -3,6 +3,7 @@
 use crate::machine::Machine;
 use crate::protocol::{Connection, Request, Types};
 use openraft::async_runtime::WatchReceiver as _;
+use openraft::raft::StreamAppendError;
 use openraft::{Raft, ReadPolicy, Snapshot};
 use serde_json::{Value, json, to_value};
 use std::error::Error;
@@ -75,10 +76,14 @@ impl Server {
             }
             Request::TransferLeader(id) => to_value(raft.trigger().transfer_leader(id).await?)?,
             Request::TakeSnapshot => to_value(raft.trigger().snapshot().await?)?,
-            Request::Append(request) => to_value(match &self.plain {
-                Some(plain) => plain.append_entries(request).await?,
-                None => raft.append_entries(request).await?,
-            })?,
+            Request::Append(request) => {
+                let result = match &self.plain {
+                    Some(plain) => plain.append_entries(request).await?,
+                    None => raft.append_entries(request).await?,
+                };
+                // Only this form of the error can be serialized.
+                to_value(result.map_err(StreamAppendError::from))?
+            }
             Request::Vote(request) => to_value(raft.vote(request).await?)?,
             Request::PreVote(request) => to_value(raft.pre_vote(request).await?)?,
             Request::TakeOver(request) => to_value(raft.handle_transfer_leader(request).await?)?,

@@ -117,6 +117,7 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
         read.confirmed();
         let ready = linearizer.await_ready(&self.raft).await?;
         read.succeeded();
+        // The pre-release returns a reference.
         Ok(ready.read_log_id().clone())
     }
 

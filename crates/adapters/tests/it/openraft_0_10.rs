@@ -156,7 +156,9 @@ async fn writes_beside_the_wrapper_are_counted_once() {
     raft.initialize(BTreeMap::from([(1, ())])).await.unwrap();
     raft.wait(None).state(openraft_0_10::ServerState::Leader, "the election").await.unwrap();
     for value in 0..20 {
-        let many = async { raft.client_write_many([value; 3]).await.unwrap().count().await };
+        let many = async {
+            raft.client_write_many([value; 3], Default::default()).await.unwrap().count().await
+        };
         let (wrapped, direct, many) =
             tokio::join!(probed.client_write(value), raft.client_write(value), many);
         assert_eq!((wrapped.is_ok(), direct.is_ok(), many), (true, true, 3));

@@ -224,16 +224,30 @@ fn next_seed() -> u64 {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Simulated;
 
+impl openraft::Instant for Instant {
+    fn now() -> Instant {
+        Instant::now()
+    }
+}
+
+impl openraft_0_10::Instant for Instant {
+    fn now() -> Instant {
+        Instant::now()
+    }
+
+    fn checked_add(&self, duration: Duration) -> Option<Instant> {
+        self.0.checked_add(duration).map(Instant)
+    }
+
+    fn checked_sub(&self, duration: Duration) -> Option<Instant> {
+        self.0.checked_sub(duration).map(Instant)
+    }
+}
+
 /// Implements the runtime of one version of openraft. The items in braces are those that differ
 /// between versions.
 macro_rules! implement_runtime {
     ($library:ident { $($item:tt)* }) => {
-        impl $library::Instant for Instant {
-            fn now() -> Instant {
-                Instant::now()
-            }
-        }
-
         impl $library::AsyncRuntime for Simulated {
             type JoinError = oneshot::error::RecvError;
             type JoinHandle<T: $library::OptionalSend + 'static> = oneshot::Receiver<T>;

@@ -15,8 +15,8 @@ use openraft_0_10::async_runtime::WatchReceiver as _;
 use openraft_0_10::errors::{RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft_0_10::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft_0_10::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft_0_10::storage::{
     EntryResponder, IOFlushed, LogState, RaftLogStorage, RaftStateMachine,
@@ -197,21 +197,20 @@ impl RaftNetworkV2<Types> for Link<V0_10> {
         &mut self,
         request: AppendEntriesRequest<Types>,
         option: RPCOption,
-    ) -> Reply<AppendEntriesResponse<Types>> {
+    ) -> Reply<AppendResult<Types>> {
         let limit = option.soft_ttl();
         let is_streamed = self.target.is_multiple_of(2);
         let serve = move |node: RaftNode| async move {
             let result = if is_streamed {
                 node.stream_append(stream::iter([request])).next().await?.ok()?
             } else {
-                let previous = request.prev_log_id;
-                node.append_entries(request).await.ok()?.into_stream_result(previous, None)
+                node.append_entries(request).await.ok()?
             };
             let rejection = result.as_ref().err().map(|error| match error {
-                StreamAppendError::HigherVote(_) => "stale_term",
-                StreamAppendError::Conflict(_) => "log_inconsistency",
+                AppendError::HigherVote(_) => "stale_term",
+                AppendError::Conflict { .. } => "log_inconsistency",
             });
-            Some((result.into(), rejection))
+            Some((result, rejection))
         };
         let response = self.append(Deadline::Transport(limit), serve).await;
         response.map_err(|failure| self.error(RPCTypes::AppendEntries, limit, failure))
