@@ -1,81 +1,34 @@
 //! Tests an openraft 0.10 node that a storage error stops, one that is used without the wrapper
 //! of `Raft`, and one whose process restarts. The tests in `tests/simulation` cover the rest of the adapter.
 
+#[path = "../../../../examples/openraft_0_10/store.rs"]
+mod example;
 #[path = "../../../../examples/openraft_0_10/network.rs"]
 #[allow(dead_code, reason = "these tests have one node")]
 mod network;
-#[path = "../../../../examples/openraft_0_10/store.rs"]
 mod store;
 
-use futures_util::{Stream, StreamExt as _};
-use network::Network;
-use openraft_0_10::storage::{
-    EntryResponder, IOFlushed, LogState, RaftLogStorage, RaftStateMachine,
-};
-use openraft_0_10::type_config::alias::{
-    EntryOf, LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf, VoteOf,
-};
-use openraft_0_10::{Config, OptionalSend, Raft};
+use futures_util::StreamExt as _;
+use openraft_0_10::Raft;
+use openraft_0_10::storage::RaftStateMachine as _;
+use openraft_0_10::type_config::alias::EntryOf;
 use std::collections::BTreeMap;
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
-use store::{Log, Machine, Types};
+use store::{Fault, Parts, Types};
 use tachometer::catalogue::raft::Outcome;
 use tachometer::facade::openraft_0_10::{Contents, Probe};
 use tachometer::{Engine, Registry, Snapshot};
 use test_support::manual_engine;
 
-/// A log that cannot append if `fails` is set.
-struct FailingLog {
-    log: Log,
-    fails: bool,
-}
-
-impl RaftLogStorage<Types> for FailingLog {
-    type LogReader = Log;
-
-    async fn get_log_state(&mut self) -> io::Result<LogState<Types>> {
-        self.log.get_log_state().await
-    }
-
-    async fn get_log_reader(&mut self) -> Log {
-        self.log.clone()
-    }
-
-    async fn save_vote(&mut self, vote: &VoteOf<Types>) -> io::Result<()> {
-        self.log.save_vote(vote).await
-    }
-
-    async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types>) -> io::Result<()>
-    where
-        I: IntoIterator<Item = EntryOf<Types>> + OptionalSend,
-        I::IntoIter: OptionalSend,
-    {
-        if self.fails {
-            return Err(io::Error::other("disk full"));
-        }
-        self.log.append(entries, callback).await
-    }
-
-    async fn truncate_after(&mut self, last: Option<LogIdOf<Types>>) -> io::Result<()> {
-        self.log.truncate_after(last).await
-    }
-
-    async fn purge(&mut self, upto: LogIdOf<Types>) -> io::Result<()> {
-        self.log.purge(upto).await
-    }
-}
-
 /// Starts a node, and returns the `raft_failed` gauge once the node has stopped. If `fails` is set,
 /// a failed append stops the node. Otherwise the node is shut down.
 async fn failed_after_stop(probe: &Probe<Types>, engine: &Engine, fails: bool) -> f64 {
-    let network = Network::default();
-    let log = FailingLog { log: Log::default(), fails };
-    let config = Arc::new(Config::default());
-    let raft =
-        Raft::new(1, config, network, log, probe.state_machine(Machine::default())).await.unwrap();
-    let raft = probe.follow(raft);
+    let parts = Parts::default();
+    if fails {
+        parts.fault.set(Fault::FullDisk).unwrap();
+    }
+    let raft = parts.start(1, probe).await;
     assert_eq!(engine.refresh().gauge("raft_failed"), Ok(0.0));
     let _ = raft.initialize(BTreeMap::from([(1, ())])).await;
     if !fails {
@@ -109,10 +62,7 @@ async fn write_without_the_wrapper(counts_itself: bool) -> (u64, u64) {
     let engine = manual_engine(&registry);
     let probe = Probe::<Types>::register(&registry, 1).unwrap();
     let metrics = counts_itself.then(|| probe.metrics().unwrap());
-    let (log, machine) = (probe.log(Log::default()), probe.state_machine(Machine::default()));
-    let config = Arc::new(Config::default());
-    let raft = Raft::new(1, config, Network::default(), log, machine).await.unwrap();
-    probe.follow(raft.clone());
+    let raft = Raft::clone(&*Parts::default().start(1, &probe).await);
     raft.initialize(BTreeMap::from([(1, ())])).await.unwrap();
     raft.wait(None).state(openraft_0_10::ServerState::Leader, "the election").await.unwrap();
     for value in 0..5 {
@@ -137,21 +87,11 @@ async fn the_writes_of_a_plain_raft_are_timed_and_counted_once() {
 
 #[tokio::test]
 async fn writes_beside_the_wrapper_are_counted_once() {
-    /// Cannot tell a blank entry from a write, as with an entry type of the application.
-    struct Opaque;
-    impl Contents<Types> for Opaque {
-        fn commands(&self, _: &EntryOf<Types>) -> u64 {
-            1
-        }
-    }
-
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let probe = Probe::<Types, _>::with_contents(&registry, 1, Opaque).unwrap();
-    let (log, machine) = (probe.log(Log::default()), probe.state_machine(Machine::default()));
-    let config = Arc::new(Config::default());
-    let raft = Raft::new(1, config, Network::default(), log, machine).await.unwrap();
-    let probed = probe.follow(raft.clone());
+    let probed = Parts::default().start(1, &probe).await;
+    let raft = Raft::clone(&probed);
     probed.client_write(0).await.unwrap_err();
     raft.initialize(BTreeMap::from([(1, ())])).await.unwrap();
     raft.wait(None).state(openraft_0_10::ServerState::Leader, "the election").await.unwrap();
@@ -173,17 +113,11 @@ async fn writes_beside_the_wrapper_are_counted_once() {
 }
 
 /// Runs a node as a new process would, and returns its metrics after one write.
-async fn run_process(
-    log: &Log,
-    machine: impl RaftStateMachine<Types, SnapshotData = Vec<u8>>,
-) -> Arc<Snapshot> {
+async fn run_process(parts: &Parts) -> Arc<Snapshot> {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let probe = Probe::<Types>::register(&registry, 1).unwrap();
-    let (network, log) = (probe.network(Network::default()), probe.log(log.clone()));
-    let config = Arc::new(Config::default());
-    let raft = Raft::new(1, config, network, log, probe.state_machine(machine)).await.unwrap();
-    let raft = probe.follow(raft);
+    let raft = parts.start(1, &probe).await;
     let is_new = raft.initialize(BTreeMap::from([(1, ())])).await.is_ok();
     raft.wait(None).state(openraft_0_10::ServerState::Leader, "the election").await.unwrap();
     while raft.client_write(1).await.is_err() {}
@@ -199,43 +133,6 @@ async fn run_process(
     snapshot
 }
 
-/// A state machine that has lost its state, but not the snapshot of the first `Machine`.
-struct Restarted(Machine, Machine);
-
-impl RaftStateMachine<Types> for Restarted {
-    type SnapshotData = Vec<u8>;
-    type SnapshotBuilder = Machine;
-
-    async fn applied_state(
-        &mut self,
-    ) -> io::Result<(Option<LogIdOf<Types>>, StoredMembershipOf<Types>)> {
-        self.1.applied_state().await
-    }
-
-    async fn apply<S>(&mut self, entries: S) -> io::Result<()>
-    where
-        S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + OptionalSend,
-    {
-        self.1.apply(entries).await
-    }
-
-    async fn get_snapshot_builder(&mut self) -> Machine {
-        self.1.clone()
-    }
-
-    async fn install_snapshot(
-        &mut self,
-        meta: &SnapshotMetaOf<Types>,
-        data: Vec<u8>,
-    ) -> io::Result<()> {
-        self.1.install_snapshot(meta, data).await
-    }
-
-    async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf<Types, Vec<u8>>>> {
-        self.0.get_current_snapshot().await
-    }
-}
-
 #[tokio::test]
 async fn a_restart_counts_neither_old_membership_changes_nor_its_own_snapshot() {
     let counts = |snapshot: Arc<Snapshot>| {
@@ -245,28 +142,33 @@ async fn a_restart_counts_neither_old_membership_changes_nor_its_own_snapshot() 
             snapshot.counter_with("raft_snapshot_transfers_total", &received).unwrap(),
         ]
     };
-    let (log, machine) = (Log::default(), Machine::default());
-    assert_eq!(counts(run_process(&log, machine.clone()).await), [2, 0]);
-    assert_eq!(counts(run_process(&log, Machine::default()).await), [0, 0], "from the log");
-    let mut restored = Machine::default();
-    let restarted = Restarted(machine, restored.clone());
-    assert_eq!(counts(run_process(&log, restarted).await), [0, 0], "from the snapshot");
+    let first = Parts::default();
+    assert_eq!(counts(run_process(&first).await), [2, 0]);
+    let restart = |earlier| Parts { log: first.log.clone(), earlier, ..Parts::default() };
+    assert_eq!(counts(run_process(&restart(None)).await), [0, 0], "from the log");
+    let restarted = restart(Some(first.machine.clone()));
+    assert_eq!(counts(run_process(&restarted).await), [0, 0], "from the snapshot");
+    let mut restored = restarted.machine;
     assert!(restored.get_current_snapshot().await.unwrap().is_some(), "nothing was installed");
 }
 
 #[tokio::test]
 async fn no_bytes_are_exported_without_a_size_from_the_application() {
-    let snapshot = run_process(&Log::default(), Machine::default()).await;
+    let snapshot = run_process(&Parts::default()).await;
     assert_eq!(snapshot.gauge("raft_log_entries"), Ok(4.0));
     for name in ["raft_log_bytes", "raft_append_entries_sent_bytes_total"] {
         assert_eq!(snapshot.select(name, &[]).count(), 0, "{name}");
     }
 }
 
-/// Entries of 100 bytes.
-struct Hundred;
+/// Entries of 100 bytes. A blank one looks like a write, as with an entry type of the application.
+struct Opaque;
 
-impl Contents<Types> for Hundred {
+impl Contents<Types> for Opaque {
+    fn commands(&self, _: &EntryOf<Types>) -> u64 {
+        1
+    }
+
     fn bytes(&self, _: &EntryOf<Types>) -> u64 {
         100
     }
@@ -276,11 +178,8 @@ impl Contents<Types> for Hundred {
 async fn the_sizes_from_the_application_are_exported() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
-    let probe = Probe::with_contents(&registry, 1, Hundred).unwrap();
-    let (network, log) = (probe.network(Network::default()), probe.log(Log::default()));
-    let machine = probe.state_machine(Machine::default());
-    let raft = Raft::new(1, Arc::new(Config::default()), network, log, machine).await.unwrap();
-    let raft = probe.follow(raft);
+    let probe = Probe::with_contents(&registry, 1, Opaque).unwrap();
+    let raft = Parts::default().start(1, &probe).await;
     raft.initialize(BTreeMap::from([(1, ())])).await.unwrap();
     raft.wait(None).state(openraft_0_10::ServerState::Leader, "the election").await.unwrap();
     raft.client_write(1).await.unwrap();

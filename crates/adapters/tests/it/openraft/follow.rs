@@ -25,10 +25,11 @@ async fn two_probes_of_one_node_count_its_commits_once() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let probes = [(); 2].map(|()| Probe::<Types>::register(&registry, 1).unwrap());
-    let network = Switchboard::default().of(1);
+    let network = Probe::<Types>::off().network(Switchboard::default().of(1));
     let log = probes[0].log(Log::default());
     let config = Arc::new(Config::default());
-    let raft = Raft::new(1, config, network, log, Machine::default()).await.unwrap();
+    let machine = Probe::<Types>::off().state_machine(Machine::default());
+    let raft = Raft::new(1, config, network, log, machine).await.unwrap();
     // Follow the node with both probes, and with the first probe twice. Do so outside the runtime:
     // `follow` spawns no task, because the thread that takes a snapshot reads the node's metrics.
     std::thread::scope(|scope| {

@@ -2,6 +2,8 @@
 
 mod cluster;
 mod disabled;
+#[path = "../../../../../examples/openraft/store.rs"]
+mod example;
 mod failure;
 mod follow;
 mod membership;
@@ -10,7 +12,6 @@ mod network;
 mod recovery;
 mod start;
 mod storage;
-#[path = "../../../../../examples/openraft/store.rs"]
 mod store;
 mod writes;
 

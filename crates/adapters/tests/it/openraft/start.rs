@@ -4,75 +4,15 @@
 use crate::openraft::TIMEOUT;
 use crate::openraft::network::Switchboard;
 use crate::openraft::store::{Log, Machine, Types};
-use openraft::storage::{
-    LogFlushed, LogState, RaftLogStorage, RaftLogStorageExt as _, RaftStateMachine as _,
-};
-use openraft::{
-    CommittedLeaderId, Config, Entry, EntryPayload, LogId, Membership, OptionalSend, Raft,
-    RaftLogReader, StorageError, Vote,
-};
-use std::fmt::Debug;
-use std::ops::RangeBounds;
+use openraft::storage::{RaftLogStorage as _, RaftLogStorageExt as _, RaftStateMachine as _};
+use openraft::{CommittedLeaderId, Config, Entry, EntryPayload, LogId, Membership, Raft, Vote};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use tachometer::Registry;
 use tachometer::facade::openraft::Probe;
 use test_support::text_format::{parse, value};
 use test_support::{manual_engine, render_text};
-
-/// A log wrapper. The second field counts the entries that are read.
-#[derive(Clone)]
-struct CountingLog(Log, Arc<AtomicUsize>);
-
-type StorageResult<T> = Result<T, StorageError<u64>>;
-
-impl RaftLogReader<Types> for CountingLog {
-    async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
-        &mut self,
-        range: R,
-    ) -> StorageResult<Vec<Entry<Types>>> {
-        let entries = self.0.try_get_log_entries(range).await?;
-        self.1.fetch_add(entries.len(), Ordering::SeqCst);
-        Ok(entries)
-    }
-}
-
-impl RaftLogStorage<Types> for CountingLog {
-    type LogReader = CountingLog;
-
-    async fn get_log_state(&mut self) -> StorageResult<LogState<Types>> {
-        self.0.get_log_state().await
-    }
-
-    async fn get_log_reader(&mut self) -> CountingLog {
-        self.clone()
-    }
-
-    async fn save_vote(&mut self, vote: &Vote<u64>) -> StorageResult<()> {
-        self.0.save_vote(vote).await
-    }
-
-    async fn read_vote(&mut self) -> StorageResult<Option<Vote<u64>>> {
-        self.0.read_vote().await
-    }
-
-    async fn append<I>(&mut self, entries: I, callback: LogFlushed<Types>) -> StorageResult<()>
-    where
-        I: IntoIterator<Item = Entry<Types>> + OptionalSend,
-        I::IntoIter: OptionalSend,
-    {
-        self.0.append(entries, callback).await
-    }
-
-    async fn truncate(&mut self, from: LogId<u64>) -> StorageResult<()> {
-        self.0.truncate(from).await
-    }
-
-    async fn purge(&mut self, upto: LogId<u64>) -> StorageResult<()> {
-        self.0.purge(upto).await
-    }
-}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_probe_reports_the_log_size_without_reading_the_log_at_startup() {
@@ -93,9 +33,9 @@ async fn a_probe_reports_the_log_size_without_reading_the_log_at_startup() {
         log.blocking_append(entries.clone()).await.expect("a log in memory");
         log.save_vote(&Vote::new_committed(1, 1)).await.expect("a log in memory");
         machine.apply(entries).await.expect("the entries are applied");
-        let read_count = Arc::new(AtomicUsize::new(0));
+        let read_count = log.entries_read.clone();
         let network = probe.network(Switchboard::default().of(1));
-        let log = probe.log(CountingLog(log, read_count.clone()));
+        let log = probe.log(log);
         let config = Arc::new(Config::default());
         let raft = Raft::new(1, config, network, log, probe.state_machine(machine)).await;
         entries_read.push(read_count.load(Ordering::SeqCst));

@@ -24,7 +24,8 @@ async fn writes_that_time_out_are_errors() {
         let config = Arc::new(Config { enable_elect: id == 1, ..Config::default() });
         let network = probe.network(switchboard.of(id));
         let log = probe.log(Log::default());
-        let raft = Raft::new(id, config, network, log, Machine::default()).await.unwrap();
+        let machine = Probe::<Types>::off().state_machine(Machine::default());
+        let raft = Raft::new(id, config, network, log, machine).await.unwrap();
         nodes.push(probe.follow(raft));
         switchboard.ports().nodes.extend(nodes.last().map(|node| (id, node.clone())));
     }
