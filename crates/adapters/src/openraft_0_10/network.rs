@@ -4,6 +4,7 @@ use super::contents::Contents;
 use super::releases::{Response, StreamResponse};
 use super::stream as tracked;
 use super::translate::{self, classify_error, index_of};
+use crate::consensus::timeline::Timeline;
 use crate::openraft_common::{Connection, ProbeState, debug_wrapper};
 use futures_util::{Stream, StreamExt as _, stream};
 use openraft_0_10::base::{BoxFuture, BoxStream};
@@ -31,10 +32,25 @@ pub struct ProbedNetwork<C: RaftTypeConfig, N, K> {
 debug_wrapper! { ProbedNetwork, network }
 
 impl<C: RaftTypeConfig, N, K> ProbedNetwork<C, N, K> {
+    /// Shows that the core waits for the application's network, until the result is dropped.
+    fn start_connecting(&self) -> Option<Connecting> {
+        let timeline = self.shared.as_ref()?.replica.timeline.clone();
+        timeline.calls.begin();
+        Some(Connecting(timeline))
+    }
+
     fn wrap<T>(&self, transport: T, target: &C::NodeId) -> ProbedLink<C, T, K> {
         let connection =
             self.shared.as_ref().map(|shared| Arc::new(Connection::new(shared, target)));
         ProbedLink { transport, connection }
+    }
+}
+
+struct Connecting(Arc<Timeline>);
+
+impl Drop for Connecting {
+    fn drop(&mut self) {
+        self.0.calls.end();
     }
 }
 
@@ -47,16 +63,19 @@ where
     type Network = ProbedLink<C, N::Network, K>;
 
     async fn new_client(&mut self, target: C::NodeId, node: &C::Node) -> Self::Network {
+        let _connecting = self.start_connecting();
         let transport = self.network.new_client(target.clone(), node).await;
         self.wrap(transport, &target)
     }
 
     async fn new_heartbeat_client(&mut self, target: C::NodeId, node: &C::Node) -> Self::Network {
+        let _connecting = self.start_connecting();
         let transport = self.network.new_heartbeat_client(target.clone(), node).await;
         self.wrap(transport, &target)
     }
 
     async fn new_snapshot_client(&mut self, target: C::NodeId, node: &C::Node) -> Self::Network {
+        let _connecting = self.start_connecting();
         let transport = self.network.new_snapshot_client(target.clone(), node).await;
         self.wrap(transport, &target)
     }

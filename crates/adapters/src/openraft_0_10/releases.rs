@@ -1,5 +1,5 @@
-//! Lets the adapter compile with both openraft 0.10.2 and the pre-release 0.10.0-alpha.37. The only
-//! relevant difference is the type of the response to an append-entries request.
+//! Lets the adapter compile with both openraft 0.10.2 and the pre-release 0.10.0-alpha.37. They
+//! differ in the type of the response to an append-entries request, and in whether the core ticks.
 //!
 //! 0.10.2 uses `AppendResult` for both single requests and streams, while the pre-release has a
 //! different type for each. `cfg` cannot test the version of a dependency, so name resolution
@@ -11,6 +11,7 @@
 
 use openraft_0_10::RaftTypeConfig;
 use openraft_0_10::raft::StreamAppendError;
+use std::any::TypeId;
 use tachometer_catalogue::raft::Rejection;
 
 /// The response to a single request.
@@ -43,6 +44,11 @@ macro_rules! select {
 
 select!(single, AppendEntriesResponse);
 select!(streamed, StreamAppendResult);
+
+/// Returns whether a timer wakes the core even if it has nothing to do, as only in the pre-release.
+pub(super) fn core_ticks<C: RaftTypeConfig>() -> bool {
+    TypeId::of::<Response<C>>() != TypeId::of::<StreamResponse<C>>()
+}
 
 /// Returns why a request was rejected, if it was.
 pub(super) fn rejection<C: RaftTypeConfig>(response: &StreamResponse<C>) -> Option<Rejection> {

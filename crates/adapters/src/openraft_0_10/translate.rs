@@ -2,6 +2,7 @@
 
 use super::contents::Contents;
 use super::probe::{node_state, update_gauges_from};
+use super::releases::core_ticks;
 use crate::consensus::members::Roles;
 use crate::consensus::replica::Status;
 use crate::openraft_common::{ProbeState, Report, Vote, classify_failure};
@@ -133,4 +134,14 @@ pub(super) fn start_gauge_updates<C: RaftTypeConfig, M: RaftStateMachine<C>, K: 
     let rounds = Mutex::new(raft.metrics());
     let has_sent = move || matches!(rounds.lock().changed().now_or_never(), Some(Ok(())));
     update_gauges_from::<C, K>(state, raft.config(), identity, read, has_sent);
+    if !core_ticks::<C>() {
+        state.pulse.allow_sleep();
+        // A node that hears from nobody may never call its log, which would start the ticker.
+        let state = state.clone();
+        let _ = raft
+            .external_request(move |_| {
+                state.start_ticker();
+            })
+            .now_or_never();
+    }
 }

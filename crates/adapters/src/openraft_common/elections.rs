@@ -102,7 +102,7 @@ impl<Id> Elections<Id> {
     /// Nothing else shows that an idle node without the wrapper of `Raft` hears its leader again.
     ///
     /// openraft repeats a pre-vote at its first tick after an election timeout, or after three if the
-    /// node is behind. It ticks every one and a half heartbeats.
+    /// node is behind. It ticks at least every one and a half heartbeats, and 0.10.2 needs no tick.
     pub fn is_pre_voting(&self, heartbeat: Duration, election_timeout: Duration) -> bool {
         let timeouts = if self.is_behind.load(Ordering::Relaxed) { 3 } else { 1 };
         let two_ticks = heartbeat.saturating_mul(3).max(MIN_TICK_ALLOWANCE);

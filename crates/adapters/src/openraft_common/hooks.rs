@@ -7,7 +7,6 @@ use super::NodeId;
 use super::contents::Commit;
 use super::elections::Vote;
 use super::state::{ProbeState, state_if_recording};
-use super::ticker::Ticker;
 use crate::consensus::members::Roles;
 use crate::consensus::operations::{SNAPSHOT_BUILD, SNAPSHOT_INSTALL};
 use crate::consensus::stages::Moment;
@@ -27,8 +26,9 @@ pub(crate) struct LogHooks<Id, K> {
     /// Whether `on_state_read` has been called.
     is_state_read: bool,
     writer: LogWriter,
-    /// The flag of the node's [`Ticker`], once that runs.
-    is_busy: Option<Arc<AtomicBool>>,
+    /// The flag of the node's [ticker](super::ticker).
+    is_busy: Arc<AtomicBool>,
+    has_ticker: bool,
 }
 
 impl<Id: NodeId, K> LogHooks<Id, K> {
@@ -38,7 +38,8 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
             times_itself: false,
             is_state_read: false,
             writer: LogWriter::default(),
-            is_busy: None,
+            is_busy: Arc::default(),
+            has_ticker: false,
         }
     }
 
@@ -50,6 +51,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         }
         self.is_state_read = true;
         let Some(shared) = &self.shared else { return };
+        *shared.next_ticker.lock() = Some(Arc::downgrade(&self.is_busy));
         shared.exclude_existing_entries(last);
         let [start, end] = [purged, last].map(|index| index.map_or(0, |index| index + 1));
         shared.replica.append_history.lock().start_with_entries(start..end, Stamp::now());
@@ -86,7 +88,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
             // A log completes its writes in order, so the earlier appends are durable too.
             shared.replica.append_history.lock().mark_durable();
             shared.on_vote_saved(vote);
-            self.is_busy = self.is_busy.take().or_else(|| start_ticker(shared));
+            self.has_ticker = self.has_ticker || shared.start_ticker();
         }
         self.prepare_to_lead();
     }
@@ -146,10 +148,10 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         // Only a leader sends entries, so a node that appends has one.
         shared.elections.end_pre_vote();
         let (timeline, is_leader) = (&shared.replica.timeline, shared.elections.is_leader());
-        match &self.is_busy {
-            Some(is_busy) if is_leader => is_busy.store(true, Relaxed),
-            Some(_) => {}
-            None => self.is_busy = start_ticker(shared),
+        if !self.has_ticker {
+            self.has_ticker = shared.start_ticker();
+        } else if is_leader {
+            self.is_busy.store(true, Relaxed);
         }
         if self.times_itself {
             shared
@@ -186,15 +188,6 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
             shared.replica.metrics.log_compactions.inc();
         }
     }
-}
-
-/// Spawns the node's ticker if the probe follows a node, whose task is then the caller.
-#[cold]
-fn start_ticker<Id, K>(shared: &ProbeState<Id, K>) -> Option<Arc<AtomicBool>> {
-    let (spawn, is_busy) = (shared.spawn_ticker.get()?, Arc::default());
-    let (timeline, pulse) = (shared.replica.timeline.clone(), shared.pulse.clone());
-    spawn(Ticker { timeline, pulse, is_busy: Arc::downgrade(&is_busy) });
-    Some(is_busy)
 }
 
 /// A call of the log in progress. The node is blocked in its log until this is dropped.

@@ -1,9 +1,13 @@
 //! Measures the time since an openraft node's core task last ran.
 //!
-//! The core sends its metrics after each round of its loop, and its timer causes a round even on a
-//! node that hears from nobody. In a long round, its appends show that it runs. Subscribing to the channel
-//! would cost a wake-up for each entry, so the collector and the [ticker](super::ticker) only look whether
-//! the channel or the log has changed.
+//! The core sends its metrics after each round of its loop. In a long round, its appends show that it
+//! runs. Subscribing to the channel would cost a wake-up for each entry, so the collector and the
+//! [ticker](super::ticker) only look whether the channel or the log has changed.
+//!
+//! Up to openraft 0.10.0-alpha.37, a timer causes a round even on a node that hears from nobody. The core
+//! of 0.10.2 sleeps instead, and waking it would take a `Raft`, which keeps the node alive. It therefore
+//! also counts as running whenever its executor runs the ticker while it waits for no call of the
+//! application.
 
 use super::updater::SendUpdater;
 use crate::consensus::{MS, now, to_ns};
@@ -26,6 +30,8 @@ struct Watch {
     /// When the core last ran. Unless `is_known`, it may have been much earlier.
     ran_at: u64,
     is_known: bool,
+    /// Whether the core has no round unless it has work.
+    may_sleep: bool,
 }
 
 impl Watch {
@@ -47,7 +53,23 @@ impl Pulse {
     /// Watches a node. Without `has_run`, the node's thread must call [`Pulse::record`].
     pub fn start(&self, has_run: Option<SendUpdater>) {
         let now = now();
-        *self.watch.lock() = Some(Watch { has_run, looked_at: now, ran_at: now, is_known: false });
+        *self.watch.lock() =
+            Some(Watch { has_run, looked_at: now, ran_at: now, is_known: false, may_sleep: false });
+    }
+
+    /// Declares that the watched core has no periodic tick.
+    pub fn allow_sleep(&self) {
+        if let Some(watch) = &mut *self.watch.lock() {
+            watch.may_sleep = true;
+        }
+    }
+
+    /// Called on the node's executor when nothing is known to hold up the core.
+    pub fn on_unblocked(&self) {
+        if let Some(watch) = self.watch.lock().as_mut().filter(|watch| watch.may_sleep) {
+            let now = now();
+            (watch.looked_at, watch.ran_at, watch.is_known) = (now, now, true);
+        }
     }
 
     pub fn stop(&self) {

@@ -48,6 +48,8 @@ pub(crate) struct ProbeState<Id, K> {
 
     /// Spawns a task on the node's executor. Set once the probe follows a node.
     pub spawn_ticker: OnceLock<fn(Ticker)>,
+    /// The flag that the newest log shares with its ticker, until that is spawned.
+    pub next_ticker: Mutex<Option<Weak<AtomicBool>>>,
     /// The roles in the last applied membership, and the log index of the latest membership whose
     /// changes were counted.
     applied_members: Mutex<(Roles<Id>, Option<u64>)>,
@@ -88,6 +90,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             replica,
             flushes: Arc::new(Flushes::new(flush_blocks_node, timeline, log_writes, durations)),
             spawn_ticker: OnceLock::new(),
+            next_ticker: Mutex::default(),
             node,
             contents,
             has_proposal_times,

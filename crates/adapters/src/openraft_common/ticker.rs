@@ -5,6 +5,7 @@
 //! rest of its sleep is still charged. It therefore sleeps less while that can add up to an alert.
 
 use super::pulse::Pulse;
+use super::state::ProbeState;
 use crate::consensus::presence::Expectation;
 use crate::consensus::timeline::Timeline;
 use crate::consensus::{now, to_ticks};
@@ -28,6 +29,21 @@ pub(crate) struct Ticker {
     pub(super) is_busy: Weak<AtomicBool>,
 }
 
+impl<Id, K> ProbeState<Id, K> {
+    /// Spawns the ticker of the node's log, unless it runs. Must be called on the node's task. Returns
+    /// `false` if the probe follows no node yet.
+    #[cold]
+    pub fn start_ticker(&self) -> bool {
+        let Some(spawn) = self.spawn_ticker.get() else { return false };
+        let is_busy = self.next_ticker.lock().take();
+        if let Some(is_busy) = is_busy {
+            let (timeline, pulse) = (self.replica.timeline.clone(), self.pulse.clone());
+            spawn(Ticker { timeline, pulse, is_busy });
+        }
+        true
+    }
+}
+
 impl Ticker {
     pub async fn run<S: Future>(self, sleep: fn(Duration) -> S) {
         let (presence, mut quiet) = (&self.timeline.presence, Duration::ZERO);
@@ -41,6 +57,11 @@ impl Ticker {
             presence.add_held(overdue);
             presence.expect(Expectation::Ticks);
             self.pulse.look();
+            // The core waits for the state machine only if their queue is full, which cannot be seen.
+            let Timeline { log_writes, applies, calls, .. } = &*self.timeline;
+            if log_writes.read().0 + applies.read().0 == 0 && calls.read().is_none() {
+                self.pulse.on_unblocked();
+            }
             sleep(period).await;
         }
     }

@@ -4,8 +4,8 @@
 #[path = "../../../../examples/openraft_0_10/store.rs"]
 mod example;
 #[path = "../../../../examples/openraft_0_10/network.rs"]
-#[allow(dead_code, reason = "these tests have one node")]
 mod network;
+mod silence;
 mod store;
 
 use futures_util::StreamExt as _;

@@ -1,10 +1,10 @@
-//! The example's storage, with faults. All nodes use these types, because openraft's core is compiled
-//! again for each combination of network, log, state machine and `Contents`.
+//! The example's storage and network, with faults. All nodes use these types, because openraft's core
+//! is compiled again for each combination of network, log, state machine and `Contents`.
 
 pub use super::example::Types;
 
 use super::example;
-use super::network::Network;
+use super::network::{Link, Network};
 use futures_util::Stream;
 use openraft_0_10::storage::{
     EntryResponder, IOFlushed, LogState, RaftLogStorage, RaftStateMachine,
@@ -12,7 +12,8 @@ use openraft_0_10::storage::{
 use openraft_0_10::type_config::alias::{
     EntryOf, LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf, VoteOf,
 };
-use openraft_0_10::{Config, OptionalSend, Raft};
+use openraft_0_10::{Config, OptionalSend, Raft, RaftNetworkFactory};
+use std::future::pending;
 use std::io;
 use std::sync::{Arc, OnceLock};
 use tachometer::facade::openraft_0_10::{Contents, Probe, ProbedRaft};
@@ -32,6 +33,8 @@ pub struct Parts {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Fault {
     FullDisk,
+    HungVote,
+    HungConnection,
 }
 
 impl Parts {
@@ -41,10 +44,26 @@ impl Parts {
         probe: &Probe<Types, K>,
     ) -> ProbedRaft<Types, Machine, K> {
         let Parts { config, network, log, machine, earlier, fault } = self.clone();
-        let network = probe.network(network);
+        let network = probe.network(Factory { network, fault: fault.clone() });
         let machine = probe.state_machine(Machine { state: machine, earlier });
         let log = probe.log(Log { log, fault });
         probe.follow(Raft::new(id, Arc::new(config), network, log, machine).await.unwrap())
+    }
+}
+
+struct Factory {
+    network: Network,
+    fault: Arc<OnceLock<Fault>>,
+}
+
+impl RaftNetworkFactory<Types> for Factory {
+    type Network = Link;
+
+    async fn new_client(&mut self, target: u64, node: &()) -> Link {
+        if self.fault.get() == Some(&Fault::HungConnection) {
+            return pending().await;
+        }
+        self.network.new_client(target, node).await
     }
 }
 
@@ -65,6 +84,9 @@ impl RaftLogStorage<Types> for Log {
     }
 
     async fn save_vote(&mut self, vote: &VoteOf<Types>) -> io::Result<()> {
+        if self.fault.get() == Some(&Fault::HungVote) {
+            return pending().await;
+        }
         self.log.save_vote(vote).await
     }
 

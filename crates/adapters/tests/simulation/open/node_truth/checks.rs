@@ -135,8 +135,8 @@ impl NodeTruth {
         leadership
     }
 
-    /// The core ticks every 1.5 heartbeats, unless it waits for its log. The adapter is off by up to
-    /// half the time between two snapshots.
+    /// Unless it waits for its log, the core of 0.9 ticks every 1.5 heartbeats, and the adapter is off by
+    /// up to half the time between two snapshots. A sleeping core of 0.10 counts as running every second.
     fn check_loop_silence(&self, longest_operation: Duration, check: &mut Check<'_>) {
         let in_log = self
             .operations
