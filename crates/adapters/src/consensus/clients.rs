@@ -46,6 +46,14 @@ impl WriteState {
         Duration::from_nanos(if since == 0 { 0 } else { to_ns(now.saturating_sub(since)) })
     }
 
+    /// Ends an open write.
+    #[inline(always)]
+    fn end(&self, outcome: Outcome) {
+        let successes = u64::from(matches!(outcome, Outcome::Ok));
+        self.counts.fetch_add((successes << 32).wrapping_sub(1), Relaxed);
+        self.clear_unanswered();
+    }
+
     /// Leaves the writes that are open now out of [`WriteState::unanswered`].
     #[inline]
     pub fn clear_unanswered(&self) {
@@ -114,8 +122,7 @@ impl PendingWrite {
     /// If the items are only a sample, set the true number with [`commands`](Self::commands).
     pub fn succeeded_each(mut self, index: u64, arrivals: impl IntoIterator<Item = (Stamp, u64)>) {
         let Some(state) = self.state.take() else { return };
-        state.counts.fetch_add((1 << 32) - 1, Relaxed);
-        state.clear_unanswered();
+        state.end(Outcome::Ok);
         let recorder = &state.timeline.recorder;
         let timing = state.timeline.time_write(index, None, self.arrived, now());
         let (mut recording, mut earliest) = (recorder.record(), self.arrived);
@@ -135,8 +142,7 @@ impl Drop for PendingWrite {
     #[inline]
     fn drop(&mut self) {
         if let Some(state) = &self.state {
-            state.counts.fetch_sub(1, Relaxed);
-            state.clear_unanswered();
+            state.end(Outcome::Error);
             state.outcomes[1].add(self.commands.unwrap_or(1));
             state.timeline.list_failure(None, self.arrived, now());
         }
