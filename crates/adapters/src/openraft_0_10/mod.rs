@@ -25,8 +25,8 @@
 //! an entry counts as one command, and no bytes are reported. Commit latency is then
 //! measured from the leader's append, which excludes the time in openraft's own queue.
 //!
-//! The leader also counts the successful writes that bypass [`ProbedRaft::client_write`], and times
-//! them until that method is first called. If the application defines its own membership type, the
+//! The leader also counts and times the successful writes that bypass
+//! [`ProbedRaft::client_write`]. If the application defines its own membership type, the
 //! adapter assumes that a quorum is a majority of the voters, and only the leader reports learners.
 //!
 //! The series of a member (`node_state{node}` and all series with a `peer` or `follower` label)

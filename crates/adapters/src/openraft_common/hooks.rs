@@ -423,13 +423,14 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
         if !self.indexes.is_empty() {
             let last_index = self.indexes.end - 1;
             // Entries without commands, such as a new leader's first entry, are not writes.
+            let direct =
+                shared.direct_writes.on_applied(last_index, own_commands, &replica.metrics);
             if let Some(parts) = timeline.on_applied(self.indexes.clone(), now)
-                && own_commands > 0
-                && !timeline.has_clients()
+                && direct > 0
+                && replica.writes.get().is_none()
             {
-                self.time_direct_writes(parts);
+                self.time_direct_writes(parts, direct);
             }
-            shared.direct_writes.on_applied(last_index, own_commands, &replica.metrics);
         }
         if commands > 0 {
             replica.metrics.commit_batch.record(commands);
@@ -437,16 +438,15 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
         replica.metrics.apply_duration.record(to_ns(now.saturating_sub(started)));
     }
 
-    /// The commands of the batch are taken to be spread evenly over its entries.
+    /// The direct `commands` of the batch are taken to be spread evenly over its entries.
     #[inline(never)]
-    fn time_direct_writes(&self, parts: Applied<'_>) {
+    fn time_direct_writes(&self, parts: Applied<'_>, commands: u64) {
         let (direct_writes, recorder) =
             (&self.shared.direct_writes, &self.shared.replica.timeline.recorder);
         let all = direct_writes.count_in(self.indexes.clone()).max(1);
         let (mut recording, mut recorded) = (recorder.record(), 0);
         for (indexes, timing) in parts {
-            let so_far =
-                self.own_commands * direct_writes.count_in(self.indexes.start..indexes.end) / all;
+            let so_far = commands * direct_writes.count_in(self.indexes.start..indexes.end) / all;
             if so_far > recorded {
                 recording.add(&timing, so_far - std::mem::replace(&mut recorded, so_far));
                 recorder.list(&timing, indexes.end - 1);

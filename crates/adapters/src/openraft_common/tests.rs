@@ -350,8 +350,8 @@ fn each_command_of_a_batch_is_a_write() {
         with_clock(|registry, clock, engine| {
             let mut leader = Node::start(registry, 1);
             let state = leader.state.clone();
-            // The first batch is direct, and the second passes through the wrapper.
-            for (index, commands) in [(1, 7), (2, 30)] {
+            // Only the second batch passes through the wrapper.
+            for (index, commands) in [(1, 7), (2, 30), (3, 2)] {
                 let write = (index == 2).then(|| ClientWrite::start(&state, commands));
                 leader.append(index).durable();
                 clock.advance(Duration::from_millis(index));
@@ -363,8 +363,8 @@ fn each_command_of_a_batch_is_a_write() {
             }
             let snapshot = engine.refresh();
             let durations = snapshot.histogram("raft_write_duration_seconds").unwrap();
-            assert_eq!((durations.count(), durations.sum()), (37, 67_000_000));
-            assert_eq!(writes(engine), 37);
+            assert_eq!((durations.count(), durations.sum()), (39, 73_000_000));
+            assert_eq!(writes(engine), 39);
         });
     });
 }

@@ -1,9 +1,9 @@
 //! Counts and times client writes. The [`Timeline`] divides each write into stages.
 //!
 //! A write that does not pass through the wrapper of `Raft` is called direct. A leader counts the
-//! commands that it applies beyond those that the wrapper has proposed. Until the wrapper is first
-//! used, it also times them from their append until they are applied. If the application reports its
-//! writes itself, neither kind is counted or timed.
+//! commands that it applies beyond those that the wrapper has proposed. It also times them, from their
+//! append until they are applied. If the application reports its writes
+//! itself, neither kind is counted or timed.
 
 use super::state::ProbeState;
 use crate::consensus::now;
@@ -100,16 +100,18 @@ impl DirectWrites {
     }
 
     /// Called when a batch is applied, with its `commands` that this node has appended for clients.
+    /// Returns how many of them are direct.
     #[inline]
-    pub fn on_applied(&self, last_index: u64, commands: u64, metrics: &RaftMetrics) {
+    pub fn on_applied(&self, last_index: u64, commands: u64, metrics: &RaftMetrics) -> u64 {
         if commands == 0 {
-            return;
+            return 0;
         }
         self.own_batch_end.store(last_index, Ordering::Relaxed);
         let direct = commands - self.take_wrapped(commands);
         if direct > 0 && !self.is_counted_by_application.load(Ordering::Relaxed) {
             metrics.proposals.at(Outcome::Ok).add(direct);
         }
+        direct
     }
 
     /// Subtracts up to `commands` from `wrapped_commands`, and returns how many.

@@ -86,7 +86,7 @@ async fn the_writes_of_a_plain_raft_are_timed_and_counted_once() {
 }
 
 #[tokio::test]
-async fn writes_beside_the_wrapper_are_counted_once() {
+async fn writes_beside_the_wrapper_are_timed_and_counted_once() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let probe = Probe::<Types, _>::with_contents(&registry, 1, Opaque).unwrap();
@@ -109,7 +109,7 @@ async fn writes_beside_the_wrapper_are_counted_once() {
     let snapshot = engine.refresh();
     let count = |result| snapshot.counter_with("raft_proposals_total", &[("result", result)]);
     assert_eq!([count("ok"), count("error")], [Ok(101), Ok(1)]);
-    assert_eq!(snapshot.histogram("raft_write_duration_seconds").unwrap().count(), 21);
+    assert_eq!(snapshot.histogram("raft_write_duration_seconds").unwrap().count(), 101);
 }
 
 /// Runs a node as a new process would, and returns its metrics after one write.
