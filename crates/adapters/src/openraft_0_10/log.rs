@@ -23,9 +23,9 @@ pub struct ProbedLog<C: RaftTypeConfig, L, K> {
 impl<C: RaftTypeConfig, L, K> ProbedLog<C, L, K> {
     /// Disables the wrapper's timing of appends. Use this if the log makes entries durable after
     /// `append` has returned. Such a log should time its appends with an
-    /// [`AppendTimer`](super::AppendTimer).
-    pub fn times_itself(mut self) -> Self {
-        self.hooks.times_itself = true;
+    /// [`AppendTimer`](super::AppendTimer), whose first use has the same effect.
+    pub fn times_itself(self) -> Self {
+        self.hooks.leave_timing_to_the_log();
         self
     }
 }

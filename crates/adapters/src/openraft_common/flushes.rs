@@ -4,7 +4,7 @@ use super::state::ProbeState;
 use crate::consensus::now;
 use crate::consensus::timeline::{AppendNumber, Timeline};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tachometer_engine::adapter::started_at;
 use tachometer_engine::{Histogram, Operation, Operations};
@@ -23,6 +23,8 @@ pub(crate) struct Flushes {
     /// The start of the flush that the node is waiting for, in ticks plus one, or
     /// 0 if there is none. The log's busy clock then runs until that flush ends.
     awaited: AtomicU64,
+    /// Whether the log times its own appends. It says so, or shows it by starting a timer.
+    is_timed_by_log: AtomicBool,
     /// Whether the node does nothing else until an append is durable, as openraft 0.9 does.
     pub blocks_node: bool,
     timeline: Arc<Timeline>,
@@ -38,7 +40,26 @@ impl Flushes {
         durations: Histogram,
     ) -> Flushes {
         let (marked_append, awaited) = (AtomicU64::new(UNMARKED), AtomicU64::new(0));
-        Flushes { marked_append, awaited, blocks_node, timeline, in_progress, durations }
+        let is_timed_by_log = AtomicBool::new(false);
+        Flushes {
+            marked_append,
+            awaited,
+            is_timed_by_log,
+            blocks_node,
+            timeline,
+            in_progress,
+            durations,
+        }
+    }
+
+    #[inline]
+    pub fn is_timed_by_log(&self) -> bool {
+        self.is_timed_by_log.load(Relaxed)
+    }
+
+    #[inline]
+    pub fn set_timed_by_log(&self, is_timed: bool) {
+        self.is_timed_by_log.store(is_timed, Relaxed);
     }
 
     /// Called before the log is given entries.
@@ -76,10 +97,12 @@ impl AppendTimer {
         AppendTimer { flushes: state.map(|state| state.flushes.clone()) }
     }
 
-    /// Marks the start of an append, which then counts as in progress.
+    /// Marks the start of an append, which then counts as in progress. Call this in each `append` of the
+    /// log. From the first call on, the log's wrapper does not time appends.
     #[inline]
     pub fn start(&mut self) -> Appending {
         let Some(flushes) = &self.flushes else { return Appending(None) };
+        flushes.set_timed_by_log(true);
         let write = flushes.in_progress.start().into_owned();
         let started = started_at(&write).to_bits();
         let number = Some(flushes.marked_append.load(Relaxed)).filter(|number| *number != UNMARKED);

@@ -21,8 +21,6 @@ use tachometer_engine::{Operation, Stamp};
 /// application's implementation of `Contents`.
 pub(crate) struct LogHooks<Id, K> {
     shared: Option<Arc<ProbeState<Id, K>>>,
-    /// Whether the log times its own appends, because it makes entries durable in the background.
-    pub times_itself: bool,
     /// Whether `on_state_read` has been called.
     is_state_read: bool,
     writer: LogWriter,
@@ -33,13 +31,23 @@ pub(crate) struct LogHooks<Id, K> {
 
 impl<Id: NodeId, K> LogHooks<Id, K> {
     pub fn new(shared: Option<Arc<ProbeState<Id, K>>>) -> Self {
+        if let Some(shared) = &shared {
+            // Forget the log of an earlier node.
+            shared.flushes.set_timed_by_log(false);
+            shared.flushes.on_append(None);
+        }
         Self {
             shared,
-            times_itself: false,
             is_state_read: false,
             writer: LogWriter::default(),
             is_busy: Arc::default(),
             has_ticker: false,
+        }
+    }
+
+    pub fn leave_timing_to_the_log(&self) {
+        if let Some(shared) = &self.shared {
+            shared.flushes.set_timed_by_log(true);
         }
     }
 
@@ -153,7 +161,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         } else if is_leader {
             self.is_busy.store(true, Relaxed);
         }
-        if self.times_itself {
+        if shared.flushes.is_timed_by_log() {
             shared
                 .flushes
                 .on_append(is_leader.then(|| self.writer.next_append(timeline)).flatten());
@@ -168,7 +176,6 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
                 Moment { at: now, ..Moment::default() }
             },
             is_leader,
-            is_durable_on_return: !self.times_itself,
             first_index: None,
             entry_count: 0,
             bytes: 0,
@@ -222,8 +229,6 @@ pub(crate) struct Append<'a, Id, K> {
     writer: &'a mut LogWriter,
     started: Moment,
     is_leader: bool,
-    /// Whether the entries are durable when the log's `append` returns.
-    is_durable_on_return: bool,
     first_index: Option<u64>,
     entry_count: u64,
     bytes: u64,
@@ -242,7 +247,7 @@ impl<Id: NodeId, K> Append<'_, Id, K> {
     pub fn finish(self) {
         let Append { call: LogCall(shared), started, entry_count, is_leader, .. } = self;
         let (replica, timeline) = (&shared.replica, &shared.replica.timeline);
-        let durable_at = self.is_durable_on_return.then(now);
+        let durable_at = (!shared.flushes.is_timed_by_log()).then(now);
         if let Some(durable_at) = durable_at {
             timeline.log.stop(|| durable_at);
             replica

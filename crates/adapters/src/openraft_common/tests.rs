@@ -26,7 +26,7 @@ impl Node {
         let scope = registry.scope([("replica", &*id.to_string())]).unwrap();
         let state = Arc::new(ProbeState::register(&scope, id, (), false, true).unwrap());
         let mut log = LogHooks::new(Some(state.clone()));
-        log.times_itself = true;
+        log.leave_timing_to_the_log();
         log.on_vote_saved(Vote { term: 1, candidate: Some(1), is_committed: true });
         let (timer, machine) =
             (AppendTimer::new(Some(&*state)), MachineHooks::new(Some(state.clone())));
@@ -365,6 +365,31 @@ fn each_command_of_a_batch_is_a_write() {
             let durations = snapshot.histogram("raft_write_duration_seconds").unwrap();
             assert_eq!((durations.count(), durations.sum()), (39, 73_000_000));
             assert_eq!(writes(engine), 39);
+        });
+    });
+}
+
+#[test]
+fn an_append_is_timed_once_whether_or_not_the_log_uses_its_timer() {
+    test_support::run_isolated(|| {
+        with_clock(|registry, clock, engine| {
+            let appends = || {
+                let snapshot = engine.refresh();
+                let durations = snapshot.histogram("raft_log_append_duration_seconds").unwrap();
+                (durations.count(), durations.sum())
+            };
+            let mut node = Node::start(registry, 1);
+            // Neither of the next two logs declares that it times itself.
+            node.log = LogHooks::new(Some(node.state.clone()));
+            for index in 1..=3 {
+                let flush = node.append(index);
+                clock.advance(Duration::from_millis(5));
+                flush.durable();
+            }
+            assert_eq!(appends(), (3, 15_000_000));
+            node.log = LogHooks::new(Some(node.state.clone()));
+            node.log.start_append().unwrap().finish();
+            assert_eq!(appends(), (4, 15_000_000));
         });
     });
 }
