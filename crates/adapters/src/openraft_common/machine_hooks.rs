@@ -1,0 +1,228 @@
+//! Records the operations of openraft's state machine, whose wrapper calls these hooks.
+
+use super::NodeId;
+use super::contents::Commit;
+use super::state::{ProbeState, state_if_recording};
+use crate::consensus::members::Roles;
+use crate::consensus::operations::{SNAPSHOT_BUILD, SNAPSHOT_INSTALL};
+use crate::consensus::timeline::{Applied, Timeline};
+use crate::consensus::{now, to_ns};
+use std::sync::Arc;
+use tachometer_catalogue::raft::{Direction, Outcome, SnapshotTrigger};
+use tachometer_engine::{Operation, Stamp};
+
+/// The hooks that a state machine wrapper calls. They do nothing if the probe is off.
+pub(crate) struct MachineHooks<Id, K> {
+    shared: Option<Arc<ProbeState<Id, K>>>,
+    /// The last index of the Raft snapshot that the state machine last returned.
+    own_snapshot: Option<u64>,
+}
+
+impl<Id: NodeId, K> MachineHooks<Id, K> {
+    pub fn new(shared: Option<Arc<ProbeState<Id, K>>>) -> Self {
+        Self { shared, own_snapshot: None }
+    }
+
+    /// Called at startup with the membership of the state machine.
+    pub fn on_state_read(&self, roles: Roles<Id>) {
+        if let Some(shared) = &self.shared {
+            shared.set_initial_membership(roles);
+        }
+    }
+
+    /// Called when the state machine has returned its Raft snapshot, which ends at `last_index`.
+    pub fn on_snapshot_read(&mut self, last_index: Option<u64>) {
+        self.own_snapshot = last_index;
+    }
+
+    /// Starts applying a batch. Returns `None` if nothing is being recorded.
+    #[inline]
+    pub fn start_apply(&mut self) -> Option<Apply<'_, Id, K>> {
+        let shared = state_if_recording(&self.shared)?;
+        let (is_leader, started) = (shared.elections.is_leader(), now());
+        shared.replica.timeline.applies.set(1, Some(started));
+        if shared.replica.timeline.has_led() {
+            shared.replica.timeline.machine.start(started);
+        }
+        Some(Apply {
+            shared,
+            _in_progress: Applying(&shared.replica.timeline),
+            started,
+            is_leader,
+            commands: 0,
+            own_commands: 0,
+            indexes: 0..0,
+        })
+    }
+
+    /// Starts the installation of a Raft snapshot. Pass the result to `on_install_ended`.
+    pub fn start_install(&self) -> Option<Operation<'_>> {
+        Some(self.shared.as_ref()?.replica.operations.tracker(SNAPSHOT_INSTALL).start())
+    }
+
+    /// Starts the creation of a Raft snapshot, before its builder is requested.
+    pub fn start_build(&self) -> Option<Operation<'static>> {
+        Some(self.shared.as_ref()?.replica.operations.tracker(SNAPSHOT_BUILD).start().into_owned())
+    }
+
+    /// Called with the result of `start_build` once the snapshot is going to be built.
+    pub fn snapshot_build(&self, build: Option<Operation<'static>>) -> SnapshotBuild<Id, K> {
+        let shared = self.shared.clone();
+        let trigger = shared.as_ref().and_then(|shared| shared.next_snapshot_trigger.lock().take());
+        SnapshotBuild { shared, build, trigger: trigger.unwrap_or(SnapshotTrigger::Size) }
+    }
+
+    /// Records the installation of a Raft snapshot that ends at `last_index`. The snapshot's
+    /// membership has the given `roles`, and comes from the log entry at `membership_index`.
+    pub fn on_install_ended(
+        &self,
+        install: Option<Operation<'_>>,
+        last_index: u64,
+        membership_index: Option<u64>,
+        roles: Roles<Id>,
+        is_ok: bool,
+    ) {
+        let (Some(shared), Some(install)) = (&self.shared, install) else { return };
+        // A node that starts restores its state machine from its own snapshot. One from the leader
+        // is always newer.
+        if Some(last_index) <= self.own_snapshot {
+            return shared.set_initial_membership(roles);
+        }
+        let outcome = if is_ok { Outcome::Ok } else { Outcome::Error };
+        let group = tachometer_engine::group();
+        group.add(shared.replica.metrics.snapshot_transfers.at((Direction::Receive, outcome)), 1);
+        if is_ok {
+            group.record(
+                &shared.replica.metrics.snapshot_apply_duration,
+                install.stop().as_nanos() as u64,
+            );
+            drop(group);
+            shared.on_membership_applied(membership_index, roles);
+        }
+    }
+}
+
+/// Marks the state machine as idle when it is dropped.
+struct Applying<'a>(&'a Timeline);
+
+impl Drop for Applying<'_> {
+    #[inline]
+    fn drop(&mut self) {
+        self.0.applies.set(0, None);
+        self.0.machine.stop(now);
+    }
+}
+
+/// A batch of entries that is being applied.
+pub(crate) struct Apply<'a, Id, K> {
+    shared: &'a ProbeState<Id, K>,
+    _in_progress: Applying<'a>,
+    started: u64,
+    /// Only the leader records commits, so that each commit is counted once in the cluster.
+    is_leader: bool,
+    commands: u64,
+    /// The commands that this node has appended for clients.
+    own_commands: u64,
+    indexes: std::ops::Range<u64>,
+}
+
+impl<Id: NodeId, K> Apply<'_, Id, K> {
+    /// Adds the entry at `index`. `commands` returns the number of commands in the entry, and
+    /// `proposed_at` reports when they were proposed. Both are called only on the leader.
+    #[inline]
+    pub fn add_entry(
+        &mut self,
+        index: u64,
+        commands: impl FnOnce(&K) -> u64,
+        proposed_at: impl FnOnce(&K, &Commit<'_>),
+    ) {
+        let shared = self.shared;
+        self.indexes = if self.indexes.is_empty() { index } else { self.indexes.start }..index + 1;
+        if self.is_leader {
+            let commands = commands(&shared.contents);
+            self.commands += commands;
+            if commands > 0 && shared.direct_writes.contains(index) {
+                if self.own_commands == 0 {
+                    shared.direct_writes.on_applying();
+                }
+                self.own_commands += commands;
+            }
+            if shared.has_proposal_times {
+                let commit = Commit::new(
+                    &shared.replica.metrics.commit_latency,
+                    Stamp::from_bits(self.started),
+                );
+                proposed_at(&shared.contents, &commit);
+            }
+        }
+    }
+
+    /// Called for an entry that contains a membership.
+    pub fn add_membership(&self, index: u64, roles: Roles<Id>) {
+        self.shared.on_membership_applied(Some(index), roles);
+    }
+
+    #[inline]
+    pub fn finish(self) {
+        let Apply { shared, started, commands, own_commands, .. } = self;
+        let (replica, timeline, now) = (&shared.replica, &shared.replica.timeline, now());
+        timeline.machine.stop(|| now);
+        if !self.indexes.is_empty() {
+            let last_index = self.indexes.end - 1;
+            // Entries without commands, such as a new leader's first entry, are not writes.
+            let direct =
+                shared.direct_writes.on_applied(last_index, own_commands, &replica.metrics);
+            if let Some(parts) = timeline.on_applied(self.indexes.clone(), now)
+                && direct > 0
+                && replica.writes.get().is_none()
+            {
+                self.time_direct_writes(parts, direct);
+            }
+        }
+        if commands > 0 {
+            replica.metrics.commit_batch.record(commands);
+        }
+        replica.metrics.apply_duration.record(to_ns(now.saturating_sub(started)));
+    }
+
+    /// The direct `commands` of the batch are taken to be spread evenly over its entries.
+    #[inline(never)]
+    fn time_direct_writes(&self, parts: Applied<'_>, commands: u64) {
+        let (direct_writes, recorder) =
+            (&self.shared.direct_writes, &self.shared.replica.timeline.recorder);
+        let all = direct_writes.count_in(self.indexes.clone()).max(1);
+        let (mut recording, mut recorded) = (recorder.record(), 0);
+        for (indexes, timing) in parts {
+            let so_far = commands * direct_writes.count_in(self.indexes.start..indexes.end) / all;
+            if so_far > recorded {
+                recording.add(&timing, so_far - std::mem::replace(&mut recorded, so_far));
+                recorder.list(&timing, indexes.end - 1);
+            }
+        }
+    }
+}
+
+/// A Raft snapshot that is being built.
+pub(crate) struct SnapshotBuild<Id, K> {
+    shared: Option<Arc<ProbeState<Id, K>>>,
+    /// `None` if the probe is off, or the snapshot is finished.
+    build: Option<Operation<'static>>,
+    trigger: SnapshotTrigger,
+}
+
+impl<Id, K> SnapshotBuild<Id, K> {
+    /// Records the finished snapshot. `bytes` returns its size, if that is known.
+    pub fn finish(&mut self, bytes: impl FnOnce(&K) -> Option<u64>) {
+        let (Some(shared), Some(build)) = (&self.shared, self.build.take()) else { return };
+        let bytes = bytes(&shared.contents);
+        let group = tachometer_engine::group();
+        group.add(shared.replica.metrics.snapshots_created.at(self.trigger), 1);
+        group.record(
+            &shared.replica.metrics.snapshot_create_duration,
+            build.stop().as_nanos() as u64,
+        );
+        if let Some(bytes) = bytes {
+            group.record(&shared.replica.metrics.snapshot_size, bytes);
+        }
+    }
+}
