@@ -66,10 +66,13 @@ impl<Id: Ord> Standing<'_, Id> {
     }
 
     /// A removed voter is not sent the membership that excludes it, so the joint membership is the
-    /// last one that it sees. A leader takes part until it has committed its own removal.
+    /// last one that it sees. A leader takes part for as long as it accepts proposals. One of tikv's
+    /// `raft` stays in office after its removal, but refuses them.
     fn is_member(&self) -> bool {
         let is_incoming = self.voter_sets.last().is_some_and(|voters| voters.contains(self.id));
-        self.leading.is_some() || is_incoming || (self.is_listed && !self.is_voter())
+        let is_removed = !self.is_listed && self.voter_sets.iter().any(|voters| !voters.is_empty());
+        let leads = self.leading.as_ref().is_some_and(|it| it.accepts_proposals || !is_removed);
+        leads || is_incoming || (self.is_listed && !self.is_voter())
     }
 
     /// Returns `None` if the node has a quorum or needs none. Otherwise, returns for how long it is

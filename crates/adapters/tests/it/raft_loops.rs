@@ -199,6 +199,10 @@ fn a_leader_that_has_removed_itself_does_not_serve() {
             assert_eq!(group.nodes[0].raft.state, raft::StateRole::Leader);
             assert!(group.nodes[0].propose(Vec::new(), vec![1]).is_err());
             assert_eq!(serving(lab), Ok(0.0));
+            assert_eq!(
+                lab.engine.refresh().gauge_with("raft_member", &[("replica", "1")]),
+                Ok(0.0)
+            );
         });
     });
 }

@@ -64,7 +64,7 @@ impl Check<'_> {
         let now = self.now;
         self.equals("node_info", self.id, 1);
         if let Some(is_member) = is_member {
-            self.equals("member", "", (is_member || leads).into());
+            self.equals("member", "", (is_member || leads && accepts_proposals).into());
         }
         let age = |since: Duration| (now - since).as_secs_f64();
         let longest = if quorum.has_quorum == Some(true) { 0.0 } else { age(quorum.present_at) };
