@@ -22,7 +22,7 @@
 //! | `process_context_switches_total{kind}` | `getrusage`; not available for another process |
 //! | `process_disk_read_bytes_total`, `process_disk_written_bytes_total` | `io`; counts only I/O that reached a device |
 //! | `process_network_receive_bytes_total`, `process_network_transmit_bytes_total` | `net/netstat`; counts the IP traffic of the whole network namespace |
-//! | `process_cgroup_cpu_throttled_seconds_total`, `process_cgroup_memory_limit_bytes` | `cgroup`, and the files of that group and its ancestors under `/sys/fs/cgroup`, in version 1, version 2 or hybrid mode. Of the ancestors that a container cannot see, only the memory limit of version 1 is known |
+//! | `process_cgroup_cpu_throttled_seconds_total`, `process_cgroup_memory_limit_bytes` | `cgroup`, and the files of that group and its ancestors under `/sys/fs/cgroup`, in version 1, version 2 or hybrid mode. Of the ancestors that a container cannot see, only the memory limit of version 1 is known, and the throttling if the kernel has `cpu.stat.local` |
 //! | `process_cpu_wait_seconds_total` | `task/*/schedstat`; lacks what a thread waits between the last reading and its end |
 //! | `process_paused_seconds_total`, `process_pauses_total` | The lateness of a thread that wakes every 100 ms while an engine runs; not available for another process. A pause of a virtual machine counts only if the guest's clock includes it |
 //!

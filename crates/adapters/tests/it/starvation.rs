@@ -172,6 +172,22 @@ fn throttling_is_counted_once_if_a_file_is_unreadable_or_the_process_moves() {
 }
 
 #[test]
+fn a_groups_local_throttling_includes_hidden_ancestors_and_replaces_the_estimate() {
+    for (groups, directory, key, ns) in
+        [("0::/\n", "", "throttled_usec", 1_000), ("2:cpu:/\n", "cpu/", "throttled_time", 1)]
+    {
+        let [stat, local] = ["cpu.stat", "cpu.stat.local"].map(|name| format!("{directory}{name}"));
+        let text = |time: u64| format!("{key} {time}\n");
+        let container = Container::new(groups, &[(&stat, &text(0)), (&local, &text(1))]);
+        let after = |files: Files<'_>| container.read_after(files).0.unwrap() / ns;
+        assert_eq!(after(&[(&local, &text(8))]), 8, "only a hidden limit");
+        assert_eq!(after(&[(&stat, &text(2)), (&local, &text(10))]), 10, "its own limit");
+        assert_eq!(after(&[(&stat, &text(5)), (&local, "")]), 10, "unreadable");
+        assert_eq!(after(&[(&local, &text(13))]), 13);
+    }
+}
+
+#[test]
 fn the_wait_for_a_cpu_is_counted_once_while_threads_come_and_go() {
     let container = Container::new("0::/\n", &[("cpu.stat", "usage_usec 0\n")]);
     assert!(container.engine.refresh().counter(CPU_WAIT).is_err());

@@ -63,15 +63,12 @@ impl<'a, R: Fn(&Path) -> Option<String>> Cgroup<'a, R> {
     /// Reads the CPU totals of the group in `directory`.
     fn cpu_totals(&self, is_v1: bool, directory: &Path) -> Option<CpuTotals> {
         let stat = (self.read)(&directory.join("cpu.stat"))?;
-        Some(if is_v1 {
-            let usage = (self.read)(&directory.join("cpuacct.usage"));
-            let usage = usage.and_then(|text| text.trim().parse().ok());
-            CpuTotals { throttled_ns: number_of(&stat, "throttled_time"), usage }
+        let usage = if is_v1 {
+            (self.read)(&directory.join("cpuacct.usage")).and_then(|text| text.trim().parse().ok())
         } else {
-            let throttled_ns =
-                number_of(&stat, "throttled_usec").map(|micros| micros.saturating_mul(1_000));
-            CpuTotals { throttled_ns, usage: number_of(&stat, "usage_usec") }
-        })
+            number_of(&stat, "usage_usec")
+        };
+        Some(CpuTotals { throttled_ns: throttled_ns(is_v1, &stat), usage })
     }
 
     /// Returns whether `controller` is in version 1, and the directories that can hold its files for
@@ -106,6 +103,12 @@ fn number_of(text: &str, key: &str) -> Option<u64> {
     text.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix(' ')?.parse().ok())
 }
 
+/// Returns the throttled time in the text of `cpu.stat` or `cpu.stat.local`.
+fn throttled_ns(is_v1: bool, stat: &str) -> Option<u64> {
+    let (key, unit_ns) = if is_v1 { ("throttled_time", 1) } else { ("throttled_usec", 1_000) };
+    Some(number_of(stat, key)?.saturating_mul(unit_ns))
+}
+
 #[derive(Clone, Copy, Debug)]
 struct CpuTotals {
     /// The throttling that the group's own limit caused, in all of its descendants.
@@ -116,6 +119,7 @@ struct CpuTotals {
 
 /// Adds up the time for which CPU limits have held a process's group back.
 ///
+/// Recent kernels report that time in `cpu.stat.local`. Otherwise it is estimated from the visible groups.
 /// An ancestor's limit also throttles other groups. Between two readings, the process's group is
 /// charged with the same share of that throttling as it has of the ancestor's CPU time.
 #[derive(Debug, Default)]
@@ -125,6 +129,8 @@ pub struct Throttling {
     /// For that group and each ancestor, the last complete reading: its throttled nanoseconds, its
     /// CPU time, and the CPU time of the process's group.
     last: BTreeMap<PathBuf, [u64; 3]>,
+    /// The last reading of that group's `cpu.stat.local`.
+    last_local_ns: Option<u64>,
     total_ns: u64,
 }
 
@@ -143,6 +149,16 @@ impl Throttling {
         let previous_own = self.own.replace(own.clone());
         if previous_own.as_ref() != Some(own) {
             self.last.clear();
+            self.last_local_ns = None;
+        }
+
+        let local = (cgroup.read)(&own.join("cpu.stat.local"));
+        if let Some(now) = local.and_then(|stat| throttled_ns(is_v1, &stat)).or(self.last_local_ns)
+        {
+            let start = if previous_own.is_none() { 0 } else { now };
+            let before = self.last_local_ns.replace(now).unwrap_or(start);
+            self.total_ns = self.total_ns.saturating_add(now.saturating_sub(before));
+            return Some(self.total_ns);
         }
 
         let mut is_reported = false;
