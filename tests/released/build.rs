@@ -21,6 +21,10 @@ const RELEASES: [(&str, &str); 6] = [
 /// This file is compiled against the wrapper in `harness/http_client.rs` instead of plain `ureq`.
 const EVENT_STORE_CLIENT: &str = "programs/event_store/client.rs";
 
+/// These implement a trait of openraft 0.10.0-alpha.37 that 0.10.2 has changed. The package of
+/// `.ci/openraft-alpha` has them, and no others.
+const NEED_OPENRAFT_ALPHA: [&str; 2] = ["openraft_0_10_8fec224c", "plain_openraft_041370af"];
+
 fn main() -> io::Result<()> {
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or(io::ErrorKind::NotFound)?);
     let (mut modules, mut list) = (String::new(), String::new());
@@ -29,6 +33,10 @@ fn main() -> io::Result<()> {
         for program in entries(Path::new(source))? {
             let name = program.file_stem().unwrap_or_default().to_string_lossy();
             let module = format!("{name}_{release}");
+            let has_alpha = env!("CARGO_PKG_NAME") == "openraft-alpha";
+            if NEED_OPENRAFT_ALPHA.contains(&&*module) != has_alpha {
+                continue;
+            }
             let folder = out.join(&module);
             fs::create_dir_all(&folder)?;
             let files = if program.is_dir() { entries(&program)? } else { vec![program.clone()] };
