@@ -3,9 +3,10 @@
 
 use super::presence::{Expectation, Silence};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 use tachometer_catalogue::raft::RaftConditionMetrics;
-use tachometer_engine::adapter::giving_way;
+use tachometer_engine::adapter::{attached, giving_way};
 use tachometer_engine::{Error, Gauge, Registry, Stamp, Unregister as _};
 use tachometer_support::sync::Mutex;
 
@@ -97,7 +98,12 @@ impl<Id: Ord> Standing<'_, Id> {
 pub(crate) struct Condition {
     pub metrics: RaftConditionMetrics,
     state: Mutex<State>,
+    last_identity: Arc<LastIdentity>,
 }
+
+/// Keeps the ID of a scope's newest node exported after its probe is dropped, like its other gauges.
+#[derive(Default)]
+struct LastIdentity(Mutex<Option<Gauge>>);
 
 #[derive(Default)]
 struct State {
@@ -125,13 +131,15 @@ impl Condition {
     pub fn register(registry: &Registry) -> Result<Condition, Error> {
         let metrics = RaftConditionMetrics::register(&giving_way(registry))?;
         metrics.loop_silence.set(f64::NAN);
-        Ok(Condition { metrics, state: Mutex::default() })
+        let last_identity = attached(registry, "", LastIdentity::default);
+        Ok(Condition { metrics, state: Mutex::default(), last_identity })
     }
 
     /// Exports the node's Raft ID.
     pub fn identify(&self, id: &impl ToString) {
         let identity = self.metrics.node_info.member([&id.to_string()]);
         identity.set(1.0);
+        *self.last_identity.0.lock() = Some(identity.clone());
         self.state.lock().identity = Some(identity);
     }
 
@@ -211,6 +219,7 @@ impl Condition {
         self.on_stopped();
         self.set_failure(None);
         self.metrics.unregister();
+        *self.last_identity.0.lock() = None;
     }
 }
 

@@ -8,6 +8,7 @@ mod standing;
 pub use peers::Request;
 pub use standing::Role;
 
+use super::condition::Failure;
 use super::presence::{Expectation, paused};
 use super::probe::{Probe, Running, Shared, UNKNOWN};
 use super::replica::Status;
@@ -139,6 +140,7 @@ impl Node {
         replica.members.get_or_register(&replica.metrics, &id);
         replica.condition.identify(&id);
         replica.metrics.running.set(1.0);
+        replica.set_failure(None);
         let timeline = replica.timeline.clone();
         drop(state);
         let round_trips = replica.metrics.rpc_duration.handle(Rpc::AppendEntries);
@@ -444,6 +446,7 @@ impl Drop for Node {
         // If the probe has started a newer node, the gauges belong to that node.
         if self.shared.words.starts.load(Relaxed) == self.number {
             self.shared.stop(&mut state);
+            self.shared.replica.set_failure(std::thread::panicking().then_some(Failure::Other));
         }
     }
 }

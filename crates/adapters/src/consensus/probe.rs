@@ -161,7 +161,7 @@ impl Probe {
     /// Returns the writer for the loop of the node `id`. The node counts as running until the writer
     /// is dropped, or the probe starts another node. Within 20 ms of that, its calls cease to count.
     ///
-    /// Keep the probe, so that its series show a node that has stopped.
+    /// If a panic drops the writer, the node counts as failed.
     pub fn start(&self, id: u64) -> Node {
         Node::start(self, id)
     }

@@ -2,7 +2,7 @@
 
 use super::append_history::SharedHistory;
 use super::clients::{ReadState, Reads, WriteState, Writes};
-use super::condition::{Activity, Condition, Leading, Standing};
+use super::condition::{Activity, Condition, Failure, Leading, Standing};
 use super::link::Link;
 use super::member::{Member, Peer};
 use super::members::{Members, Roles};
@@ -307,6 +307,12 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         let (metrics, running) = (&self.condition.metrics, self.running());
         self.members.for_each_peer(|peer| peer.publish_link(metrics, running));
         self.timeline.recorder.publish_slowest(metrics);
+    }
+
+    /// Exports what has stopped the node, if anything.
+    pub fn set_failure(&self, failure: Option<Failure>) {
+        self.operations.set_failed(failure.is_some());
+        self.condition.set_failure(failure);
     }
 
     /// Sets the gauges of a node that is not running.

@@ -3,7 +3,7 @@
 #![allow(clippy::result_large_err, reason = "the errors are openraft's own")]
 
 use super::contents::Contents;
-use crate::openraft_common::{Call, Connection, ProbeState, debug_wrapper};
+use crate::openraft_common::{Call, Connection, EndGuard, ProbeState, debug_wrapper};
 use openraft::error::{
     Fatal, Infallible, InstallSnapshotError, RPCError, RaftError, ReplicationClosed, StreamingError,
 };
@@ -26,6 +26,7 @@ pub struct ProbedNetwork<C: RaftTypeConfig, N, K> {
     pub(super) network: N,
     /// `None` if the probe is off.
     pub(super) shared: Option<Arc<ProbeState<C::NodeId, K>>>,
+    pub(super) _end: EndGuard<C::NodeId, K>,
 }
 
 debug_wrapper! { ProbedNetwork, network }

@@ -5,7 +5,7 @@ use super::releases::{Response, StreamResponse};
 use super::stream as tracked;
 use super::translate::{self, classify_error, index_of};
 use crate::consensus::timeline::Timeline;
-use crate::openraft_common::{Connection, ProbeState, debug_wrapper};
+use crate::openraft_common::{Connection, EndGuard, ProbeState, debug_wrapper};
 use futures_util::{Stream, StreamExt as _, stream};
 use openraft_0_10::base::{BoxFuture, BoxStream};
 use openraft_0_10::entry::RaftEntry as _;
@@ -27,6 +27,7 @@ pub struct ProbedNetwork<C: RaftTypeConfig, N, K> {
     pub(super) network: N,
     /// `None` if the probe is off.
     pub(super) shared: Option<Arc<ProbeState<C::NodeId, K>>>,
+    pub(super) _end: EndGuard<C::NodeId, K>,
 }
 
 debug_wrapper! { ProbedNetwork, network }

@@ -49,9 +49,10 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         move || {
             let Some(state) = state.upgrade() else { return false };
             let report = read();
-            state.replica.operations.set_failed(report.failure.is_some());
-            state.replica.condition.set_failure(report.failure);
-            let Some(mut status) = report.status else {
+            let failure =
+                report.failure.or(state.lives.lock().has_panicked.then_some(Failure::Other));
+            state.replica.set_failure(failure);
+            let Some(mut status) = report.status.filter(|_| failure.is_none()) else {
                 state.publish_stopped();
                 return false;
             };
@@ -76,7 +77,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         self.gauge_updates.stop(|| self.publish_stopped());
     }
 
-    fn publish_stopped(&self) {
+    pub(super) fn publish_stopped(&self) {
         self.elections.on_stopped();
         self.pulse.stop();
         self.replica.publish_stopped();

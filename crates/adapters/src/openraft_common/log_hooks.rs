@@ -2,6 +2,7 @@
 
 use super::NodeId;
 use super::elections::Vote;
+use super::ending::EndGuard;
 use super::state::{ProbeState, state_if_recording};
 use crate::consensus::now;
 use crate::consensus::stages::Moment;
@@ -12,7 +13,7 @@ use tachometer_engine::Stamp;
 
 /// The hooks that a log wrapper calls. They do nothing if the probe is off. `K` is the
 /// application's implementation of `Contents`.
-pub(crate) struct LogHooks<Id, K> {
+pub(crate) struct LogHooks<Id: NodeId, K> {
     shared: Option<Arc<ProbeState<Id, K>>>,
     /// Whether `on_state_read` has been called.
     is_state_read: bool,
@@ -20,6 +21,7 @@ pub(crate) struct LogHooks<Id, K> {
     /// The flag of the node's [ticker](super::ticker).
     is_busy: Arc<AtomicBool>,
     has_ticker: bool,
+    end: EndGuard<Id, K>,
 }
 
 impl<Id: NodeId, K> LogHooks<Id, K> {
@@ -30,6 +32,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
             shared.flushes.on_append(None);
         }
         Self {
+            end: EndGuard::new(shared.clone()),
             shared,
             is_state_read: false,
             writer: LogWriter::default(),
@@ -51,6 +54,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
             return;
         }
         self.is_state_read = true;
+        self.end.on_started();
         let Some(shared) = &self.shared else { return };
         *shared.next_ticker.lock() = Some(Arc::downgrade(&self.is_busy));
         shared.exclude_existing_entries(last);

@@ -2,6 +2,7 @@
 
 use super::NodeId;
 use super::contents::Commit;
+use super::ending::EndGuard;
 use super::state::{ProbeState, state_if_recording};
 use crate::consensus::members::Roles;
 use crate::consensus::operations::{SNAPSHOT_BUILD, SNAPSHOT_INSTALL};
@@ -12,15 +13,16 @@ use tachometer_catalogue::raft::{Direction, Outcome, SnapshotTrigger};
 use tachometer_engine::{Operation, Stamp};
 
 /// The hooks that a state machine wrapper calls. They do nothing if the probe is off.
-pub(crate) struct MachineHooks<Id, K> {
+pub(crate) struct MachineHooks<Id: NodeId, K> {
     shared: Option<Arc<ProbeState<Id, K>>>,
     /// The last index of the Raft snapshot that the state machine last returned.
     own_snapshot: Option<u64>,
+    _end: EndGuard<Id, K>,
 }
 
 impl<Id: NodeId, K> MachineHooks<Id, K> {
     pub fn new(shared: Option<Arc<ProbeState<Id, K>>>) -> Self {
-        Self { shared, own_snapshot: None }
+        Self { _end: EndGuard::new(shared.clone()), shared, own_snapshot: None }
     }
 
     /// Called at startup with the membership of the state machine.

@@ -10,6 +10,7 @@
 mod calls;
 mod contents;
 mod elections;
+mod ending;
 mod flushes;
 mod gauges;
 mod log_hooks;
@@ -28,6 +29,7 @@ pub use flushes::{AppendTimer, Appending};
 pub(crate) use calls::{Call, Connection, Request};
 pub(crate) use contents::{knows_sizes, unknown_size};
 pub(crate) use elections::Vote;
+pub(crate) use ending::EndGuard;
 pub(crate) use gauges::{Report, classify_failure};
 pub(crate) use log_hooks::{Append, LogHooks};
 pub(crate) use machine_hooks::{Apply, MachineHooks, SnapshotBuild};

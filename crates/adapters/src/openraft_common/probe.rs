@@ -11,7 +11,9 @@ use super::{AppendTimer, Contents, FLUSH_BLOCKS_NODE, Plain, ProbedNetwork};
 use crate::consensus::{Reads, Writes};
 #[allow(unused_imports, reason = "only used in a single-threaded build of openraft")]
 use crate::openraft_common::ThreadBound as _;
-use crate::openraft_common::{MaybeSend, ProbeState, Report, knows_sizes, state_if_recording};
+use crate::openraft_common::{
+    EndGuard, MaybeSend, ProbeState, Report, knows_sizes, state_if_recording,
+};
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -23,7 +25,7 @@ use tachometer_engine::{Error, Registry};
 /// storage. See the documentation of this module.
 ///
 /// Clones refer to the same probe. A probe can be reused after its node restarts.
-#[must_use = "the probe's metrics stop when its last clone is dropped"]
+#[must_use = "the probe records nothing until it wraps the parts of a node"]
 pub struct Probe<C: RaftTypeConfig, K = Plain> {
     /// `None` if the probe is off.
     pub(super) shared: Option<Arc<ProbeState<C::NodeId, K>>>,
@@ -128,7 +130,11 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
 
     /// Wraps a network to record its RPCs.
     pub fn network<N>(&self, network: N) -> ProbedNetwork<C, N, K> {
-        ProbedNetwork { network, shared: self.shared.clone() }
+        ProbedNetwork {
+            network,
+            shared: self.shared.clone(),
+            _end: EndGuard::new(self.shared.clone()),
+        }
     }
 
     /// Returns a timer for a log that makes entries durable after `append` has returned. See
@@ -191,6 +197,11 @@ pub(super) fn update_gauges_from<C: RaftTypeConfig, K: Contents<C>>(
     let has_run: Arc<dyn Updater> = Arc::new(has_run);
     let for_any_thread = MaybeSend(&has_run).for_any_thread();
     let local_pulse = for_any_thread.is_none().then(|| state.pulse.clone());
+    state.gauge_updates.stop(|| {
+        state.pulse.start(for_any_thread);
+        state.replica.metrics.running.set(1.0);
+    });
+    let has_stopped = read().status.is_none();
     let read = move || {
         if let Some(pulse) = &local_pulse {
             pulse.record(has_run());
@@ -208,9 +219,11 @@ pub(super) fn update_gauges_from<C: RaftTypeConfig, K: Contents<C>>(
             drop(C::AsyncRuntime::spawn(task));
         }
     }
-    state.pulse.start(for_any_thread);
     state
         .spawn_ticker
         .get_or_init(|| |ticker| drop(C::AsyncRuntime::spawn(ticker.run(C::AsyncRuntime::sleep))));
-    state.replica.metrics.running.set(1.0);
+    // The wrappers of such a node are gone, and the probe may be before the next snapshot.
+    if has_stopped {
+        state.gauge_updates.update();
+    }
 }

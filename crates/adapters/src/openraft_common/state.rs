@@ -3,6 +3,7 @@
 
 use super::NodeId;
 use super::elections::Elections;
+use super::ending::Lives;
 use super::flushes::Flushes;
 use super::pulse::Pulse;
 use super::ticker::Ticker;
@@ -53,6 +54,7 @@ pub(crate) struct ProbeState<Id, K> {
     /// The roles in the last applied membership, and the log index of the latest membership whose
     /// changes were counted.
     applied_members: Mutex<(Roles<Id>, Option<u64>)>,
+    pub lives: Mutex<Lives>,
     /// Whether a node has started with this probe.
     has_started: AtomicBool,
     /// The index up to which this probe has counted committed entries. It starts at the last index
@@ -97,6 +99,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             has_reads: AtomicBool::new(false),
             elections: Elections::default(),
             direct_writes: DirectWrites::default(),
+            lives: Mutex::default(),
             has_started: AtomicBool::new(false),
             applied_members: Mutex::default(),
             commit_index: AtomicU64::new(0),

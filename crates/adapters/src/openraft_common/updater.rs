@@ -42,9 +42,16 @@ impl GaugeUpdates {
 
     /// Removes the updater, and calls `finish` while no update can run.
     pub fn stop(&self, finish: impl FnOnce()) {
+        self.stop_if(|| true, finish);
+    }
+
+    /// Like [`GaugeUpdates::stop`], if `condition` holds. No updater can be installed in between.
+    pub fn stop_if(&self, condition: impl FnOnce() -> bool, finish: impl FnOnce()) {
         let mut update = self.0.lock();
-        *update = None;
-        finish();
+        if condition() {
+            *update = None;
+            finish();
+        }
     }
 
     /// Like [`GaugeUpdates::start`] for an updater that must stay on this thread. Returns a task

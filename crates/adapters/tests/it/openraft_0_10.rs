@@ -56,6 +56,33 @@ async fn a_storage_error_is_a_failure_and_a_shutdown_is_not() {
     assert_eq!(failed_after_stop(&probe, &engine, false).await, 0.0);
 }
 
+#[tokio::test(start_paused = true)]
+async fn an_error_or_a_panic_is_a_failure_even_if_the_probe_was_dropped() {
+    let faults = [(Fault::FullDisk, 1.0), (Fault::LogPanics, 3.0), (Fault::ApplyPanics, 3.0)];
+    for (keeps_probe, (fault, cause)) in faults.into_iter().flat_map(|it| [(true, it), (false, it)])
+    {
+        let registry = Registry::new();
+        let engine = manual_engine(&registry);
+        let probe = Probe::<Types>::register(&registry, 1).unwrap();
+        let parts = Parts::default();
+        let raft = Raft::clone(&*parts.start(1, &probe).await);
+        let _probe = keeps_probe.then_some(probe);
+        raft.initialize(BTreeMap::from([(1, ())])).await.unwrap();
+        raft.wait(None).applied_index_at_least(Some(1), "the election").await.unwrap();
+        assert_eq!(engine.refresh().gauge("raft_running"), Ok(1.0));
+
+        parts.fault.set(fault).unwrap();
+        raft.client_write(1).await.unwrap_err();
+        // Paused time advances only when no task has anything left to do.
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        // A series that has ended is still in the first snapshots.
+        let [.., now] = [(); 4].map(|()| engine.refresh());
+        let gauges = ["running", "serving", "failed", "failure_cause", "node_info"]
+            .map(|name| now.gauge(&format!("raft_{name}")).ok());
+        assert_eq!(gauges, [0.0, 0.0, 1.0, cause, 1.0].map(Some), "{fault:?}, {keeps_probe}");
+    }
+}
+
 /// Makes five writes with a plain `Raft`. Returns the successful proposals and the timed writes.
 async fn write_without_the_wrapper(counts_itself: bool) -> (u64, u64) {
     let registry = Registry::new();

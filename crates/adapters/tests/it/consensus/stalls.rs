@@ -120,3 +120,26 @@ fn the_silence_of_a_loop_is_known_from_its_first_tick_until_it_stops() {
         });
     });
 }
+
+#[test]
+fn a_loop_that_panics_has_failed_until_it_starts_again() {
+    run_isolated(|| {
+        Lab::run(|lab| {
+            let mut node = lab.leader(&Probe::register(&lab.registry).unwrap());
+            (0..20).for_each(|_| lab.beat(&mut node, &[2, 3]));
+            let run = std::panic::AssertUnwindSafe(move || {
+                let _node = node;
+                panic!("a bug in the loop");
+            });
+            assert!(std::panic::catch_unwind(run).is_err());
+            lab.wait(20_000);
+            assert!(lab.fired.contains("RaftNodeFailed"), "{:?}", lab.fired);
+            assert_eq!(lab.gauge("raft_failure_cause"), 3.0);
+
+            let node = Probe::register(&lab.registry).unwrap().start(1);
+            assert_eq!(lab.gauge("raft_failed"), 0.0);
+            drop(node);
+            assert_eq!(lab.gauge("raft_failed"), 0.0);
+        });
+    });
+}

@@ -13,6 +13,7 @@ use std::sync::{Arc, OnceLock};
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Fault {
     FullDisk,
+    LogPanics,
 }
 
 #[derive(Clone, Default)]
@@ -62,6 +63,7 @@ impl RaftLogStorage<Types> for Log {
         if self.fault.get() == Some(&Fault::FullDisk) {
             return Err(StorageIOError::write_logs(&std::io::Error::other("disk full")).into());
         }
+        assert_ne!(self.fault.get(), Some(&Fault::LogPanics));
         self.log.append(entries, callback).await
     }
 

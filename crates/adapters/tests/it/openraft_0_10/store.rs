@@ -33,6 +33,8 @@ pub struct Parts {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Fault {
     FullDisk,
+    LogPanics,
+    ApplyPanics,
     HungVote,
     HungConnection,
 }
@@ -45,7 +47,8 @@ impl Parts {
     ) -> ProbedRaft<Types, Machine, K> {
         let Parts { config, network, log, machine, earlier, fault } = self.clone();
         let network = probe.network(Factory { network, fault: fault.clone() });
-        let machine = probe.state_machine(Machine { state: machine, earlier });
+        let machine =
+            probe.state_machine(Machine { state: machine, earlier, fault: fault.clone() });
         let log = probe.log(Log { log, fault });
         probe.follow(Raft::new(id, Arc::new(config), network, log, machine).await.unwrap())
     }
@@ -98,6 +101,7 @@ impl RaftLogStorage<Types> for Log {
         if self.fault.get() == Some(&Fault::FullDisk) {
             return Err(io::Error::other("disk full"));
         }
+        assert_ne!(self.fault.get(), Some(&Fault::LogPanics));
         self.log.append(entries, callback).await
     }
 
@@ -113,6 +117,7 @@ impl RaftLogStorage<Types> for Log {
 pub struct Machine {
     state: example::Machine,
     earlier: Option<example::Machine>,
+    fault: Arc<OnceLock<Fault>>,
 }
 
 impl RaftStateMachine<Types> for Machine {
@@ -129,6 +134,7 @@ impl RaftStateMachine<Types> for Machine {
     where
         S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + OptionalSend,
     {
+        assert_ne!(self.fault.get(), Some(&Fault::ApplyPanics));
         self.state.apply(entries).await
     }
 

@@ -1,0 +1,60 @@
+//! Notices the end of a node when openraft drops the probe's wrappers.
+//!
+//! The next snapshot would be too late, because the wrappers may be all that keeps the probe alive. Nor
+//! does the metrics channel show a panic: it just closes, as it does when the runtime shuts down.
+
+use super::NodeId;
+use super::state::ProbeState;
+use crate::consensus::condition::Failure;
+use std::sync::Arc;
+
+/// What is known about the nodes that have used a probe.
+#[derive(Default)]
+pub(crate) struct Lives {
+    /// The number of nodes that have started.
+    started: u64,
+    /// Whether a task of the newest node has panicked.
+    pub has_panicked: bool,
+}
+
+/// A part of each wrapper that a task of the node owns.
+pub(crate) struct EndGuard<Id: NodeId, K> {
+    /// `None` if the probe is off.
+    state: Option<Arc<ProbeState<Id, K>>>,
+    /// The number of the node that ends with this wrapper, if any.
+    node: Option<u64>,
+}
+
+impl<Id: NodeId, K> EndGuard<Id, K> {
+    pub fn new(state: Option<Arc<ProbeState<Id, K>>>) -> Self {
+        if let Some(state) = &state {
+            state.lives.lock().has_panicked = false;
+        }
+        EndGuard { state, node: None }
+    }
+
+    /// Called when a node starts that cannot run without this wrapper.
+    pub fn on_started(&mut self) {
+        let Some(state) = &self.state else { return };
+        let mut lives = state.lives.lock();
+        lives.started += 1;
+        self.node = Some(lives.started);
+    }
+}
+
+impl<Id: NodeId, K> Drop for EndGuard<Id, K> {
+    fn drop(&mut self) {
+        let Some(state) = &self.state else { return };
+        // A node may start before its predecessor is dropped.
+        let is_newest = || self.node == Some(state.lives.lock().started);
+        if std::thread::panicking() {
+            state.lives.lock().has_panicked = true;
+            state.on_stopped();
+            state.replica.set_failure(Some(Failure::Other));
+        } else if is_newest() {
+            // The core has sent its fatal error, if any, before it drops its log.
+            state.gauge_updates.update();
+            state.gauge_updates.stop_if(is_newest, || state.publish_stopped());
+        }
+    }
+}
