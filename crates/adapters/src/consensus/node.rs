@@ -436,6 +436,7 @@ impl Shared {
             timeline.presence.on_stopped(now);
             self.words.is_blocked.store(false, Relaxed);
             self.replica.publish_stopped();
+            timeline.recorder.publish_slowest();
         }
     }
 }

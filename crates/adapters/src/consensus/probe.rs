@@ -128,8 +128,9 @@ impl Shared {
             let is_in_turn = self.replica.timeline.read_turn().0 > 0;
             self.replica.publish(is_in_turn || self.words.is_blocked.load(Relaxed));
         } else {
-            self.replica.publish_links_and_writes();
+            self.replica.publish_links();
         }
+        self.replica.timeline.recorder.publish_slowest();
     }
 }
 

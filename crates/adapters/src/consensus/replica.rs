@@ -300,13 +300,12 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         if let Some(Reads(Some(reads))) = self.reads.get() {
             self.condition.metrics.reads_overdue.set(reads.count_overdue() as f64);
         }
-        self.publish_links_and_writes();
+        self.publish_links();
     }
 
-    pub fn publish_links_and_writes(&self) {
+    pub fn publish_links(&self) {
         let (metrics, running) = (&self.condition.metrics, self.running());
         self.members.for_each_peer(|peer| peer.publish_link(metrics, running));
-        self.timeline.recorder.publish_slowest(metrics);
     }
 
     /// Exports what has stopped the node, if anything.
@@ -325,7 +324,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         self.publish_no_followers();
         self.condition.on_stopped();
         // The collector stops if the probe is dropped before the next snapshot.
-        self.publish_links_and_writes();
+        self.publish_links();
     }
 }
 

@@ -9,7 +9,9 @@ use super::{STALL_NS, to_ns};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use tachometer_catalogue::raft::{RaftConditionMetrics, RaftOperationMetrics, WriteStage};
 use tachometer_engine::adapter::list_if_slow;
-use tachometer_engine::{Counter, Error, Group, Histogram, LabelEnum as _, Stages, Stamp};
+use tachometer_engine::{
+    Counter, EnumFamily, Error, Group, Histogram, LabelEnum as _, Stages, Stamp,
+};
 
 const STAGES: usize = WriteStage::ALL.len();
 
@@ -170,6 +172,7 @@ pub(crate) struct WriteRecorder {
     /// The stages of the slowest write, each with the same high bits as `slowest` had for it. So
     /// `fetch_max` leaves the same write in every word, in whichever order threads arrive.
     slowest_stages: [AtomicU64; STAGES],
+    slowest_totals: EnumFamily<Counter, WriteStage>,
     pub dropped_timings: Counter,
 }
 
@@ -229,6 +232,7 @@ impl WriteRecorder {
             list: Stages::new(write_duration, write_stages)?,
             last_stall: Default::default(),
             slowest_stages: Default::default(),
+            slowest_totals: condition.slowest_write_stages.clone(),
             dropped_timings: condition.dropped_timings.clone(),
         })
     }
@@ -287,10 +291,10 @@ impl WriteRecorder {
 
     /// Counts the stages of the slowest write since the last call. The stages of a write that ends
     /// during this call can be divided between it and the next.
-    pub fn publish_slowest(&self, metrics: &RaftConditionMetrics) {
+    pub fn publish_slowest(&self) {
         self.slowest.fetch_and(!NANOS, Relaxed);
         for (stage, word) in WriteStage::ALL.iter().zip(&self.slowest_stages) {
-            metrics.slowest_write_stages.at(*stage).add(word.swap(0, Relaxed) & NANOS);
+            self.slowest_totals.at(*stage).add(word.swap(0, Relaxed) & NANOS);
         }
     }
 }

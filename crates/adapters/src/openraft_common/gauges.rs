@@ -75,6 +75,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// Called when the node stops. Stops reading its metrics, and resets the gauges of all members.
     pub(crate) fn on_stopped(&self) {
         self.gauge_updates.stop(|| self.publish_stopped());
+        self.replica.timeline.recorder.publish_slowest();
     }
 
     pub(super) fn publish_stopped(&self) {

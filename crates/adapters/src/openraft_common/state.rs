@@ -67,8 +67,8 @@ pub(crate) struct ProbeState<Id, K> {
     /// Copies the metrics that the node reports into the gauges.
     pub gauge_updates: Arc<GaugeUpdates>,
     pub pulse: Arc<Pulse>,
-    /// Run `gauge_updates` and `pulse` before each metrics snapshot.
-    collectors: [Collector; 2],
+    /// Run `gauge_updates` and `pulse`, and count the slowest write, before each metrics snapshot.
+    collectors: [Collector; 3],
 }
 
 impl<Id: NodeId, K> ProbeState<Id, K> {
@@ -88,6 +88,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let log_writes = replica.operations.tracker(LOG_WRITE).clone();
         let gauge_updates = Arc::<GaugeUpdates>::default();
         let pulse = Arc::new(Pulse::new(replica.condition.metrics.loop_silence.clone()));
+        // A write can end after its node, so this does not depend on the updater.
+        let slowest = add_weak_collector(registry, &timeline, |it| it.recorder.publish_slowest());
         Ok(Self {
             replica,
             flushes: Arc::new(Flushes::new(flush_blocks_node, timeline, log_writes, durations)),
@@ -112,6 +114,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             collectors: [
                 add_weak_collector(registry, &gauge_updates, GaugeUpdates::update),
                 add_weak_collector(registry, &pulse, Pulse::publish),
+                slowest,
             ],
             pulse,
             gauge_updates,
@@ -121,6 +124,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// Updates the gauges a last time, and unregisters all series.
     pub fn unregister(&self) {
         self.gauge_updates.update();
+        self.replica.timeline.recorder.publish_slowest();
         self.pulse.stop();
         self.gauge_updates.stop(|| self.replica.unregister());
         for collector in &self.collectors {
