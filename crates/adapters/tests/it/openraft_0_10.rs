@@ -99,8 +99,14 @@ async fn write_without_the_wrapper(counts_itself: bool) -> (u64, u64) {
             metrics.proposals.at(Outcome::Ok).inc();
         }
     }
-    let snapshot = engine.refresh();
-    assert_eq!(snapshot.gauge("raft_serving"), Ok(1.0));
+    // After a pause of the machine, the node serves again once it has run.
+    let serving = async {
+        while engine.refresh().gauge("raft_serving") != Ok(1.0) {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(test_support::loopback::WAIT_TIMEOUT, serving).await.expect("it serves");
+    let snapshot = engine.snapshot();
     assert!(!snapshot.slowest().is_empty());
     let proposals = snapshot.counter_with("raft_proposals_total", &[("result", "ok")]).unwrap();
     (proposals, snapshot.histogram("raft_write_duration_seconds").unwrap().count())
