@@ -25,7 +25,7 @@ jobs:
           - { name: format, run: ./check format }
           - { name: tests, run: cargo test --workspace --all-features }
           - { name: tests on ARM, run: cargo test --workspace --all-features, system: ubuntu-24.04-arm }
-          - { name: documentation and API, run: ./check docs api }
+          - { name: documentation and API, run: ./check docs api alpha }
           - { name: features, run: ./check features }
           - { name: packages, run: ./check packages }
           - { name: models, run: ./check madsim models stress }
