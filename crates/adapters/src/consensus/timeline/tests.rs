@@ -8,7 +8,7 @@ use tachometer_engine::{Engine, ManualClock, Registry};
 
 /// A leader on a manual clock.
 struct Leader {
-    replica: Replica<u64>,
+    _replica: Replica<u64>,
     timeline: Arc<Timeline>,
     log: RefCell<LogWriter>,
     applied: RefCell<u64>,
@@ -27,7 +27,7 @@ fn with_leader(test: fn(&Leader)) {
     timeline.prepare_to_lead();
     timeline.expect_clients();
     let leader = Leader {
-        replica,
+        _replica: replica,
         timeline,
         log,
         applied: RefCell::new(0),
