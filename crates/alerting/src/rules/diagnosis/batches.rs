@@ -4,7 +4,7 @@
 //! entry and the rate of entries are then compared with those from before the batches became slow.
 
 use super::cause::{OVERLOAD, UNKNOWN};
-use super::evidence::{Evidence, Replica, Work, mean};
+use super::evidence::{Evidence, LONG_ABSENCE, Replica, Work, mean};
 use super::finding::{Finding, duration};
 use super::queries::{Run, recent};
 use tachometer_query::QueryError;
@@ -45,11 +45,11 @@ impl Evidence {
             return Ok(());
         }
         let limit = self.limits.apply;
+        // A longer window counts only if no batch has ended in the shorter ones.
+        let busy = recent(|window| format!("{} > 0", share(window)));
+        let p99 = recent(|window| format!("{} > 0", quantile(0.99, window)));
         let now = |value: fn(&str) -> String| {
-            recent(|window| {
-                let (value, share, p99) = (value(window), share(window), quantile(0.99, window));
-                format!("{value} and {share} > {BUSY_SHARE} and {p99} > {limit}")
-            })
+            format!("{} and {busy} > {BUSY_SHARE} and {p99} > {limit}", recent(value))
         };
         self.of_replica(run, &now(entries), |it, _, rate| it.batches.entries_per_second = rate)?;
         self.of_replica(run, &now(time_per_entry), |it, _, time| it.batches.time_per_entry = time)?;
@@ -71,9 +71,26 @@ impl Evidence {
         })
     }
 
-    /// Returns the running members of a group, if slow batches keep all of them busy.
+    /// Returns the seconds beyond which a group's batches do not explain a stall or a lost leader.
+    pub fn beyond_batches(&self, group: usize) -> f64 {
+        self.members(group).map(|it| PEER_RATIO * it.applies.longest).fold(LONG_ABSENCE, f64::max)
+    }
+
+    /// Returns whether a member hangs or is cut off, whatever the size of the batches.
+    pub fn has_dropped_out(&self, group: usize, member: &Replica) -> bool {
+        let limit = self.beyond_batches(group);
+        member.stalled.get("apply").is_some_and(|age| *age > limit)
+            || (member.quorum_absent > limit && self.members(group).any(|it| it.is_serving))
+    }
+
+    /// Returns the working members of a group, if slow batches keep all of them busy.
     fn all_busy(&self, group: usize) -> Option<Vec<&Replica>> {
-        let runs = |it: &&Replica| !it.is_stopped && !it.is_outsider && !self.is_lost(it);
+        let runs = |it: &&Replica| {
+            !(it.is_stopped
+                || it.is_outsider
+                || self.is_lost(it)
+                || self.has_dropped_out(group, it))
+        };
         let members: Vec<_> = self.members(group).filter(runs).collect();
         // A follower that sees only itself may be catching up.
         let is_group = members.len() > 1 || members.iter().any(|it| it.follows(&it.id));

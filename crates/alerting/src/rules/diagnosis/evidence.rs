@@ -11,6 +11,8 @@ use tachometer_support::thresholds::{Latencies, PEER_RATIO};
 
 /// A follower that has not responded for this many seconds is silent, and so is a loop.
 pub(super) const SILENCE: f64 = 3.0;
+/// The seconds without a quorum that no election accounts for.
+pub(super) const LONG_ABSENCE: f64 = 10.0;
 /// The seconds after which a stuck node shows it in its own series.
 pub(super) const TIME_TO_SHOW: f64 = 2.0;
 /// The seconds after which a history repeats the samples of a scrape with a later time.

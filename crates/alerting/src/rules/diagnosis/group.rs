@@ -5,15 +5,12 @@
 //! leader is not itself at fault. The network is blamed only between nodes that are seen to run.
 
 use super::cause::{ELECTIONS, NETWORK, RESTARTS, STATE_MACHINE, UNKNOWN};
-use super::evidence::{Evidence, Follower, Replica, SILENCE, TIME_TO_SHOW, mean};
+use super::evidence::{Evidence, Follower, LONG_ABSENCE, Replica, SILENCE, TIME_TO_SHOW, mean};
 use super::finding::Strength::{Gone, Recovered, Slow, Stuck, Undecided, Unreachable};
 use super::finding::{Finding, Node, Verdict, duration, percent};
 use super::node::{is_back, of_process, of_replica, waits_for};
 use std::collections::BTreeMap;
 use tachometer_support::thresholds::{ERROR_SHARE, LEADER_CHANGES, PEER_RATIO};
-
-/// The seconds without a quorum that no election accounts for.
-const LONG_ABSENCE: f64 = 10.0;
 
 /// The findings about one group.
 pub(super) struct GroupFindings<'a> {
@@ -74,9 +71,16 @@ impl<'a> GroupFindings<'a> {
         let serving = findings.serving;
         if let Some(finding) = evidence.large_batches(group) {
             // A node that is in a long batch seems stuck to itself, and silent to the others.
-            findings.faulty.retain(|_, it| {
-                it.strength == Gone || (it.strength != Recovered && it.cause != STATE_MACHINE)
+            findings.faulty.retain(|id, it| {
+                it.strength == Gone
+                    || (it.strength != Recovered && it.cause != STATE_MACHINE)
+                    || findings.replicas.get(id).is_some_and(|it| {
+                        it.stalled.contains_key("apply") && evidence.has_dropped_out(group, it)
+                    })
             });
+            if let Some(leader) = serving {
+                findings.find_isolated(leader, evidence.beyond_batches(group));
+            }
             return GroupFindings { unattributed: Some(finding), is_saturated: true, ..findings };
         }
         let elections = findings.elections();

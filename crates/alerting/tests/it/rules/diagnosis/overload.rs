@@ -56,6 +56,37 @@ fn slow_batches_are_an_overload_if_only_the_load_has_changed() {
 }
 
 #[test]
+fn an_overload_does_not_hide_a_node_that_hangs_or_is_cut_off() {
+    for (has_ended, is_cut_off, expected) in [
+        (true, false, &["3 n3 state_machine"][..]),
+        (false, false, &["- - overload", "3 n3 state_machine"]),
+        (false, true, &["- - overload", "3 n3 network"]),
+    ] {
+        let apply = |nodes: &[super::Node], entries: u64| {
+            for node in nodes {
+                node.raft.apply_duration.record(entries * 5 * MS);
+                node.raft.last_applied.add(entries as f64);
+            }
+        };
+        let (fleet, entries) = (Fleet::new(3), if has_ended { 20 } else { 200 });
+        fleet.run(10, [true; 2], |nodes| apply(nodes, 20));
+        fleet.run(40, [true; 2], |nodes| apply(nodes, 200));
+        fleet.run(20, [true; 2], |nodes| apply(nodes, entries));
+        fleet.run(25, [true, !is_cut_off], |nodes| {
+            apply(&nodes[..2], entries);
+            if is_cut_off {
+                nodes[2].condition.quorum_absent.add(1.0);
+            } else {
+                nodes[2].operations.oldest_age.at(["apply"]).add(1.0);
+            }
+        });
+        let mut diagnoses = fleet.diagnoses();
+        diagnoses.sort();
+        assert_eq!(diagnoses, expected, "{}", fleet.sentences());
+    }
+}
+
+#[test]
 fn an_overload_explains_the_elections_and_the_lost_requests_that_it_causes() {
     // The appends of 1 ms, the changes of leader and the fast writes in each second.
     for (appends, changes, successes, expected) in [
