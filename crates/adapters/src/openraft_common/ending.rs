@@ -15,22 +15,35 @@ pub(crate) struct Lives {
     started: u64,
     /// Whether a task of the newest node has panicked.
     pub has_panicked: bool,
+    pub is_unregistered: bool,
+}
+
+impl Lives {
+    /// Returns whether a node has started with the probe's wrapper of its log.
+    #[cfg(feature = "openraft-0-10")]
+    pub fn has_wrapped_log(&self) -> bool {
+        self.started > 0
+    }
 }
 
 /// A part of each wrapper that a task of the node owns.
 pub(crate) struct EndGuard<Id: NodeId, K> {
     /// `None` if the probe is off.
     state: Option<Arc<ProbeState<Id, K>>>,
-    /// The number of the node that ends with this wrapper, if any.
-    node: Option<u64>,
+    /// The number of the node that this wrapper was made for, counted from 1.
+    node: u64,
+    /// Whether that node ends with this wrapper.
+    is_vital: bool,
 }
 
 impl<Id: NodeId, K> EndGuard<Id, K> {
     pub fn new(state: Option<Arc<ProbeState<Id, K>>>) -> Self {
-        if let Some(state) = &state {
-            state.lives.lock().has_panicked = false;
-        }
-        EndGuard { state, node: None }
+        let node = state.as_ref().map_or(0, |state| {
+            let mut lives = state.lives.lock();
+            lives.has_panicked = false;
+            lives.started + 1
+        });
+        EndGuard { state, node, is_vital: false }
     }
 
     /// Called when a node starts that cannot run without this wrapper.
@@ -38,20 +51,26 @@ impl<Id: NodeId, K> EndGuard<Id, K> {
         let Some(state) = &self.state else { return };
         let mut lives = state.lives.lock();
         lives.started += 1;
-        self.node = Some(lives.started);
+        (self.node, self.is_vital) = (lives.started, true);
     }
 }
 
 impl<Id: NodeId, K> Drop for EndGuard<Id, K> {
     fn drop(&mut self) {
         let Some(state) = &self.state else { return };
-        // A node may start before its predecessor is dropped.
-        let is_newest = || self.node == Some(state.lives.lock().started);
+        // A node may start before its predecessor is dropped, and a wrapper may never be used.
+        let is_newest = || {
+            let lives = state.lives.lock();
+            self.node == lives.started.max(1) && !lives.is_unregistered
+        };
+        if !is_newest() {
+            return;
+        }
         if std::thread::panicking() {
             state.lives.lock().has_panicked = true;
             state.on_stopped();
             state.replica.set_failure(Some(Failure::Other));
-        } else if is_newest() {
+        } else if self.is_vital {
             // The core has sent its fatal error, if any, before it drops its log.
             state.gauge_updates.update();
             state.gauge_updates.stop_if(is_newest, || state.publish_stopped());

@@ -123,6 +123,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
 
     /// Updates the gauges a last time, and unregisters all series.
     pub fn unregister(&self) {
+        self.lives.lock().is_unregistered = true;
         self.gauge_updates.update();
         self.replica.timeline.recorder.publish_slowest();
         self.pulse.stop();

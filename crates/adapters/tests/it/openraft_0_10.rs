@@ -83,6 +83,49 @@ async fn an_error_or_a_panic_is_a_failure_even_if_the_probe_was_dropped() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_end_of_another_nodes_wrappers_does_not_stop_a_running_node() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let register = || Probe::<Types>::register(&registry, 1).unwrap();
+    let assert_running = async |after: &str| {
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        let now = engine.refresh();
+        let gauges = ["raft_running", "raft_failed"].map(|name| now.gauge(name));
+        assert_eq!(gauges, [Ok(1.0), Ok(0.0)], "after {after}");
+    };
+
+    let first = Parts::default().start(1, &register()).await;
+    let (parts, probe) = (Parts::default(), register());
+    let second = parts.start(1, &probe).await;
+    Raft::shutdown(&first).await.unwrap();
+    assert_running("the stop of an earlier probe's node").await;
+
+    let _third = Parts::default().start(1, &probe).await;
+    parts.fault.set(Fault::LogPanics).unwrap();
+    let _ = second.initialize(BTreeMap::from([(1, ())])).await;
+    assert_running("the panic of its predecessor").await;
+
+    let unused = probe.network(());
+    let start = tokio::spawn(async move {
+        let _unused = unused;
+        panic!("another node fails to start");
+    });
+    assert!(start.await.is_err());
+    assert_running("a panic that dropped an unused wrapper").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_probe_that_wraps_no_log_does_not_know_whether_an_idle_core_runs() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let raft = Parts::default().start(1, &Probe::<Types>::off()).await;
+    let raft = Probe::<Types>::register(&registry, 1).unwrap().follow(Raft::clone(&raft));
+    raft.initialize(BTreeMap::from([(1, ())])).await.unwrap();
+    raft.wait(None).applied_index_at_least(Some(1), "the election").await.unwrap();
+    assert!(engine.refresh().gauge("raft_loop_silence_seconds").unwrap().is_nan());
+}
+
 /// Makes five writes with a plain `Raft`. Returns the successful proposals and the timed writes.
 async fn write_without_the_wrapper(counts_itself: bool) -> (u64, u64) {
     let registry = Registry::new();
