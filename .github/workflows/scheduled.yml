@@ -17,6 +17,7 @@ jobs:
       matrix:
         include:
           - { name: fuzzing, step: fuzz }
+          - { name: drills, step: drills }
           - { name: sanitizer, step: longer }
     runs-on: ubuntu-24.04
     timeout-minutes: 120
