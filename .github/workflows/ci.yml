@@ -36,7 +36,7 @@ jobs:
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v4
-      - run: rustup toolchain install --profile minimal --component rustfmt ${{ env.RUSTUP_TOOLCHAIN }}
+      - run: rustup toolchain install --profile minimal --component clippy,rustfmt ${{ env.RUSTUP_TOOLCHAIN }}
       - uses: Swatinem/rust-cache@v2
         with:
           key: ${{ matrix.name }}
