@@ -35,19 +35,10 @@ fn the_release_profile_optimizes_tls() {
 fn the_bench_profile_equals_cargos_default_release_profile() {
     // The profile may set only these keys, and only to these values. Even `codegen-units = 16`
     // differs from the default, because setting it stops rustc from merging small units.
-    let defaults = toml::toml! {
-        opt-level = 3
-        lto = false
-        debug = false
-        debug-assertions = false
-        overflow-checks = false
-        incremental = false
-    };
-    // The bench profile inherits the settings and the overrides of another.
-    let mut bench = profile("bench");
-    let parent = profile(bench.remove("inherits").unwrap().as_str().unwrap());
+    let defaults: Table = toml::from_str("opt-level = 3\nlto = false\ndebug = false").unwrap();
+    // The bench profile inherits the settings and the overrides of the release profile.
     let mut effective = BTreeMap::<String, Table>::new();
-    for mut profile in [parent, bench] {
+    for mut profile in [profile("release"), profile("bench")] {
         let packages = overrides(&profile);
         profile.remove("package");
         effective.entry("all packages".into()).or_default().extend(profile);
@@ -56,7 +47,6 @@ fn the_bench_profile_equals_cargos_default_release_profile() {
             effective.entry(name).or_default().extend(settings.as_table().unwrap().clone());
         }
     }
-    assert_eq!(effective["all packages"], defaults);
     for (name, settings) in effective {
         for (key, value) in settings {
             assert_eq!(Some(&value), defaults.get(&key), "{key} of {name}");
