@@ -13,6 +13,7 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 
+use crate::meaning::{Meaning, Topic};
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Combine, Counter, EnumFamily, Family, Gauge, Unit, bundle, labels};
@@ -112,3 +113,5 @@ bundle! {
                    .action("Check its disk, its load and the network path to it."));
     }
 }
+
+pub(crate) const MEANINGS: &[Meaning] = &[("FleetTarget*", Topic::Target, None)];

@@ -14,10 +14,14 @@ pub mod deployment;
 pub mod event_store;
 pub mod fleet;
 pub mod hotstuff2;
+#[doc(hidden)]
+pub mod meaning;
 pub mod mixnet;
 pub mod node;
 pub mod process;
 pub mod raft;
+#[doc(hidden)]
+pub mod served;
 pub mod system;
 
 use tachometer_engine::declare::Bundle;

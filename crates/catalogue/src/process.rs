@@ -4,6 +4,7 @@
 //! `tachometer::facade::process` (feature `process`) reads these metrics from `/proc`. An
 //! application with another data source can register [`ProcessMetrics`] and record them itself.
 
+use crate::meaning::{Meaning, Topic};
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit};
 use tachometer_engine::{Counter, EnumFamily, Gauge, Unit, bundle, labels};
@@ -125,3 +126,5 @@ bundle! {
                plots("rate(process_cpu_wait_seconds_total[1m])", "");
     }
 }
+
+pub(crate) const MEANINGS: &[Meaning] = &[("Process*", Topic::Process, None)];

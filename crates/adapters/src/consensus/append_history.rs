@@ -32,6 +32,12 @@ const AGE_DIVISORS: [u64; 2] = [16, 8];
 /// The maximum number of runs that remain after merging.
 const RUNS_AFTER_MERGING: usize = MAX_RUNS * 7 / 8;
 
+/// The number of runs whose spacing shows how often entries come.
+const RECENT_RUNS: usize = 8;
+
+/// A log that has had no append for longer is taken to be idle.
+const LONGEST_INTERRUPTION_NS: u64 = 20_000_000_000;
+
 /// The append times and sizes of one log's entries, as a list of runs.
 #[derive(Debug, Default)]
 pub(crate) struct AppendHistory {
@@ -46,6 +52,8 @@ pub(crate) struct AppendHistory {
     started_at: Option<Stamp>,
     /// The entries before this index are known to be durable.
     durable_end: u64,
+    /// The end of the last interruption that was taken.
+    interrupted_until: Option<Stamp>,
 }
 
 /// A summary of consecutive log entries.
@@ -122,6 +130,19 @@ impl AppendHistory {
         }
         if self.runs.len() == MAX_RUNS {
             self.coarsen(run.last_at);
+        }
+    }
+
+    /// Returns by how much the next append is overdue, without the time that earlier calls returned.
+    pub fn take_interruption_ns(&mut self, now: Stamp) -> u64 {
+        let untaken_ns =
+            self.interrupted_until.replace(now).map_or(u64::MAX, |at| now.ns_since(at));
+        let mut times = self.runs.iter().rev().take(RECENT_RUNS).map(|run| run.last_at);
+        let (Some(last), Some(first)) = (times.next(), times.next_back()) else { return 0 };
+        let spacing_ns = last.ns_since(first) / (times.len() as u64 + 1);
+        match now.ns_since(last) {
+            gap_ns @ ..LONGEST_INTERRUPTION_NS => gap_ns.saturating_sub(spacing_ns).min(untaken_ns),
+            _ => 0,
         }
     }
 

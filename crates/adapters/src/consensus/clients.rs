@@ -1,15 +1,13 @@
 //! Counts and times the requests of clients, on whichever threads they arrive and end.
 
-use super::condition::STALL_LIMIT;
+use super::open::Open;
 use super::timeline::Timeline;
 use super::{before, now, to_ns};
-use arc_swap::ArcSwap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tachometer_catalogue::raft::{Outcome, RaftConditionMetrics, RaftMetrics};
 use tachometer_engine::{Counter, Histogram, LabelEnum, Stamp};
-use tachometer_support::sync::Mutex;
 
 /// What the writes of one node share.
 #[derive(Debug)]
@@ -159,15 +157,8 @@ struct ReadSeries {
 }
 
 /// What the reads of one node share.
-///
-/// The reads that start between two snapshots hold the same copy of the series. The reference count of
-/// an earlier copy is therefore the number of its reads that have not ended.
 #[derive(Debug)]
-pub(crate) struct ReadState {
-    current: ArcSwap<ReadSeries>,
-    /// The earlier copies that reads still hold, and when each was replaced.
-    earlier: Mutex<Vec<(Weak<ReadSeries>, Stamp)>>,
-}
+pub(crate) struct ReadState(Open<ReadSeries>);
 
 impl ReadState {
     pub fn new(metrics: &RaftConditionMetrics) -> ReadState {
@@ -176,20 +167,12 @@ impl ReadState {
             |at| (metrics.reads.member(outcome(at)), metrics.read_duration.member(outcome(at)));
         let stages = ["quorum", "apply"].map(|stage| metrics.read_stages.member([stage]));
         let series = ReadSeries { outcomes: std::array::from_fn(series), stages };
-        ReadState { current: ArcSwap::from_pointee(series), earlier: Mutex::default() }
+        ReadState(Open::new(series))
     }
 
-    /// Returns how many reads have been open for longer than [`STALL_LIMIT`]. Called before each metrics
-    /// snapshot. A read's age counts from the first of these calls that it sees.
+    /// See [`Open::count_overdue`].
     pub fn count_overdue(&self) -> usize {
-        let mut earlier = self.earlier.lock();
-        let copy = ReadSeries::clone(&self.current.load());
-        let replaced = Arc::downgrade(&self.current.swap(Arc::new(copy)));
-        earlier.push((replaced, Stamp::now()));
-        earlier.retain(|(series, _)| series.strong_count() > 0);
-        let overdue =
-            earlier.iter().filter(|(_, at)| Duration::from_nanos(at.elapsed_ns()) > STALL_LIMIT);
-        overdue.map(|(series, _)| series.strong_count()).sum()
+        self.0.count_overdue()
     }
 }
 
@@ -208,7 +191,7 @@ impl Reads {
     #[inline]
     pub fn start(&self) -> PendingRead {
         let arrived = if self.0.is_some() { now() } else { 0 };
-        let series = self.0.as_ref().map(|state| state.current.load_full());
+        let series = self.0.as_ref().map(|state| state.0.start());
         PendingRead { series, arrived, confirmed: None, outcome: Outcome::Error }
     }
 }

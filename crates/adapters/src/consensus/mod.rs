@@ -50,17 +50,20 @@ pub(crate) mod link;
 pub(crate) mod member;
 pub(crate) mod members;
 mod node;
+mod open;
 pub(crate) mod operations;
 pub(crate) mod presence;
 mod probe;
 pub(crate) mod queue;
 pub(crate) mod replica;
+mod requests;
 pub(crate) mod stages;
 pub(crate) mod timeline;
 
 pub use clients::{PendingRead, PendingWrite, Reads, Writes};
 pub use node::{Node, Request, Role};
 pub use probe::Probe;
+pub use requests::{PendingRequest, Reply, Requests};
 
 use tachometer_engine::Stamp;
 

@@ -7,6 +7,7 @@ use super::node::Node;
 use super::now;
 use super::operations::READY;
 use super::replica::{Liveness, Replica, Status};
+use super::requests::Requests;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -165,6 +166,11 @@ impl Probe {
     /// If a panic drops the writer, the node counts as failed.
     pub fn start(&self, id: u64) -> Node {
         Node::start(self, id)
+    }
+
+    /// Returns a handle that reports how the application answers its clients.
+    pub fn requests(&self) -> Requests {
+        self.shared.replica.requests()
     }
 
     /// Returns a handle that reports the writes of clients. From this call on, only those are counted

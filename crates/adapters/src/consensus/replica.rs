@@ -9,13 +9,13 @@ use super::members::{Members, Roles};
 use super::operations::{APPLY, LOG_WRITE, NodeOperations, READY};
 use super::stages::WriteRecorder;
 use super::timeline::Timeline;
-use super::{NO_LEADER, now};
+use super::{NO_LEADER, Requests, now};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_catalogue::raft::{ElectionResult, NodeState, RaftMetrics};
-use tachometer_engine::{Error, Registry, Stamp, Unregister as _};
+use tachometer_engine::{Error, Registry, Stamp, Unregister as _, WeakRegistry};
 use tachometer_support::sync::Mutex;
 
 /// A follower that is missing more entries than this is not in sync.
@@ -80,6 +80,8 @@ pub(crate) struct Replica<Id> {
     /// Whether the sizes of entries can be known.
     pub has_sizes: bool,
     reads: OnceLock<Reads>,
+    requests: OnceLock<Requests>,
+    registry: WeakRegistry,
     leadership: Mutex<Option<Leadership>>,
 }
 
@@ -103,6 +105,8 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
             condition,
             has_sizes: true,
             reads: OnceLock::new(),
+            requests: OnceLock::new(),
+            registry: registry.downgrade(),
             leadership: Mutex::default(),
         })
     }
@@ -120,6 +124,19 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
 
     pub fn reads(&self) -> &Reads {
         self.reads.get_or_init(|| Reads(Some(Arc::new(ReadState::new(&self.condition.metrics)))))
+    }
+
+    pub fn requests(&self) -> Requests {
+        let Some(registry) = self.registry.upgrade() else { return Requests::OFF };
+        self.requests.get_or_init(|| Requests::new(&registry, &self.condition.metrics)).clone()
+    }
+
+    /// Called when the node learns of a new leader, before it appends any entry of that leader.
+    pub fn on_leader_changed(&self) {
+        let interruption_ns = self.append_history.lock().take_interruption_ns(Stamp::now());
+        let group = tachometer_engine::group();
+        group.add(&self.metrics.leader_changes, 1);
+        group.add(&self.condition.metrics.leaderless_time, interruption_ns);
     }
 
     /// Returns the node's [running time](super::presence).

@@ -146,7 +146,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         }
         if vote.is_committed {
             if progress.leader_vote.as_ref() != Some(&vote) {
-                self.replica.metrics.leader_changes.inc();
+                self.replica.on_leader_changed();
             }
             return self.set_leader(&mut progress, vote);
         }

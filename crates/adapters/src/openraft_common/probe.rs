@@ -8,7 +8,7 @@ use super::api::{
 };
 use super::translate::blank_entry;
 use super::{AppendTimer, Contents, FLUSH_BLOCKS_NODE, Plain, ProbedNetwork};
-use crate::consensus::{Reads, Writes};
+use crate::consensus::{Reads, Requests, Writes};
 #[allow(unused_imports, reason = "only used in a single-threaded build of openraft")]
 use crate::openraft_common::ThreadBound as _;
 use crate::openraft_common::{
@@ -109,6 +109,11 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
         let shared = self.shared.as_ref()?;
         shared.direct_writes.leave_counting_to_the_application();
         Some(&shared.replica.metrics)
+    }
+
+    /// Returns a handle that reports how the application answers its clients.
+    pub fn requests(&self) -> Requests {
+        self.shared.as_ref().map_or(Requests::OFF, |shared| shared.replica.requests())
     }
 
     /// Returns a handle that reports when the writes of clients arrive, and how they end. From this call

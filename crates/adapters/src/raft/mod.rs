@@ -70,7 +70,7 @@ mod work;
 
 pub use node::ProbedNode;
 
-use crate::consensus::{self, Reads, Writes};
+use crate::consensus::{self, Reads, Requests, Writes};
 use observer::Observer;
 use raft::{RawNode, Storage};
 use std::sync::Arc;
@@ -129,6 +129,11 @@ impl Probe {
     /// stuck only if work waits for it.
     pub fn always_ticks(self) -> Probe {
         Probe { probe: self.probe.always_ticks(), ..self }
+    }
+
+    /// Returns a handle that reports how the application answers its clients.
+    pub fn requests(&self) -> Requests {
+        self.probe.requests()
     }
 
     /// Returns a handle that reports when the writes of clients arrive, and how they end. From this call

@@ -7,22 +7,16 @@
 
 use super::{RaftMetrics, RaftOperationMetrics, WriteStage};
 use crate::quantile_query;
+use crate::served::{Served, node_labels};
 use std::time::Duration;
-use tachometer_engine::Combine::{Max, Min, Omit};
+use tachometer_engine::Combine::{Max, Min, Omit, Sum};
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
-use tachometer_support::labels::{PROCESS_LABELS, REPLICA_LABELS};
 use tachometer_support::thresholds::{
     AWAITED_SHARE, FAILED_SHARE, LEADER_CHANGES, Latencies, PEER_RATIO, WAITED_SHARE,
 };
 
 const LIMITS: Latencies = Latencies::DEFAULT;
-
-/// Returns the labels that tell the replicas of one group apart. If replicas differ in any other label, they
-/// are taken for different groups, and so no alert is suppressed.
-fn node_labels() -> String {
-    [&PROCESS_LABELS[..], &REPLICA_LABELS, &["node"]].concat().join(", ")
-}
 
 /// Restricts `condition` to the replicas whose group is not known to have a serving leader.
 pub(crate) fn unless_served(condition: &str) -> String {
@@ -88,6 +82,20 @@ fn logs_lost() -> String {
          (count without ({nodes}) (max_over_time(raft_member[10m]) == 1) > 1 \
          or max without ({nodes}) (max_over_time(raft_cluster_size[10m]) and max_over_time(raft_member[10m]) == 1) == 1 \
          or last_over_time(ALERTS{{alertname=\"RaftLogsLost\"}}[10m]))"
+    )
+}
+
+/// Returns the condition that a node serves while another leader serves too, and waits for it as a
+/// follower. If any ID occurs twice, the nodes are those of several groups.
+fn split_brain() -> String {
+    let nodes = node_labels();
+    let id_as_follower = r#"label_replace(label_replace(raft_node_info, "follower", "$1", "node", "(.*)"), "follower", "$1", "exported_node", "(.+)")"#;
+    let serves = "(raft_serving == 1 and rate(raft_serving_seconds_total[10s]) > 0)";
+    let ids = format!("count without (exported_node, {nodes})");
+    format!(
+        "count without (follower) ({ids} ({id_as_follower} and ignoring (follower, node, exported_node) {serves}) \
+         and {ids} (raft_follower_silence_seconds > 10 and ignoring (follower) {serves})) \
+         unless ignoring (follower) {ids} ({id_as_follower}) > 1"
     )
 }
 
@@ -247,6 +255,13 @@ bundle! {
                    .summary("The Raft leader keeps being paused")
                    .description("For 20 s, the leader's process has been paused for {{ $value | humanizeDuration }} at a time. Its clients wait meanwhile.")
                    .action("Move the leadership to another node, and find out what stops this process.")),
+               alert(Alert::when("RaftSplitBrain", split_brain())
+                   .hold(Duration::from_secs(15))
+                   .severity(Severity::Critical)
+                   .component("consensus")
+                   .summary("The Raft group has two leaders")
+                   .description("A member leads another membership, while the group's leader waits for it. Both accept writes.")
+                   .action("Keep clients away from that member, and save the writes that only it has.")),
                alert(Alert::when("RaftGroupsMixed", format!("count without ({}) (raft_serving == 1) > 1", node_labels()))
                    .hold(Duration::from_secs(15))
                    .component("metrics")
@@ -292,6 +307,28 @@ bundle! {
         /// a node that is not the leader.
         pub follower_silence: Family<Gauge, 1> = "follower_silence_seconds", unit(Unit::Seconds), keys(["follower"])
             => asks("How long has the leader waited for a follower?"), titled("Follower silence"), combined(Max);
+
+        "Requests":
+        /// Requests of clients that arrived at this node, by `operation` (`write` or `read`) and `result`
+        /// (`ok`, `error`, `redirected` or `ignored`). The application reports them with `Probe::requests`.
+        pub requests: Family<Counter, 2> = "requests_total", keys(["operation", "result"])
+            => asks("Are the clients served?"), titled("Requests per second"),
+               alert(Alert::when("RaftClientsUnserved", Served::default().unserved())
+                   .hold(Duration::from_secs(10))
+                   .severity(Severity::Critical)
+                   .component("consensus")
+                   .summary("The clients of the Raft group are not served")
+                   .description("Over a twentieth of the group's recent writes or reads have failed, were late or hang.")
+                   .action("Check the other alerts of this group, and the errors in the application's log."));
+        /// Time that the application took to serve a request.
+        pub request_duration: Family<Histogram, 1> = "request_duration_seconds", unit(Unit::Nanoseconds), keys(["operation"])
+            => asks("How long do clients wait?"), titled("Request latency");
+        /// Requests that have been in progress for over 3 s.
+        pub requests_overdue: Family<Gauge, 1> = "requests_overdue", keys(["operation"])
+            => asks("Do requests hang?"), titled("Overdue requests"), combined(Sum);
+        /// Time for which changes of the leader have interrupted the appends to this node's log.
+        pub leaderless_time: Counter = "leaderless_seconds_total", unit(Unit::Nanoseconds)
+            => asks("How much time do elections cost the clients?"), titled("Time lost to elections, per second");
 
         "Reads":
         /// Linearizable reads, by result. The series of reads begin with the first one.

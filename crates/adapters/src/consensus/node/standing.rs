@@ -98,7 +98,7 @@ impl Node {
         let mut state = self.shared.state.lock();
         let leader_term = state.leader_term.get_or_insert(term);
         if standing.leader().is_some() && std::mem::replace(leader_term, term) != term {
-            replica.metrics.leader_changes.inc();
+            replica.on_leader_changed();
         }
         drop(state);
         let words = &self.shared.words;

@@ -1,0 +1,173 @@
+//! Reports how an application answers its clients. This needs nothing from the consensus loop.
+
+use super::open::Open;
+use std::sync::Arc;
+use tachometer_catalogue::raft::RaftConditionMetrics;
+use tachometer_engine::adapter::add_weak_collector;
+use tachometer_engine::{Counter, Gauge, Histogram, Registry, Stamp};
+
+/// What a response means for the client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Reply {
+    /// The client has its result.
+    Served,
+    /// The client gets an error that is not its own fault, such as a timeout or a full disk.
+    Failed,
+    /// The client is told to try another node.
+    Redirected,
+    /// The request says nothing about the group: the client has made a mistake, or the node that
+    /// forwarded the request reports it.
+    Ignored,
+}
+
+/// The label `result` of each [`Reply`].
+const RESULTS: [&str; 4] = ["ok", "error", "redirected", "ignored"];
+
+impl Reply {
+    /// Takes `Ok` for [`Served`](Self::Served) and each `Err` for [`Failed`](Self::Failed). This suits a
+    /// handler whose errors include neither redirects nor the mistakes of clients.
+    pub fn of<T, E>(result: &Result<T, E>) -> Reply {
+        if result.is_ok() { Reply::Served } else { Reply::Failed }
+    }
+}
+
+/// The series of the writes or the reads of one node.
+#[derive(Clone, Debug)]
+struct Series {
+    results: [Counter; RESULTS.len()],
+    durations: Histogram,
+}
+
+#[derive(Debug)]
+struct Operation {
+    open: Open<Series>,
+    overdue: Gauge,
+}
+
+impl Operation {
+    fn new(metrics: &RaftConditionMetrics, name: &str) -> Operation {
+        let results = RESULTS.map(|result| metrics.requests.member([name, result]));
+        let series = Series { results, durations: metrics.request_duration.member([name]) };
+        Operation { open: Open::new(series), overdue: metrics.requests_overdue.member([name]) }
+    }
+}
+
+/// Reports the requests that clients send to a node. Created by a probe's method `requests`.
+///
+/// Wrap the whole handler, on whichever node a request arrives, and say what its response means. A
+/// handler that panics, or a future that is dropped before it is ready, has failed. The group pages if
+/// too many of its requests fail, are late or hang.
+///
+/// ```
+/// use tachometer::facade::consensus::{Probe, Reply};
+/// # fn put(_: &str) -> Result<u64, std::io::Error> { Ok(1) }
+/// let requests = Probe::register(&tachometer::Registry::new())?.requests();
+/// let response = requests.write(|| put("key"), Reply::of);
+/// # assert!(response.is_ok());
+/// # Ok::<(), tachometer::Error>(())
+/// ```
+///
+/// Requests have their own series, so this adds nothing to the proposals and the reads that a probe
+/// counts. Any thread can use it. It takes no lock, and allocates only in a thread's first call.
+#[derive(Clone, Debug)]
+pub struct Requests(Option<Arc<[Operation; 2]>>);
+
+const WRITE: usize = 0;
+const READ: usize = 1;
+
+impl Requests {
+    pub(crate) const OFF: Requests = Requests(None);
+
+    /// Clients still come after the node has stopped, so the requests have their own collector.
+    pub(crate) fn new(registry: &Registry, metrics: &RaftConditionMetrics) -> Requests {
+        let operations = Arc::new(["write", "read"].map(|name| Operation::new(metrics, name)));
+        let _ = add_weak_collector(registry, &operations, |operations| {
+            operations.iter().for_each(|it| it.overdue.set(it.open.count_overdue() as f64));
+        });
+        Requests(Some(operations))
+    }
+
+    /// Runs the `handler` of a write, and reports the `reply` that its response stands for.
+    #[inline]
+    pub fn write<T>(&self, handler: impl FnOnce() -> T, reply: impl FnOnce(&T) -> Reply) -> T {
+        self.start(WRITE).end(handler(), reply)
+    }
+
+    /// Like [`write`](Self::write), for a read.
+    #[inline]
+    pub fn read<T>(&self, handler: impl FnOnce() -> T, reply: impl FnOnce(&T) -> Reply) -> T {
+        self.start(READ).end(handler(), reply)
+    }
+
+    /// Like [`write`](Self::write), for an asynchronous handler. The write begins with the first poll.
+    pub async fn write_async<T>(
+        &self,
+        handler: impl Future<Output = T>,
+        reply: impl FnOnce(&T) -> Reply,
+    ) -> T {
+        self.start(WRITE).end(handler.await, reply)
+    }
+
+    /// Like [`write_async`](Self::write_async), for a read.
+    pub async fn read_async<T>(
+        &self,
+        handler: impl Future<Output = T>,
+        reply: impl FnOnce(&T) -> Reply,
+    ) -> T {
+        self.start(READ).end(handler.await, reply)
+    }
+
+    /// Reports that a write has arrived, in an event loop that has no handler to wrap.
+    #[inline]
+    pub fn start_write(&self) -> PendingRequest {
+        self.start(WRITE)
+    }
+
+    /// Like [`start_write`](Self::start_write), for a read.
+    #[inline]
+    pub fn start_read(&self) -> PendingRequest {
+        self.start(READ)
+    }
+
+    #[inline]
+    fn start(&self, operation: usize) -> PendingRequest {
+        let open = self.0.as_ref().map(|all| (all[operation].open.start(), Stamp::now()));
+        PendingRequest { open, reply: Reply::Failed }
+    }
+}
+
+/// A request that a client waits for. It has failed if it is dropped without a reply.
+#[derive(Debug)]
+#[must_use = "a request that is dropped has failed"]
+pub struct PendingRequest {
+    /// Its series and its arrival, unless the probe is off.
+    open: Option<(Arc<Series>, Stamp)>,
+    reply: Reply,
+}
+
+impl PendingRequest {
+    /// Ends the request.
+    #[inline]
+    pub fn reply(mut self, reply: Reply) {
+        self.reply = reply;
+    }
+
+    #[inline]
+    fn end<T>(self, response: T, reply: impl FnOnce(&T) -> Reply) -> T {
+        self.reply(reply(&response));
+        response
+    }
+}
+
+impl Drop for PendingRequest {
+    #[inline]
+    fn drop(&mut self) {
+        let Some((series, arrived)) = &self.open else { return };
+        let (duration_ns, group) = (arrived.elapsed_ns(), tachometer_engine::group());
+        group.add(&series.results[self.reply as usize], 1);
+        if self.reply == Reply::Served {
+            group.record(&series.durations, duration_ns);
+        }
+    }
+}

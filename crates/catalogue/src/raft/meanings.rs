@@ -1,0 +1,26 @@
+//! What the alerts of the Raft bundles mean.
+
+use crate::meaning::{Meaning, Topic};
+
+pub(crate) const MEANINGS: &[Meaning] = &[
+    ("RaftClusterDown", Topic::Roster, None),
+    ("RaftClientsUnserved", Topic::Clients, Some(|limits| limits.request)),
+    ("RaftWritesSlow", Topic::SlowWrites, Some(|limits| limits.request)),
+    ("RaftCommitLatencyHigh", Topic::SlowWrites, Some(|limits| limits.request)),
+    ("RaftWritesFailing", Topic::FailingWrites, None),
+    ("RaftReadsSlow", Topic::SlowReads, Some(|limits| limits.request)),
+    ("RaftReadsFailing", Topic::FailingReads, None),
+    ("RaftDiskSlow", Topic::SlowStage("log_write"), Some(|limits| limits.append)),
+    ("RaftApplySlow", Topic::SlowStage("apply"), Some(|limits| limits.apply)),
+    ("RaftTurnsSlow", Topic::SlowTurns, Some(|limits| limits.append)),
+    ("RaftLeaderFlapping", Topic::LeaderChanges, None),
+    ("RaftLeaderUnstable", Topic::LeaderChanges, Some(|limits| limits.request)),
+    ("RaftGroupsMixed", Topic::SeveralLeaders, None),
+    ("RaftSplitBrain", Topic::SeveralLeaders, None),
+    ("RaftNodeRestarting", Topic::NodeProcess, None),
+    ("RaftLeaderPaused", Topic::NodeProcess, Some(|limits| limits.request)),
+    ("RaftFollowerSlow", Topic::Replica, Some(|limits| limits.round_trip)),
+    ("RaftFollowerLag", Topic::Replica, Some(|limits| limits.lag)),
+    ("RaftNodeSlowerThanPeers", Topic::Replica, Some(|limits| limits.noticeable)),
+    ("Raft*", Topic::Replica, None),
+];
