@@ -83,6 +83,7 @@ impl Alerting {
             thresholds: config.threshold_rules().map_err(&in_rules)?,
             app_files,
             keep_built_in: shared.keep_built_in,
+            label_roles: shared.label_roles.clone(),
             expected_latency: shared.expected_latency.map(|latency| latency.0),
             ..RuleParts::default()
         };

@@ -1,9 +1,10 @@
 //! Combines the rules from the configuration, the application and the bundles. Each of these can
 //! change while the others stay.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_alerting::rules::built_in::{expect_latency, remove_overridden};
+use tachometer_alerting::rules::built_in::{expect_latency, record_roles, remove_overridden};
 use tachometer_alerting::rules::{RuleFile, RuleManager};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_support::sync::Mutex;
@@ -21,6 +22,7 @@ pub(super) struct RuleParts {
     pub(super) built_in: Vec<RuleFile>,
     pub(super) keep_built_in: bool,
     pub(super) expected_latency: Option<Duration>,
+    pub(super) label_roles: BTreeMap<String, String>,
     /// The names of the built-in rules that were last logged as overridden.
     pub(super) overridden: Vec<String>,
 }
@@ -41,6 +43,7 @@ impl RuleParts {
             self.overridden = overridden;
         }
         files.extend(built_in);
+        record_roles(&mut files, &self.label_roles);
         if let Some(latency) = self.expected_latency {
             expect_latency(&mut files, latency);
         }

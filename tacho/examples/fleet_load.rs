@@ -44,6 +44,7 @@ fn main() -> anyhow::Result<()> {
         config: None,
         rules: Vec::new(),
         expected_latency: None,
+        label_roles: Vec::new(),
         backend: None,
         event_store_prefix: "allsource_".to_owned(),
     };

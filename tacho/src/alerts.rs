@@ -162,6 +162,12 @@ pub fn alert_change(state: &'static str, rule: &str, alert: &Alert) -> AlertChan
     }
 }
 
+/// Parses the value of `--label-role`.
+pub(crate) fn label_role(text: &str) -> Result<(String, String), String> {
+    let (name, role) = text.split_once('=').ok_or("expected LABEL=node or LABEL=cluster")?;
+    tachometer_alerting::check_label_role(name, role).map(|()| (name.to_owned(), role.to_owned()))
+}
+
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;

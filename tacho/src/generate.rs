@@ -9,8 +9,8 @@ use tachometer::catalogue;
 use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::declare::Bundle;
 use tachometer::generate::{self, Scrape};
-use tachometer_alerting::generate::{draw_expected_latency, raft_target_rules};
-use tachometer_alerting::rules::built_in::expect_latency;
+use tachometer_alerting::generate::draw_expected_latency;
+use tachometer_alerting::rules::built_in::{Scraper, expect_latency, fix_roles, roster_rules};
 
 use crate::{access, alerts, output};
 
@@ -41,6 +41,10 @@ pub struct Files {
     #[arg(long, value_name = "DURATION", value_parser = alerts::expected_latency)]
     #[arg(allow_hyphen_values = true)]
     pub expected_latency: Option<Duration>,
+    /// Whether a label separates clusters or the nodes of one, such as `site=cluster` or `region=node`.
+    /// Can be repeated.
+    #[arg(long = "label-role", value_name = "LABEL=ROLE", value_parser = crate::alerts::label_role)]
+    pub label_roles: Vec<(String, String)>,
 }
 
 #[derive(Clone, Debug, Args)]
@@ -115,8 +119,9 @@ fn rule_files(
     let files = generate::rules(&bundles)?.into_iter().map(|file| file.sampled_every(interval));
     let mut files: Vec<_> = files.collect();
     if bundles.iter().any(|bundle| bundle.id() == RaftMetrics::declaration().id()) {
-        files.push(raft_target_rules(interval));
+        files.push(roster_rules(Scraper::Prometheus, interval));
     }
+    fix_roles(&mut files, &args.label_roles.iter().cloned().collect());
     if let Some(latency) = args.expected_latency {
         expect_latency(&mut files, latency);
     }

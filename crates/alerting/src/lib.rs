@@ -7,10 +7,14 @@
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
 
+#[cfg(feature = "rules")]
+mod binding;
 #[cfg(feature = "generate")]
 pub mod generate;
 #[cfg(feature = "health")]
 pub mod health;
+#[cfg(feature = "thresholds")]
+mod label_role;
 #[cfg(feature = "notify")]
 pub mod notify;
 #[cfg(feature = "rules")]
@@ -20,9 +24,12 @@ pub mod severity;
 mod span;
 #[cfg(feature = "thresholds")]
 mod thresholds;
+#[cfg(feature = "rules")]
+mod verdict;
 
 #[cfg(feature = "thresholds")]
 pub use {
+    label_role::check_label_role,
     span::Span,
     thresholds::{AlertConfig, ConsensusKind, check_expected_latency},
 };

@@ -184,6 +184,9 @@ impl SharedConfig {
         if let Some(latency) = self.expected_latency {
             lines.push(format!("rules: Raft clients expect a response within {latency}"));
         }
+        for (name, role) in &self.label_roles {
+            lines.push(format!("rules: the label {name} separates {role}s"));
+        }
         for (name, value) in external_labels {
             lines.push(format!("rules: alerts get the label {name}={value:?}"));
         }

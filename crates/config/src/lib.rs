@@ -218,6 +218,7 @@ impl Schema {
             worst: self.worst,
             peaks: self.peaks,
             external_labels: std::mem::take(&mut self.rules.external_labels),
+            label_roles: std::mem::take(&mut self.rules.label_roles),
             keep_built_in: self.rules.keep_built_in,
             expected_latency: self.rules.expected_latency,
         };

@@ -198,7 +198,7 @@ fn parse(
     let result = config
         .check_sections(Inputs::Skip)
         .and_then(|()| shared.scrape.filter().check(&["scrape"]))
-        .and_then(|()| shared.check_expected_latency());
+        .and_then(|()| shared.check_rules());
     result.map_err(|error| attribute_error(error, &overrides, text))?;
     super::lost_keys::note_loaded(&config);
     let variables = overrides.into_iter().map(|variable| variable.name).collect();

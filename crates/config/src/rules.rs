@@ -38,6 +38,9 @@ settings! {
         /// latency limits of the built-in Raft alerts and of the diagnosis follow from it. If unset,
         /// it is 250ms.
         pub expected_latency: Option<Span>,
+        /// The role of each label that the IDs and memberships of a cluster's nodes leave open: `cluster` if
+        /// it separates clusters, or `node` if the nodes of one group can differ in it.
+        pub label_roles: BTreeMap<String, String>,
     }
 }
 

@@ -7,7 +7,7 @@ use super::schema::{Table, set_if_some, settings};
 use super::{Config, ConfigError, Span, WorstConfig};
 use std::collections::BTreeMap;
 use std::path::Path;
-use tachometer_alerting::check_expected_latency;
+use tachometer_alerting::{check_expected_latency, check_label_role};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::naming::{check_peaks, checked_labels};
 use tachometer_engine::runtime::configure_peaks;
@@ -43,6 +43,8 @@ pub struct SharedConfig {
     /// `rules.expected_latency`: the time within which the clients of a Raft group expect a
     /// response. A `Monitor` derives the latency limits of the Raft alerts from it.
     pub expected_latency: Option<Span>,
+    /// `[rules.label_roles]`: whether a label separates clusters (`cluster`) or the nodes of one (`node`).
+    pub label_roles: BTreeMap<String, String>,
 }
 
 impl SharedConfig {
@@ -97,10 +99,14 @@ impl SharedConfig {
         self.peaks.check().map_err(in_section("peaks"))?;
         checked_labels(self.external_labels.clone().into_iter().collect(), Kind::Gauge)
             .map_err(|error| KeyError::from_error(&["rules", "external_labels"], error))?;
-        self.check_expected_latency()
+        self.check_rules()
     }
 
-    pub(super) fn check_expected_latency(&self) -> Result<(), KeyError> {
+    pub(super) fn check_rules(&self) -> Result<(), KeyError> {
+        for (name, role) in &self.label_roles {
+            check_label_role(name, role)
+                .map_err(|reason| KeyError::at(&["rules", "label_roles", name], reason))?;
+        }
         let result = self.expected_latency.map_or(Ok(()), check_expected_latency);
         result.map_err(|reason| KeyError::at(&["rules", "expected_latency"], reason))
     }
@@ -123,6 +129,7 @@ pub(super) fn discard_shared((config, shared): (Config, SharedConfig)) -> Config
 
     for (key, is_set) in [
         ("external_labels", !shared.external_labels.is_empty()),
+        ("label_roles", !shared.label_roles.is_empty()),
         ("keep_built_in", shared.keep_built_in),
         ("expected_latency", shared.expected_latency.is_some()),
     ] {

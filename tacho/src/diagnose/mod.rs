@@ -45,6 +45,10 @@ pub struct DiagnoseArgs {
     /// follow from it [default: the one that the rules record, or 250ms].
     #[arg(long, value_name = "DURATION", value_parser = duration, allow_hyphen_values = true)]
     pub expected_latency: Option<Duration>,
+    /// Whether a label separates clusters or the nodes of one, such as `site=cluster` or `region=node`.
+    /// Can be repeated.
+    #[arg(long = "label-role", value_name = "LABEL=ROLE", value_parser = crate::alerts::label_role)]
+    pub label_roles: Vec<(String, String)>,
 
     #[command(flatten)]
     pub access: Access,
@@ -84,11 +88,12 @@ fn diagnose(args: &DiagnoseArgs, report: &mut Report) -> anyhow::Result<()> {
     report.time_ms = Some(input.time_ms);
     let source = Mapped::new(input.source.clone());
     let settings = Settings { time_limit: args.access.timeout, ..Settings::default() };
-    let found = survey(&source, input.time_ms, &settings, args.expected_latency)
+    let found = survey(&source, input.time_ms, &settings, args.expected_latency, &args.label_roles)
         .map_err(|error| input.explain(&error))?;
 
     (report.replicas, report.groups) = (found.replicas, found.groups);
     (report.faults, report.doubts) = (found.faults, found.doubts);
+    report.unchecked = found.unchecked;
     if report.replicas == 0 && report.faults.is_empty() {
         report.doubts.push(format!(
             "{} has no series of a Raft node (raft_node_info) at that time\nCheck that it \

@@ -25,6 +25,8 @@ pub(super) struct Report {
     pub(super) faults: Vec<Fault>,
     /// The reasons why the absence of faults does not prove health, including any error.
     pub(super) doubts: Vec<String>,
+    /// What could not be checked. It does not affect the status.
+    pub(super) unchecked: Vec<String>,
 }
 
 impl Report {
@@ -51,6 +53,7 @@ impl Report {
             "groups": self.groups,
             "faults": self.faults.iter().map(fault_json).collect::<Vec<_>>(),
             "doubts": self.doubts,
+            "unchecked": self.unchecked,
         })
     }
 }
@@ -71,6 +74,13 @@ fn fault_json(fault: &Fault) -> Value {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.write_verdict(f)?;
+        self.unchecked.iter().try_for_each(|gap| writeln!(f, "not checked: {}", escape(gap)))
+    }
+}
+
+impl Report {
+    fn write_verdict(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let at = self.time_ms.map(|ms| format!(" at {}", format_time(ms))).unwrap_or_default();
         let seen =
             format!("{} in {}", count(self.replicas, "replica"), count(self.groups, "group"));

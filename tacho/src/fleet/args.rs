@@ -42,6 +42,10 @@ pub struct FleetArgs {
     #[arg(long, value_name = "DURATION", value_parser = crate::alerts::expected_latency)]
     #[arg(allow_hyphen_values = true)]
     pub expected_latency: Option<Duration>,
+    /// Whether a label separates clusters or the nodes of one, such as `site=cluster` or `region=node`.
+    /// Can be repeated.
+    #[arg(long = "label-role", value_name = "LABEL=ROLE", value_parser = crate::alerts::label_role)]
+    pub label_roles: Vec<(String, String)>,
 
     /// Read this Prometheus-compatible server instead of keeping history, so that no targets are
     /// needed. Rules are evaluated over its series, and its own alerts are shown too. Panels about

@@ -156,6 +156,7 @@ impl Fleet {
         let notice = alerts::replacement_notice(&config, &process_sections, rules.as_deref());
         let mut sections = process_sections.clone();
         sections.expected_latency = args.expected_latency.map(Span).or(sections.expected_latency);
+        sections.label_roles.extend(args.label_roles.iter().cloned());
         let listener = listen::settings(args.listen.clone(), &config.listener);
         // Give the monitor no sources. The fleet manages them itself, so that it can reload them.
         let monitor_config = Config { sources: TargetConfigs::new(), listener, ..config };

@@ -165,8 +165,9 @@ impl FleetRecorder {
         snapshot: &Snapshot,
         recorded: &[InstantSample],
         status: &[SourceStatus],
+        cluster_labels: &[String],
     ) {
-        self.replicas.record(snapshot, recorded, status);
+        self.replicas.record(snapshot, recorded, status, cluster_labels);
     }
 
     /// Finds the event stores among the targets, and records their health.

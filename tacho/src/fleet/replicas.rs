@@ -13,11 +13,11 @@ use tachometer::query::InstantSample;
 use tachometer::source::{SourceError, SourceStatus};
 use tachometer::{Combine, Family, Gauge, Registry, Snapshot, Value};
 use tachometer_engine::adapter::declare_combination;
-use tachometer_support::labels::CLUSTER_LABELS;
 
 use super::relayed::AGE;
 
-type Cluster = [String; CLUSTER_LABELS.len()];
+/// The labels that identify a cluster, with their values.
+type Cluster = Vec<(String, String)>;
 
 /// The metrics that show which Raft node a target is.
 pub const METRICS: [&str; 3] = ["raft_node_info", "raft_node_state", "raft_member"];
@@ -103,8 +103,12 @@ impl Replicas {
         snapshot: &Snapshot,
         recorded: &[InstantSample],
         status: &[SourceStatus],
+        cluster_labels: &[String],
     ) {
-        let exported = read(snapshot, recorded);
+        let exported = read(snapshot, recorded, cluster_labels);
+        for target in self.targets.values_mut() {
+            target.cluster.retain(|(name, _)| cluster_labels.contains(name));
+        }
         for (name, exported) in exported.iter().filter(|(_, exported)| !exported.ids.is_empty()) {
             self.remember(name, &exported.ids, exported, false);
         }
@@ -191,6 +195,7 @@ impl Replicas {
 fn read<'a>(
     snapshot: &'a Snapshot,
     recorded: &'a [InstantSample],
+    cluster_labels: &[String],
 ) -> BTreeMap<&'a str, Exported<'a>> {
     let voter_states =
         [NodeState::Leader, NodeState::Candidate, NodeState::Follower].map(NodeState::value);
@@ -216,8 +221,10 @@ fn read<'a>(
         match name {
             "raft_node_info" => {
                 target.ids.extend(label("node"));
-                target.cluster =
-                    CLUSTER_LABELS.map(|name| label(name).unwrap_or_default().to_owned());
+                target.cluster = cluster_labels
+                    .iter()
+                    .filter_map(|name| Some((name.clone(), label(name)?.to_owned())))
+                    .collect();
             }
             "raft_member" => *target.is_member.get_or_insert(false) |= value == 1.0,
             _ => {
@@ -295,7 +302,7 @@ mod tests {
         let mut record = |status: &[SourceStatus]| {
             // A series ends after several snapshots.
             let settled = || (0..4).map(|_| engine.refresh()).last().unwrap();
-            replicas.record(&settled(), &[], status);
+            replicas.record(&settled(), &[], status, &[]);
             let snapshot = settled();
             [("a", "1"), ("b", "2"), ("c", "3")].map(|(name, id)| {
                 let node =

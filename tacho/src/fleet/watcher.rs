@@ -22,7 +22,8 @@ use tachometer::limits::MAX_CONFIG_BYTES;
 use tachometer::query::Settings;
 use tachometer::rules::{AlertState, Group, Rules};
 use tachometer::source::SourceStatus;
-use tachometer_alerting::generate::raft_target_rules;
+use tachometer_alerting::rules::built_in::{Scraper, roster_rules};
+use tachometer_alerting::rules::status::cluster_labels;
 use tachometer_engine::adapter::declare_bundle;
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_support::input::read_file;
@@ -162,7 +163,10 @@ impl Watcher {
             self.generation = snapshot.generation();
             let metrics = if self.is_mapping { &replicas::METRICS[..] } else { &[] };
             let recorded = mapping::recorded(&*self.shared.query_source, metrics, self.now_ms());
-            self.context.recorder.record_replicas(snapshot, &recorded, &status);
+            // The rules over a backend can stay locked for long.
+            let rules = self.context.monitor.rules().filter(|_| !status.is_empty());
+            let clusters = rules.map(|rules| rules.read(cluster_labels)).unwrap_or_default();
+            self.context.recorder.record_replicas(snapshot, &recorded, &status, &clusters);
             let remote = self.context.backend.as_ref().map(|backend| backend.contents());
             self.declare_bundles(snapshot, remote.as_deref());
             self.update_rules(snapshot, remote.as_deref());
@@ -306,8 +310,9 @@ impl Watcher {
         match bundle_rules(active_bundles, self.rules_interval) {
             Ok(mut rules) => {
                 // That server's `up` takes the place of the fleet's own series about its targets.
-                if self.is_relayed && is_active(&RaftMetrics::declaration()) {
-                    rules.push(raft_target_rules(self.rules_interval));
+                let scraper = if self.is_relayed { Scraper::Prometheus } else { Scraper::Fleet };
+                if is_active(&RaftMetrics::declaration()) {
+                    rules.push(roster_rules(scraper, self.rules_interval));
                 }
                 monitor.replace_default_rules(mapping.into_iter().chain(rules).collect());
             }

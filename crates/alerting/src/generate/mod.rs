@@ -2,8 +2,8 @@
 //! is a set of metrics that is declared together with its panels and alerts.
 //!
 //! Applications use this module through `tachometer::generate`, whose documentation gives an
-//! overview. That module does not re-export [`add_matchers`], [`draw_expected_latency`] and
-//! [`raft_target_rules`], which are for `tacho`.
+//! overview. That module does not re-export [`add_matchers`] and [`draw_expected_latency`],
+//! which are for `tacho`.
 
 mod built_in;
 mod dashboard;
@@ -11,12 +11,10 @@ mod filter;
 mod name;
 mod panel;
 mod scrape;
-mod targets;
 
 pub use built_in::grafana;
 pub use dashboard::{Dashboard, draw_expected_latency};
 pub use scrape::{Scrape, ScrapeError};
-pub use targets::raft_target_rules;
 
 use crate::rules::RuleFile;
 use crate::rules::recipes::RecipeError;

@@ -11,6 +11,7 @@ pub fn report_with_json(health: &Health, with_details: bool) -> (HealthReport, S
         // Remove the descriptions, which can contain paths and addresses, because a summary is
         // served without authentication.
         report.diagnoses.clear();
+        report.unchecked.clear();
         for degradation in &mut report.degraded {
             degradation.what.clear();
         }

@@ -40,6 +40,7 @@ pub(super) struct RuleSummary {
     /// The components that rules refer to, whether or not they have alerts.
     pub(super) components: Vec<ComponentReport>,
     pub(super) diagnoses: Vec<DiagnosisReport>,
+    pub(super) unchecked: Vec<String>,
     /// The counts for the report. The field `age` is left at zero, and filled in for each request.
     pub(super) counts: RulesReport,
     /// The state of the worst firing alert.
@@ -74,6 +75,7 @@ pub(super) struct PreparedReport {
     pub(super) readiness: HealthState,
     pub(super) degraded: Vec<DegradationReport>,
     pub(super) diagnoses: Vec<DiagnosisReport>,
+    pub(super) unchecked: Vec<String>,
     pub(super) since_ms: i64,
     pub(super) inputs: ReportInputs,
     pub(super) rule_counts: Option<RulesReport>,
@@ -122,6 +124,7 @@ impl RollUp {
         let is_unchanged = self.rule_summary.as_ref().is_some_and(|previous| {
             previous.components == summary.components
                 && previous.diagnoses == summary.diagnoses
+                && previous.unchecked == summary.unchecked
                 && previous.worst_alert == summary.worst_alert
                 && RulesReport { evaluated_at_ms, ..previous.counts } == summary.counts
         });
@@ -246,6 +249,7 @@ impl RollUp {
         let since_ms = self.update_since(&mut components, status, changed_at_ms);
         let degradations = inputs.degradations.iter().take(MAX_HEALTH_ISSUES);
         PreparedReport {
+            unchecked: self.rule_summary.iter().flat_map(|it| it.unchecked.clone()).collect(),
             diagnoses: self
                 .rule_summary
                 .iter()

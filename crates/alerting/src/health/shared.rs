@@ -84,6 +84,7 @@ impl Shared {
             rules,
             degraded: prepared.degraded.clone(),
             diagnoses: prepared.diagnoses.clone(),
+            unchecked: prepared.unchecked.clone(),
             components: Vec::new(),
         };
         (report, prepared)

@@ -1,32 +1,24 @@
-//! Adapts the rules of bundles to the operator's settings: to the latency that clients expect, and
-//! to the operator's own rules. This module is only for the other tachometer crates.
+//! Adapts the rules of bundles to the operator's settings: to the latency that clients expect, to the
+//! roles of labels, and to the operator's own rules. This module is only for the other tachometer crates.
 
 use super::file::{Group, Rule, RuleFile};
 use super::rule_state::GroupState;
 use super::sampling::visit;
-use std::collections::HashSet;
+use crate::verdict::roster::memory;
+use crate::verdict::roster::roles::{ROLE_SERIES, Roles};
+use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
+use tachometer_catalogue::meaning;
 use tachometer_engine::declare::Bound;
 use tachometer_query::Query;
 use tachometer_query::syntax::{Inspect, Node, Op};
 use tachometer_support::thresholds::{DEFAULT_LATENCY, EXPECTED_LATENCY_SERIES, Latencies};
 
+pub use memory::Scraper;
+
 /// Returns the limit of `alert` in seconds, if it follows from the expected `latency`.
 fn limit(alert: &str, latency: f64) -> Option<f64> {
-    let limits = Latencies::expecting(latency);
-    let seconds = match alert {
-        "RaftWritesSlow"
-        | "RaftReadsSlow"
-        | "RaftCommitLatencyHigh"
-        | "RaftLeaderUnstable"
-        | "RaftLeaderPaused" => limits.request,
-        "RaftApplySlow" => limits.apply,
-        "RaftDiskSlow" | "RaftTurnsSlow" => limits.append,
-        "RaftFollowerSlow" => limits.round_trip,
-        "RaftFollowerLag" => limits.lag,
-        "RaftNodeSlowerThanPeers" => limits.noticeable,
-        _ => return None,
-    };
+    let seconds = meaning::limit(alert)?(Latencies::expecting(latency));
     // Rule files and panels show the number, so remove the rounding error.
     Some((seconds * 1e9).round() / 1e9)
 }
@@ -65,16 +57,76 @@ pub fn expect_latency(files: &mut Vec<RuleFile>, latency: Duration) {
     }
     let query = Query::parse(&format!("vector({})", latency.as_secs_f64()));
     let rule = query.map(|query| Rule::recording(EXPECTED_LATENCY_SERIES.to_owned(), query));
-    let rules = Vec::from_iter(rule.ok());
+    record_setting(files, "raft_latency", Vec::from_iter(rule.ok()));
+}
+
+/// Puts `rules` before all others, if need be in a file with this `name`.
+fn record_setting(files: &mut Vec<RuleFile>, name: &str, rules: Vec<Rule>) {
     // A separate file would outlive the setting in a directory of generated files.
     match files.first_mut().and_then(|file| file.groups.first_mut()) {
         Some(group) if group.is_from_bundle => drop(group.rules.splice(..0, rules)),
         _ => {
-            let groups = vec![Group::new("raft_latency".to_owned(), rules)];
-            let name = "raft_latency.yml".to_owned();
+            let groups = vec![Group::new(name.to_owned(), rules)];
+            let name = format!("{name}.yml");
             files.insert(0, RuleFile { name, groups, expanded_bytes: 0 });
         }
     }
+}
+
+/// Returns `raft_targets.yml`, which remembers the nodes that `scraper` scrapes every `interval`.
+pub fn roster_rules(scraper: Scraper, interval: Duration) -> RuleFile {
+    let mut file =
+        RuleFile::parse("raft_targets.yml", &memory::rules(scraper)).expect("the rules are valid");
+    file.groups.iter_mut().for_each(|group| group.is_from_bundle = true);
+    file.sampled_every(interval)
+}
+
+/// Adds rules that record the [checked](crate::check_label_role) roles of labels. The rule engine and the
+/// diagnosis then follow them.
+pub fn record_roles(files: &mut Vec<RuleFile>, roles: &BTreeMap<String, String>) {
+    let rules = roles.iter().map(|(name, role)| {
+        format!("{{record: '{ROLE_SERIES}', expr: vector(1), labels: {{label: '{name}', role: {role}}}}}")
+    });
+    let text = format!("groups: [{{name: roles, rules: [{}]}}]", Vec::from_iter(rules).join(", "));
+    if !roles.is_empty()
+        && let Ok(file) = RuleFile::parse("", &text)
+    {
+        record_setting(files, "raft_labels", rules_of(&[file]).cloned().collect());
+    }
+}
+
+/// Gives the built-in rules the usual roles of labels and `roles`, for a server that finds none itself.
+pub fn fix_roles(files: &mut Vec<RuleFile>, roles: &BTreeMap<String, String>) {
+    let all = Roles::usual().with(roles.iter().map(|(name, role)| (&**name, &**role)));
+    for group in files.iter_mut().flat_map(|file| &mut file.groups) {
+        apply_roles(group, &all);
+    }
+    record_roles(files, roles);
+}
+
+/// Returns the roles that the rules in `groups` record.
+pub(super) fn given_roles(groups: &[GroupState]) -> Roles {
+    let rules = groups.iter().flat_map(|state| state.group.rules());
+    let roles = rules.filter(|rule| rule.name == ROLE_SERIES).filter_map(|rule| {
+        let value = |name: &str| Some(rule.labels().find(|(key, _)| *key == name)?.1);
+        value("label").zip(value("role"))
+    });
+    Roles::default().with(roles.filter(|(name, role)| crate::check_label_role(name, role).is_ok()))
+}
+
+/// Applies `roles` to a built-in group. Returns the group as it was, unless it is sure to be unchanged.
+pub(super) fn apply_roles(group: &mut Group, roles: &Roles) -> Option<Group> {
+    let written = (group.is_from_bundle && *roles != Roles::default()).then(|| group.clone())?;
+    for rule in &mut group.rules {
+        let mut root = rule.query.root().clone();
+        visit(&mut root, &mut |node| match node {
+            Node::Aggregate(aggregate) => roles.apply(&mut aggregate.grouping),
+            Node::Binary(binary) => roles.apply(&mut binary.matching.labels),
+            _ => {}
+        });
+        rule.set_expression(&root);
+    }
+    Some(written)
 }
 
 /// Returns the expected latency that a rule in `groups` records as a constant.

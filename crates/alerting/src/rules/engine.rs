@@ -1,10 +1,8 @@
 //! [`Rules`]: groups of rules with their alerts and recorded series, evaluated on demand.
 
 use super::alert::{Alert, AlertState, Transition};
-use super::binding::BindingBudget;
+use super::built_in::given_roles;
 use super::confirmation::Evidence;
-use super::diagnosis::annotate;
-use super::diagnosis::reader::{Reader, Reading};
 use super::evaluate::{RuleContext, RuleOutput, Samples, duration_to_ms};
 use super::file::{Group, Rule, RuleFile};
 use super::handover::hand_over;
@@ -19,6 +17,11 @@ use super::silence::{Silence, Silences};
 use super::text_budget::TextBudget;
 use super::tracked_source::TrackedSource;
 use super::windows::{self, Uptime, WindowCheck};
+use crate::binding::BindingBudget;
+use crate::verdict::Verdict;
+use crate::verdict::causes::is_diagnosed;
+use crate::verdict::reader::Reading;
+use crate::verdict::roster::roles::Roles;
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -176,7 +179,9 @@ pub struct Rules {
     pub(crate) ledgers: Arc<Ledgers>,
     /// Limits the total memory of the rules' bindings.
     binding_budget: BindingBudget,
-    diagnosis: Reader,
+    pub(crate) verdict: Verdict,
+    /// The roles of labels that the built-in rules in `groups` have.
+    pub(crate) roles: Roles,
     uptime: Uptime,
     /// The total number of rule evaluations, including those of removed rules.
     pub(crate) evaluations: u64,
@@ -192,7 +197,9 @@ impl Rules {
     /// Creates a rule set from `files`, without evaluating it. To reload files later, use
     /// [`Rules::replace`].
     pub fn new(files: impl IntoIterator<Item = RuleFile>, settings: RuleSettings) -> Rules {
-        let mut groups = GroupState::from_files(files, &settings);
+        let (mut verdict, roles) = (Verdict::default(), Roles::default());
+        let mut groups = GroupState::from_files(files, &settings, &roles);
+        verdict.configure(given_roles(&groups));
         windows::assign(&mut groups);
         Rules {
             groups,
@@ -203,7 +210,8 @@ impl Rules {
             removed_series: RemovedSeries::new(),
             ledgers: Arc::default(),
             binding_budget: BindingBudget::default(),
-            diagnosis: Reader::default(),
+            verdict,
+            roles,
             uptime: Uptime::default(),
             evaluations: 0,
             last_time_ms: None,
@@ -260,6 +268,7 @@ impl Rules {
         if is_fresh {
             self.uptime.advance_to(now_ms, call_interval);
         }
+        self.follow_roster(now_ms, source, bind);
         let evidence = snapshot_ms.map(|time_ms| Evidence::new(time_ms, now_ms, &self.groups));
         // Track the output series of rules that are failing, or that depend on a failing rule. A
         // rule that reads one of these series lacks input, so its alerts must not resolve.
@@ -269,10 +278,11 @@ impl Rules {
         failing_outputs.extend(self.await_changed(now_ms, call_interval));
 
         let Rules {
-            groups, silences, recorded, settings, orphans, binding_budget, diagnosis, ..
+            groups, silences, recorded, settings, orphans, binding_budget, verdict, ..
         } = self;
         let states = groups.iter().flat_map(|group| &group.rules);
-        binding_budget.recount(states.map(|state| &state.bindings).chain(diagnosis.bindings()));
+        binding_budget
+            .recount(states.map(|state| &state.bindings).chain(verdict.reader.bindings()));
         let overlay = Overlay { recorded, base: source };
         let overlay_bind = bind.map(|base| Layers { recorded: &*recorded, base });
         let mut evaluation = Evaluation::default();
@@ -360,14 +370,36 @@ impl Rules {
         }
 
         if evaluation.groups > 0 {
-            let reading =
+            let mut reading =
                 Reading { source, bind, budget: binding_budget, now_ms, settings: &settings.query };
-            annotate(groups, &mut evaluation.transitions, diagnosis, reading);
+            let states = groups.iter_mut().flat_map(|group| &mut group.rules);
+            let copies = evaluation.transitions.iter_mut().map(|transition| &mut transition.alert);
+            let alerts = states.flat_map(|state| state.alerts.values_mut()).chain(copies);
+            let active =
+                alerts.filter(|it| it.is_active()).map(|it| (&it.labels, &mut it.annotations));
+            verdict.annotate(active.collect(), &mut reading);
         }
         evaluation.end_removed(recorded, now_ms, ending.into_rest(groups));
         recorded.write().expire(now_ms, duration_to_ms(settings.recorded_retention));
         self.check_metrics(now_ms, source);
         evaluation
+    }
+
+    /// Reloads the built-in rules if the roster has found other roles for labels.
+    fn follow_roster(&mut self, now_ms: i64, source: &dyn Source, bind: Option<&dyn Bind>) {
+        if !self.iter().any(|(group, rule, _)| group.is_from_bundle && is_diagnosed(&rule.name)) {
+            return;
+        }
+        let (budget, settings) = (&mut self.binding_budget, &self.settings.query);
+        self.verdict.review(&mut Reading { source, bind, budget, now_ms, settings });
+        if self.roles != self.verdict.reader.roster.roles {
+            self.roles = self.verdict.reader.roster.roles.clone();
+            let files = self.groups.iter().map(|GroupState { file, group, written, .. }| {
+                let groups = vec![Group::clone(written.as_ref().unwrap_or(group))];
+                RuleFile { name: file.clone(), groups, expanded_bytes: 0 }
+            });
+            self.replace(Vec::from_iter(files));
+        }
     }
 
     /// Returns a source that combines `source` with the recorded series, including `ALERTS` and

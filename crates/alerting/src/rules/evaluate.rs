@@ -1,7 +1,6 @@
 //! Evaluates one rule: its query, the series it records, its alerts.
 
 use super::alert::{self, Alert, AlertState, StateChanges};
-use super::binding::BindingBudget;
 use super::confirmation::Evidence;
 use super::engine::RuleSettings;
 use super::file::Rule;
@@ -9,6 +8,7 @@ use super::rule_state::RuleState;
 use super::template::{Template, TemplateInputs};
 use super::text_budget::TextAllowance;
 use super::windows::{Interruption, WindowCheck};
+use crate::binding::BindingBudget;
 use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 use tachometer_query::bound::{Inputs, Outcome};

@@ -4,11 +4,10 @@
 //! and [`built_in`] modules are only for the other tachometer crates.
 
 mod alert;
-mod binding;
 pub mod built_in;
+mod by_labels;
 mod changed;
 mod confirmation;
-mod diagnosis;
 mod engine;
 mod error;
 mod evaluate;
@@ -27,6 +26,7 @@ mod presence;
 pub mod recipes;
 mod recorded;
 mod replace;
+mod rows;
 mod rule_state;
 mod sampling;
 mod silence;
@@ -49,7 +49,7 @@ mod yaml;
 pub const RAFT_RULES: &str = include_str!("raft.yml");
 
 pub use alert::{Alert, AlertState, Transition};
-pub use diagnosis::by_labels::{Cause, causes, causes_by_state};
+pub use by_labels::{Cause, causes, causes_by_state};
 pub use engine::{Evaluation, RuleObserver, RuleSettings, RuleStatus, Rules};
 pub use error::{RuleError, RuleErrors};
 pub use file::{Group, Rule, RuleFile};

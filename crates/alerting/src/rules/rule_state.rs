@@ -1,13 +1,15 @@
 //! What the evaluator keeps for each rule and each group between evaluations.
 
 use super::alert::Alert;
-use super::binding::BindingSlot;
+use super::built_in::apply_roles;
 use super::engine::{RuleSettings, RuleStatus};
 use super::file::{Group, RuleFile};
 use super::handover::Tenure;
 use super::missing_metrics::MetricCheck;
 use super::output::OutputLabels;
 use super::windows::Windows;
+use crate::binding::BindingSlot;
+use crate::verdict::roster::roles::Roles;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -64,8 +66,10 @@ impl RuleState {
 pub struct GroupState {
     /// The name of the group's file.
     pub file: String,
-    /// The group as it was written.
+    /// The group that is evaluated.
     pub group: Arc<Group>,
+    /// The group as it was written, if the roles of labels have changed it.
+    pub(crate) written: Option<Arc<Group>>,
     /// The group's evaluation interval, or the default from the settings.
     pub interval: Duration,
     /// The state of each rule in the group.
@@ -82,9 +86,11 @@ impl GroupState {
     pub(crate) fn from_files(
         files: impl IntoIterator<Item = RuleFile>,
         settings: &RuleSettings,
+        roles: &Roles,
     ) -> Vec<GroupState> {
         let groups_in = |RuleFile { name, groups, .. }: RuleFile| {
-            groups.into_iter().map(move |group| GroupState {
+            groups.into_iter().map(move |mut group| GroupState {
+                written: apply_roles(&mut group, roles).map(Arc::new),
                 file: name.clone(),
                 interval: group.interval.unwrap_or(settings.interval),
                 rules: vec![RuleState::default(); group.rules.len()],

@@ -1,16 +1,16 @@
 //! The state of running rules, for the crates that display it.
 
-pub use crate::rules::diagnosis::Diagnosis;
-pub use crate::rules::diagnosis::rows::{RowAlert, rows};
-pub use crate::rules::diagnosis::survey::{Fault, Survey, survey};
-pub use crate::rules::diagnosis::write::explain_write;
 #[cfg(feature = "history")]
 pub use crate::rules::manager::{
     EvaluationEvent, EvaluationSubscriber, Evaluator, self_monitoring_declarations,
 };
 pub use crate::rules::max_age::beyond_retention;
+pub use crate::rules::rows::{RowAlert, rows};
 pub use crate::rules::rule_state::{GroupState, RuleState};
 pub use crate::rules::stored_alerts::{StoredAlert, file_of_stored_alerts, stored_alerts};
+pub use crate::verdict::causes::Diagnosis;
+pub use crate::verdict::causes::write::explain_write;
+pub use crate::verdict::survey::{Fault, Survey, survey};
 
 use super::{Rule, RuleFile, Rules};
 
@@ -33,4 +33,9 @@ pub fn expanded_bytes(file: &RuleFile) -> usize {
 #[cfg(feature = "history")]
 pub fn evaluator(manager: &crate::rules::RuleManager) -> &std::sync::Arc<Evaluator> {
     &manager.evaluator
+}
+
+/// Returns the names of the labels that separate clusters, according to the roster.
+pub fn cluster_labels(rules: &Rules) -> Vec<String> {
+    rules.roles.clusters()
 }

@@ -39,8 +39,9 @@ export function showHealth(tick, isCurrent) {
   const [status, why] = verdict(tick, isCurrent);
   const components = status === "unknown" ? [] : (tick.health.components ?? []).map(chip);
   const degraded = (tick.health.degraded ?? []).map(({ what }) => what).filter((what) => !why.includes(what));
+  const unchecked = tick.health.unchecked ?? [];
   const element = byId("health");
-  const signature = JSON.stringify([status, why, degraded, components.map(({ textContent }) => textContent)]);
+  const signature = JSON.stringify([status, why, degraded, unchecked, components.map(({ textContent }) => textContent)]);
   if (element.dataset.shown === signature) return;
   element.dataset.shown = signature;
   element.className = `health ${status}`;
@@ -51,6 +52,8 @@ export function showHealth(tick, isCurrent) {
     make("h2", {}, make("span", { class: "dot", "aria-hidden": "true" }), make("span", { role: "status" }, status)),
     make("p", { class: "why" }, why),
     problems.length ? make("ul", { class: "degraded", "aria-label": "Monitoring problems" }, ...problems) : "",
+    unchecked.length ? make("details", { class: "unchecked quiet" }, make("summary", {}, `${counted(unchecked.length, "thing")} not checked`),
+      make("ul", {}, ...unchecked.map((what) => make("li", {}, what)))) : "",
     components.length ? make("ul", { class: "chips", "aria-label": "Components" }, ...components) : "",
   );
 }

@@ -10,13 +10,13 @@ use tachometer::declare::Severity;
 use tachometer::health::CheckOutcome;
 use tachometer::rules::{Group, RuleFile};
 use tachometer::{Backend, catalogue, generate};
-use tachometer_alerting::generate::raft_target_rules;
+use tachometer_alerting::rules::built_in::{Scraper, roster_rules};
 use tachometer_alerting::severity;
 
 /// The names of the rules that `tacho generate` writes.
 static BUILT_IN: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
     let mut files = generate::rules(&catalogue::declarations()).expect("the rules are valid");
-    files.push(raft_target_rules(Duration::ZERO));
+    files.push(roster_rules(Scraper::Prometheus, Duration::ZERO));
     let rules = files.iter().flat_map(RuleFile::groups).flat_map(Group::rules);
     rules.map(|rule| rule.name().to_owned()).collect()
 });

@@ -48,6 +48,7 @@ pub fn args(targets: &[String]) -> FleetArgs {
         config: None,
         rules: Vec::new(),
         expected_latency: None,
+        label_roles: Vec::new(),
         backend: None,
         event_store_prefix: "allsource_".to_owned(),
     }

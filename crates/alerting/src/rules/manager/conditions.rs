@@ -21,6 +21,8 @@ const DROP_GRACE: Duration = Duration::from_secs(1);
 pub(super) struct Conditions {
     /// A rule's last evaluation failed.
     failing: Condition,
+    /// The last diagnosis failed.
+    undiagnosed: Condition,
     /// A rule reads further back than the history's retention.
     beyond_retention: Condition,
     /// Evaluations cannot keep up with the snapshots.
@@ -50,6 +52,7 @@ impl Conditions {
         Conditions {
             failing: condition("all rules can be evaluated again"),
             beyond_retention: condition("the history reaches back far enough for all rules again"),
+            undiagnosed: condition("alerts are diagnosed again"),
             late: condition("rules are evaluated on time again"),
             panics: condition("rule evaluation no longer panics"),
             lost_samples: condition("rule results fit within their memory limit again"),
@@ -88,6 +91,12 @@ impl Conditions {
     pub(super) fn on_evaluation(&self, rules: &Rules) {
         let effect = "cannot be evaluated";
         raise_or_clear(&self.failing, rules, effect, |state| state.status.last_error.as_deref());
+        match &rules.verdict.error {
+            Some(error) => self
+                .undiagnosed
+                .raise(Level::Warn, format_args!("alerts cannot be diagnosed: {error}")),
+            None => self.undiagnosed.clear(),
+        }
         let limit_hits = rules.recorded.read().limit_hits;
         if std::mem::replace(&mut self.progress.lock().limit_hits, limit_hits) < limit_hits {
             let message = "the results of rules exceed their limit, so other rules may miss samples; \

@@ -159,7 +159,7 @@ fn a_group_that_is_being_removed_does_not_make_its_nodes_down() {
     assert!(fleet.firing().contains(&"RaftRpcErrors".to_owned()));
     assert_eq!(fleet.diagnoses(), ["3 n3 network"]);
     let now_ms = (fleet.unix_seconds() * 1e3) as i64;
-    let found = survey(&fleet.history, now_ms, &Settings::default(), None).unwrap();
+    let found = survey(&fleet.history, now_ms, &Settings::default(), None, &[]).unwrap();
     let causes = found.faults.iter().map(|fault| fault.diagnosis().cause);
     assert_eq!(Vec::from_iter(causes), ["network"]);
 }

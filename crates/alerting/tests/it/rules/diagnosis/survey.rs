@@ -10,7 +10,7 @@ use tachometer_alerting::rules::status::{Survey, survey};
 use test_support::promql::memory::MemorySource;
 
 fn survey_at(fleet: &Fleet, seconds: f64, latency: Option<Duration>) -> Survey {
-    survey(&fleet.history, (seconds * 1e3) as i64, &Settings::default(), latency).unwrap()
+    survey(&fleet.history, (seconds * 1e3) as i64, &Settings::default(), latency, &[]).unwrap()
 }
 
 fn faults(survey: &Survey) -> Vec<String> {
@@ -142,7 +142,7 @@ fn a_dead_node_is_found_in_its_own_cluster_whatever_the_names_of_the_others() {
             let with =
                 |source, value, dead| scraped(source, &[(label, value), ("node", "host")], dead);
             let source = with(with(MemorySource::default(), "prod", 4), "staging", first_dead);
-            let survey = survey(&source, 300_000, &Settings::default(), None).unwrap();
+            let survey = survey(&source, 300_000, &Settings::default(), None, &[]).unwrap();
             assert_eq!(faults(&survey), [expected], "{label}");
             assert_eq!(survey.faults[0].cluster, [(label.to_owned(), "staging".to_owned())]);
         }
@@ -155,7 +155,7 @@ fn an_alert_says_why_its_diagnosis_failed() {
                 rules: [{alert: RaftStuck, expr: 'vector(1)', annotations: {description: Stuck.}}]}]";
     let query = Settings { max_samples: 10, ..Settings::default() };
     let source = scraped(MemorySource::default(), &[], 3);
-    let error = survey(&source, 300_000, &query, None).unwrap_err();
+    let error = survey(&source, 300_000, &query, None, &[]).unwrap_err();
     let file = RuleFile::parse("rules.yml", text).unwrap();
     let mut rules = Rules::new([file], RuleSettings { query, ..RuleSettings::default() });
     for time_ms in [300_000, 301_000] {

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 const MAX_REPLICAS: usize = 7;
 
 /// Returns one line for the faulty process, and one for each replica of `group`.
-pub(super) fn facts(evidence: &Evidence, finding: &Finding, group: Option<usize>) -> Vec<String> {
+pub(crate) fn facts(evidence: &Evidence, finding: &Finding, group: Option<usize>) -> Vec<String> {
     let process = finding.node.as_ref().and_then(|node| {
         let facts =
             of_process(evidence.processes.get(&(node.instance.clone(), finding.cluster.clone()))?);
@@ -85,6 +85,7 @@ fn of_replica(replica: &Replica) -> Vec<String> {
         main_stage("the slowest writes", replica.writes.slow, &replica.slow_stages),
         fact(replica.reads.slow, |time| format!("p99 of reads {}", duration(time))),
         fact(replica.reads.error_share, |share| format!("{} of reads fail", percent(share))),
+        fact(replica.failed_requests, |share| format!("{} of requests fail", percent(share))),
         main_stage("reads", replica.reads.slow, &replica.reads.stages),
     ];
     let stalled = replica

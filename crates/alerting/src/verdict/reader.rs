@@ -1,13 +1,16 @@
-//! Runs the queries for the [evidence](super::evidence), at a cost that follows the number of groups
+//! Runs the queries for the [evidence](super::causes::evidence), at a cost that follows the number of groups
 //! with alerts.
 //!
 //! The queries about replicas select only the series of those groups. Like rules, all queries stay
 //! bound to their series from one evaluation to the next.
 
-use super::evidence::{Evidence, Samples};
-use super::relays::{RELAYS, Relays};
-use super::topology::Topology;
-use crate::rules::binding::{BindingBudget, BindingSlot};
+use super::Samples;
+use super::causes::evidence::Evidence;
+use super::roster::memory;
+use super::roster::roles::Roles;
+use crate::binding::{BindingBudget, BindingSlot};
+use crate::verdict::roster::Roster;
+use crate::verdict::roster::relays::{RELAYS, Relays};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use tachometer_query::bound::{Bind, Inputs, Outcome, Selection, SeriesKey, any_of};
@@ -31,7 +34,7 @@ pub(crate) fn all_queries() -> Result<Vec<Query>, QueryError> {
         Ok(Vec::new())
     };
     let mut evidence = Evidence::new(Arc::default(), Relays::default(), Latencies::DEFAULT);
-    evidence.read_targets(run)?;
+    evidence.read_targets(&[], run)?;
     evidence.read_processes(run)?;
     evidence.read_replicas(run)?;
     Ok(queries)
@@ -47,14 +50,29 @@ pub(crate) struct Reading<'a> {
     pub settings: &'a Settings,
 }
 
+impl Reading<'_> {
+    /// Runs a query that is too rare to stay bound to its series.
+    pub fn run(&self, text: &str) -> Result<Samples, QueryError> {
+        Ok(finite_floats(
+            Query::parse(text)?.instant(self.source, self.now_ms, self.settings)?.into(),
+        ))
+    }
+}
+
 /// What the diagnosis keeps between evaluations.
 #[derive(Debug, Default)]
 pub(crate) struct Reader {
     last_read_ms: i64,
-    topology: Arc<Topology>,
-    /// Identifies the series from which `topology` was computed.
+    pub roster: Arc<Roster>,
+    /// The roles that the operator has given.
+    given: Roles,
+    /// The identities of the replicas that should be there, and are not.
+    absent: Vec<Labels>,
+    /// When `roster` was computed.
+    roster_ms: Option<i64>,
+    /// Identifies the series from which `roster` was computed.
     identities: SeriesKey,
-    /// The values of the [dividing label](Topology::dividing_label) in recent alerts, and when each
+    /// The values of the [dividing label](Roster::dividing_label) in recent alerts, and when each
     /// was last seen.
     alerting: BTreeMap<String, i64>,
     /// The queries about processes, and about the identities of all replicas.
@@ -64,8 +82,38 @@ pub(crate) struct Reader {
 }
 
 impl Reader {
+    pub fn configure(&mut self, given: Roles) {
+        if given != self.given {
+            *self = Reader { given, ..Reader::default() };
+        }
+    }
+
+    /// Brings the roster up to date.
+    pub fn read_roster(&mut self, reading: &mut Reading<'_>) -> Result<Arc<Roster>, QueryError> {
+        let outcome = self.of_all.evaluate(reading, IDENTITIES)?;
+        let key = outcome.key();
+        let may_differ = outcome.values_of(&self.identities).is_none();
+        let identities = may_differ
+            .then(|| Vec::from_iter(finite_floats(outcome).into_iter().map(|(labels, _)| labels)));
+        let identities = identities.filter(|identities| *identities != self.roster.identities);
+        let absent = memory::absent(&mut |text| self.of_all.run(reading, text))?;
+        let is_due = self.roster_ms.is_none_or(|ms| {
+            self.roster.needs_memberships && reading.now_ms.abs_diff(ms) >= super::REVIEW_MS
+        });
+        if is_due || identities.is_some() || absent != self.absent {
+            let identities = identities.unwrap_or_else(|| self.roster.identities.clone());
+            let roster = self
+                .roster
+                .next(&self.given, identities, &absent, &mut |text| reading.run(text))?;
+            (self.roster, self.absent, self.roster_ms) =
+                (Arc::new(roster), absent, Some(reading.now_ms));
+        }
+        self.identities = key;
+        Ok(self.roster.clone())
+    }
+
     /// Reads the evidence for the alerts with these labels, or for all groups if there are none.
-    pub(super) fn read<'a>(
+    pub(crate) fn read<'a>(
         &mut self,
         reading: &mut Reading<'_>,
         alerts: impl Iterator<Item = &'a Labels>,
@@ -73,24 +121,20 @@ impl Reader {
     ) -> Result<Evidence, QueryError> {
         let now_ms = reading.now_ms;
         self.last_read_ms = now_ms;
-        let identities = self.of_all.evaluate(reading, IDENTITIES)?;
-        if identities.values_of(&self.identities).is_none() {
-            self.identities = identities.key();
-            self.topology.update(finite_floats(identities));
-        }
+        self.read_roster(reading)?;
         let recorded = self.of_all.run(reading, &format!("max({EXPECTED_LATENCY_SERIES} > 0)"))?;
         let latency = expected_latency.or(recorded.first().map(|(_, seconds)| *seconds));
         let limits = latency.map_or(Latencies::DEFAULT, Latencies::expecting);
         let relays = Relays::new(&self.of_all.run(reading, RELAYS)?);
-        let mut evidence = Evidence::new(self.topology.clone(), relays, limits);
-        evidence.read_targets(&mut |text| self.of_all.run(reading, text))?;
+        let mut evidence = Evidence::new(self.roster.clone(), relays, limits);
+        evidence.read_targets(&self.absent, &mut |text| self.of_all.run(reading, text))?;
         if evidence.processes.is_empty() {
             return Ok(evidence);
         }
         evidence.read_processes(&mut |text| self.of_all.run(reading, text))?;
 
         let mut selected = None;
-        if let Some((name, value_count)) = &self.topology.dividing_label {
+        if let Some((name, value_count)) = &self.roster.dividing_label {
             for labels in alerts {
                 self.alerting.insert(labels.get(name).unwrap_or_default().to_owned(), now_ms);
             }
@@ -114,19 +158,11 @@ impl Reader {
         Ok(evidence)
     }
 
-    /// Runs a query that is not part of the evidence.
-    pub(super) fn run(
-        &mut self,
-        reading: &mut Reading<'_>,
-        text: &str,
-    ) -> Result<Samples, QueryError> {
-        self.of_all.run(reading, text)
-    }
-
-    /// Frees everything if no evidence has been needed for a while.
-    pub(super) fn release_if_unused(&mut self, now_ms: i64) {
+    /// Frees the queries for the evidence if none has been needed for a while.
+    pub(crate) fn release_if_unused(&mut self, now_ms: i64) {
         if now_ms.abs_diff(self.last_read_ms) > LINGER_MS {
-            *self = Reader::default();
+            (self.alerting, self.of_all, self.of_alerting) = Default::default();
+            self.last_read_ms = now_ms;
         }
     }
 

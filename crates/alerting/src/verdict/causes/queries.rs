@@ -1,25 +1,21 @@
 //! The PromQL queries that fill in the [`Evidence`].
 
 use super::evidence::{
-    Evidence, Follower, Operations, Process, Replica, Requests, SILENCE, Samples, ScrapeFailure,
+    Evidence, Follower, Operations, Process, Replica, Requests, SILENCE, ScrapeFailure,
     TIME_TO_SHOW, label,
 };
-use super::topology::{id_of, values};
+use crate::verdict::roster::{id_of, values};
+use crate::verdict::{Run, Samples};
+use tachometer_catalogue::raft::NodeState;
 use tachometer_query::{Labels, QueryError};
 use tachometer_support::thresholds::ERROR_SHARE;
-
-/// Runs a query.
-pub(super) type Run<'a> = &'a mut dyn FnMut(&str) -> Result<Samples, QueryError>;
 
 /// The ranges over which rates are taken. The first one that holds two samples is used.
 const WINDOWS: [&str; 3] = ["15s", "50s", "2m"];
 /// The share of the time that operations must fill so that their 99th percentile is more than chance.
-pub(super) const FREQUENT_SHARE: f64 = 0.1;
-/// The value of `NodeState::Learner`. The rules are also built without the catalogue.
-const LEARNER: u8 = 4;
-
+pub(crate) const FREQUENT_SHARE: f64 = 0.1;
 /// Joins the expressions for each of [`WINDOWS`].
-pub(super) fn recent(expression: impl Fn(&str) -> String) -> String {
+pub(crate) fn recent(expression: impl Fn(&str) -> String) -> String {
     format!("({})", WINDOWS.map(expression).join(" or "))
 }
 
@@ -40,16 +36,21 @@ fn growth(counter: &str, window: &str) -> String {
     format!("({counter} - min_over_time({counter}[{window}]))")
 }
 
-/// Returns a query for a recent quantile of a native or classic histogram. `histogram` may end with
-/// label matchers. With `is_earlier`, the query is for the window before.
-fn quantile_of(quantile: f64, histogram: &str, is_earlier: bool) -> String {
+/// Returns a query for a quantile of a native or classic histogram in `range`, such as `[1m]`. `histogram`
+/// may end with label matchers.
+pub(crate) fn quantile_in(quantile: f64, histogram: &str, range: &str) -> String {
     let (name, matchers) = histogram.split_at(histogram.find('{').unwrap_or(histogram.len()));
+    format!(
+        "(histogram_quantile({quantile}, rate({histogram}{range})) \
+         or histogram_quantile({quantile}, rate({name}_bucket{matchers}{range})))"
+    )
+}
+
+/// Returns a query for a recent quantile. With `is_earlier`, it is for the window before.
+fn quantile_of(quantile: f64, histogram: &str, is_earlier: bool) -> String {
     recent(|window| {
         let offset = if is_earlier { format!(" offset {window}") } else { String::new() };
-        format!(
-            "histogram_quantile({quantile}, rate({histogram}[{window}]{offset})) \
-             or histogram_quantile({quantile}, rate({name}_bucket{matchers}[{window}]{offset}))"
-        )
+        quantile_in(quantile, histogram, &format!("[{window}]{offset}"))
     })
 }
 
@@ -58,12 +59,12 @@ fn quantile(quantile: f64, histogram: &str) -> String {
 }
 
 /// Returns a query for the rate of a histogram's `sum` or `count`.
+pub(crate) fn rate_in(part: &str, histogram: &str, window: &str) -> String {
+    format!("(histogram_{part}(rate({histogram}[{window}])) or rate({histogram}_{part}[{window}]))")
+}
+
 fn rate_of(part: &str, histogram: &str) -> String {
-    recent(|window| {
-        format!(
-            "histogram_{part}(rate({histogram}[{window}])) or rate({histogram}_{part}[{window}])"
-        )
-    })
+    recent(|window| rate_in(part, histogram, window))
 }
 
 impl Evidence {
@@ -118,17 +119,23 @@ impl Evidence {
         Ok(())
     }
 
-    /// Reads which processes cannot be scraped, according to a fleet or to Prometheus.
-    pub fn read_targets(&mut self, run: Run<'_>) -> Result<(), QueryError> {
+    /// Reads what has become of the processes of the `absent` replicas, according to a fleet or to Prometheus.
+    pub fn read_targets(&mut self, absent: &[Labels], run: Run<'_>) -> Result<(), QueryError> {
         use ScrapeFailure::{NoResponse, Other, Refused};
+        for labels in absent {
+            let group = values(labels, &self.roster.group_labels);
+            self.add_process(labels).groups.insert(group);
+        }
+        if !absent.is_empty() {
+            let bare = "up == 1 unless on (instance, job) raft_node_info";
+            self.of_process(run, bare, |process, _| process.lacks_node = true)?;
+            let bare = "fleet_target_up == 1 and fleet_target_failure == 0 unless on (instance) raft_node_info";
+            self.of_target(run, bare, |process, _| process.lacks_node = true)?;
+        }
         if !run("up == 0")?.is_empty() {
             let lost = |window| {
                 format!("last_over_time(raft_node_info[{window}]) and on (instance, job) up == 0")
             };
-            for (labels, _) in run(&lost("6h"))? {
-                let group = values(&labels, &self.topology.group_labels);
-                self.add_process(&labels).groups.insert(group);
-            }
             for (recency, window) in (1..).zip(["1h", "15m", "4m", "2m"]) {
                 for (labels, _) in run(&lost(window))? {
                     self.add_process(&labels).recency = recency;
@@ -229,9 +236,10 @@ impl Evidence {
                 replica.members.insert(id_of(labels).to_owned());
             },
         )?;
-        read(&format!("raft_node_state == {LEARNER}"), |replica, labels, _| {
-            replica.is_learner |= id_of(labels) == replica.id
-        })?;
+        read(
+            &format!("raft_node_state == {}", NodeState::Learner.value()),
+            |replica, labels, _| replica.is_learner |= id_of(labels) == replica.id,
+        )?;
         read("raft_current_leader >= 0", |replica, _, value| replica.leader = Some(value))?;
         let empty = "raft_current_term == 0 and raft_last_log_index == 0 and raft_running == 1";
         read(empty, |replica, _, _| replica.is_empty = true)?;
@@ -344,6 +352,15 @@ impl Evidence {
         let slow_stages = format!("{} > 0", rate("raft_slowest_write_stage_seconds_total"));
         read(&slow_stages, &|replica, labels, value| {
             replica.slow_stages.insert(label(labels, "stage"), value);
+        })?;
+
+        let failed = format!(
+            "sum without (result) ({} > 0) / sum without (result) ({})",
+            rate("raft_requests_total{result=\"error\"}"),
+            rate("raft_requests_total{result=~\"ok|error\"}"),
+        );
+        read(&failed, &|replica, _, value| {
+            replica.failed_requests = replica.failed_requests.max(value)
         })?;
 
         type Field = fn(&mut Replica) -> &mut Requests;

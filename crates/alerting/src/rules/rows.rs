@@ -1,9 +1,9 @@
 //! Groups alerts into the rows that an operator reads: one for each diagnosis, and one for each
 //! [cause](crate::rules::causes_by_state) of the alerts that have no diagnosis.
 
-use super::Diagnosis;
 use super::by_labels::severity_rank;
 use crate::rules::{AlertState, Cause, causes_by_state};
+use crate::verdict::causes::Diagnosis;
 use std::collections::HashMap;
 use tachometer_query::Labels;
 

@@ -6,7 +6,8 @@
 use super::cause::{OVERLOAD, UNKNOWN};
 use super::evidence::{Evidence, LONG_ABSENCE, Replica, Work, mean};
 use super::finding::{Finding, duration};
-use super::queries::{Run, recent};
+use super::queries::{quantile_in, rate_in, recent};
+use crate::verdict::Run;
 use tachometer_query::QueryError;
 use tachometer_support::thresholds::PEER_RATIO;
 
@@ -19,7 +20,7 @@ const GROWTH: f64 = 1.5;
 const MAX_SEARCHED_REPLICAS: usize = 100;
 
 fn share(window: &str) -> String {
-    format!("(histogram_sum(rate({APPLIES}[{window}])) or rate({APPLIES}_sum[{window}]))")
+    rate_in("sum", APPLIES, window)
 }
 
 /// Like the time of a batch, its entries count when it ends.
@@ -31,13 +32,6 @@ fn time_per_entry(window: &str) -> String {
     format!("{} / {}", share(window), entries(window))
 }
 
-fn quantile(quantile: f64, window: &str) -> String {
-    format!(
-        "(histogram_quantile({quantile}, rate({APPLIES}[{window}])) \
-         or histogram_quantile({quantile}, rate({APPLIES}_bucket[{window}])))"
-    )
-}
-
 impl Evidence {
     /// Reads [`Replica::batches`] and [`Replica::earlier_batches`], as far as they can matter.
     pub fn read_batches(&mut self, run: Run<'_>) -> Result<(), QueryError> {
@@ -47,7 +41,8 @@ impl Evidence {
         let limit = self.limits.apply;
         // A longer window counts only if no batch has ended in the shorter ones.
         let busy = recent(|window| format!("{} > 0", share(window)));
-        let p99 = recent(|window| format!("{} > 0", quantile(0.99, window)));
+        let p99 =
+            recent(|window| format!("{} > 0", quantile_in(0.99, APPLIES, &format!("[{window}]"))));
         let now = |value: fn(&str) -> String| {
             format!("{} and {busy} > {BUSY_SHARE} and {p99} > {limit}", recent(value))
         };
@@ -59,7 +54,8 @@ impl Evidence {
             return Ok(());
         }
         // The few entries of an idle group have no commands.
-        let calm = format!("{} <= {limit} and {} > 0.2", quantile(1.0, "1m"), entries("1m"));
+        let calm =
+            format!("{} <= {limit} and {} > 0.2", quantile_in(1.0, APPLIES, "[1m]"), entries("1m"));
         let earlier = |value: fn(&str) -> String| {
             format!("last_over_time(({} and {calm})[10m:10s])", value("1m"))
         };

@@ -1,34 +1,34 @@
 //! What the visible replicas and processes say about themselves and about each other.
 //! [`queries`](super::queries) fills it in. Durations are in seconds.
 
-use super::relays::Relays;
-use super::topology::{Topology, id_of, is_node_label, values};
+use crate::verdict::Samples;
+use crate::verdict::roster::relays::Relays;
+use crate::verdict::roster::{Roster, id_of, values};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_query::Labels;
-use tachometer_support::labels::CLUSTER_LABELS;
 use tachometer_support::thresholds::{Latencies, PEER_RATIO};
 
 /// A follower that has not responded for this many seconds is silent, and so is a loop.
-pub(super) const SILENCE: f64 = 3.0;
+pub(crate) const SILENCE: f64 = 3.0;
 /// The seconds without a quorum that no election accounts for.
-pub(super) const LONG_ABSENCE: f64 = 10.0;
+pub(crate) const LONG_ABSENCE: f64 = 10.0;
 /// The seconds after which a stuck node shows it in its own series.
-pub(super) const TIME_TO_SHOW: f64 = 2.0;
+pub(crate) const TIME_TO_SHOW: f64 = 2.0;
 /// The seconds after which a history repeats the samples of a scrape with a later time.
 const REPEATED_AFTER: f64 = 240.0;
 
 /// One replica whose series are visible. A value is 0 if it is negligible or unknown.
 #[derive(Debug, Default)]
-pub(super) struct Replica {
+pub(crate) struct Replica {
     pub id: String,
     /// The `instance` label, or an empty string.
     pub instance: String,
-    /// The values of [`CLUSTER_LABELS`].
+    /// The values of [`Roster::cluster_labels`].
     pub cluster: Vec<String>,
     /// An index into [`Evidence::groups`].
     pub group: usize,
-    /// The values of [`Topology::group_labels`].
+    /// The values of [`Roster::group_labels`].
     pub group_key: Vec<String>,
     /// The age of its newest sample. Use [`Evidence::age`].
     pub sample_age: f64,
@@ -97,13 +97,15 @@ pub(super) struct Replica {
     pub median_commit: f64,
     pub writes: Requests,
     pub reads: Requests,
+    /// The share of the application's recent writes or reads that failed, whichever is larger.
+    pub failed_requests: f64,
     /// The recent time of the slowest writes, by stage.
     pub slow_stages: BTreeMap<String, f64>,
 }
 
 /// The recent appends or applies of a replica.
 #[derive(Debug, Default)]
-pub(super) struct Operations {
+pub(crate) struct Operations {
     /// The 99th percentile, if it exceeds its limit because of more than a single operation.
     pub slow: f64,
     pub median: f64,
@@ -118,14 +120,14 @@ pub(super) struct Operations {
 
 /// What a state machine gets done.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Work {
+pub(crate) struct Work {
     pub entries_per_second: f64,
     pub time_per_entry: f64,
 }
 
 /// The recent writes or reads of a replica.
 #[derive(Debug, Default)]
-pub(super) struct Requests {
+pub(crate) struct Requests {
     /// The 99th percentile, if it exceeds its limit because of more than a single delay.
     pub slow: f64,
     /// It is read only for writes.
@@ -137,7 +139,7 @@ pub(super) struct Requests {
 
 /// A leader's view of one follower.
 #[derive(Debug, Default)]
-pub(super) struct Follower {
+pub(crate) struct Follower {
     pub silence: f64,
     pub lag: f64,
     pub round_trip: f64,
@@ -153,7 +155,7 @@ pub(super) struct Follower {
 
 /// How the last scrape of a process failed.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum ScrapeFailure {
+pub(crate) enum ScrapeFailure {
     Refused,
     /// It accepted the connection, but did not respond.
     NoResponse,
@@ -162,14 +164,14 @@ pub(super) enum ScrapeFailure {
 
 /// A process.
 #[derive(Debug, Default)]
-pub(super) struct Process {
+pub(crate) struct Process {
     /// The Raft IDs that it had at its last successful scrape.
     pub ids: BTreeSet<String>,
-    /// The values of [`CLUSTER_LABELS`], as far as they are known.
+    /// The values of [`Roster::cluster_labels`], as far as they are known.
     pub cluster: Vec<String>,
     /// Its `instance` label, which is empty for the local process.
     pub instance: String,
-    /// If it cannot be scraped, the values of [`Topology::group_labels`] in the groups that it had, as
+    /// If it cannot be scraped, the values of [`Roster::group_labels`] in the groups that it had, as
     /// far as they are known.
     pub groups: BTreeSet<Vec<String>>,
     /// If it cannot be scraped, a rank that is higher the more recently it could.
@@ -177,6 +179,8 @@ pub(super) struct Process {
     /// The seconds from its start to its newest sample, which two different clocks have measured.
     pub uptime: Option<f64>,
     pub failure: Option<ScrapeFailure>,
+    /// Whether it can be scraped, but no longer has the series of its node.
+    pub lacks_node: bool,
     /// Whether it was down or has restarted in the last seconds.
     pub was_down: bool,
     /// Whether several of its last scrapes failed.
@@ -199,7 +203,7 @@ pub(super) struct Process {
 }
 
 #[derive(Debug)]
-pub(super) struct Evidence {
+pub(crate) struct Evidence {
     pub limits: Latencies,
     /// The replicas of the groups that have alerts, and possibly others.
     pub replicas: Vec<Replica>,
@@ -209,21 +213,19 @@ pub(super) struct Evidence {
     pub processes: BTreeMap<(String, Vec<String>), Process>,
     /// A fleet's targets that cannot be scraped and have no known Raft ID.
     pub unidentified: BTreeMap<String, ScrapeFailure>,
-    pub topology: Arc<Topology>,
+    pub roster: Arc<Roster>,
     pub relays: Relays,
-    /// The index of each replica, by the values of [`Topology::replica_labels`]. The first replica of
+    /// The index of each replica, by the values of [`Roster::replica_labels`]. The first replica of
     /// a group also stands for labels that name the group but no replica.
     by_labels: HashMap<Vec<String>, usize>,
 }
 
-pub(super) type Samples = Vec<(Labels, f64)>;
-
-pub(super) fn label(labels: &Labels, name: &str) -> String {
+pub(crate) fn label(labels: &Labels, name: &str) -> String {
     labels.get(name).unwrap_or_default().to_owned()
 }
 
 /// Returns the key with the largest value, if that is at least half of the sum.
-pub(super) fn dominant<'a>(
+pub(crate) fn dominant<'a>(
     values: impl Iterator<Item = (&'a String, &'a f64)> + Clone,
 ) -> Option<&'a str> {
     let sum: f64 = values.clone().map(|(_, value)| value).sum();
@@ -232,7 +234,7 @@ pub(super) fn dominant<'a>(
 }
 
 /// Returns the mean of `values`, unless there are none.
-pub(super) fn mean(values: impl Iterator<Item = f64>) -> Option<f64> {
+pub(crate) fn mean(values: impl Iterator<Item = f64>) -> Option<f64> {
     let (count, sum) = values.fold((0.0, 0.0), |(count, sum), value| (count + 1.0, sum + value));
     (count > 0.0).then(|| sum / count)
 }
@@ -245,6 +247,11 @@ fn may_be_equal(a: &[String], b: &[String]) -> bool {
 impl Process {
     pub fn keeps_restarting(&self) -> bool {
         self.restarts > 1.0
+    }
+
+    /// Whether its node should be there, and is not seen.
+    pub fn is_absent(&self) -> bool {
+        self.failure.is_some() || self.lacks_node
     }
 
     /// Whether this process may have had a replica in the group of `peer`.
@@ -286,7 +293,7 @@ impl Replica {
 }
 
 impl Evidence {
-    pub fn new(topology: Arc<Topology>, relays: Relays, limits: Latencies) -> Evidence {
+    pub fn new(roster: Arc<Roster>, relays: Relays, limits: Latencies) -> Evidence {
         let (replicas, groups, processes, unidentified, by_labels) = Default::default();
         let mut evidence = Evidence {
             limits,
@@ -294,18 +301,18 @@ impl Evidence {
             groups,
             processes,
             unidentified,
-            topology,
+            roster,
             relays,
             by_labels,
         };
-        for labels in &Arc::clone(&evidence.topology).processes {
+        for labels in &Arc::clone(&evidence.roster).processes {
             evidence.add_process(labels);
         }
         evidence
     }
 
     fn index_of(&self, labels: &Labels) -> Option<usize> {
-        self.by_labels.get(&values::<String>(labels, &self.topology.replica_labels)).copied()
+        self.by_labels.get(&values::<String>(labels, &self.roster.replica_labels)).copied()
     }
 
     /// Returns the replica that a series or an alert comes from.
@@ -356,7 +363,7 @@ impl Evidence {
         instance: &str,
         labels: Option<&Labels>,
     ) -> Vec<(String, Vec<String>)> {
-        let cluster: Vec<String> = labels.map(|it| values(it, CLUSTER_LABELS)).unwrap_or_default();
+        let cluster: Vec<String> = labels.map(|it| self.roster.cluster_of(it)).unwrap_or_default();
         let keys = self.processes.range((instance.to_owned(), Vec::new())..).map(|(key, _)| key);
         let named = keys.take_while(|(name, _)| name == instance);
         named.filter(|(_, own)| may_be_equal(own, &cluster)).cloned().collect()
@@ -365,7 +372,7 @@ impl Evidence {
     /// Adds the process of a series that has one of its Raft IDs.
     pub fn add_process(&mut self, labels: &Labels) -> &mut Process {
         let instance = self.relays.process(labels).unwrap_or_default().to_owned();
-        let cluster: Vec<String> = values(labels, CLUSTER_LABELS);
+        let cluster: Vec<String> = self.roster.cluster_of(labels);
         let process = (self.processes.entry((instance.clone(), cluster.clone())))
             .or_insert_with(|| Process { instance, cluster, ..Process::default() });
         process.ids.insert(id_of(labels).to_owned());
@@ -378,22 +385,22 @@ impl Evidence {
             return;
         }
         let mut running = HashSet::new();
-        for labels in &self.topology.identities {
+        for labels in &self.roster.identities {
             if self.replica_of(labels).is_none_or(|replica| !replica.is_stopped) {
                 let instance = self.relays.process(labels).unwrap_or_default();
-                let cluster: Vec<String> = values(labels, CLUSTER_LABELS);
-                running.insert(self.topology.node_key(&cluster, id_of(labels), instance));
+                let cluster: Vec<String> = self.roster.cluster_of(labels);
+                running.insert(self.roster.node_key(&cluster, id_of(labels), instance));
             }
         }
         for replica in self.replicas.iter_mut().filter(|replica| replica.is_stopped) {
-            let key = self.topology.node_key(&replica.cluster, &replica.id, &replica.instance);
+            let key = self.roster.node_key(&replica.cluster, &replica.id, &replica.instance);
             replica.runs_elsewhere = running.contains(&key);
         }
     }
 
     /// Adds a replica for each sample of `raft_node_info`.
     pub fn add_replicas(&mut self, identities: &Samples) {
-        let Topology { replica_labels: names, group_labels, .. } = &*self.topology;
+        let Roster { replica_labels: names, group_labels, .. } = &*self.roster;
         let mut groups = HashMap::new();
         for (labels, _) in identities {
             let group = *groups.entry(values::<&str>(labels, group_labels)).or_insert_with(|| {
@@ -403,11 +410,11 @@ impl Evidence {
             let instance = self.relays.process(labels).unwrap_or_default().to_owned();
             self.groups[group].push(self.replicas.len());
             self.by_labels.insert(values(labels, names), self.replicas.len());
-            let of_group = names
-                .iter()
-                .map(|name| if is_node_label(name) { String::new() } else { label(labels, name) });
+            let of_group = names.iter().map(|name| {
+                if self.roster.roles.is_node(name) { String::new() } else { label(labels, name) }
+            });
             self.by_labels.entry(of_group.collect()).or_insert(self.replicas.len());
-            let (id, cluster) = (id_of(labels).to_owned(), values(labels, CLUSTER_LABELS));
+            let (id, cluster) = (id_of(labels).to_owned(), self.roster.cluster_of(labels));
             let group_key = values(labels, group_labels);
             self.replicas.push(Replica {
                 id,

@@ -1,18 +1,34 @@
-//! Works out which labels tell the visible replicas and their groups apart. That needs the
-//! identities of all replicas, so the result is kept until one of them changes.
+//! Who should be there? The clusters, groups and nodes, for the rules, the fleet and the diagnosis.
+//!
+//! [`roles`] say which labels tell them apart. The operator can give those, and [`inference`] finds the
+//! others. The rules in [`memory`] keep a node expected until there is evidence of its removal.
 
+mod inference;
+pub(crate) mod memory;
+pub(crate) mod relays;
+pub(crate) mod roles;
+
+use super::Run;
+use inference::Inference;
+use roles::Roles;
 use std::collections::{BTreeSet, HashSet};
-use std::sync::Arc;
-use tachometer_query::{Labels, METRIC_NAME};
-use tachometer_support::labels::{CLUSTER_LABELS, GROUP_LABELS, PROCESS_LABELS, REPLICA_LABELS};
+use tachometer_query::{Labels, METRIC_NAME, QueryError};
+use tachometer_support::labels::{GROUP_LABELS, REPLICA_LABELS};
 
 #[derive(Debug, Default)]
-pub(super) struct Topology {
+pub(crate) struct Roster {
+    pub roles: Roles,
+    /// Names the labels whose role the series leave open, and the setting.
+    pub ambiguity: Option<String>,
+    /// Whether a change of a membership could change the roles.
+    pub needs_memberships: bool,
+    /// The names of the labels that identify a cluster.
+    pub cluster_labels: Vec<String>,
     /// The labels of each replica's `raft_node_info`.
     pub identities: Vec<Labels>,
     /// One of those for each process and Raft ID.
     pub processes: Vec<Labels>,
-    /// The values of [`CLUSTER_LABELS`] in each cluster.
+    /// The values of `cluster_labels` in each cluster.
     clusters: HashSet<Vec<String>>,
     /// The names of the labels that all series of a replica share.
     pub replica_labels: BTreeSet<String>,
@@ -25,31 +41,46 @@ pub(super) struct Topology {
     pub dividing_label: Option<(String, usize)>,
 }
 
-/// Whether the replicas of one group can differ in the label `name`.
-pub(super) fn is_node_label(name: &str) -> bool {
-    REPLICA_LABELS.contains(&name) || PROCESS_LABELS.contains(&name)
+/// Whether the label `name` is on `raft_node_info`, but not on all other series of a replica.
+fn is_identity(name: &str) -> bool {
+    [METRIC_NAME, "node", "exported_node"].contains(&name)
 }
 
 /// Returns the Raft ID in the label `node`, which a scraper renames if its target has such a label too,
 /// as is common in Kubernetes.
-pub(super) fn id_of(labels: &Labels) -> &str {
+pub(crate) fn id_of(labels: &Labels) -> &str {
     labels.get("exported_node").or(labels.get("node")).unwrap_or_default()
 }
 
 /// Returns the values of the labels `names`. A missing label has the empty value.
-pub(super) fn values<'a, T: From<&'a str>>(
+pub(crate) fn values<'a, T: From<&'a str>>(
     labels: &'a Labels,
     names: impl IntoIterator<Item = impl AsRef<str>>,
 ) -> Vec<T> {
     names.into_iter().map(|name| labels.get(name.as_ref()).unwrap_or_default().into()).collect()
 }
 
-impl Topology {
-    /// Brings the topology up to date with the samples of `raft_node_info`.
-    pub fn update(self: &mut Arc<Self>, samples: Vec<(Labels, f64)>) {
-        if !samples.iter().map(|(labels, _)| labels).eq(&self.identities) {
-            *self = Arc::new(Topology::of(samples.into_iter().map(|(labels, _)| labels).collect()));
-        }
+impl Roster {
+    /// Returns the roster that follows this one. `identities` have the labels of the current
+    /// `raft_node_info`, and `absent` those of the replicas that should be there too.
+    pub fn next(
+        &self,
+        given: &Roles,
+        identities: Vec<Labels>,
+        absent: &[Labels],
+        run: Run<'_>,
+    ) -> Result<Roster, QueryError> {
+        let inference = Inference { replicas: identities.iter().chain(absent).collect(), given };
+        let states =
+            if inference.needs_memberships(given) { run("raft_node_state")? } else { Vec::new() };
+        let (roles, ambiguity) = inference.roles(&self.roles, &states);
+        let needs_memberships = inference.needs_memberships(&roles);
+        Ok(Roster { ambiguity, needs_memberships, ..Roster::of(identities, roles) })
+    }
+
+    /// Returns the values of the labels that identify the cluster of a series or an alert.
+    pub fn cluster_of(&self, labels: &Labels) -> Vec<String> {
+        values(labels, &self.cluster_labels)
     }
 
     /// Whether a visible replica may be in `cluster`. Without any labels, that may be any cluster.
@@ -65,24 +96,25 @@ impl Topology {
         cluster.iter().cloned().chain(own.map(str::to_owned)).collect()
     }
 
-    fn of(identities: Vec<Labels>) -> Topology {
+    fn of(identities: Vec<Labels>, roles: Roles) -> Roster {
+        let cluster_labels = roles.clusters();
         let names = identities.iter().flat_map(|labels| labels.iter().map(|(name, _)| name));
         let mut replica_labels = BTreeSet::new();
-        replica_labels
-            .extend(names.filter(|name| ![METRIC_NAME, "node", "exported_node"].contains(name)));
-        // A group is identified by the usual labels if no ID then occurs twice in a group. Otherwise
-        // it is identified by the application's own labels, or also by its process.
-        let usual: Vec<&str> = CLUSTER_LABELS.into_iter().chain(GROUP_LABELS).collect();
+        replica_labels.extend(names.filter(|name| !is_identity(name)));
+        // If an ID occurs twice in a group, each process has groups of its own.
         let local: Vec<&str> =
             replica_labels.iter().copied().filter(|name| !REPLICA_LABELS.contains(name)).collect();
-        let own = local.iter().copied().filter(|name| !PROCESS_LABELS.contains(name)).collect();
+        let own = local.iter().copied().filter(|name| !roles.is_node(name)).collect();
         let has_unique_ids = |names: &Vec<&str>| {
             let mut seen = HashSet::new();
             identities
                 .iter()
                 .all(|labels| seen.insert((values::<&str>(labels, names), id_of(labels))))
         };
-        let group_labels = [usual, own].into_iter().find(has_unique_ids).unwrap_or(local);
+        let mut group_labels = Some(own).filter(has_unique_ids).unwrap_or(local);
+        // Only the replicas that are absent may have these.
+        let usual = cluster_labels.iter().map(String::as_str).chain(GROUP_LABELS);
+        group_labels.extend(usual.filter(|name| !replica_labels.contains(name)));
 
         let (mut seen, mut shared_processes) = (HashSet::new(), HashSet::new());
         for labels in &identities {
@@ -94,24 +126,29 @@ impl Topology {
 
         let candidates = group_labels
             .iter()
-            .filter(|name| replica_labels.contains(*name) && !is_node_label(name));
+            .filter(|name| replica_labels.contains(*name) && !roles.is_node(name));
         let with_count = |name: &&str| {
             let values: HashSet<_> = identities.iter().map(|labels| labels.get(name)).collect();
             ((*name).to_owned(), values.len())
         };
         let mut seen = HashSet::new();
         let processes = identities.iter().filter(|labels| {
-            let names = ["instance", "exported_instance"].into_iter().chain(CLUSTER_LABELS);
+            let names = ["instance", "exported_instance"]
+                .into_iter()
+                .chain(cluster_labels.iter().map(String::as_str));
             seen.insert((values::<&str>(labels, names), id_of(labels)))
         });
-        Topology {
+        Roster {
             processes: processes.cloned().collect(),
-            clusters: identities.iter().map(|labels| values(labels, CLUSTER_LABELS)).collect(),
+            clusters: identities.iter().map(|labels| values(labels, &cluster_labels)).collect(),
             dividing_label: candidates.map(with_count).max_by_key(|(_, count)| *count),
             replica_labels: replica_labels.into_iter().map(str::to_owned).collect(),
             group_labels: group_labels.into_iter().map(str::to_owned).collect(),
             shared_processes,
             identities,
+            cluster_labels,
+            roles,
+            ..Roster::default()
         }
     }
 }

@@ -1,20 +1,20 @@
 //! Diagnoses every group in a source at one time, without rules or alerts.
 
-use super::Diagnosis;
-use super::evidence::{Evidence, Replica, TIME_TO_SHOW};
-use super::facts::facts;
-use super::finding::{Finding, Strength, duration, merge};
-use super::group::GroupFindings;
-use super::node::of_process;
+use super::causes::Diagnosis;
+use super::causes::evidence::Evidence;
+use super::causes::facts::facts;
+use super::causes::finding::{Finding, Strength, duration, merge};
+use super::causes::group::GroupFindings;
+use super::causes::node::of_process;
 use super::reader::{Reader, Reading};
-use super::symptom::Symptom;
-use crate::rules::binding::BindingBudget;
+use super::roster::memory::{MEMORY_HOURS, vanished};
+use super::roster::roles::{ROLE_SERIES, Roles};
+use super::served;
+use crate::binding::BindingBudget;
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 use tachometer_query::{QueryError, Settings, Source};
-use tachometer_support::labels::CLUSTER_LABELS;
-use tachometer_support::thresholds::FAILED_SHARE;
 
 /// Samples that are older, in seconds, say nothing about the present.
 const OLDEST_SAMPLE: f64 = 120.0;
@@ -44,6 +44,8 @@ pub struct Survey {
     pub faults: Vec<Fault>,
     /// The reasons why the absence of faults does not prove health, one sentence each.
     pub doubts: Vec<String>,
+    /// What could not be checked, although the verdict does not need it, one sentence each.
+    pub unchecked: Vec<String>,
 }
 
 /// One faulty node, or one problem that no single node causes.
@@ -67,34 +69,56 @@ impl Fault {
     }
 }
 
-/// Diagnoses the groups in `source` as they were at `time_ms`. `expected_latency` takes precedence over
-/// the one that the source has recorded.
+/// Diagnoses the groups in `source` as they were at `time_ms`. `expected_latency` and the
+/// `label_roles` take precedence over those that the source has recorded.
 pub fn survey(
     source: &dyn Source,
     time_ms: i64,
     settings: &Settings,
     expected_latency: Option<Duration>,
+    label_roles: &[(String, String)],
 ) -> Result<Survey, QueryError> {
     let budget = &mut BindingBudget::default();
     let mut reading = Reading { source, bind: None, budget, now_ms: time_ms, settings };
     let mut reader = Reader::default();
+    let recorded = reading.run(ROLE_SERIES)?;
+    let recorded =
+        recorded.iter().filter_map(|(labels, _)| labels.get("label").zip(labels.get("role")));
+    let recorded = recorded.filter(|(name, role)| crate::check_label_role(name, role).is_ok());
+    let given = label_roles.iter().map(|(name, role)| (&**name, &**role));
+    reader.configure(Roles::default().with(recorded.chain(given)));
     let latency = expected_latency.map(|latency| latency.as_secs_f64());
     let evidence = &reader.read(&mut reading, std::iter::empty(), latency)?;
 
     let (mut findings, mut doubts) = (Vec::new(), BTreeSet::new());
+    let (roster, run) = (&*evidence.roster, &mut |text: &str| reading.run(text));
+    if let Some(labels) =
+        vanished(&roster.roles, run)?.first().filter(|_| !evidence.replicas.is_empty())
+    {
+        doubts.insert(format!(
+            "The group {labels} has no nodes any more, and nothing shows that it was removed. It is \
+             remembered for {MEMORY_HOURS} hours after it has left the targets."
+        ));
+    }
+    let unserved = served::unserved(roster, evidence.limits.request, run)?;
+    let unserved = unserved.iter().filter_map(|(labels, _)| evidence.replica_of(labels));
+    let unserved: HashMap<_, _> = unserved.map(|replica| (replica.group, replica)).collect();
     for group in (0..evidence.groups.len()).filter(|group| !evidence.is_removed(*group)) {
         let found = GroupFindings::new(evidence, group);
-        findings.extend(of_group(&found).into_iter().map(|finding| (finding, Some(group))));
+        let of_clients = unserved.get(&group).and_then(|replica| found.explain_clients(replica));
+        findings.extend(
+            of_group(&found).into_iter().chain(of_clients).map(|finding| (finding, Some(group))),
+        );
         doubts.extend(doubt(&found));
     }
     // A dead process that no visible group knows has been removed, unless its whole group is gone.
-    for process in evidence.processes.values().filter(|process| process.failure.is_some()) {
+    for process in evidence.processes.values().filter(|process| process.is_absent()) {
         if !evidence.replicas.iter().any(|replica| process.may_know(replica)) {
             findings.extend(of_process(evidence, process, None).map(|finding| (finding, None)));
         }
     }
     for (query, doubt) in PRECONDITIONS.iter().filter(|_| !evidence.replicas.is_empty()) {
-        if reader.run(&mut reading, query)?.is_empty() {
+        if run(query)?.is_empty() {
             doubts.insert((*doubt).to_owned());
         }
     }
@@ -110,6 +134,7 @@ pub fn survey(
         groups: evidence.groups.len(),
         faults: rows.into_iter().map(|(finding, group)| fault(evidence, finding, group)).collect(),
         doubts: doubts.into_iter().collect(),
+        unchecked: served::unchecked(roster, run)?,
     })
 }
 
@@ -123,27 +148,10 @@ fn of_group(found: &GroupFindings<'_>) -> Vec<Finding> {
     };
     let faulty = found.faulty.iter().filter(|(id, _)| !is_outsider(id)).map(|(_, finding)| finding);
     let explanations = found.replicas.values().flat_map(|replica| {
-        symptoms(found, replica).filter_map(|symptom| found.explain(symptom, replica))
+        found.symptoms(replica).filter_map(|symptom| found.explain(symptom, replica))
     });
     let current = faulty.chain(&found.unattributed).filter(|it| it.strength != Strength::Recovered);
     current.cloned().chain(explanations).collect()
-}
-
-/// Returns the symptoms for which the alerts of `replica` would page.
-fn symptoms(
-    found: &GroupFindings<'_>,
-    replica: &Replica,
-) -> impl Iterator<Item = Symptom<'static>> + use<> {
-    let is_leader = found.serving.map_or(!replica.followers.is_empty(), |it| it.id == replica.id);
-    let lacks_quorum = found.serving.is_none() && replica.quorum_absent > TIME_TO_SHOW;
-    let symptoms = [
-        (lacks_quorum, Symptom::Consensus),
-        (is_leader && replica.writes.slow > 0.0, Symptom::SlowWrites),
-        (is_leader && replica.writes.error_share > FAILED_SHARE, Symptom::FailingWrites),
-        (replica.reads.slow > 0.0, Symptom::SlowReads),
-        (is_leader && replica.reads.error_share > FAILED_SHARE, Symptom::FailingReads),
-    ];
-    symptoms.into_iter().filter_map(|(is_present, symptom)| is_present.then_some(symptom))
 }
 
 /// Returns why a group without faults is not known to be healthy.
@@ -167,8 +175,12 @@ fn doubt(found: &GroupFindings<'_>) -> Option<String> {
 }
 
 fn fault(evidence: &Evidence, finding: &Finding, group: Option<usize>) -> Fault {
-    let cluster =
-        CLUSTER_LABELS.iter().zip(&finding.cluster).filter(|(_, value)| !value.is_empty());
+    let cluster = evidence
+        .roster
+        .cluster_labels
+        .iter()
+        .zip(&finding.cluster)
+        .filter(|(_, value)| !value.is_empty());
     Fault {
         node: finding.node.as_ref().map(|node| (node.id.clone(), node.instance.clone())),
         cause: finding.cause.name,

@@ -17,6 +17,8 @@ const LONGEST_SNAPSHOT_BUILD: f64 = 30.0;
 /// The most seconds for which a lack of CPU time holds up one operation of a process that still runs.
 const LONGEST_STARVATION: f64 = 30.0;
 
+const NOT_RUNNING: &str = "is down: its process is running, but its Raft node is not";
+
 enum Check {
     Process(fn(&Evidence, &Process) -> Option<Verdict>),
     Replica(fn(&Evidence, &Replica) -> Option<Verdict>),
@@ -42,7 +44,7 @@ const CHECKS: [Check; 14] = [
 ];
 
 /// Returns what a replica's own series, and those of its process, show to be wrong with it.
-pub(super) fn of_replica(evidence: &Evidence, replica: &Replica) -> Option<Finding> {
+pub(crate) fn of_replica(evidence: &Evidence, replica: &Replica) -> Option<Finding> {
     let process = evidence.process_of(replica);
     // The series of a process outlast its first failed scrapes.
     let lost = process.and_then(|process| cannot_be_scraped(evidence, process, &replica.id));
@@ -61,7 +63,7 @@ pub(super) fn of_replica(evidence: &Evidence, replica: &Replica) -> Option<Findi
 
 /// Returns what is wrong with a process as a whole. `member` is
 /// a peer that knows that node, with the node's ID.
-pub(super) fn of_process(
+pub(crate) fn of_process(
     evidence: &Evidence,
     process: &Process,
     member: Option<(&Replica, &str)>,
@@ -84,6 +86,9 @@ pub(super) fn of_process(
 }
 
 fn cannot_be_scraped(evidence: &Evidence, process: &Process, id: &str) -> Option<Verdict> {
+    if process.lacks_node && !process.keeps_restarting() {
+        return Some((DOWN, Gone, NOT_RUNNING.to_owned()));
+    }
     let failure = process.failure?;
     let is_noticed = |other: &Replica| {
         let is_heard = other.followers.get(id).is_some_and(|follower| !follower.is_silent());
@@ -138,7 +143,7 @@ fn has_stopped(evidence: &Evidence, replica: &Replica) -> Option<Verdict> {
             let predicate = "has stopped in at least one of its groups, and runs in others";
             return Some((DOWN, Undecided, predicate.to_owned()));
         }
-        0 => (DOWN, "is down: its process is running, but its Raft node is not"),
+        0 => (DOWN, NOT_RUNNING),
         1 if !replica.is_stopped => (DISK, "refuses writes because its group has run out of space"),
         1 => (DISK, "has stopped because its disk failed or is full"),
         2 => (STATE_MACHINE, "has stopped after an error in its state machine"),
@@ -162,7 +167,7 @@ fn hangs_while_starved(evidence: &Evidence, replica: &Replica) -> Option<Verdict
 }
 
 /// Returns how a process is kept from the CPUs, whatever its peers get.
-pub(super) fn starvation(process: &Process) -> Option<String> {
+pub(crate) fn starvation(process: &Process) -> Option<String> {
     if is_throttled(process) {
         Some(format!(
             "its CPU limit holds its threads back for {} per second",
@@ -231,7 +236,7 @@ fn keeps_restarting(_: &Evidence, process: &Process) -> Option<Verdict> {
 }
 
 /// The verdict on a process that has just started.
-pub(super) fn is_back() -> Verdict {
+pub(crate) fn is_back() -> Verdict {
     (DOWN, Recovered, "was down until a few seconds ago, and is running again".to_owned())
 }
 
@@ -311,7 +316,7 @@ fn exceeds_limits(_: &Evidence, replica: &Replica) -> Option<Verdict> {
 }
 
 /// Returns the verdict on a loop that has slow turns in which it both appends and applies.
-pub(super) fn has_slow_turns(replica: &Replica) -> Option<Verdict> {
+pub(crate) fn has_slow_turns(replica: &Replica) -> Option<Verdict> {
     let time = duration(replica.slow_turn);
     let advice = "to find out, call ProbedNode::appending and applying in its loop";
     (replica.slow_turn > 0.0).then(|| {
@@ -343,7 +348,7 @@ fn has_slow_snapshot(_: &Evidence, replica: &Replica) -> Option<Verdict> {
 }
 
 /// Whether a typical commit of `leader` waits for the follower `id`, which takes `seconds`.
-pub(super) fn waits_for(leader: &Replica, id: &str, seconds: f64) -> bool {
+pub(crate) fn waits_for(leader: &Replica, id: &str, seconds: f64) -> bool {
     let all: f64 = leader.followers.values().map(|follower| follower.quorum_wait).sum();
     let is_awaited = leader.followers.get(id).is_some_and(|it| it.quorum_wait > WAITED_SHARE * all);
     is_awaited && leader.median_commit > AWAITED_SHARE * seconds

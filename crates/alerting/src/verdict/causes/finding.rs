@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashMap};
 
 /// How much a finding explains, in ascending order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Strength {
+pub(crate) enum Strength {
     Undecided,
     Recovered,
     Slow,
@@ -16,11 +16,11 @@ pub(super) enum Strength {
 }
 
 /// A cause, its strength, and the rest of a sentence that begins with a node's name.
-pub(super) type Verdict = (FaultCause, Strength, String);
+pub(crate) type Verdict = (FaultCause, Strength, String);
 
 /// A faulty node.
 #[derive(Clone, Debug)]
-pub(super) struct Node {
+pub(crate) struct Node {
     pub id: String,
     /// The `instance` label of its process, or an empty string.
     pub instance: String,
@@ -30,7 +30,7 @@ pub(super) struct Node {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Finding {
+pub(crate) struct Finding {
     pub node: Option<Node>,
     /// The values of the labels that identify its cluster.
     pub cluster: Vec<String>,
@@ -41,7 +41,7 @@ pub(super) struct Finding {
 
 impl Node {
     pub fn new(evidence: &Evidence, cluster: &[String], id: &str, instance: &str) -> Node {
-        let key = evidence.topology.node_key(cluster, id, instance);
+        let key = evidence.roster.node_key(cluster, id, instance);
         Node { id: id.to_owned(), instance: instance.to_owned(), key, cluster: cluster.to_vec() }
     }
 
@@ -60,7 +60,7 @@ impl Node {
 
 /// What a finding is about. Findings with the same subject are shown as one.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Subject {
+pub(crate) enum Subject {
     Node(Vec<String>),
     Cluster(Vec<String>, FaultCause),
 }
@@ -82,7 +82,7 @@ impl Finding {
 
 /// Returns the finding to show for each subject: the strongest one, or one for the whole cluster if all
 /// of its nodes have the same.
-pub(super) fn merge<'a>(
+pub(crate) fn merge<'a>(
     evidence: &Evidence,
     findings: impl Iterator<Item = &'a Finding>,
 ) -> HashMap<Subject, Finding> {
@@ -123,7 +123,7 @@ pub(super) fn merge<'a>(
         let is_complete = if voters > 0.0 {
             nodes.len() as f64 >= voters
         } else {
-            !evidence.topology.may_have_replicas(cluster)
+            !evidence.roster.may_have_replicas(cluster)
         };
         if is_complete && nodes.len() > 1 && nodes.values().all(is_same) {
             let example = first.text.replacen("Node", "node", 1);
@@ -140,7 +140,7 @@ pub(super) fn merge<'a>(
     shown
 }
 
-pub(super) fn duration(seconds: f64) -> String {
+pub(crate) fn duration(seconds: f64) -> String {
     match seconds {
         ..0.000_999_5 => format!("{:.0} µs", seconds * 1e6),
         ..0.009_95 => format!("{:.1} ms", seconds * 1e3),
@@ -150,6 +150,6 @@ pub(super) fn duration(seconds: f64) -> String {
     }
 }
 
-pub(super) fn percent(share: f64) -> String {
+pub(crate) fn percent(share: f64) -> String {
     format!("{:.0} %", share.min(1.0) * 100.0)
 }

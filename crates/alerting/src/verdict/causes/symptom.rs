@@ -1,18 +1,22 @@
 //! Chooses, among the findings about a group, the one that explains a symptom.
 
 use super::cause::{CPU, DISK, SPLIT_BRAIN, STATE_MACHINE, UNKNOWN};
-use super::evidence::{Replica, SILENCE, dominant};
+use super::evidence::{Replica, SILENCE, TIME_TO_SHOW, dominant};
 use super::finding::Strength::{Recovered, Slow, Undecided};
 use super::finding::{Finding, Node, duration};
 use super::group::GroupFindings;
 use super::node::{has_slow_turns, starvation};
+use tachometer_catalogue::meaning::Topic;
 use tachometer_query::Labels;
+use tachometer_support::thresholds::FAILED_SHARE;
 
 /// What a replica reports.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Symptom<'a> {
+pub(crate) enum Symptom<'a> {
     /// A problem with the peer that has this ID.
     Peer(&'a str),
+    /// The clients of its group suffer.
+    Clients,
     SlowWrites,
     FailingWrites,
     SlowReads,
@@ -36,16 +40,16 @@ impl<'a> Symptom<'a> {
         if let Some(id) = alert.get("follower").or(alert.get("peer")) {
             return Symptom::Peer(id);
         }
-        match (alert.get("alertname").unwrap_or_default(), alert.get("component")) {
-            ("RaftWritesSlow" | "RaftCommitLatencyHigh", _) => Symptom::SlowWrites,
-            ("RaftWritesFailing", _) => Symptom::FailingWrites,
-            ("RaftReadsSlow", _) => Symptom::SlowReads,
-            ("RaftReadsFailing", _) => Symptom::FailingReads,
-            ("RaftDiskSlow", _) => Symptom::SlowStage("log_write"),
-            ("RaftApplySlow", _) => Symptom::SlowStage("apply"),
-            ("RaftTurnsSlow", _) => Symptom::SlowTurns,
-            ("RaftLeaderFlapping" | "RaftLeaderUnstable", _) => Symptom::LeaderChanges,
-            ("RaftGroupsMixed", _) => Symptom::SeveralLeaders,
+        match (super::topic_of(alert), alert.get("component")) {
+            (Some(Topic::Clients), _) => Symptom::Clients,
+            (Some(Topic::SlowWrites), _) => Symptom::SlowWrites,
+            (Some(Topic::FailingWrites), _) => Symptom::FailingWrites,
+            (Some(Topic::SlowReads), _) => Symptom::SlowReads,
+            (Some(Topic::FailingReads), _) => Symptom::FailingReads,
+            (Some(Topic::SlowStage(stage)), _) => Symptom::SlowStage(stage),
+            (Some(Topic::SlowTurns), _) => Symptom::SlowTurns,
+            (Some(Topic::LeaderChanges), _) => Symptom::LeaderChanges,
+            (Some(Topic::SeveralLeaders), _) => Symptom::SeveralLeaders,
             (_, Some("consensus")) => Symptom::Consensus,
             (_, Some("metrics")) => Symptom::Metrics,
             _ => Symptom::Own,
@@ -67,6 +71,21 @@ fn lingering(replica: &Replica, symptom: &str) -> Finding {
 }
 
 impl GroupFindings<'_> {
+    /// Returns the symptoms for which the alerts of `replica` would page.
+    pub fn symptoms(&self, replica: &Replica) -> impl Iterator<Item = Symptom<'static>> + use<> {
+        let is_leader =
+            self.serving.map_or(!replica.followers.is_empty(), |it| it.id == replica.id);
+        let lacks_quorum = self.serving.is_none() && replica.quorum_absent > TIME_TO_SHOW;
+        let symptoms = [
+            (lacks_quorum, Symptom::Consensus),
+            (is_leader && replica.writes.slow > 0.0, Symptom::SlowWrites),
+            (is_leader && replica.writes.error_share > FAILED_SHARE, Symptom::FailingWrites),
+            (replica.reads.slow > 0.0, Symptom::SlowReads),
+            (is_leader && replica.reads.error_share > FAILED_SHARE, Symptom::FailingReads),
+        ];
+        symptoms.into_iter().filter_map(|(is_present, symptom)| is_present.then_some(symptom))
+    }
+
     /// Returns the finding that explains a symptom of the replica `origin`.
     pub fn explain(&self, symptom: Symptom<'_>, origin: &Replica) -> Option<Finding> {
         let own = self.faulty.get(&*origin.id);
@@ -79,6 +98,7 @@ impl GroupFindings<'_> {
         let id = &origin.id;
         Some(match symptom {
             Symptom::Metrics => return own.cloned(),
+            Symptom::Clients => return self.explain_clients(origin),
             Symptom::SeveralLeaders => {
                 self.faulty.values().find(|it| it.cause == SPLIT_BRAIN)?.clone()
             }

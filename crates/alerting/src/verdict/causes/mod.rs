@@ -1,6 +1,7 @@
-//! Diagnoses a Raft cluster: names the node and the cause behind its alerts.
+//! Why are the clients not served? Names the node and the cause behind the alerts of a cluster. A cause
+//! explains an alert, and never decides whether one fires.
 //!
-//! After an evaluation that leaves an alert about a node active, [`reader`] runs the [`queries`] for the
+//! After an evaluation that leaves an alert about a node active, the [`Reader`] runs the [`queries`] for the
 //! [`evidence`] about the groups that have alerts. Then:
 //!
 //! 1. [`node`] finds what each node shows about itself, and [`group`] weighs what the nodes report
@@ -9,39 +10,32 @@
 //! 3. The findings are attached to the alerts as annotations. The dashboard, the health report,
 //!    `tacho top` and notifications all read those, so they agree with each other.
 //!
-//! [`survey`] does the same without alerts, and [`mod@write`] explains one slow write. [`rows`] groups
-//! alerts for display, and falls back on [`by_labels`] for those that are not about a Raft node.
+//! [`mod@write`] explains one slow write.
 
 mod batches;
-pub(super) mod by_labels;
 mod cause;
-mod evidence;
-mod facts;
-mod finding;
-mod group;
+mod clients;
+pub(super) mod evidence;
+pub(super) mod facts;
+pub(super) mod finding;
+pub(super) mod group;
 mod membership;
-mod node;
+pub(super) mod node;
 mod overload;
 mod queries;
-pub(super) mod reader;
-mod relays;
-pub(super) mod rows;
-pub(super) mod survey;
 mod symptom;
-mod topology;
-pub(super) mod write;
+pub(crate) mod write;
 
-use super::alert::{Alert, Transition};
-use super::rule_state::GroupState;
+use super::reader::{Reader, Reading};
+use super::roster;
 use cause::{DISK, FaultCause, STATE_MACHINE};
 use evidence::{Evidence, Process};
 use finding::{Finding, Node, Strength, Subject};
 use group::GroupFindings;
-use reader::{Reader, Reading};
 use std::collections::{BTreeMap, HashMap};
 use symptom::Symptom;
+use tachometer_catalogue::meaning::{Topic, topic};
 use tachometer_query::{Labels, QueryError};
-use tachometer_support::labels::CLUSTER_LABELS;
 
 /// The annotations that hold a diagnosis: its sentence, its cause, the Raft ID and the process.
 const TEXT: &str = "diagnosis";
@@ -89,18 +83,26 @@ impl<'a> Diagnosis<'a> {
 }
 
 /// Whether an alert with this name is about a Raft cluster.
-pub(super) fn is_diagnosed(alert_name: &str) -> bool {
-    alert_name.starts_with("Raft") || alert_name.starts_with("FleetTarget")
+pub(crate) fn is_diagnosed(alert_name: &str) -> bool {
+    topic(alert_name).is_some_and(|topic| topic != Topic::Process)
 }
 
 fn name_of(alert: &Labels) -> &str {
     alert.get("alertname").unwrap_or_default()
 }
 
+fn topic_of(alert: &Labels) -> Option<Topic> {
+    topic(name_of(alert))
+}
+
+/// Whether an alert comes from a bundle of the nodes.
+fn is_of_nodes(alert: &Labels) -> bool {
+    !matches!(topic_of(alert), None | Some(Topic::Target | Topic::Process))
+}
+
 /// Whether an alert has the labels of a process, rather than those of a replica or of a fleet.
 fn is_of_process(alert: &Labels) -> bool {
-    let name = name_of(alert);
-    name.starts_with("Process") || matches!(name, "RaftNodeRestarting" | "RaftLeaderPaused")
+    matches!(topic_of(alert), Some(Topic::Process | Topic::NodeProcess))
 }
 
 /// Returns the `instance` label of the process that an alert is about. It is empty for this process.
@@ -110,50 +112,42 @@ fn process_of(alert: &Labels) -> Option<&str> {
 
 /// Returns the process that an alert is about, or a lost one for an alert about all nodes.
 fn process_for<'a>(evidence: &'a Evidence, alert: &Labels) -> Option<&'a Process> {
-    if name_of(alert) == "RaftClusterDown" {
-        let group: Vec<String> = topology::values(alert, &evidence.topology.group_labels);
-        let is_of_group = |it: &&Process| it.failure.is_some() && it.groups.contains(&group);
-        let cluster: Vec<String> = topology::values(alert, CLUSTER_LABELS);
-        let is_of_cluster = |it: &&Process| it.failure.is_some() && it.cluster == cluster;
+    if topic_of(alert) == Some(Topic::Roster) {
+        let group: Vec<String> = roster::values(alert, &evidence.roster.group_labels);
+        let is_of_group = |it: &&Process| it.is_absent() && it.groups.contains(&group);
+        let cluster: Vec<String> = evidence.roster.cluster_of(alert);
+        let is_of_cluster = |it: &&Process| it.is_absent() && it.cluster == cluster;
         let processes = || evidence.processes.values();
         return processes().find(is_of_group).or_else(|| processes().find(is_of_cluster));
     }
     let instance = evidence.relays.process(alert).or(process_of(alert))?;
-    let cluster = Some(alert).filter(|_| !name_of(alert).starts_with("Fleet"));
+    let cluster = Some(alert).filter(|_| topic_of(alert) != Some(Topic::Target));
     evidence.processes.get(evidence.processes_at(instance, cluster).first()?)
 }
 
-/// Annotates the active alerts of `groups`, and their copies in `transitions`.
+/// Changes the annotations of the active `alerts`. Each item has an alert's labels first.
 pub(super) fn annotate(
-    groups: &mut [GroupState],
-    transitions: &mut [Transition],
+    mut alerts: Vec<(&Labels, &mut Labels)>,
     reader: &mut Reader,
-    mut reading: Reading<'_>,
-) {
-    let states = groups.iter().flat_map(|group| &group.rules);
-    let active = states.flat_map(|state| state.alerts.values()).filter(|alert| alert.is_active());
-    let alerts: Vec<_> = (active.map(|alert| &alert.labels))
-        .filter(|alert| is_diagnosed(name_of(alert)) || process_of(alert).is_some())
-        .collect();
+    reading: &mut Reading<'_>,
+) -> Result<(), QueryError> {
+    alerts.retain(|(alert, _)| is_diagnosed(name_of(alert)) || process_of(alert).is_some());
     if alerts.is_empty() {
-        return reader.release_if_unused(reading.now_ms);
+        reader.release_if_unused(reading.now_ms);
+        return Ok(());
     }
+    let labels: Vec<_> = alerts.iter().map(|(labels, _)| *labels).collect();
     // Without complete evidence, a diagnosis could blame a healthy node, so none is given.
-    let evidence = reader.read(&mut reading, alerts.iter().copied(), None);
-    let findings = evidence.map(|evidence| diagnose(&evidence, &alerts));
-
-    let states = groups.iter_mut().flat_map(|group| &mut group.rules);
-    let alerts = states.flat_map(|state| state.alerts.values_mut());
-    let copies = transitions.iter_mut().map(|transition| &mut transition.alert);
-    for alert in alerts.chain(copies).filter(|alert| alert.is_active()) {
-        match findings.as_ref().map(|findings| findings.get(&alert.labels)) {
-            Ok(Some(finding)) => alert.annotations = annotations(alert, finding),
-            Err(error) if name_of(&alert.labels).starts_with("Raft") => {
-                alert.annotations = with_error(&alert.annotations, error);
-            }
+    let evidence = reader.read(reading, labels.iter().copied(), None);
+    let findings = evidence.map(|evidence| diagnose(&evidence, &labels));
+    for (alert, texts) in alerts {
+        match findings.as_ref().map(|findings| findings.get(alert)) {
+            Ok(Some(finding)) => *texts = annotations(alert, texts, finding),
+            Err(error) if is_of_nodes(alert) => *texts = with_error(texts, error),
             _ => {}
         }
     }
+    findings.map(drop)
 }
 
 /// Adds to a description why there is no diagnosis. One with the cause `unknown` would make unrelated
@@ -171,9 +165,9 @@ fn without_error(description: &str) -> &str {
 }
 
 /// Returns the annotations of `alert` with those of `finding`, and without what contradicts it.
-fn annotations(alert: &Alert, finding: &Finding) -> Labels {
-    let mut all: BTreeMap<_, _> = alert.annotations.iter().collect();
-    if is_diagnosed(name_of(&alert.labels)) {
+fn annotations(alert: &Labels, texts: &Labels, finding: &Finding) -> Labels {
+    let mut all: BTreeMap<_, _> = texts.iter().collect();
+    if is_diagnosed(name_of(alert)) {
         all.entry("description").and_modify(|text| *text = without_error(text));
         all.extend(finding.cause.advice.map(|advice| ("action", advice)));
         let parts = all.get("description").and_then(|text| text.split_once(SLOWEST_STAGE));
@@ -202,7 +196,7 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
     let mut explained = Vec::new();
     for &alert in alerts {
         // An alert with the labels of a process alone also matches a replica that has no others.
-        let is_of_replica = name_of(alert).starts_with("Raft") && !is_of_process(alert);
+        let is_of_replica = is_of_nodes(alert) && !is_of_process(alert);
         let finding = match evidence.replica_of(alert).filter(|_| is_of_replica) {
             Some(replica) => groups
                 .entry(replica.group)

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use tachometer_support::thresholds::{ERROR_SHARE, LEADER_CHANGES, PEER_RATIO};
 
 /// The findings about one group.
-pub(super) struct GroupFindings<'a> {
+pub(crate) struct GroupFindings<'a> {
     pub evidence: &'a Evidence,
     pub replicas: BTreeMap<&'a str, &'a Replica>,
     /// The leader that serves the group.
@@ -39,7 +39,7 @@ impl<'a> GroupFindings<'a> {
         // its IDs link it to the group.
         let processes = evidence.processes.values();
         let mut lost: Vec<_> =
-            processes.filter(|it| it.failure.is_some() || it.keeps_restarting()).collect();
+            processes.filter(|it| it.is_absent() || it.keeps_restarting()).collect();
         // A retired target may have had the same ID. The last one is kept.
         lost.sort_by_key(|process| (process.failure.is_some(), process.recency));
         for process in lost {

@@ -2,7 +2,7 @@
 //! [`group`](super::group) hold the evidence that each one needs.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct FaultCause {
+pub(crate) struct FaultCause {
     /// The value of the annotation `diagnosis_cause`.
     pub name: &'static str,
     /// Continues the sentence "All 3 nodes".
@@ -21,73 +21,73 @@ const fn cause(
     FaultCause { name, of_all, component: Some(component), advice: Some(advice) }
 }
 
-pub(super) const DOWN: FaultCause = cause(
+pub(crate) const DOWN: FaultCause = cause(
     "down",
     "are down",
     "consensus",
     "Find out from its log why the node stopped, and start it again.",
 );
-pub(super) const RESTARTS: FaultCause = cause(
+pub(crate) const RESTARTS: FaultCause = cause(
     "restarts",
     "keep restarting",
     "consensus",
     "Read the end of the node's log from before a restart, and check whether the application, its supervisor or the kernel stopped it.",
 );
-pub(super) const PAUSED: FaultCause = cause(
+pub(crate) const PAUSED: FaultCause = cause(
     "paused",
     "are being paused",
     "host",
     "Look for a stop signal, a debugger, a frozen container, a paused virtual machine or heavy swapping.",
 );
-pub(super) const CPU: FaultCause = cause(
+pub(crate) const CPU: FaultCause = cause(
     "cpu",
     "are starved of CPU",
     "host",
     "Check what else runs on the node's machine, and the CPU limit and priority of its process.",
 );
-pub(super) const STUCK_LOOP: FaultCause = cause(
+pub(crate) const STUCK_LOOP: FaultCause = cause(
     "stuck_loop",
     "have stopped loops",
     "consensus",
     "Take a stack trace of the node's process, and look for a deadlock, a blocked executor or a thread that has ended.",
 );
-pub(super) const DISK: FaultCause = cause(
+pub(crate) const DISK: FaultCause = cause(
     "disk",
     "have disk problems",
     "storage",
     "Check the disk of the log, and what else is using it.",
 );
-pub(super) const STATE_MACHINE: FaultCause = cause(
+pub(crate) const STATE_MACHINE: FaultCause = cause(
     "state_machine",
     "have problems in their state machines",
     "storage",
     "Profile the state machine, and check the storage that it writes to.",
 );
-pub(super) const NETWORK: FaultCause = cause(
+pub(crate) const NETWORK: FaultCause = cause(
     "network",
     "have network problems",
     "network",
     "Check the network path between the nodes.",
 );
-pub(super) const ELECTIONS: FaultCause = cause(
+pub(crate) const ELECTIONS: FaultCause = cause(
     "elections",
     "keep holding elections",
     "consensus",
     "Check that the election timeout is several times the heartbeat interval, the round trips and the slowest turns of the loop.",
 );
-pub(super) const OVERLOAD: FaultCause = cause(
+pub(crate) const OVERLOAD: FaultCause = cause(
     "overload",
     "are overloaded",
     "consensus",
     "Reduce or shed the load, write in larger batches, or divide it among more groups.",
 );
-pub(super) const SPLIT_BRAIN: FaultCause = cause(
+pub(crate) const SPLIT_BRAIN: FaultCause = cause(
     "split_brain",
     "lead different memberships",
     "consensus",
     "Keep clients away from the node, and save the writes that only it has. Then empty it, and add it to the group as a new member.",
 );
-pub(super) const UNKNOWN: FaultCause =
+pub(crate) const UNKNOWN: FaultCause =
     FaultCause { name: "unknown", of_all: "have the same problem", component: None, advice: None };
 
 const ALL: [FaultCause; 11] = [

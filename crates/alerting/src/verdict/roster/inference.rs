@@ -1,0 +1,165 @@
+//! Finds the roles of labels from the IDs and the memberships of the replicas.
+//!
+//! If a replica's group lacks a member, and a replica elsewhere has that ID and is short of the first,
+//! then the labels in which the two differ separate nodes. No role is kept that gives a group an ID twice.
+
+use super::roles::{Roles, USUAL_NODE_LABELS};
+use super::{id_of, is_identity};
+use crate::label_role::is_plain_label;
+use crate::verdict::Samples;
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use tachometer_query::Labels;
+use tachometer_support::labels::GROUP_LABELS;
+
+/// The most missing members that are looked for. Each search reads all replicas.
+const MAX_SEARCHES: usize = 32;
+
+/// The labels of nodes that are places, which can also hold a whole cluster.
+const PLACES: [&str; 4] = ["zone", "az", "availability_zone", "rack"];
+
+type Key<'a> = Vec<(&'a str, &'a str)>;
+
+fn replica_key(labels: &Labels) -> Key<'_> {
+    labels.iter().filter(|(name, _)| !is_identity(name)).collect()
+}
+
+fn group_key<'a>(labels: &'a Labels, roles: &Roles) -> Key<'a> {
+    labels.iter().filter(|(name, _)| !is_identity(name) && !roles.is_node(name)).collect()
+}
+
+/// The replicas, with or without current series, and the roles that the operator has given.
+pub(super) struct Inference<'a> {
+    pub replicas: Vec<&'a Labels>,
+    pub given: &'a Roles,
+}
+
+impl<'a> Inference<'a> {
+    /// Returns the IDs in each group.
+    fn groups(&self, roles: &Roles) -> HashMap<Key<'a>, HashSet<&'a str>> {
+        let mut groups: HashMap<_, HashSet<_>> = HashMap::new();
+        for labels in &self.replicas {
+            groups.entry(group_key(labels, roles)).or_default().insert(id_of(labels));
+        }
+        groups
+    }
+
+    fn repeated_ids(&self, roles: &Roles) -> usize {
+        self.replicas.len() - self.groups(roles).values().map(HashSet::len).sum::<usize>()
+    }
+
+    /// Returns the labels that may be given a role, and in which the replicas differ.
+    fn varying(&self) -> BTreeSet<&'a str> {
+        let others = self.replicas.iter().flat_map(|it| differences(self.replicas[0], it));
+        others.filter(|name| self.given.leaves_open(name)).collect()
+    }
+
+    /// Whether memberships can change the result.
+    pub fn needs_memberships(&self, roles: &Roles) -> bool {
+        self.replicas.iter().any(|it| id_of(it) != id_of(self.replicas[0]))
+            && self.varying().into_iter().any(|name| !roles.is_node(name))
+    }
+
+    /// Returns the roles, and a sentence about labels that remain undecided. `states` are the samples of
+    /// `raft_node_state`. The `earlier` roles stay, because the replicas that showed them may have gone.
+    pub fn roles(&self, earlier: &Roles, states: &Samples) -> (Roles, Option<String>) {
+        let is_present = |name: &&str| self.replicas.iter().any(|it| it.get(name).is_some());
+        let usual =
+            USUAL_NODE_LABELS.into_iter().filter(|it| is_present(it) || earlier.is_node(it));
+        let usual = usual.filter(|name| self.given.leaves_open(name));
+        let mut roles = self.given.clone().with(usual.map(|name| (name, "node")));
+        let varying = self.varying();
+        for place in PLACES.into_iter().filter(|name| self.given.leaves_open(name)) {
+            let divided = roles.clone().with([(place, "cluster")]);
+            let holds_clusters = || {
+                self.repeated_ids(&roles) > 1
+                    && self.repeated_ids(&divided) == 0
+                    && self.groups(&divided).values().all(|ids| ids.len() > 1)
+            };
+            if earlier.cluster.contains(place) || varying.contains(place) && holds_clusters() {
+                roles = divided;
+            }
+        }
+        let kept = earlier.node.iter().map(String::as_str);
+        let kept = kept.filter(|name| roles.leaves_open(name)).collect();
+        roles = self.joined(&roles, &kept).unwrap_or(roles);
+
+        let undecided = loop {
+            let found = self.separators(&roles, states);
+            match found.iter().find_map(|names| self.joined(&roles, names)) {
+                Some(joined) => roles = joined,
+                None => break found.into_iter().next(),
+            }
+        };
+        let new = varying.into_iter().filter(|name| is_of_process(&self.replicas, name));
+        let default = Roles::default().clusters();
+        let clusters = earlier.cluster.iter().map(String::as_str).chain(new);
+        let clusters =
+            clusters.filter(|it| !roles.is_node(it) && !default.iter().any(|name| name == it));
+        let clusters: Vec<_> = clusters.map(|name| (name, "cluster")).collect();
+        (roles.with(clusters), undecided.map(|names| {
+            format!(
+                "A group lacks a member, and the IDs do not show whether {} separates clusters or nodes. \
+                 Set rules.label_roles, or pass --label-role.",
+                Vec::from_iter(names).join(" or ")
+            )
+        }))
+    }
+
+    /// Returns `roles` with `names` as labels of nodes, unless that repeats an ID in a group.
+    fn joined(&self, roles: &Roles, names: &BTreeSet<&str>) -> Option<Roles> {
+        let joined = roles.clone().with(names.iter().map(|name| (*name, "node")));
+        (joined != *roles && self.repeated_ids(&joined) == self.repeated_ids(roles))
+            .then_some(joined)
+    }
+
+    /// Returns the sets of labels that keep replicas from their missing members, the smallest first.
+    fn separators(&self, roles: &Roles, states: &Samples) -> Vec<BTreeSet<&'a str>> {
+        let mut members: HashMap<_, BTreeSet<_>> = HashMap::new();
+        for (labels, _) in states {
+            members.entry(replica_key(labels)).or_default().insert(id_of(labels));
+        }
+        if members.is_empty() {
+            return Vec::new();
+        }
+        let groups = self.groups(roles);
+        let lacks =
+            |replica: &'a Labels, id: &str| !groups[&group_key(replica, roles)].contains(id);
+        let missing = self.replicas.iter().flat_map(|&replica| {
+            let ids = members.get(&replica_key(replica)).into_iter().flatten();
+            ids.filter(move |id| lacks(replica, id)).map(move |id| (replica, *id))
+        });
+        let mut found = BTreeSet::new();
+        for (replica, id) in missing.take(MAX_SEARCHES) {
+            let own_id = id_of(replica);
+            for &other in self.replicas.iter().filter(|it| id_of(it) == id && lacks(it, own_id)) {
+                let names: BTreeSet<_> =
+                    differences(replica, other).filter(|it| !roles.is_node(it)).collect();
+                // The membership of a dead replica is not known.
+                let agrees =
+                    members.get(&replica_key(other)).is_none_or(|ids| ids.contains(own_id));
+                if agrees && names.iter().all(|name| roles.leaves_open(name)) {
+                    found.insert((names.len(), names));
+                }
+            }
+        }
+        found.into_iter().map(|(_, names)| names).collect()
+    }
+}
+
+/// Returns the labels in which two replicas differ, some of them twice.
+fn differences<'a>(a: &'a Labels, b: &'a Labels) -> impl Iterator<Item = &'a str> {
+    let names = a.iter().chain(b.iter()).map(|(name, _)| name);
+    // A name that a query would have to quote gets no role.
+    names.filter(|name| !is_identity(name) && a.get(name) != b.get(name) && is_plain_label(name))
+}
+
+/// Whether `name` is a label of scraped processes, rather than of the groups in them.
+fn is_of_process(replicas: &[&Labels], name: &str) -> bool {
+    let mut values = BTreeMap::new();
+    !GROUP_LABELS.contains(&name)
+        && replicas.iter().all(|labels| {
+            let process = ["instance", "exported_instance", "job"].map(|name| labels.get(name));
+            process[0].is_some()
+                && *values.entry(process).or_insert(labels.get(name)) == labels.get(name)
+        })
+}

@@ -1,0 +1,163 @@
+//! The rules that remember the nodes, and page when all nodes of a cluster or a group are gone.
+//!
+//! A dead node exports nothing, and a failed scrape does not say which targets are Raft nodes. A recording
+//! rule therefore remembers the replicas, and the alerts compare those with the ones that run.
+
+use super::roles::Roles;
+use crate::verdict::Run;
+use tachometer_query::{Labels, QueryError};
+use tachometer_support::labels::GROUP_LABELS;
+
+/// Has a series for each replica that should be there, with the time at which it was last seen. A last
+/// value of 0 means that it was removed.
+pub(crate) const KNOWN: &str = "raft:node_known:timestamp_seconds";
+
+/// How long a node is remembered after it has left service discovery, because it may have been
+/// removed on purpose. A node is remembered for as long as it is a target.
+pub(crate) const MEMORY_HOURS: u64 = 24;
+
+/// Who scrapes the nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scraper {
+    /// A server that has `up`, and may discover its targets and drop some of their series.
+    Prometheus,
+    /// A fleet, whose operator lists the targets.
+    Fleet,
+}
+
+/// Returns the last identities of the replicas on the targets that have none now, unless they were removed.
+/// This needs none of the rules.
+pub(crate) fn absent(run: Run<'_>) -> Result<Vec<Labels>, QueryError> {
+    let earlier = format!("last_over_time(raft_node_info[{MEMORY_HOURS}h])");
+    let mut absent = Vec::new();
+    for (up, target) in [("up", "on (instance, job)"), ("fleet_target_up", "on (instance)")] {
+        let bare = format!("({up} == 0 or {up} unless {target} raft_node_info)");
+        if !run(&format!("count({bare})"))?.is_empty() {
+            let removed =
+                format!("max by (instance, job) (last_over_time({KNOWN}[{MEMORY_HOURS}h])) == 0");
+            absent
+                .extend(run(&format!("{earlier} and {target} {bare} unless {target} {removed}"))?);
+        }
+    }
+    Ok(absent.into_iter().map(|(labels, _)| labels).collect())
+}
+
+/// Returns the clusters that have left service discovery, and the groups that have left their processes,
+/// without evidence of their removal.
+pub(crate) fn vanished(roles: &Roles, run: Run<'_>) -> Result<Vec<Labels>, QueryError> {
+    let (nodes, cluster, groups) =
+        (roles.nodes(), roles.clusters().join(", "), GROUP_LABELS.join(", "));
+    let grouped = GROUP_LABELS.map(|name| format!("{KNOWN}{{{name}!=\"\"}} > 0")).join(" or ");
+    let mut vanished = run(&format!(
+        "group by ({cluster}, {groups}) ({grouped}) unless on ({cluster}, {groups}) raft_commit_index"
+    ))?;
+    if !run("count(up)")?.is_empty() {
+        vanished.extend(run(&format!(
+            "group without (exported_node, {nodes}) (last_over_time(raft_node_info[{MEMORY_HOURS}h]) \
+             unless on (instance) up unless on ({cluster}, pod) raft_node_info{{pod!=\"\"}}) \
+             unless group without (exported_node, {nodes}) (raft_node_info)"
+        ))?);
+    }
+    Ok(vanished.into_iter().map(|(labels, _)| labels).collect())
+}
+
+/// Returns the text of the rule file.
+pub(crate) fn rules(scraper: Scraper) -> String {
+    let (cluster, nodes) = (Roles::default().clusters().join(", "), Roles::default().nodes());
+    let groups = GROUP_LABELS.join(", ");
+    let (node, group) = (format!("{cluster}, instance"), format!("{cluster}, {groups}"));
+    let known = format!("({KNOWN} > 0)");
+    // Only these labels are on both `up` and the series, because a node may set the others itself.
+    let target = "on (job, instance)";
+    // The range bridges a restart of the scraper.
+    let (earlier, is_kept, sign_of_life) = match scraper {
+        Scraper::Prometheus => {
+            let earlier = format!("last_over_time({KNOWN}[1h])");
+            let seconds = MEMORY_HOURS * 3_600;
+            let is_kept = format!("({earlier} > time() - {seconds} or {earlier} and {target} up)");
+            (earlier, is_kept, "raft_commit_index")
+        }
+        Scraper::Fleet => (
+            format!("last_over_time({KNOWN}[10m])"),
+            "on (instance) fleet_target_up".to_owned(),
+            "(process_start_time_seconds or on (instance) raft_commit_index)",
+        ),
+    };
+
+    // A process that exports only its worst groups is remembered by their remainder.
+    let remainder = "raft_commit_index{remainder!=\"\"}";
+    let replicas = |series: &str| {
+        format!("group by ({node}, {groups}) ({series} unless {target} {remainder} or {remainder})")
+    };
+    let seen = replicas("raft_commit_index");
+    // Only `unregister` ends a replica's series while its process goes on. If that leaves no replica of
+    // the group, it also goes for the nodes that are down.
+    let unregistered = format!(
+        "(group by ({node}, {groups}) (present_over_time(raft_commit_index[20s])) unless {seen} \
+         and {target} {sign_of_life} unless {target} changes(process_start_time_seconds[20s]) > 0)"
+    );
+    let removed = format!(
+        "{unregistered} or {earlier} and on ({group}) ({unregistered} unless on ({group}) {seen})"
+    );
+    let relabelled = format!(
+        "{earlier} > 0 and on (job, instance, {groups}) ({seen} unless {KNOWN} offset 5m) unless on ({node}) up == 0"
+    );
+    // This finds a node that died just before these rules were loaded.
+    let lately = format!(
+        "group by ({node}) (present_over_time(raft_commit_index[10m]) unless {target} raft_commit_index) unless on () {earlier}"
+    );
+
+    // Samples with their own timestamps outlast a failed scrape. Only an adapter is sure to set
+    // `raft_running`. One of several groups may be stopped on purpose, once it has run.
+    let exporting = format!("(raft_commit_index unless on ({node}) up == 0)");
+    let running = format!("({exporting} unless (raft_running == 0 and raft_member))");
+    let started = format!("({running} or {exporting} and raft_current_term > 0)");
+    // Three dead targets that share a label without a role are taken for a cluster.
+    let labelled = format!(
+        "count without ({nodes}) (up == 0 and {target} ({known} and on ({group}) {started})) > 2 \
+         unless ignoring ({nodes}) up == 1"
+    );
+    // A fleet has its own alerts for failed scrapes.
+    let (node_down, is_unreported) = match scraper {
+        Scraper::Prometheus => (
+            format!(
+                r#"
+  - alert: RaftNodeDown
+    expr: group by ({node}) ({known}) and {target} up == 0 unless on ({node}) {exporting}
+    for: 10s
+    labels: {{severity: warning, component: consensus}}
+    annotations:
+      summary: The Raft node at {{{{ $labels.instance }}}} is down
+      description: Scrapes of {{{{ $labels.instance }}}} are failing.
+      action: Check that its process is running and its listener responds."#
+            ),
+            "",
+        ),
+        Scraper::Fleet => (String::new(), " unless on (instance) fleet_target_stale == 1"),
+    };
+    format!(
+        r#"
+groups:
+- name: raft_targets
+  rules:
+  - record: {KNOWN}
+    expr: >-
+      time() * {seen} or 0 * ({removed} or {relabelled}) or {earlier} > 0 and {is_kept}
+      or time() * ({lately}){node_down}
+  - alert: RaftClusterDown
+    expr: >-
+      group by ({cluster}) ({known}{is_unreported}) unless on ({cluster}) {running}
+      or (group by ({group}) ({known} unless {KNOWN}{{{ungrouped}}}) unless on ({group}) {started} or {labelled})
+      and on ({cluster}) {running}
+    for: 10s
+    labels: {{severity: critical, component: consensus}}
+    annotations:
+      summary: All nodes of the Raft cluster are gone
+      description: Every node of this cluster or group is down, has left service discovery or no longer runs Raft.
+      action: >-
+        Check that the nodes are running, and that they can be scraped. If the cluster was removed or
+        relabelled on purpose, remove its targets. In Prometheus, also silence this alert for {MEMORY_HOURS} hours.
+"#,
+        ungrouped = GROUP_LABELS.map(|name| format!("{name}=\"\"")).join(", "),
+    )
+}
