@@ -80,8 +80,8 @@ impl GroupFindings<'_> {
             (lacks_quorum, Symptom::Consensus),
             (is_leader && replica.writes.slow > 0.0, Symptom::SlowWrites),
             (is_leader && replica.writes.error_share > FAILED_SHARE, Symptom::FailingWrites),
-            (replica.reads.slow > 0.0, Symptom::SlowReads),
             (is_leader && replica.reads.error_share > FAILED_SHARE, Symptom::FailingReads),
+            (replica.reads.slow > 0.0, Symptom::SlowReads),
         ];
         symptoms.into_iter().filter_map(|(is_present, symptom)| is_present.then_some(symptom))
     }

@@ -23,6 +23,7 @@ mod raft_faults;
 mod recipes;
 mod resolution;
 mod retention;
+mod roster;
 mod sampling;
 mod templates;
 mod windows;
