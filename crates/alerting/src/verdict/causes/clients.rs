@@ -1,8 +1,9 @@
 //! Explains why the clients of a group suffer, by the symptom that their requests show.
 
-use super::cause::UNKNOWN;
+use super::cause::{DISK, STATE_MACHINE, UNKNOWN};
 use super::evidence::Replica;
-use super::finding::{Finding, percent};
+use super::finding::Strength::{Slow, Undecided};
+use super::finding::{Finding, duration, percent};
 use super::group::GroupFindings;
 use super::symptom::Symptom;
 use tachometer_support::thresholds::ERROR_SHARE;
@@ -16,23 +17,37 @@ impl GroupFindings<'_> {
         if let Some(symptom) = self.symptoms(leader).next() {
             return self.explain(symptom, leader);
         }
-        let failing: Vec<_> = replicas.filter(|it| it.failed_requests > ERROR_SHARE).collect();
-        // A tolerated fault of another node does not explain the errors of a steady leader's clients.
-        let is_steady =
-            self.serving.is_some() && leader.leader_changes == 0.0 && self.unattributed.is_none();
-        let Some(worst) =
-            failing.iter().map(|it| it.failed_requests).reduce(f64::max).filter(|_| is_steady)
-        else {
-            return self.explain(Symptom::Consensus, leader);
-        };
-        if let Some(own) = [leader].iter().chain(&failing).find_map(|it| self.faulty.get(&*it.id)) {
-            return Some(own.clone());
+        let with =
+            |has: fn(&Replica) -> bool| Vec::from_iter(replicas.clone().filter(|it| has(it)));
+        let (failing, late) =
+            (with(|it| it.failed_requests > ERROR_SHARE), with(|it| it.late_requests > 0.0));
+        let affected = if failing.is_empty() { &late } else { &failing };
+        let of_group = self.explain(Symptom::Consensus, leader);
+        if affected.is_empty() || self.serving.is_none() || self.is_saturated {
+            return of_group;
         }
+
+        // Without an election, the group has tolerated the faults of its other nodes.
+        let own = [&leader].into_iter().chain(affected).filter_map(|it| self.faulty.get(&*it.id));
+        let mut suspects = own.chain(of_group.as_ref().filter(|_| leader.leader_changes > 0.0));
+        // Slow storage does not explain errors while no request is late.
+        let explains = |it: &&Finding| match it.strength {
+            Undecided => false,
+            Slow => ![DISK, STATE_MACHINE].contains(&it.cause) || !late.is_empty(),
+            _ => true,
+        };
+        if let Some(finding) = suspects.find(explains) {
+            return Some(finding.clone());
+        }
+        let worst = |of: fn(&Replica) -> f64| affected.iter().map(|it| of(it)).fold(0.0, f64::max);
+        let effect = match failing.is_empty() {
+            true => format!("takes up to {} for", duration(worst(|it| it.late_requests))),
+            false => format!("fails up to {} of", percent(worst(|it| it.failed_requests))),
+        };
         let text = format!(
-            "The application fails up to {} of its writes or reads on {} {}, although the group has a leader with a quorum, and the evidence does not show why.",
-            percent(worst),
-            if failing.len() == 1 { "node" } else { "nodes" },
-            Vec::from_iter(failing.iter().map(|it| &*it.id)).join(", "),
+            "The application {effect} its writes or reads on {} {}, although the group has a leader with a quorum, and the evidence does not show why.",
+            if affected.len() == 1 { "node" } else { "nodes" },
+            Vec::from_iter(affected.iter().map(|it| &*it.id)).join(", "),
         );
         Some(Finding::without_node(leader, UNKNOWN, text))
     }

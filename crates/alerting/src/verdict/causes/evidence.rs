@@ -37,6 +37,8 @@ pub(crate) struct Replica {
     pub runs_elsewhere: bool,
     /// How often it was seen to stop in the last minute.
     pub stops: f64,
+    /// Whether it has started in the last seconds, in a process that ran before.
+    pub has_started_late: bool,
     /// Whether it waits to be added to its group, or has been removed.
     pub is_outsider: bool,
     pub voters: f64,
@@ -99,6 +101,8 @@ pub(crate) struct Replica {
     pub reads: Requests,
     /// The share of the application's recent writes or reads that failed, whichever is larger.
     pub failed_requests: f64,
+    /// Their 95th percentile, if it exceeds the limit.
+    pub late_requests: f64,
     /// The recent time of the slowest writes, by stage.
     pub slow_stages: BTreeMap<String, f64>,
 }

@@ -168,12 +168,13 @@ impl<'a> GroupFindings<'a> {
         seconds + self.evidence.age(observer) - self.evidence.age(replica)
     }
 
-    /// Whether the process of `replica` started at about the time of the series of `leader`, or later.
+    /// Whether `replica` or its process started at about the time of the series of `leader`, or later.
     fn has_just_started(&self, replica: &Replica, leader: &Replica) -> bool {
         let uptime = self.evidence.process_of(replica).and_then(|process| process.uptime);
-        uptime.is_some_and(|uptime| {
-            uptime > -SILENCE && self.time_into(leader, replica, uptime) < LONG_ABSENCE
-        })
+        replica.has_started_late
+            || uptime.is_some_and(|uptime| {
+                uptime > -SILENCE && self.time_into(leader, replica, uptime) < LONG_ABSENCE
+            })
     }
 
     /// Whether `replica` is seen to have run well during the problem that `leader` has with it.

@@ -225,6 +225,10 @@ impl Evidence {
         read("time() - timestamp(raft_node_info)", |replica, _, value| replica.sample_age = value)?;
         read("raft_running == 0", |replica, _, _| replica.is_stopped = true)?;
         read("resets(raft_running[1m]) > 0", |replica, _, value| replica.stops = value)?;
+        read(
+            "raft_running == 1 unless raft_running offset 10s == 1 and on (instance, job) process_start_time_seconds offset 10s",
+            |replica, _, _| replica.has_started_late = true,
+        )?;
         read("raft_member == 0", |replica, _, _| replica.is_outsider = true)?;
         read("raft_cluster_size", |replica, _, value| replica.voters = value)?;
         read("raft_failure_cause > 0", |replica, _, value| replica.failure = value as u8)?;
@@ -362,6 +366,9 @@ impl Evidence {
         read(&failed, &|replica, _, value| {
             replica.failed_requests = replica.failed_requests.max(value)
         })?;
+
+        let late = format!("{} > {limit}", quantile(0.95, "raft_request_duration_seconds"));
+        read(&late, &|replica, _, value| replica.late_requests = replica.late_requests.max(value))?;
 
         type Field = fn(&mut Replica) -> &mut Requests;
         let requests: [(&str, &str, &str, Field); 2] = [

@@ -3,6 +3,7 @@
 //! depend on which series are visible, and on how old they are.
 
 mod causes;
+mod clients;
 mod loops;
 mod overload;
 mod reads;

@@ -1,0 +1,52 @@
+//! Requests that suffer outside Raft, and what is missing to see them.
+
+use super::{Fleet, MS};
+
+#[test]
+fn a_tolerated_fault_does_not_explain_the_requests_of_the_application() {
+    for (errors, duration, expected) in
+        [(2, MS, "fails up to 50 % of"), (0, 2_000 * MS, "takes up to 2.0 s for")]
+    {
+        let fleet = Fleet::new(3);
+        fleet.run(40, [true, false], |nodes| {
+            nodes[1].condition.requests.at(["write", "ok"]).add(2);
+            nodes[1].condition.requests.at(["write", "error"]).add(errors);
+            nodes[1].condition.request_duration.at(["write"]).record(duration);
+        });
+        assert_eq!(fleet.firing(), ["RaftClientsUnserved", "RaftFollowerSilent"]);
+        assert_eq!(fleet.diagnoses(), ["- - unknown", "3 n3 network"]);
+        let text = fleet.sentences();
+        assert!(text.contains(&format!("{expected} its writes or reads on node 2,")), "{text}");
+    }
+}
+
+#[test]
+fn what_cannot_be_checked_is_listed_without_a_warning() {
+    let unchecked = |fleet: &Fleet| {
+        fleet.run(10, [true; 2], |_| {});
+        let report = fleet.health.report();
+        assert_eq!(report.status.as_str(), "healthy");
+        let hints = ["not all voters", "Probe::requests", "raft_serving"];
+        hints.map(|hint| report.unchecked.iter().any(|text| text.contains(hint)))
+    };
+    assert_eq!(unchecked(&Fleet::new(2)), [true, true, false]);
+    let fleet = Fleet::new(3);
+    for node in &fleet.nodes {
+        assert_eq!(unchecked(&fleet), [false, true, false]);
+        node.condition.requests_overdue.at(["write"]).set(0.0);
+    }
+    assert_eq!(unchecked(&fleet), [false; 3]);
+    fleet.nodes[0].condition.serving.set(f64::NAN);
+    assert_eq!(unchecked(&fleet), [false, false, true]);
+}
+
+#[test]
+fn a_node_that_starts_long_after_its_process_has_no_network_problem() {
+    let fleet = Fleet::new(3);
+    fleet.about_n3("process_start_time_seconds", &[]).set(fleet.unix_seconds() - 100.0);
+    fleet.run(20, [true, false], |nodes| nodes[2].raft.running.set(0.0));
+    fleet.run(2, [true, false], |nodes| nodes[2].raft.running.set(1.0));
+    assert_eq!(fleet.diagnoses(), ["3 n3 down"]);
+    fleet.run(12, [true, false], |_| {});
+    assert_eq!(fleet.diagnoses(), ["3 n3 network"]);
+}
