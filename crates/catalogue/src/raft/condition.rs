@@ -315,6 +315,8 @@ bundle! {
             => asks("Are the clients served?"), titled("Requests per second"),
                alert(Alert::when("RaftClientsUnserved", Served::default().unserved())
                    .hold(Duration::from_secs(10))
+                   // With the short window, this bridges the gaps of a fault that comes twice a minute.
+                   .keep_firing(Duration::from_secs(10))
                    .severity(Severity::Critical)
                    .component("consensus")
                    .summary("The clients of the Raft group are not served")
