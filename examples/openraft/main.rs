@@ -1,13 +1,16 @@
 //! Instruments three `openraft` nodes: `cargo run --example openraft --features openraft`.
 //!
-//! `store` and `network` contain what any openraft application has. All of the instrumentation is
-//! in `start_node`. It registers a `Probe`, which holds one node's metrics, and uses the probe to
-//! wrap the node's network, log and state machine, and then the node itself.
+//! `store` and `network` contain what any openraft application has. The function
+//! `start_node` registers a `Probe`, which holds one node's metrics, and uses the probe to
+//! wrap the node's network, log and state machine, and then the node itself. `Server::write` reports
+//! how each client is answered.
 
 mod network;
 mod store;
 
 use network::{Node, Switchboard};
+use openraft::error::{ClientWriteError, RaftError};
+use openraft::raft::ClientWriteResponse;
 use openraft::{Config, Raft, SnapshotPolicy};
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -15,14 +18,37 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use store::{Log, Machine, Types};
 use tachometer::catalogue::raft::SnapshotTrigger;
+use tachometer::facade::consensus::{Reply, Requests};
 use tachometer::facade::openraft::Probe;
 use tachometer::{Engine, Registry, TextEncoder};
+
+type Response = Result<ClientWriteResponse<Types>, RaftError<u64, ClientWriteError<u64, ()>>>;
+
+struct Server {
+    raft: Node,
+    requests: Requests,
+}
+
+impl Server {
+    /// Handles a client's write.
+    async fn write(&self, number: u64) -> Response {
+        self.requests.write_async(self.raft.client_write(number), reply).await
+    }
+}
+
+/// Returns what a response means for its client. Being sent to the leader is not a failure.
+fn reply(response: &Response) -> Reply {
+    match response {
+        Err(error) if error.forward_to_leader().is_some() => Reply::Redirected,
+        response => Reply::of(response),
+    }
+}
 
 async fn start_node(
     id: u64,
     registry: &Registry,
     switchboard: &Switchboard,
-) -> Result<Node, Box<dyn Error>> {
+) -> Result<Server, Box<dyn Error>> {
     let config =
         Config { snapshot_policy: SnapshotPolicy::LogsSinceLast(500), ..Config::default() };
     let config = Arc::new(config.validate()?);
@@ -37,24 +63,24 @@ async fn start_node(
     let raft = probe.follow(raft);
 
     switchboard.ports().nodes.insert(id, raft.clone());
-    Ok(raft)
+    Ok(Server { raft, requests: probe.requests() })
 }
 
 /// Writes `number` through `node`, or through the leader if that is another node. Returns the node
 /// that accepted the write.
 async fn write<'a>(
-    nodes: &'a [Node],
-    mut node: &'a Node,
+    nodes: &'a [Server],
+    mut node: &'a Server,
     number: u64,
-) -> Result<&'a Node, Box<dyn Error>> {
+) -> Result<&'a Server, Box<dyn Error>> {
     let deadline = Instant::now() + Duration::from_secs(30);
     // There is no leader at first, and leadership can change at any time.
-    while let Err(error) = node.client_write(number).await {
+    while let Err(error) = node.write(number).await {
         if error.forward_to_leader().is_none() || Instant::now() > deadline {
             return Err(error.into());
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
-        let is_leader = |node: &&Node| node.metrics().borrow().state.is_leader();
+        let is_leader = |node: &&Server| node.raft.metrics().borrow().state.is_leader();
         node = nodes.iter().find(is_leader).unwrap_or(node);
     }
     Ok(node)
@@ -68,11 +94,12 @@ async fn main() -> Result<(), Box<dyn Error>> {
     for id in 1..=3 {
         nodes.push(start_node(id, &registry, &switchboard).await?);
     }
-    nodes[0].initialize(BTreeMap::from([(1, ()), (2, ()), (3, ())])).await?;
+    nodes[0].raft.initialize(BTreeMap::from([(1, ()), (2, ()), (3, ())])).await?;
     let mut leader = &nodes[0];
     for number in 0..1_000 {
         leader = write(&nodes, leader, number).await?;
     }
+    let leader = &leader.raft;
     let timeout = Some(Duration::from_secs(30));
     leader.take_snapshot(SnapshotTrigger::Manual).await?;
     leader.wait(timeout).metrics(|metrics| metrics.snapshot.is_some(), "a snapshot").await?;
@@ -87,7 +114,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         }
     }
     for node in &nodes {
-        node.shutdown().await?;
+        node.raft.shutdown().await?;
     }
     Ok(())
 }

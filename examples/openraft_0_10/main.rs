@@ -1,15 +1,18 @@
 //! Instruments three `openraft` 0.10 nodes:
 //! `cargo run --example openraft_0_10 --features openraft-0-10`.
 //!
-//! `store` and `network` contain what any openraft application has. All of the instrumentation is
-//! in `start_node`. It registers a `Probe`, which holds one node's metrics, and uses the probe to
-//! wrap the node's network, log and state machine, and then the node itself.
+//! `store` and `network` contain what any openraft application has. The function
+//! `start_node` registers a `Probe`, which holds one node's metrics, and uses the probe to
+//! wrap the node's network, log and state machine, and then the node itself. `Server::write` reports
+//! how each client is answered.
 
 mod network;
 mod store;
 
 use network::{Network, Node};
 use openraft::async_runtime::WatchReceiver as _;
+use openraft::errors::{ClientWriteError, RaftError};
+use openraft::raft::ClientWriteResponse;
 use openraft::{Config, Raft, SnapshotPolicy};
 // This package depends on two versions of openraft. An application needs no such alias.
 use openraft_0_10 as openraft;
@@ -19,10 +22,37 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use store::{Log, Machine, Types};
 use tachometer::catalogue::raft::SnapshotTrigger;
+use tachometer::facade::consensus::{Reply, Requests};
 use tachometer::facade::openraft_0_10::Probe;
 use tachometer::{Engine, Registry, TextEncoder};
 
-async fn start_node(id: u64, registry: &Registry, nodes: &Network) -> Result<Node, Box<dyn Error>> {
+type Response = Result<ClientWriteResponse<Types>, RaftError<Types, ClientWriteError<Types>>>;
+
+struct Server {
+    raft: Node,
+    requests: Requests,
+}
+
+impl Server {
+    /// Handles a client's write.
+    async fn write(&self, number: u64) -> Response {
+        self.requests.write_async(self.raft.client_write(number), reply).await
+    }
+}
+
+/// Returns what a response means for its client. Being sent to the leader is not a failure.
+fn reply(response: &Response) -> Reply {
+    match response {
+        Err(error) if error.forward_to_leader().is_some() => Reply::Redirected,
+        response => Reply::of(response),
+    }
+}
+
+async fn start_node(
+    id: u64,
+    registry: &Registry,
+    nodes: &Network,
+) -> Result<Server, Box<dyn Error>> {
     let config =
         Config { snapshot_policy: SnapshotPolicy::LogsSinceLast(500), ..Config::default() };
     let config = Arc::new(config.validate()?);
@@ -37,24 +67,24 @@ async fn start_node(id: u64, registry: &Registry, nodes: &Network) -> Result<Nod
     let raft = probe.follow(raft);
 
     nodes.nodes().insert(id, raft.clone());
-    Ok(raft)
+    Ok(Server { raft, requests: probe.requests() })
 }
 
 /// Writes `number` through `node`, or through the leader if that is another node. Returns the node
 /// that accepted the write.
 async fn write<'a>(
-    nodes: &'a [Node],
-    mut node: &'a Node,
+    nodes: &'a [Server],
+    mut node: &'a Server,
     number: u64,
-) -> Result<&'a Node, Box<dyn Error>> {
+) -> Result<&'a Server, Box<dyn Error>> {
     let deadline = Instant::now() + Duration::from_secs(30);
     // There is no leader at first, and leadership can change at any time.
-    while let Err(error) = node.client_write(number).await {
+    while let Err(error) = node.write(number).await {
         if error.forward_to_leader().is_none() || Instant::now() > deadline {
             return Err(error.into());
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
-        let is_leader = |node: &&Node| node.metrics().borrow_watched().state.is_leader();
+        let is_leader = |node: &&Server| node.raft.metrics().borrow_watched().state.is_leader();
         node = nodes.iter().find(is_leader).unwrap_or(node);
     }
     Ok(node)
@@ -68,11 +98,12 @@ async fn main() -> Result<(), Box<dyn Error>> {
     for id in 1..=3 {
         nodes.push(start_node(id, &registry, &network).await?);
     }
-    nodes[0].initialize(BTreeMap::from([(1, ()), (2, ()), (3, ())])).await?;
+    nodes[0].raft.initialize(BTreeMap::from([(1, ()), (2, ()), (3, ())])).await?;
     let mut leader = &nodes[0];
     for number in 0..1_000 {
         leader = write(&nodes, leader, number).await?;
     }
+    let leader = &leader.raft;
     let timeout = Some(Duration::from_secs(30));
     leader.take_snapshot(SnapshotTrigger::Manual).await?;
     leader.wait(timeout).metrics(|metrics| metrics.snapshot.is_some(), "a snapshot").await?;
@@ -87,7 +118,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         }
     }
     for node in &nodes {
-        node.shutdown().await?;
+        node.raft.shutdown().await?;
     }
     Ok(())
 }

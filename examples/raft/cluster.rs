@@ -20,7 +20,7 @@ pub struct Cluster {
     /// The nodes whose messages are lost, in both directions.
     pub isolated: BTreeSet<u64>,
     /// The probe (which records the metrics) and the storage of each node. Both survive a restart.
-    persistent: BTreeMap<u64, (Probe, MemStorage)>,
+    pub persistent: BTreeMap<u64, (Probe, MemStorage)>,
 }
 
 impl Cluster {

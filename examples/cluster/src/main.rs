@@ -64,7 +64,7 @@ struct Args {
     #[arg(long, default_value_t = 1_000)]
     keep_entries: u64,
     /// Serve requests with openraft's own `Raft` instead of tachometer's wrapper, like an
-    /// application that passes its `Raft` to other crates, and do not report them to the probe.
+    /// application that passes its `Raft` to other crates, and make none of the probe's optional calls.
     #[arg(long)]
     plain_raft: bool,
 }
@@ -104,6 +104,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let (network, log) = (probe.network(network), probe.log(log));
     let raft = Raft::new(id, config, network, log, probe.state_machine(machine)).await?;
     let probed = probe.follow(raft.clone());
+    let requests = probe.requests();
     let (writes, reads) = (!args.plain_raft).then(|| (probe.writes(), probe.reads())).unzip();
 
     let listener = TcpListener::bind(args.listen).await?;
@@ -112,5 +113,5 @@ async fn main() -> Result<(), Box<dyn Error>> {
         raft.initialize(voters).await?;
     }
     let plain = args.plain_raft.then_some(raft);
-    Ok(Server { raft: probed, plain, writes, reads, values }.serve(listener).await?)
+    Ok(Server { raft: probed, plain, requests, writes, reads, values }.serve(listener).await?)
 }

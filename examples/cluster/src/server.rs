@@ -3,6 +3,7 @@
 use crate::machine::Machine;
 use crate::protocol::{Connection, Request, Types};
 use openraft::async_runtime::WatchReceiver as _;
+use openraft::errors::{ClientWriteError, LinearizableReadError, RaftError};
 use openraft::raft::StreamAppendError;
 use openraft::{Raft, ReadPolicy, Snapshot};
 use serde_json::{Value, json, to_value};
@@ -10,7 +11,7 @@ use std::error::Error;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer::facade::consensus::{Reads, Writes};
+use tachometer::facade::consensus::{Reads, Reply, Requests, Writes};
 use tachometer::facade::openraft_0_10::{Plain, ProbedRaft, ProbedStateMachine};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
@@ -18,12 +19,26 @@ use tokio::time::timeout;
 /// The time after which a client's read or write fails.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(3);
 
+type Failure = Box<dyn Error + Send + Sync>;
+type WriteError = RaftError<Types, ClientWriteError<Types>>;
+type ReadError = RaftError<Types, LinearizableReadError<Types>>;
+
+/// Returns what a response means for its client. Being sent to the leader is not a failure.
+fn reply(response: &Result<Value, Failure>) -> Reply {
+    let Err(error) = response else { return Reply::Served };
+    let of_write = error.downcast_ref().and_then(WriteError::forward_to_leader);
+    let of_read = error.downcast_ref().and_then(ReadError::forward_to_leader);
+    if of_write.or(of_read).is_some() { Reply::Redirected } else { Reply::Failed }
+}
+
 #[derive(Debug)]
 pub struct Server {
     pub raft: ProbedRaft<Types, Machine>,
     /// With `--plain-raft`, this gets the requests that the wrapper would count.
     pub plain: Option<Raft<Types, ProbedStateMachine<Types, Machine, Plain>>>,
-    /// Report when requests arrive and how they end. Both are `None` with `--plain-raft`.
+    /// Reports how clients are answered, which decides whether the cluster pages.
+    pub requests: Requests,
+    /// These optional calls show where a request spends its time. Both are `None` with `--plain-raft`.
     pub writes: Option<Writes>,
     pub reads: Option<Reads>,
     pub values: Machine,
@@ -43,7 +58,7 @@ impl Server {
         let mut connection = Connection::new(stream)?;
         loop {
             let response = match connection.receive().await {
-                Ok(request) => self.answer(request).await.map_err(|error| error.to_string()),
+                Ok(request) => self.handle(request).await.map_err(|error| error.to_string()),
                 Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(error.to_string()),
                 Err(error) => return Err(error),
             };
@@ -51,7 +66,16 @@ impl Server {
         }
     }
 
-    async fn answer(&self, request: Request) -> Result<Value, Box<dyn Error + Send + Sync>> {
+    /// Reports the requests of clients, but not those of administrators and peers.
+    async fn handle(&self, request: Request) -> Result<Value, Failure> {
+        match request {
+            Request::Put(_) => self.requests.write_async(self.answer(request), reply).await,
+            Request::Get(_) => self.requests.read_async(self.answer(request), reply).await,
+            _ => self.answer(request).await,
+        }
+    }
+
+    async fn answer(&self, request: Request) -> Result<Value, Failure> {
         let raft = &self.raft;
         Ok(match request {
             Request::Put(put) => {
@@ -94,7 +118,7 @@ impl Server {
     }
 
     /// Waits until the state machine has all writes that have been acknowledged.
-    async fn linearize(&self) -> Result<(), Box<dyn Error + Send + Sync>> {
+    async fn linearize(&self) -> Result<(), Failure> {
         let Some(reads) = &self.reads else {
             self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await?;
             return Ok(());

@@ -82,7 +82,7 @@ struct Args {
 
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
 enum Calls {
-    /// Only wrap the node.
+    /// Only wrap the node and the handler of requests.
     Basic,
     /// Also make all optional calls.
     Full,
@@ -150,7 +150,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     let timeout = Duration::from_millis(args.rpc_timeout_ms);
     let network = Network::start(runtime.handle(), &args.peers, timeout, &events);
     let (publisher, status) = watch::channel(node::status_of(&raft));
-    let server = Arc::new(Server { events, status, state, writes, reads });
+    let (requests, data) = (probe.requests(), args.data);
+    let server = Arc::new(Server { events, status, state, data, requests, writes, reads });
     std::thread::Builder::new()
         .name("network".to_owned())
         .spawn(move || runtime.block_on(server.serve(listener)))?;

@@ -20,6 +20,9 @@ const MAX_BATCH: usize = 1_024;
 /// A snapshot is taken after this many entries.
 const SNAPSHOT_AFTER: u64 = 500;
 
+/// The error that sends a client to another node.
+pub const NOT_LEADER: &str = "this node is not the leader";
+
 type Fallible<T = ()> = Result<T, Box<dyn Error>>;
 type Reply = oneshot::Sender<Result<Option<u64>, String>>;
 
@@ -201,7 +204,7 @@ impl Node {
                 self.wants_snapshot = true;
                 Wait::Done(None)
             }
-            _ if !self.is_leader() => return Err("this node is not the leader".into()),
+            _ if !self.is_leader() => return Err(NOT_LEADER.into()),
             Request::Put(put) => {
                 let data = serde_json::to_vec(&put)?;
                 if self.settings.is_full {

@@ -1,15 +1,16 @@
 //! Passes the requests of clients, administrators and peers to the loop, and answers them.
 
-use crate::node::{Event, Job};
+use crate::node::{Event, Job, NOT_LEADER};
 use crate::protocol::{Request, Status, to_line};
 use crate::store::State;
 use serde_json::{Value, json};
 use std::error::Error;
-use std::io;
+use std::path::PathBuf;
 use std::sync::mpsc::SyncSender;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
-use tachometer::facade::consensus::{Reads, Writes};
+use std::{fs, io};
+use tachometer::facade::consensus::{Reads, Reply, Requests, Writes};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -20,14 +21,26 @@ use tokio::time::{sleep, timeout};
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(3);
 /// The most unanswered requests of one connection. Later ones wait in its socket.
 const MAX_PIPELINED: usize = 1 << 14;
+/// The time that `delays.fault` adds to a write.
+const FAULT_DELAY: Duration = Duration::from_millis(600);
 
 type Failure = Box<dyn Error + Send + Sync>;
+
+fn reply(response: &Result<Value, Failure>) -> Reply {
+    match response {
+        Err(error) if error.to_string() == NOT_LEADER => Reply::Redirected,
+        response => Reply::of(response),
+    }
+}
 
 #[derive(Debug)]
 pub struct Server {
     pub events: SyncSender<Event>,
     pub status: watch::Receiver<Status>,
     pub state: Arc<Mutex<State>>,
+    /// The directory of the files that make the handler faulty.
+    pub data: PathBuf,
+    pub requests: Requests,
     /// Both are `None` with `--probe basic`.
     pub writes: Option<Writes>,
     pub reads: Option<Reads>,
@@ -66,8 +79,7 @@ impl Server {
                 Ok(Request::Raft(message)) => drop(self.events.try_send(Event::Message(message))),
                 request => {
                     let server = self.clone();
-                    let answer =
-                        async move { timeout(CLIENT_TIMEOUT, server.answer(request?)).await? };
+                    let answer = async move { server.handle(request?).await };
                     if started.send(tokio::spawn(answer)).await.is_err() {
                         break;
                     }
@@ -77,6 +89,22 @@ impl Server {
         Ok(())
     }
 
+    async fn handle(&self, request: Request) -> Result<Value, Failure> {
+        let answer = |request| async { timeout(CLIENT_TIMEOUT, self.answer(request)).await? };
+        match request {
+            Request::Put(_) => self.requests.write_async(answer(request), reply).await,
+            Request::Get(_) => self.requests.read_async(answer(request), reply).await,
+            _ => answer(request).await,
+        }
+    }
+
+    /// Whether the write at `index` is among the percentage that `file` holds.
+    fn is_struck(&self, file: &str, index: Option<u64>) -> bool {
+        let text = fs::read_to_string(self.data.join(file)).unwrap_or_default();
+        // The factor spreads them over each hundred entries.
+        index.is_some_and(|index| index * 61 % 100 < text.trim().parse().unwrap_or(0))
+    }
+
     async fn answer(&self, request: Request) -> Result<Value, Failure> {
         Ok(match request {
             Request::Put(_) => {
@@ -84,6 +112,12 @@ impl Server {
                 let index = self.ask(request).await?;
                 if let (Some(write), Some(index)) = (write, index) {
                     write.succeeded(index);
+                }
+                if self.is_struck("delays.fault", index) {
+                    sleep(FAULT_DELAY).await;
+                }
+                if self.is_struck("errors.fault", index) {
+                    return Err("the application has failed".into());
                 }
                 json!(index)
             }

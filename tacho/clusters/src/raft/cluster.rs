@@ -69,6 +69,7 @@ impl Cluster {
                 }
                 None => NodeProbe::off(),
             };
+            let probe = if config.reports_requests { probe.with_requests() } else { probe };
             slots.insert(id, Slot { storage, probe, node: None });
         }
 

@@ -72,6 +72,8 @@ pub struct ClusterConfig {
     pub parent_folder: Option<PathBuf>,
     /// The registry for the nodes' metrics. With `None`, nothing is recorded and no clock is read.
     pub metrics: Option<Registry>,
+    /// Whether the metrics include how clients are answered.
+    pub reports_requests: bool,
     /// One in this many commands is timed from its proposal to its commit.
     pub sample_every: NonZeroU32,
     pub snapshot_after_entries: u64,
@@ -89,6 +91,7 @@ impl ClusterConfig {
             log,
             parent_folder: None,
             metrics: Some(Registry::new()),
+            reports_requests: true,
             sample_every: DEFAULT_SAMPLE_EVERY,
             snapshot_after_entries: SNAPSHOT_AFTER_ENTRIES,
             snapshot_after_bytes: SNAPSHOT_AFTER_BYTES,

@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 use super::cluster::Cluster;
 use super::config::{ClusterConfig, LogKind, NODES};
 use super::nodes::Nodes;
-use super::probe::HISTOGRAMS_PER_NODE;
+use super::probe::{HISTOGRAMS_PER_NODE, REQUEST_HISTOGRAMS};
 use super::stalls::Stall;
 use super::types::NodeId;
 use crate::context::RunContext;
@@ -32,6 +32,10 @@ const SPARE_HISTOGRAMS: u64 = 1_024;
 /// The maximum number of groups whose histograms fit in one process.
 const MAX_GROUPS_WITH_METRICS: u64 =
     (MAX_HISTOGRAMS as u64 - SPARE_HISTOGRAMS) / (NODES * HISTOGRAMS_PER_NODE);
+
+/// With more groups, requests are not reported, and the diagnosis lists them as not checked.
+const MAX_GROUPS_WITH_REQUESTS: u64 = (MAX_HISTOGRAMS as u64 - SPARE_HISTOGRAMS)
+    / (NODES * (HISTOGRAMS_PER_NODE + REQUEST_HISTOGRAMS));
 
 /// The interval at which a group is replaced.
 const REPLACE_INTERVAL: Duration = Duration::from_secs(2);
@@ -108,6 +112,7 @@ impl Groups {
             MAX_HISTOGRAMS as u64 - SPARE_HISTOGRAMS
         );
 
+        config.reports_requests &= count <= MAX_GROUPS_WITH_REQUESTS;
         let slowdown = u32::try_from(count)?.div_ceil(GROUPS_PER_HEARTBEAT);
         config.heartbeat = (config.heartbeat * slowdown).min(MAX_HEARTBEAT);
         config.snapshot_after_entries =

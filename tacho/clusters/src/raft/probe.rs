@@ -14,7 +14,7 @@ use std::num::NonZeroU32;
 
 use openraft::AnyError;
 use openraft::error::Unreachable;
-use tachometer::facade::consensus::{PendingWrite, Writes};
+use tachometer::facade::consensus::{PendingRequest, PendingWrite, Requests, Writes};
 use tachometer::facade::openraft::{Commit, Contents, Probe};
 use tachometer::{Histogram, Registry, Unit};
 
@@ -26,6 +26,9 @@ use crate::clock::Stamp;
 
 /// The number of histograms that a [`NodeProbe`] registers.
 pub const HISTOGRAMS_PER_NODE: u64 = 13;
+
+/// The number of histograms that [`NodeProbe::with_requests`] adds.
+pub(super) const REQUEST_HISTOGRAMS: u64 = 2;
 
 /// Describes this cluster's entries to the adapter. An entry holds many commands, some of which are
 /// timestamped.
@@ -85,6 +88,7 @@ pub struct NodeProbe {
     pub hooks: Probe<Types, Commands>,
     /// Reports the writes, because they wait in a queue before openraft sees them.
     writes: Writes,
+    requests: Option<Requests>,
     /// The histogram of the time from a write's first proposal to its response, and the number of
     /// times to record each latency (`sample_every`).
     write_latency: Option<(Histogram, u64)>,
@@ -111,6 +115,7 @@ impl NodeProbe {
         Ok(Self {
             writes: hooks.writes(),
             hooks,
+            requests: None,
             write_latency: Some((write_latency.unit(Unit::Nanoseconds).histogram()?, weight)),
             scope: Some(registry),
         })
@@ -119,7 +124,18 @@ impl NodeProbe {
     /// Creates a probe that records nothing.
     pub fn off() -> Self {
         let hooks = Probe::off();
-        Self { writes: hooks.writes(), hooks, write_latency: None, scope: None }
+        Self { writes: hooks.writes(), hooks, requests: None, write_latency: None, scope: None }
+    }
+
+    /// Also reports how clients are answered.
+    pub(super) fn with_requests(self) -> Self {
+        Self { requests: Some(self.hooks.requests()), ..self }
+    }
+
+    /// Reports a whole batch as one request, if the probe is recording.
+    #[inline]
+    pub(super) fn start_request(&self) -> Option<PendingRequest> {
+        self.requests.as_ref().filter(|_| self.is_recording()).map(Requests::start_write)
     }
 
     /// Unregisters all series of this replica.
@@ -180,11 +196,15 @@ mod tests {
     fn a_probe_registers_the_stated_number_of_histograms() {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
         let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
-        let _probe = NodeProbe::register(&registry, "demo/0", 1, NonZeroU32::MIN).unwrap();
-        let snapshot = engine.refresh();
-        let replica_series = snapshot.series().filter(|series| series.label("replica").is_some());
-        let histograms =
-            replica_series.filter(|series| series.definition.kind == Kind::Histogram).count();
-        assert_eq!(histograms as u64, HISTOGRAMS_PER_NODE);
+        let probe = NodeProbe::register(&registry, "demo/0", 1, NonZeroU32::MIN).unwrap();
+        let histograms = || {
+            let snapshot = engine.refresh();
+            let replica_series =
+                snapshot.series().filter(|series| series.label("replica").is_some());
+            replica_series.filter(|series| series.definition.kind == Kind::Histogram).count() as u64
+        };
+        assert_eq!(histograms(), HISTOGRAMS_PER_NODE);
+        let _probe = probe.with_requests();
+        assert_eq!(histograms(), HISTOGRAMS_PER_NODE + REQUEST_HISTOGRAMS);
     }
 }

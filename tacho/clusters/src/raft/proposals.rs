@@ -12,6 +12,7 @@
 use std::sync::Arc;
 
 use openraft::error::{ClientWriteError, RaftError};
+use tachometer::facade::consensus::Reply;
 use tokio::sync::{Mutex, mpsc, oneshot};
 use tokio::task::JoinSet;
 
@@ -77,6 +78,7 @@ pub fn start_batchers(
 async fn run_batcher(raft: Raft, queue: Queue, router: Arc<Router>, probe: NodeProbe) {
     let mut pending = Vec::with_capacity(MAX_COMMANDS_PER_ENTRY);
     while take_pending(&queue, &mut pending).await {
+        let request = profile_as_adapter(|| probe.start_request());
         if let Some(delay) = router.proposal_delay() {
             tokio::time::sleep(delay).await;
         }
@@ -90,6 +92,12 @@ async fn run_batcher(raft: Raft, queue: Queue, router: Arc<Router>, probe: NodeP
             if let (Some(write), Ok(response)) = (write, &result) {
                 let commands = pending.iter().map(|proposal| &proposal.command);
                 probe.batch_succeeded(write, response.log_id.index, commands);
+            }
+            if let Some(request) = request {
+                request.reply(match &result {
+                    Err(error) if error.forward_to_leader().is_some() => Reply::Redirected,
+                    result => Reply::of(result),
+                });
             }
         });
         let response = match result {
