@@ -1,10 +1,14 @@
 //! The service's clients, which know whether it works.
 
+use crate::cluster::Cluster;
+use crate::run::Recorder;
 use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use std::io::{self, BufRead as _, BufReader, Write as _};
-use std::net::{Shutdown, SocketAddr, TcpStream};
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::{SocketAddr, TcpStream};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
@@ -35,6 +39,11 @@ impl Request {
     pub fn node(self) -> Option<usize> {
         self.2
     }
+
+    /// Whether the write failed, or took longer than `latency`.
+    pub fn is_bad(self, latency: f64) -> bool {
+        self.node().is_none() || self.duration() > latency
+    }
 }
 
 pub struct Connection(BufReader<TcpStream>);
@@ -50,41 +59,79 @@ impl Connection {
 
     pub fn call(&mut self, request: &Value) -> anyhow::Result<Value> {
         self.0.get_mut().write_all(format!("{request}\n").as_bytes())?;
-        let mut line = String::new();
-        self.0.read_line(&mut line)?;
-        match serde_json::from_str::<Result<Value, String>>(&line).context("no response")? {
+        match self.receive()? {
             Ok(value) => Ok(value),
             Err(reason) => bail!("{request}: {reason}"),
         }
     }
+
+    fn receive(&mut self) -> anyhow::Result<Result<Value, String>> {
+        let mut line = String::new();
+        self.0.read_line(&mut line)?;
+        serde_json::from_str(&line).context("no response")
+    }
 }
 
-/// Sends writes at a fixed rate, however slow the service is, until it is dropped.
-pub struct Flood(TcpStream);
+/// Sends and logs writes at a fixed rate, however slow the service is, until it is dropped. It repeats none.
+pub struct Flood {
+    _stop: Sender<()>,
+}
 
 impl Flood {
-    pub fn start(address: SocketAddr, per_second: u32) -> io::Result<Self> {
-        let stream = TcpStream::connect(address)?;
-        stream.set_nodelay(true)?;
-        let (mut requests, mut responses) = (stream.try_clone()?, stream.try_clone()?);
-        thread::spawn(move || io::copy(&mut responses, &mut io::sink()));
+    pub fn start(cluster: &Cluster<'_>, first: usize, per_second: u32) -> Self {
+        let (recorder, addresses) = (cluster.recorder.clone(), cluster.addresses);
+        let mut nodes = (0..cluster.nodes.len()).cycle().skip(first);
+        let ((_stop, stopped), period) = (mpsc::channel(), Duration::from_secs(1) / per_second);
         thread::spawn(move || {
-            let request = format!("{}\n", json!({ "put": { "key": "flood", "value": "" } }));
-            let mut next = Instant::now();
-            while requests.write_all(request.as_bytes()).is_ok() {
-                next += Duration::from_secs(1) / per_second;
-                sleep(next.saturating_duration_since(Instant::now()));
+            while let Some(node) = nodes.next().filter(|_| outlasts(&stopped, period)) {
+                // After an error, it is the next node's turn.
+                let _ = flood(addresses.service(node), node, period, &recorder, &stopped);
             }
         });
-        Ok(Self(stream))
+        Self { _stop }
     }
 }
 
-impl Drop for Flood {
-    fn drop(&mut self) {
-        // This ends both threads. It fails only if the connection has already ended.
-        let _ = self.0.shutdown(Shutdown::Both);
-    }
+/// Waits for `time`, and returns whether the flood goes on.
+fn outlasts(stopped: &Receiver<()>, time: Duration) -> bool {
+    stopped.recv_timeout(time) == Err(RecvTimeoutError::Timeout)
+}
+
+/// Floods one node, for as long as it answers and does not deny that it leads.
+fn flood(
+    address: SocketAddr,
+    node: usize,
+    period: Duration,
+    recorder: &Recorder,
+    stopped: &Receiver<()>,
+) -> anyhow::Result<()> {
+    let mut connection = Connection::open(address)?;
+    let mut stream = connection.0.get_ref().try_clone()?;
+    stream.set_nodelay(true)?;
+    let (sent, starts) = mpsc::channel();
+    let is_lost = &AtomicBool::new(false);
+    thread::scope(move |scope| {
+        scope.spawn(move || {
+            for start in starts {
+                let response = if is_lost.load(Relaxed) { None } else { connection.receive().ok() };
+                let accepted = matches!(response, Some(Ok(_))).then_some(node);
+                let is_refusal = |reason: String| reason.contains("leader");
+                is_lost.store(response.is_none_or(|it| it.is_err_and(is_refusal)), Relaxed);
+                let request = Request::new(start, recorder.now(), accepted);
+                recorder.record().requests.push(request);
+            }
+        });
+        let request = format!("{}\n", json!({ "put": { "key": "flood", "value": "" } }));
+        let mut next = Instant::now();
+        while outlasts(stopped, next.saturating_duration_since(Instant::now()))
+            && !is_lost.load(Relaxed)
+        {
+            sent.send(recorder.now())?;
+            stream.write_all(request.as_bytes())?;
+            next += period;
+        }
+        Ok(())
+    })
 }
 
 /// Writes to one node for as long as that works, and then tries the others in turn.

@@ -26,15 +26,25 @@ const SHORT_TIMEOUTS_MS: (u64, u64) = (1_000, 300);
 /// below the ephemeral range. So nothing takes the port of a process that is being restarted.
 #[derive(Clone, Copy)]
 pub struct Addresses {
-    pub slot: u16,
+    slot: u16,
+    network: u32,
 }
 
 impl Addresses {
     pub const SLOTS: u16 = 100;
 
+    pub const fn new(slot: u16) -> Self {
+        Self { slot, network: 0x7f40_0000 }
+    }
+
+    /// The same ports on another loopback address, for a second cluster.
+    pub fn neighbour(self) -> Self {
+        Self { network: 0x7f80_0000, ..self }
+    }
+
     fn at(self, offset: usize) -> SocketAddr {
         // A process ID has at most 22 bits.
-        let host = Ipv4Addr::from(0x7f40_0000 | std::process::id());
+        let host = Ipv4Addr::from(self.network | std::process::id());
         (host, 21_000 + 100 * self.slot + offset as u16).into()
     }
 
@@ -82,6 +92,8 @@ pub struct Cluster<'a> {
     pub addresses: Addresses,
     pub nodes: Vec<Node>,
     pub monitors: Vec<Process>,
+    /// A second cluster under the same fleet.
+    pub neighbour: Option<Box<Cluster<'a>>>,
     /// With `--record`, the inputs of the fleets that have been killed.
     pub events: Vec<Event>,
     /// The fleet's requests to the plan's subject, in the kinds that disturb them.
@@ -90,7 +102,7 @@ pub struct Cluster<'a> {
     pub link: Arc<Valve>,
     /// Whether nodes start with an election timeout that is too short.
     pub has_short_timeouts: bool,
-    pub recorder: &'a Recorder,
+    pub recorder: &'a Arc<Recorder>,
     pub setup: &'a Setup,
     pub directory: &'a Path,
     _proxies: Vec<Acceptor>,
@@ -101,7 +113,7 @@ impl<'a> Cluster<'a> {
     pub fn start(
         plan: &'a Plan,
         setup: &'a Setup,
-        recorder: &'a Recorder,
+        recorder: &'a Arc<Recorder>,
         addresses: Addresses,
         directory: &'a Path,
     ) -> anyhow::Result<Self> {
@@ -126,6 +138,7 @@ impl<'a> Cluster<'a> {
             addresses,
             nodes,
             monitors: Vec::new(),
+            neighbour: None,
             events: Vec::new(),
             scrapes,
             link,
@@ -326,7 +339,7 @@ impl<'a> Cluster<'a> {
         let nodes = self.nodes.iter_mut().flat_map(|node| &mut node.process);
         let has_crashed = nodes.chain(&mut self.monitors).any(Process::has_exited);
         ensure!(!has_crashed, "a process has exited; run this seed with --verbose for its log");
-        Ok(())
+        self.neighbour.as_deref_mut().map_or(Ok(()), Self::check_processes)
     }
 }
 

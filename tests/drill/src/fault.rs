@@ -36,6 +36,10 @@ pub enum Fault {
     RestlessLeaders,
     /// Sends this many writes per second, whether or not they are answered.
     Overload(u32),
+    /// The application answers this percentage of the writes with an error, after Raft has applied them.
+    FailingHandler(u8),
+    /// The same, but it answers them late.
+    SlowHandler(u8),
 }
 
 impl Fault {
@@ -53,6 +57,7 @@ impl Fault {
             SlowLink(_) | Partition | CannotSend | CannotReceive | CutLink => "network",
             ShortTimeouts | RestlessLeaders => "elections",
             Overload(_) => "overload",
+            FailingHandler(_) | SlowHandler(_) => "unknown",
         }
     }
 

@@ -1,7 +1,7 @@
 //! Begins, sustains and heals the faults of a run, and records the truth about them.
 
 use crate::clients::Flood;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Node};
 use crate::fault::{Answer, Fault};
 use crate::plan::{Application, LEADER};
 use crate::process::{Process, sleep};
@@ -52,7 +52,7 @@ impl Injection {
         if let Some((file, text)) = file_fault(fault) {
             cluster.set_file_fault(node, file, &text)?;
         }
-        let (inbound, outbound) = (&cluster.nodes[node].inbound, &cluster.nodes[node].outbound);
+        disturb_links(&cluster.nodes[node], fault);
         match fault {
             Fault::Kill => cluster.kill(node),
             Fault::CrashLoop(_) => cluster.restart(node, 1.0)?,
@@ -68,21 +68,9 @@ impl Injection {
             }
             Fault::Deadlock => drop(cluster.ask(node, &json!("deadlock"))?),
             Fault::HungSnapshot => drop(cluster.ask(node, &json!("take_snapshot"))?),
-            Fault::SlowLink(delay) => {
-                inbound.set(Flow::Delayed(Duration::from_millis(delay / 2)));
-                outbound.set(Flow::Delayed(Duration::from_millis(delay / 2)));
-            }
-            Fault::Partition => {
-                inbound.set(Flow::Lost);
-                outbound.set(Flow::Lost);
-            }
-            Fault::CannotSend => outbound.set(Flow::Lost),
-            Fault::CannotReceive => inbound.set(Flow::Lost),
             Fault::CutLink => cluster.link.set(Flow::Lost),
             Fault::ShortTimeouts => reconfigure(cluster, true)?,
-            Fault::Overload(rate) => {
-                self.flood = Some(Flood::start(cluster.addresses.service(node), rate)?);
-            }
+            Fault::Overload(rate) => self.flood = Some(Flood::start(cluster, node, rate)),
             _ => {}
         }
         Ok(())
@@ -159,8 +147,20 @@ impl Injection {
     }
 }
 
+/// Sets the node's valves, if `fault` concerns all its links.
+pub fn disturb_links(Node { inbound, outbound, .. }: &Node, fault: Fault) {
+    let set_both = |flow| [inbound, outbound].iter().for_each(|valve| valve.set(flow));
+    match fault {
+        Fault::SlowLink(delay) => set_both(Flow::Delayed(Duration::from_millis(delay / 2))),
+        Fault::Partition => set_both(Flow::Lost),
+        Fault::CannotSend => outbound.set(Flow::Lost),
+        Fault::CannotReceive => inbound.set(Flow::Lost),
+        _ => {}
+    }
+}
+
 /// Records what becomes true when `node` gets `fault`.
-fn record_truths(cluster: &Cluster<'_>, node: usize, fault: Fault) {
+pub fn record_truths(cluster: &Cluster<'_>, node: usize, fault: Fault) {
     let (plan, recorder) = (cluster.plan, cluster.recorder);
     // After an error of its storage, `openraft` stops its node, and the other process exits.
     let exits = fault.is_fatal() && plan.application != Application::Openraft;
@@ -217,8 +217,9 @@ pub fn check_effect(cluster: &mut Cluster<'_>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns the file whose syncs `fault` disturbs, and how. See `preload/disk.rs`.
-fn file_fault(fault: Fault) -> Option<(&'static str, String)> {
+/// Returns the file whose syncs `fault` disturbs, and how. See `preload/disk.rs`. The faults of a
+/// handler are read by `tests/raft-node` itself.
+pub fn file_fault(fault: Fault) -> Option<(&'static str, String)> {
     Some(match fault {
         Fault::SlowDisk(delay) => ("log", delay.to_string()),
         Fault::HungDisk => ("log", "hang".to_owned()),
@@ -227,6 +228,8 @@ fn file_fault(fault: Fault) -> Option<(&'static str, String)> {
         Fault::HungApply => ("state", "hang".to_owned()),
         Fault::HungSnapshot => ("snapshot", "hang".to_owned()),
         Fault::FailingSnapshots => ("snapshot", "full".to_owned()),
+        Fault::FailingHandler(percent) => ("errors", percent.to_string()),
+        Fault::SlowHandler(percent) => ("delays", percent.to_string()),
         _ => return None,
     })
 }

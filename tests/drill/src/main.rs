@@ -4,6 +4,7 @@
 mod clients;
 mod cluster;
 mod fault;
+mod generated;
 mod inject;
 mod journal;
 mod monitor;
@@ -42,6 +43,9 @@ struct Args {
     /// Seeds and ranges of seeds, such as 3,7,100..200. A range excludes its end.
     #[arg(long, default_value = "0..39", value_delimiter = ',', value_parser = parse_seeds)]
     seeds: Vec<Range<u64>>,
+    /// Let each seed generate a combination of faults, instead of selecting a kind.
+    #[arg(long, conflicts_with_all = ["kind", "prometheus", "replay", "smoke"])]
+    generated: bool,
     /// Run only the seeds of these kinds.
     #[arg(long, value_delimiter = ',')]
     kind: Vec<Kind>,
@@ -150,7 +154,7 @@ fn run_and_print(plan: &Plan, args: &Args, setup: &Setup, slot: u16) -> Option<R
     let prefix = format!("drill-{}-", plan.seed);
     let directory = tempfile::Builder::new().prefix(&prefix).tempdir_in(&args.data);
     let result = directory.context("cannot create a directory in --data").and_then(|directory| {
-        let (addresses, path) = (Addresses { slot }, directory.path());
+        let (addresses, path) = (Addresses::new(slot), directory.path());
         let result = run::run(plan, setup, addresses, path, &recorder, args.verbose);
         if args.verbose {
             let timeline = recorder.record().timeline();
@@ -190,7 +194,8 @@ fn drill(args: &Args) -> anyhow::Result<()> {
 }
 
 fn run_live(args: &Args) -> anyhow::Result<()> {
-    let plans = args.seeds.iter().cloned().flatten().map(Plan::new);
+    let plan = if args.generated { Plan::generate } else { Plan::new };
+    let plans = args.seeds.iter().cloned().flatten().map(plan);
     let is_selected = |plan: &Plan| {
         (args.kind.is_empty() || args.kind.contains(&plan.kind))
             && (args.application.is_empty() || args.application.contains(&plan.application))
@@ -211,7 +216,9 @@ fn run_live(args: &Args) -> anyhow::Result<()> {
     }
     process::catch_interrupts();
     // A long run that started last would end long after the others.
-    plans.sort_by_key(|plan| !plan.is_long);
+    let is_long =
+        |plan: &Plan| plan.is_long || plan.scenario.as_ref().is_some_and(|it| it.seconds() > 110.0);
+    plans.sort_by_key(|plan| !is_long(plan));
     // Starting all clusters at once would starve them.
     score_all(args, &plans, 0.5, |plan, slot| run_and_print(plan, args, &setup, slot))
 }

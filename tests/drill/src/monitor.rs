@@ -15,18 +15,37 @@ use std::time::SystemTime;
 pub fn start_fleet(cluster: &Cluster<'_>) -> anyhow::Result<Process> {
     let (config, webhook) = (cluster.directory.join("fleet.toml"), cluster.addresses.webhook());
     let text = format!("[notify.pager]\ntype = \"webhook\"\nurls = [\"http://{webhook}/\"]\n");
-    fs::write(&config, text + "[notify.log]\ntype = \"log\"\n")?;
+    fs::write(&config, text + "[notify.log]\ntype = \"log\"\n" + &labelled_targets(cluster))?;
     let mut command = tacho(cluster.setup, cluster.plan, &["fleet"])?;
     if cluster.setup.record.is_some() {
         command.arg("--journal-in").arg(cluster.directory);
     }
     command.arg("--config").arg(config).arg(format!("--listen={}", cluster.addresses.monitor()));
-    for (index, node) in cluster.plan.nodes.iter().enumerate() {
+    for (index, node) in
+        cluster.plan.nodes.iter().enumerate().filter(|_| cluster.plan.scenario.is_none())
+    {
         let name = node.name.as_ref().map(|name| format!("{name}=")).unwrap_or_default();
         command.arg(format!("--target={name}{}", cluster.scrape_address(index)));
     }
     let is_up = || operator::get(cluster.addresses.monitor(), "/health").is_ok();
     start(&mut command, &cluster.directory.join("fleet.log"), is_up)
+}
+
+/// Returns the configuration of a generated run's targets. A flag cannot give them labels.
+fn labelled_targets(cluster: &Cluster<'_>) -> String {
+    let mut text = String::new();
+    let Some(scenario) = &cluster.plan.scenario else { return text };
+    for (index, cluster) in [cluster].into_iter().chain(cluster.neighbour.as_deref()).enumerate() {
+        for node in 0..cluster.nodes.len() {
+            let (name, address) = (cluster.instance(node), cluster.scrape_address(node));
+            text +=
+                &format!("[sources.{name:?}]\ntype = 'page'\nurl = 'http://{address}/metrics'\n");
+            for (name, value) in scenario.labels(node, index > 0) {
+                text += &format!("labels.{name} = {value:?}\n");
+            }
+        }
+    }
+    text
 }
 
 /// Starts Prometheus with the generated files, and an Alertmanager that posts to the webhook.

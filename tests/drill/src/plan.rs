@@ -1,6 +1,7 @@
 //! Derives a run's cluster, load and faults from its seed.
 
 use crate::fault::Fault;
+use crate::generated::Scenario;
 use clap::ValueEnum;
 use fastrand::Rng;
 use serde::{Deserialize, Serialize};
@@ -51,6 +52,9 @@ pub enum Kind {
     WrongClock,
     UnequalDisks,
     Distant,
+    /// Has seeds of its own.
+    #[value(skip)]
+    Generated,
 }
 
 impl Kind {
@@ -78,7 +82,7 @@ impl Kind {
 
 impl fmt::Display for Kind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.to_possible_value().ok_or(fmt::Error)?.get_name())
+        f.pad(self.to_possible_value().as_ref().map_or("generated", |value| value.get_name()))
     }
 }
 
@@ -127,8 +131,9 @@ pub struct Plan {
     pub newcomer: Option<usize>,
     /// The node of the first fault, or of the routine operation.
     pub subject: usize,
-    /// Empty for a routine operation.
+    /// Empty for a routine operation, and if there is a scenario.
     pub faults: Vec<(usize, Fault)>,
+    pub scenario: Option<Scenario>,
     /// Whether the faults last for three minutes, however soon they are diagnosed.
     pub is_long: bool,
     /// A node whose wall clock is wrong from the start, and by how many seconds.
@@ -136,6 +141,8 @@ pub struct Plan {
     /// The time that each node takes to apply a command.
     pub work_ms: u32,
     pub writes_per_second: u32,
+    /// The clients that share those writes. Each has one in flight at most.
+    pub clients: u32,
     pub heartbeat_ms: u64,
     pub election_ms: u64,
     pub rpc_timeout_ms: u64,
@@ -233,9 +240,11 @@ impl Plan {
             subject,
             is_long: !faults.is_empty() && random.u8(..10) == 0,
             faults,
+            scenario: None,
             wrong_clock: matches!(kind, ClockAndKill | WrongClock).then_some((bystander, offset)),
             work_ms,
             writes_per_second,
+            clients: writes_per_second.min(4),
             heartbeat_ms,
             election_ms: 4 * heartbeat_ms + 100 * random.u64(2..=4),
             rpc_timeout_ms: 1_000 * random.u64(2..=5),
@@ -272,6 +281,7 @@ impl Plan {
         let is_subject = matches!(self.kind, Kind::SnapshotTransfer | Kind::LateSnapshot);
         (is_subject && node == self.subject)
             || self.kind == Kind::Distant
+            || self.scenario.as_ref().is_some_and(|scenario| scenario.disturbs_links(node))
             || self.faults.iter().any(|(victim, f)| *victim == node && f.cause() == "network")
     }
 
@@ -330,7 +340,7 @@ fn faults_of(kind: Kind, voters: usize, random: &mut Rng) -> Vec<Fault> {
 }
 
 /// Chooses IDs and target names. In some clusters, a name contains another node's ID.
-fn name_nodes(count: usize, application: Application, random: &mut Rng) -> Vec<Node> {
+pub fn name_nodes(count: usize, application: Application, random: &mut Rng) -> Vec<Node> {
     const WORDS: [&str; 7] = ["ash", "beech", "cedar", "elm", "fir", "oak", "pine"];
     let (first, step): (u64, u64) = [(1, 1), (1, 1), (0, 1), (101, 17)][random.usize(..4)];
     // `raft` reserves the ID 0.
@@ -365,6 +375,9 @@ impl fmt::Display for Plan {
             flag(self.plain_raft, " plain"),
             flag(self.is_long, " long"),
         )?;
+        if let Some(scenario) = &self.scenario {
+            return scenario.describe(self, f);
+        }
         if let Some((node, offset)) = self.wrong_clock {
             write!(f, " Clock({offset:+})@{}", self.describe(node))?;
         }

@@ -3,11 +3,15 @@
 use crate::clients::Request;
 use crate::fault::{Answer, Truth};
 use crate::operator::{Alert, Diagnosis, Row, View};
+use crate::plan::Kind;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Bad writes that are at most this far apart belong to one period of suffering.
 const GAP: f64 = 1.5;
+
+/// A beginning and an end.
+pub type Span = (f64, f64);
 
 /// The times that depend on how often the nodes are scraped.
 #[derive(Clone, Copy, Debug)]
@@ -74,7 +78,10 @@ pub struct Sample {
 /// Nodes are referred to by their index in `nodes`.
 #[derive(Clone, Debug, Default)]
 pub struct Record {
+    pub kind: Option<Kind>,
     pub pace: Pace,
+    /// When the fleet started, if that was after the clients.
+    pub watched: f64,
     pub nodes: Vec<Identity>,
     /// When the first fault or the routine operation began.
     pub began: f64,
@@ -83,10 +90,14 @@ pub struct Record {
     pub truths: Vec<Truth>,
     /// When the drill's actions left no quorum.
     pub quorum_lost: Option<f64>,
+    /// The times for which the faults of a generated run left no quorum.
+    pub quorum_gaps: Vec<Span>,
     /// When each node began to run outside the membership, or none did any more.
     pub outsiders: Vec<(f64, Option<usize>)>,
     /// The clients' writes, in the order in which they ended.
     pub requests: Vec<Request>,
+    /// Those of the second cluster.
+    pub neighbour: Vec<Request>,
     /// A write that takes longer is slow.
     pub expected_latency: f64,
     /// The most time that a thread of the drill lost to the machine in 5 s of sleeping.
@@ -114,6 +125,14 @@ impl Record {
         }
         let restarted = Truth::new("restarts", vec![node], Answer::Aside, at);
         self.truths.extend(was_down.then_some(Truth { until, ..restarted }));
+    }
+
+    pub fn note_quorum(&mut self, at: f64, has_quorum: bool) {
+        match self.quorum_gaps.last_mut().filter(|gap| gap.1.is_infinite()) {
+            Some(gap) if has_quorum => gap.1 = at,
+            None if !has_quorum => self.quorum_gaps.push((at, f64::INFINITY)),
+            _ => {}
+        }
     }
 
     /// The truths that a diagnosis must find. A routine operation has none.
@@ -147,6 +166,14 @@ impl Record {
     pub fn timeline(&self) -> String {
         let (mut lines, mut outlines) = (self.notes.clone(), BTreeMap::new());
         lines.extend(self.ended.map(|at| (at, "healing".to_owned())));
+        for (from, to) in bad_periods(&self.requests, self.expected_latency, (0.0, f64::INFINITY)) {
+            let sent = self.requests.iter().filter(|write| (from..=to).contains(&write.start()));
+            let bad = sent.clone().filter(|write| write.is_bad(self.expected_latency)).count();
+            lines.push((
+                from,
+                format!("clients: {bad} of {} bad in {:.1} s", sent.count(), to - from),
+            ));
+        }
         for Sample { at, node, view, .. } in &self.samples {
             let outline = view.outline();
             if outlines.insert(node, outline.clone()).as_deref().unwrap_or("healthy") != outline {
@@ -222,20 +249,24 @@ impl Record {
     /// Returns the length of the longest period in which clients suffered between two times, and
     /// when the last such period ended.
     pub fn suffering(&self, since: f64, until: f64) -> (f64, f64) {
-        let is_bad =
-            |write: &&Request| write.node().is_none() || write.duration() > self.expected_latency;
-        let writes = self.requests.iter().filter(is_bad);
-        let writes = writes.map(|write| (write.start().max(since), write.end().min(until)));
-        let mut writes: Vec<_> = writes.filter(|(start, end)| start < end).collect();
-        writes.sort_by(|a, b| a.0.total_cmp(&b.0));
-        let (mut longest, mut from, mut to) = (0.0_f64, 0.0, f64::NEG_INFINITY);
-        for (start, end) in writes {
-            if start > to + GAP {
-                from = start;
-            }
-            to = to.max(end);
-            longest = longest.max(to - from);
-        }
-        (longest, to)
+        let periods = bad_periods(&self.requests, self.expected_latency, (since, until));
+        let longest = periods.iter().map(|(from, to)| to - from).fold(0.0, f64::max);
+        (longest, periods.last().map_or(f64::NEG_INFINITY, |last| last.1))
     }
+}
+
+/// Returns the periods between two times in which writes failed or took longer than `latency`.
+pub fn bad_periods(writes: &[Request], latency: f64, (since, until): Span) -> Vec<Span> {
+    let writes = writes.iter().filter(|write| write.is_bad(latency));
+    let writes = writes.map(|write| (write.start().max(since), write.end().min(until)));
+    let mut writes: Vec<_> = writes.filter(|(start, end)| start < end).collect();
+    writes.sort_by(|a, b| a.0.total_cmp(&b.0));
+    let mut periods: Vec<Span> = Vec::new();
+    for (start, end) in writes {
+        match periods.last_mut() {
+            Some((_, to)) if start <= *to + GAP => *to = to.max(end),
+            _ => periods.push((start, end)),
+        }
+    }
+    periods
 }

@@ -3,7 +3,7 @@
 use crate::clients::Request;
 use crate::fault::Truth;
 use crate::plan::Title;
-use crate::record::{Identity, Record};
+use crate::record::{Identity, Record, Span};
 use anyhow::{Context as _, ensure};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -34,6 +34,12 @@ pub struct Header {
     pub truths: Vec<Truth>,
     pub outsiders: Vec<(f64, Option<usize>)>,
     pub requests: Vec<Request>,
+    #[serde(default)]
+    pub neighbour: Vec<Request>,
+    #[serde(default)]
+    pub watched: f64,
+    #[serde(default)]
+    pub quorum_gaps: Vec<Span>,
 }
 
 impl Header {
@@ -50,6 +56,9 @@ impl Header {
             truths: record.truths.clone(),
             outsiders: record.outsiders.clone(),
             requests: record.requests.clone(),
+            neighbour: record.neighbour.clone(),
+            watched: record.watched,
+            quorum_gaps: record.quorum_gaps.clone(),
         }
     }
 
@@ -57,6 +66,7 @@ impl Header {
     pub fn to_record(&self) -> Record {
         Record {
             is_replay: true,
+            kind: Some(self.title.kind),
             expected_latency: self.expected_latency,
             nodes: self.nodes.clone(),
             began: self.began,
@@ -65,6 +75,9 @@ impl Header {
             truths: self.truths.clone(),
             outsiders: self.outsiders.clone(),
             requests: self.requests.clone(),
+            neighbour: self.neighbour.clone(),
+            watched: self.watched,
+            quorum_gaps: self.quorum_gaps.clone(),
             ..Record::default()
         }
     }

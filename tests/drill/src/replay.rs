@@ -25,7 +25,7 @@ use tachometer_source::steps::{Response, parse_response};
 use tempfile::NamedTempFile;
 
 /// Each replay has its own process, and so its own addresses.
-const ADDRESSES: Addresses = Addresses { slot: 0 };
+const ADDRESSES: Addresses = Addresses::new(0);
 
 #[derive(Deserialize, Serialize)]
 pub struct Outcome {

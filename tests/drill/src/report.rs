@@ -1,7 +1,7 @@
 //! Formats scores, and decides whether they meet the targets.
 
 use crate::plan::{Application, Kind};
-use crate::score::{Check, Score};
+use crate::score::{Check, Remark, Score};
 use anyhow::ensure;
 use std::collections::BTreeMap;
 
@@ -29,7 +29,8 @@ pub fn line(score: &Score) -> String {
     ];
     let times = times.iter().filter_map(|(name, time)| Some(format!("{name} {:.0} s", (*time)?)));
     let leaders = (score.new_leaders > 1).then(|| format!("{} new leaders", score.new_leaders));
-    let figures: Vec<_> = times.chain(leaders).collect();
+    let remarks = score.remarks.iter().map(|remark| format!("{remark:?}"));
+    let figures: Vec<_> = times.chain(leaders).chain(remarks).collect();
     format!("{verdict} | {} | {}", figures.join(", "), score.sentence)
 }
 
@@ -73,6 +74,11 @@ pub fn table(runs: &[Run]) -> String {
         let paged = spread(scores.iter().filter_map(|score| score.paged).collect());
         table += &format!("{name:17}{cells}{diagnosed:>11}{paged:>11}\n");
     }
+    let mut remarks = BTreeMap::<Remark, usize>::new();
+    for remark in runs.iter().flat_map(|run| &run.2.remarks) {
+        *remarks.entry(*remark).or_default() += 1;
+    }
+    table.extend(remarks.iter().map(|(remark, runs)| format!("Runs with {remark:?}: {runs}\n")));
     table
 }
 

@@ -10,7 +10,7 @@ use crate::process::{sleep, uptime, wait_until};
 use crate::record::{Identity, Pace, Record, Sample};
 use crate::recording::{Header, Recording};
 use crate::score::Score;
-use crate::{Setup, monitor, routine};
+use crate::{Setup, generated, monitor, routine};
 use anyhow::Context as _;
 use std::fs;
 use std::path::Path;
@@ -94,13 +94,28 @@ impl Recorder {
         });
     }
 
-    fn write(&self, mut client: Client, period: f64) {
-        self.repeat(period, || {
-            let start = self.now();
-            let leader = client.write();
-            let request = Request::new(start, self.now(), leader);
-            self.record().requests.push(request);
-        });
+    /// Starts the clients of `cluster`, evenly spaced. They add their writes to `log`.
+    fn start_clients<'a>(
+        &'a self,
+        scope: &'a thread::Scope<'a, '_>,
+        cluster: &Cluster<'_>,
+        log: fn(&mut Record) -> &mut Vec<Request>,
+    ) -> anyhow::Result<()> {
+        let Plan { clients, writes_per_second, .. } = *cluster.plan;
+        let period = f64::from(clients) / f64::from(writes_per_second);
+        for _ in 0..clients {
+            let nodes = (0..cluster.nodes.len()).map(|node| cluster.addresses.service(node));
+            let mut client = Client::new(nodes.collect());
+            let write = move || {
+                let start = self.now();
+                let leader = client.write();
+                let request = Request::new(start, self.now(), leader);
+                log(&mut self.record()).push(request);
+            };
+            scope.spawn(move || self.repeat(period, write));
+            sleep(period / f64::from(clients))?;
+        }
+        Ok(())
     }
 
     /// Measures [`Record::delay`]. Both a pause and a lack of CPU time make sleeps end late.
@@ -146,8 +161,19 @@ pub fn run(
     // Reading a node's own dashboard takes much of a run's CPU time, and few checks need it. Only
     // the monitoring is told an expected latency.
     let watches_nodes = plan.loses_quorum()
-        || (plan.faults.is_empty() && plan.expected_latency() == DEFAULT_LATENCY);
-    let pace = if setup.prometheus { Pace::PROMETHEUS } else { Pace::FLEET };
+        || (plan.faults.is_empty()
+            && plan.scenario.is_none()
+            && plan.expected_latency() == DEFAULT_LATENCY);
+    let pace = match &plan.scenario {
+        // The fleet evaluates its rules only once per scrape.
+        Some(scenario) => {
+            Pace { warm_up: scenario.warm_up, poll: Pace::FLEET.scrape, ..Pace::FLEET }
+        }
+        None if setup.prometheus => Pace::PROMETHEUS,
+        None => Pace::FLEET,
+    };
+    let neighbour = plan.neighbour().map(|plan| (plan, directory.join("neighbour")));
+    recorder.record().kind = Some(plan.kind);
     recorder.record().pace = pace;
     recorder.record().expected_latency = plan.expected_latency();
     let (length, events) = thread::scope(|scope| {
@@ -156,10 +182,16 @@ pub fn run(
             scope.spawn(|| recorder.watch_machine());
         }
         let mut cluster = Cluster::start(plan, setup, recorder, addresses, directory)?;
-        cluster.start_monitors()?;
-        let identity =
-            |node| Identity { id: cluster.id(node).to_string(), instance: cluster.instance(node) };
-        recorder.record().nodes = nodes.clone().map(identity).collect();
+        if let Some((plan, directory)) = &neighbour {
+            fs::create_dir(directory)?;
+            let other = Cluster::start(plan, setup, recorder, addresses.neighbour(), directory)?;
+            recorder.start_clients(scope, &other, |record| &mut record.neighbour)?;
+            cluster.neighbour = Some(Box::new(other));
+        }
+        if plan.scenario.as_ref().is_none_or(|scenario| scenario.fleet_start.is_none()) {
+            cluster.start_monitors()?;
+        }
+        recorder.record().nodes = identities(&cluster, "");
         recorder.set_outsider(plan.newcomer);
         let read_cluster = move || match setup.prometheus {
             true => monitor::diagnose(setup, addresses.monitor(), None),
@@ -170,13 +202,7 @@ pub fn run(
             let read = move || View::read(addresses.metrics(node));
             scope.spawn(move || recorder.watch(Some(node), 1.0, read));
         }
-        let clients = plan.writes_per_second.min(4);
-        for _ in 0..clients {
-            let client = Client::new(nodes.clone().map(|node| addresses.service(node)).collect());
-            let period = f64::from(clients) / f64::from(plan.writes_per_second);
-            scope.spawn(move || recorder.write(client, period));
-            sleep(period / f64::from(clients))?;
-        }
+        recorder.start_clients(scope, &cluster, |record| &mut record.requests)?;
 
         warm_up(&cluster, watches_nodes)?;
         let save = || {
@@ -192,7 +218,9 @@ pub fn run(
             }
             Ok(())
         };
-        if plan.faults.is_empty() {
+        if let Some(scenario) = &plan.scenario {
+            generated::play(scenario, &mut cluster, save)?;
+        } else if plan.faults.is_empty() {
             recorder.note(format!("{} begins", plan.kind));
             let seconds = routine::perform(&mut cluster, recorder)?;
             recorder.note(format!("{} ends", plan.kind));
@@ -208,6 +236,7 @@ pub fn run(
     let mut record = recorder.record();
     // Leave out what was seen while the nodes were being stopped.
     record.requests.retain(|request| request.end() <= length);
+    record.neighbour.retain(|request| request.end() <= length);
     record.samples.retain(|sample| sample.at <= length);
     if let Some(directory) = &setup.record {
         let start = recorder.started.duration_since(UNIX_EPOCH)?;
@@ -215,6 +244,16 @@ pub fn run(
         Recording { header, events }.save(directory)?;
     }
     Ok(score(setup, &record, length))
+}
+
+/// The IDs of a second cluster are marked, so that its nodes are recognized only by their instances.
+fn identities(cluster: &Cluster<'_>, mark: &str) -> Vec<Identity> {
+    let identity = |node| Identity {
+        id: format!("{}{mark}", cluster.id(node)),
+        instance: cluster.instance(node),
+    };
+    let others = cluster.neighbour.iter().flat_map(|it| identities(it, " of the second cluster"));
+    (0..cluster.nodes.len()).map(identity).chain(others).collect()
 }
 
 fn score(setup: &Setup, record: &Record, now: f64) -> Score {
@@ -233,7 +272,7 @@ fn warm_up(cluster: &Cluster<'_>, watches_nodes: bool) -> anyhow::Result<()> {
     }
     let has_samples = |node| recorder.record().samples.iter().any(|sample| sample.node == node);
     let views = || (0..plan.nodes.len()).filter(|_| watches_nodes).map(Some).chain([None]);
-    wait_until("each view can be read", || views().all(has_samples))
+    wait_until("each view can be read", || cluster.monitors.is_empty() || views().all(has_samples))
         .with_context(|| recorder.record().timeline())?;
     recorder.record().began = recorder.now();
     Ok(())

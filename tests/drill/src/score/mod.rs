@@ -1,11 +1,15 @@
 //! Compares what the monitoring reported in a run with what happened. All times are in seconds.
 
+mod paging;
 mod smoke;
 #[cfg(test)]
 mod tests;
 
+pub use paging::Remark;
+
 use crate::fault::{Answer, Truth};
 use crate::operator::{Alert, Diagnosis, Row, View};
+use crate::plan::Kind;
 use crate::record::Record;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,6 +42,10 @@ pub enum Check {
     OneRow,
     /// An outage pages.
     Pages,
+    /// A minute in which over a tenth of the requests fail or are late pages in time.
+    Unserved,
+    /// Nothing pages while under a hundredth do and there is a quorum, nor for a single election.
+    Served,
     /// A surviving node reports a lost quorum in time.
     Quorum,
     /// One faulty node does not page if clients hardly suffer.
@@ -51,11 +59,11 @@ pub enum Check {
 }
 
 impl Check {
-    pub const ALL: [Self; 14] = {
+    pub const ALL: [Self; 16] = {
         use Check::*;
         [
-            Fair, Before, Node, Cause, Past, Innocent, Truthful, OneRow, Pages, Quorum, Warns,
-            Quiet, Outsider, Noticed,
+            Fair, Before, Node, Cause, Past, Innocent, Truthful, OneRow, Pages, Unserved, Served,
+            Quorum, Warns, Quiet, Outsider, Noticed,
         ]
     };
 }
@@ -66,6 +74,7 @@ pub struct Score {
     pub verdicts: BTreeMap<Check, Result<(), String>>,
     /// The checks that do not count, because the machine disturbed the run.
     pub unjudged: Vec<Check>,
+    pub remarks: BTreeSet<Remark>,
     /// The time until the first row became right and stayed so.
     pub diagnosed: Option<f64>,
     pub paged: Option<f64>,
@@ -111,7 +120,9 @@ impl Score {
         let outline = before.map_or("no answer".to_owned(), |sample| sample.view.outline());
         let early_pages = early_pages.iter().map(|(_, alert)| alert.name());
         let problems = early_pages.chain((outline != "healthy").then_some(outline.as_str()));
-        score.verdicts.insert(Check::Before, unless(problems));
+        if record.watched <= began {
+            score.verdicts.insert(Check::Before, unless(problems));
+        }
         score.judge_outsider(record);
         score.judge_sentences(record, now);
 
@@ -119,20 +130,26 @@ impl Score {
         let is_outage = suffered >= OUTAGE || record.quorum_lost.is_some();
         let is_starved = record.suffering(0.0, began).0 >= BLIP || (is_outage && faults.is_empty());
         score.verdicts.insert(Check::Fair, require(!is_starved, "use fewer jobs"));
-        if faults.is_empty() {
+        let has_paged = score.paged.is_some_and(|after| began + after <= ended);
+        let is_generated = record.kind == Some(Kind::Generated);
+        if is_generated {
+            let verdict = require(has_paged, "no page");
+            score.verdicts.extend(record.quorum_lost.map(|_| (Check::Pages, verdict)));
+        } else if faults.is_empty() {
             let samples = record.samples.iter().filter(|sample| sample.at >= began);
             let alerts = samples.flat_map(|sample| sample.view.alerts());
             let critical = alerts.filter(|alert| alert.is_critical()).map(Alert::name);
             score.verdicts.insert(Check::Quiet, unless(critical.chain(page_names())));
         } else if is_outage {
-            let has_paged = score.paged.is_some_and(|after| began + after <= ended);
             score.verdicts.insert(Check::Pages, require(has_paged, "no page"));
         } else if faults.iter().all(|f| f.answer != Answer::NoNode && f.nodes == faults[0].nodes)
             && record.suffering(began, now).0 < BLIP
         {
             score.verdicts.insert(Check::Warns, unless(page_names()));
         }
-        if !faults.is_empty() {
+        score.judge_paging(record, now);
+        // A generated fault may be too mild to show, or be hidden by another.
+        if !faults.is_empty() && !is_generated {
             score.judge_rows(record, ended);
             score.judge_quorum(record);
         }

@@ -288,3 +288,91 @@ fn a_smoke_run_may_be_late_on_a_disturbed_machine_but_not_silent() {
     assert_eq!(failures(&paged), ["Alert"]);
     assert!(failures(&paged.suffers(16, 1.0)).is_empty());
 }
+
+impl Record {
+    /// For five minutes, clients send `rate` writes per second. `answer` gives the accepting node by time.
+    fn logs(rate: f64, answer: impl Fn(f64) -> Option<usize>) -> Self {
+        let starts = (0..(300.0 * rate) as u32).map(|index| f64::from(index) / rate);
+        let requests = starts.map(|at| Request::new(at, at + 0.01, answer(at))).collect();
+        Self { requests, expected_latency: 0.25, ..Self::kill() }
+    }
+
+    /// From 100 s, writes fail for some `seconds`. Then the node `next` accepts them.
+    fn fails(rate: f64, seconds: f64, next: usize) -> Self {
+        Self::logs(
+            rate,
+            |at| if at < 100.0 { Some(0) } else { (at >= 100.0 + seconds).then_some(next) },
+        )
+    }
+
+    fn pages(mut self, from: f64, to: f64) -> Self {
+        let page = alert("Alert", "critical");
+        let end = Alert { state: "resolved".to_owned(), ..page.clone() };
+        self.notifications.extend([(from, page), (to, end)]);
+        self
+    }
+
+    fn in_the_end(&self, check: Check) -> Option<bool> {
+        Score::new(self, 300.0).verdicts.get(&check).map(Result::is_ok)
+    }
+
+    fn remarks(&self, now: f64) -> Vec<Remark> {
+        Score::new(self, now).remarks.into_iter().collect()
+    }
+}
+
+#[test]
+fn each_bad_minute_needs_a_page_in_time() {
+    let judge = |record: Record| record.in_the_end(Check::Unserved);
+    let stall = || Record::fails(10.0, 7.0, 0);
+    assert_eq!(judge(stall().pages(135.0, 140.0)), Some(true));
+    assert_eq!(judge(stall().pages(137.0, 140.0)), Some(false));
+    assert_eq!(judge(stall().notifies(110.0, "warning")), Some(false));
+    assert_eq!(judge(Record::fails(10.0, 100.0, 0).pages(110.0, 200.0)), Some(true));
+    assert_eq!(judge(Record::fails(10.0, 100.0, 0).pages(110.0, 150.0)), Some(false));
+    assert_eq!(judge(Record::fails(10.0, 6.0, 0)), None);
+    assert_eq!(judge(Record::fails(0.5, 100.0, 0)), Some(false));
+    assert_eq!(judge(Record::fails(0.45, 100.0, 0)), None);
+    assert_eq!(judge(Record { watched: 110.0, ..stall() }), None);
+    let late = Record { expected_latency: 0.005, ..Record::logs(1.0, |_| Some(0)) };
+    assert_eq!(judge(late), Some(false));
+    assert_eq!(stall().remarks(130.0), [Remark::EndedEarly, Remark::Overruled]);
+}
+
+#[test]
+fn good_minutes_with_a_quorum_allow_no_page() {
+    let judge = |record: Record| record.in_the_end(Check::Served).unwrap();
+    let blip = |seconds, until| Record::fails(10.0, seconds, 0).pages(110.0, until);
+    assert!(!judge(blip(0.5, 120.0)) && judge(blip(1.0, 120.0)));
+    assert!(judge(Record { quorum_gaps: vec![(100.0, 100.5)], ..blip(0.5, 120.0) }));
+    assert!(judge(blip(1.0, 189.0)) && !judge(blip(1.0, 192.0)));
+    assert_eq!(blip(1.0, 189.0).remarks(300.0), [Remark::LingeringPage, Remark::Undecided]);
+    assert_eq!(blip(1.0, 120.0).in_the_end(Check::Warns), Some(false));
+}
+
+#[test]
+fn only_one_short_election_or_a_rolling_restart_is_excused() {
+    let judge = |record: Record| {
+        let record = record.pages(125.0, 130.0);
+        [Check::Unserved, Check::Served].map(|check| record.in_the_end(check))
+    };
+    let twice = || {
+        Record::logs(10.0, |at| match at as u32 {
+            100..104 | 115..119 => None,
+            104..115 => Some(1),
+            _ => Some(0),
+        })
+    };
+    assert_eq!(Record::fails(10.0, 7.0, 1).remarks(300.0), [Remark::CostlyElection]);
+    assert_eq!(judge(Record::fails(10.0, 7.0, 1)), [None, Some(false)]);
+    assert_eq!(judge(Record::fails(10.0, 9.0, 1)), [Some(true); 2]);
+    assert_eq!(judge(twice()), [Some(true); 2]);
+    assert_eq!(judge(Record { kind: Some(Kind::RollingRestart), ..twice() }), [None, Some(false)]);
+}
+
+#[test]
+fn a_page_for_the_other_cluster_is_wrong_for_both() {
+    let mut record = Record::fails(10.0, 20.0, 0).notifies(110.0, "critical");
+    record.notifications[0].1.labels.insert("tier".into(), crate::generated::NEIGHBOUR.into());
+    assert_eq!([Check::Unserved, Check::Served].map(|c| record.in_the_end(c)), [Some(false); 2]);
+}

@@ -1,0 +1,174 @@
+//! Judges the pages by the clients' own log. README.md states the rule.
+
+use super::{BLIP, Check, Score, require};
+use crate::clients::Request;
+use crate::generated::NEIGHBOUR;
+use crate::operator::Alert;
+use crate::plan::Kind;
+use crate::record::{Record, Span, bad_periods};
+use serde::{Deserialize, Serialize};
+
+const MINUTE: f64 = 60.0;
+/// How long after a bad minute its page may come.
+const GRACE: f64 = 30.0;
+/// A minute with fewer requests needs no page.
+const MIN_REQUESTS: usize = 30;
+/// The time between the minutes that are judged.
+const STEP: f64 = 0.25;
+
+/// A case in which the rule contradicts itself or another check, or says nothing. Reports count them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
+pub enum Remark {
+    /// A single election or a rolling restart cost over a tenth of a minute's requests. It must not page.
+    CostlyElection,
+    /// A page was firing after a good minute, for no longer than [`GRACE`].
+    LingeringPage,
+    /// The run ended before the page for a bad minute was due, and none had come.
+    EndedEarly,
+    /// A bad minute needed a page that `Warns` or `Quiet` would forbid.
+    Overruled,
+    /// Some minutes allowed a page, and none needed one.
+    Undecided,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Need {
+    Page,
+    Silence,
+    Either,
+}
+
+struct Minute {
+    end: f64,
+    sent: usize,
+    bad: usize,
+    need: Need,
+}
+
+fn exceeds_a_tenth(bad: usize, sent: usize) -> bool {
+    sent >= MIN_REQUESTS && 10 * bad > sent
+}
+
+fn overlap(a: Span, b: Span) -> bool {
+    a.0 <= b.1 && b.0 <= a.1
+}
+
+/// Returns the time for which clients suffered from each change of the node that serves them.
+fn elections(sorted: &[Request], latency: f64) -> Vec<Span> {
+    let periods = bad_periods(sorted, latency, (0.0, f64::INFINITY));
+    let good = Vec::from_iter(sorted.iter().filter(|request| !request.is_bad(latency)));
+    let changes = good.windows(2).filter(|pair| pair[0].node() != pair[1].node());
+    let cost = |gap: Span| {
+        let periods = periods.iter().copied().filter(|period| overlap(*period, gap));
+        periods.reduce(|first, last| (first.0, last.1)).unwrap_or((gap.1, gap.1))
+    };
+    changes.map(|pair| cost((pair[0].start(), pair[1].start()))).collect()
+}
+
+/// Returns the minutes that end before `now`. A request belongs to those in which it was sent.
+fn minutes(record: &Record, log: &[Request], no_quorum: &[Span], now: f64) -> Vec<Minute> {
+    let mut log = log.to_vec();
+    log.sort_by(|a, b| a.start().total_cmp(&b.start()));
+    let elections = elections(&log, record.expected_latency);
+    log.retain(|request| request.start() >= record.watched);
+    let bad_log = Vec::from_iter(log.iter().copied().filter(|r| r.is_bad(record.expected_latency)));
+    let count = |log: &[Request], (from, to): Span| {
+        log.partition_point(|r| r.start() <= to) - log.partition_point(|r| r.start() < from)
+    };
+    let minute = |end: f64| {
+        let span = (end - MINUTE, end);
+        let (sent, bad) = (count(&log, span), count(&bad_log, span));
+        let excused = match Vec::from_iter(elections.iter().filter(|it| overlap(**it, span)))[..] {
+            _ if record.kind == Some(Kind::RollingRestart) => bad,
+            [&(from, to)] if to - from < BLIP => count(&bad_log, (from.max(span.0), to.min(end))),
+            _ => 0,
+        };
+        let has_quorum = !no_quorum.iter().any(|gap| overlap(*gap, span));
+        let need = if has_quorum && 100 * (bad - excused) < sent.max(1) {
+            Need::Silence
+        } else if exceeds_a_tenth(bad, sent) {
+            Need::Page
+        } else {
+            Need::Either
+        };
+        Minute { end, sent, bad, need }
+    };
+    (0..=(now / STEP) as u32).map(|step| minute(STEP * f64::from(step))).collect()
+}
+
+/// Returns each page, from its notification until that of its end.
+fn pages(record: &Record) -> impl Iterator<Item = (Span, &Alert)> {
+    let all = record.notifications.iter().enumerate();
+    all.filter(|(_, (_, it))| it.is_firing() && it.is_critical()).map(|(index, (at, alert))| {
+        let mut later = record.notifications[index..].iter();
+        let end = later.find(|(_, other)| other.labels == alert.labels && !other.is_firing());
+        ((*at, end.map_or(f64::INFINITY, |(at, _)| *at)), alert)
+    })
+}
+
+impl Score {
+    /// Judges each cluster by its own clients and its own pages.
+    pub(super) fn judge_paging(&mut self, record: &Record, now: f64) {
+        let is_neighbour = |value: &String| value == NEIGHBOUR;
+        let (others, own): (Vec<_>, Vec<_>) =
+            pages(record).partition(|(_, alert)| alert.labels.values().any(is_neighbour));
+        let mut no_quorum = record.quorum_gaps.clone();
+        no_quorum.extend(record.quorum_lost.map(|at| (at, record.ended.unwrap_or(now))));
+        let own_minutes = minutes(record, &record.requests, &no_quorum, now);
+        self.judge_minutes(record, &own_minutes, &own, now);
+        self.judge_minutes(record, &minutes(record, &record.neighbour, &[], now), &others, now);
+
+        let has = |need| own_minutes.iter().any(|minute| minute.need == need);
+        if has(Need::Page) {
+            for check in [Check::Warns, Check::Quiet] {
+                self.remarks.extend(self.verdicts.remove(&check).map(|_| Remark::Overruled));
+            }
+        } else if has(Need::Either) && !self.verdicts.contains_key(&Check::Pages) {
+            self.remarks.insert(Remark::Undecided);
+        }
+    }
+
+    fn judge_minutes(
+        &mut self,
+        record: &Record,
+        minutes: &[Minute],
+        pages: &[(Span, &Alert)],
+        now: f64,
+    ) {
+        let grace = GRACE + record.pace.extra_watch;
+        let firing = |span: Span| {
+            pages.iter().filter(move |page| overlap(page.0, span)).map(|page| page.1.name())
+        };
+        // No other run loses data, and none violates safety.
+        let is_exempt = |name: &str| record.kind == Some(Kind::Wipe) && name == "RaftLogsLost";
+        let mut allowed_until = f64::NEG_INFINITY;
+        for &Minute { end, sent, bad, need } in minutes {
+            let evidence = || format!("{bad} of {sent} bad at {:+.0} s", end - record.began);
+            if need == Need::Silence {
+                self.remarks.extend(exceeds_a_tenth(bad, sent).then_some(Remark::CostlyElection));
+                match firing((end - STEP, end)).find(|name| !is_exempt(name)) {
+                    None => self.add(Check::Served, Ok(())),
+                    Some(_) if end <= allowed_until => self.remarks.extend([Remark::LingeringPage]),
+                    Some(name) => self.add(Check::Served, Err(format!("{name}: {}", evidence()))),
+                }
+                continue;
+            }
+            allowed_until = end + grace;
+            if need == Need::Page {
+                let has_paged = firing((end - MINUTE, end + grace)).next().is_some();
+                if has_paged || end + grace <= now {
+                    self.add(Check::Unserved, require(has_paged, &evidence()));
+                } else {
+                    self.remarks.insert(Remark::EndedEarly);
+                }
+            }
+        }
+    }
+
+    /// Keeps the first failure of a check.
+    fn add(&mut self, check: Check, verdict: Result<(), String>) {
+        if self.verdicts.get(&check).is_none_or(Result::is_ok) {
+            self.verdicts.insert(check, verdict);
+        }
+    }
+}
