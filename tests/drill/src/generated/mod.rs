@@ -123,9 +123,9 @@ impl Scenario {
                 label(3, &["pod", "hostname", "machine", "serial"]),
                 label(3, &["zone", "region", "datacenter", "cell"]),
             ],
-            length: fleet_start.unwrap_or(0.0) + f64::from(random.u8(40..=60)),
+            length: fleet_start.unwrap_or(0.0) + f64::from(random.u8(40..=55)),
             // Only a long recovery shows a page that does not end.
-            recovery: if random.u8(..12) == 0 { 105.0 } else { 20.0 },
+            recovery: if random.u8(..12) == 0 { 105.0 } else { 30.0 },
             strikes,
             warm_up,
             fleet_start,

@@ -1,6 +1,6 @@
 //! Judges the pages by the clients' own log. README.md states the rule.
 
-use super::{BLIP, Check, Score, require};
+use super::{BLIP, Check, OUTAGE, Score, require};
 use crate::clients::Request;
 use crate::generated::NEIGHBOUR;
 use crate::operator::Alert;
@@ -19,7 +19,7 @@ const STEP: f64 = 0.25;
 /// A case in which the rule contradicts itself or another check, or says nothing. Reports count them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 pub enum Remark {
-    /// A single election or a rolling restart cost over a tenth of a minute's requests. It must not page.
+    /// A single election or a rolling restart cost over a tenth of a minute's requests.
     CostlyElection,
     /// A page was firing after a good minute, for no longer than [`GRACE`].
     LingeringPage,
@@ -78,14 +78,18 @@ fn minutes(record: &Record, log: &[Request], no_quorum: &[Span], now: f64) -> Ve
     let minute = |end: f64| {
         let span = (end - MINUTE, end);
         let (sent, bad) = (count(&log, span), count(&bad_log, span));
-        let excused = match Vec::from_iter(elections.iter().filter(|it| overlap(**it, span)))[..] {
-            _ if record.kind == Some(Kind::RollingRestart) => bad,
-            [&(from, to)] if to - from < BLIP => count(&bad_log, (from.max(span.0), to.min(end))),
-            _ => 0,
+        let elections = Vec::from_iter(elections.iter().filter(|it| overlap(**it, span)));
+        let (excused, is_short) = match elections[..] {
+            _ if record.kind == Some(Kind::RollingRestart) => (bad, true),
+            [&(from, to)] if to - from < OUTAGE => {
+                (count(&bad_log, (from.max(span.0), to.min(end))), to - from < BLIP)
+            }
+            _ => (0, true),
         };
         let has_quorum = !no_quorum.iter().any(|gap| overlap(*gap, span));
         let need = if has_quorum && 100 * (bad - excused) < sent.max(1) {
-            Need::Silence
+            // While it lasts, a long election looks like the beginning of an outage.
+            if is_short || 100 * bad < sent { Need::Silence } else { Need::Either }
         } else if exceeds_a_tenth(bad, sent) {
             Need::Page
         } else {
@@ -144,8 +148,10 @@ impl Score {
         let mut allowed_until = f64::NEG_INFINITY;
         for &Minute { end, sent, bad, need } in minutes {
             let evidence = || format!("{bad} of {sent} bad at {:+.0} s", end - record.began);
+            if need != Need::Page && exceeds_a_tenth(bad, sent) {
+                self.remarks.insert(Remark::CostlyElection);
+            }
             if need == Need::Silence {
-                self.remarks.extend(exceeds_a_tenth(bad, sent).then_some(Remark::CostlyElection));
                 match firing((end - STEP, end)).find(|name| !is_exempt(name)) {
                     None => self.add(Check::Served, Ok(())),
                     Some(_) if end <= allowed_until => self.remarks.extend([Remark::LingeringPage]),

@@ -365,7 +365,8 @@ fn only_one_short_election_or_a_rolling_restart_is_excused() {
     };
     assert_eq!(Record::fails(10.0, 7.0, 1).remarks(300.0), [Remark::CostlyElection]);
     assert_eq!(judge(Record::fails(10.0, 7.0, 1)), [None, Some(false)]);
-    assert_eq!(judge(Record::fails(10.0, 9.0, 1)), [Some(true); 2]);
+    assert_eq!(judge(Record::fails(10.0, 9.0, 1)), [None, Some(true)]);
+    assert_eq!(judge(Record::fails(10.0, 16.0, 1)), [Some(true); 2]);
     assert_eq!(judge(twice()), [Some(true); 2]);
     assert_eq!(judge(Record { kind: Some(Kind::RollingRestart), ..twice() }), [None, Some(false)]);
 }
