@@ -30,10 +30,16 @@ impl GroupFindings<'_> {
         // Without an election, the group has tolerated the faults of its other nodes.
         let own = [&leader].into_iter().chain(affected).filter_map(|it| self.faulty.get(&*it.id));
         let mut suspects = own.chain(of_group.as_ref().filter(|_| leader.leader_changes > 0.0));
-        // Slow storage does not explain errors while no request is late.
+        // Storage that is only slower than that of its peers makes no request fail or late.
+        let is_beyond_limits = |finding: &Finding| {
+            let replica = finding.node.as_ref().and_then(|node| self.replicas.get(&*node.id));
+            replica.is_some_and(|it| {
+                it.appends.slow > 0.0 || it.applies.slow > 0.0 || !it.stalled.is_empty()
+            })
+        };
         let explains = |it: &&Finding| match it.strength {
             Undecided => false,
-            Slow => ![DISK, STATE_MACHINE].contains(&it.cause) || !late.is_empty(),
+            Slow => ![DISK, STATE_MACHINE].contains(&it.cause) || is_beyond_limits(it),
             _ => true,
         };
         if let Some(finding) = suspects.find(explains) {
@@ -41,7 +47,7 @@ impl GroupFindings<'_> {
         }
         let worst = |of: fn(&Replica) -> f64| affected.iter().map(|it| of(it)).fold(0.0, f64::max);
         let effect = match failing.is_empty() {
-            true => format!("takes up to {} for", duration(worst(|it| it.late_requests))),
+            true => format!("takes {} or more for some of", duration(worst(|it| it.late_requests))),
             false => format!("fails up to {} of", percent(worst(|it| it.failed_requests))),
         };
         let text = format!(

@@ -101,7 +101,7 @@ pub(crate) struct Replica {
     pub reads: Requests,
     /// The share of the application's recent writes or reads that failed, whichever is larger.
     pub failed_requests: f64,
-    /// Their 95th percentile, if it exceeds the limit.
+    /// Their 95th percentile, if it exceeds the limit, or else the least age of those that hang.
     pub late_requests: f64,
     /// The recent time of the slowest writes, by stage.
     pub slow_stages: BTreeMap<String, f64>,

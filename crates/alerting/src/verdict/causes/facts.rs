@@ -86,7 +86,7 @@ fn of_replica(replica: &Replica) -> Vec<String> {
         fact(replica.reads.slow, |time| format!("p99 of reads {}", duration(time))),
         fact(replica.reads.error_share, |share| format!("{} of reads fail", percent(share))),
         fact(replica.failed_requests, |share| format!("{} of requests fail", percent(share))),
-        fact(replica.late_requests, |time| format!("p95 of requests {}", duration(time))),
+        fact(replica.late_requests, |time| format!("slow requests take {}", duration(time))),
         main_stage("reads", replica.reads.slow, &replica.reads.stages),
     ];
     let stalled = replica

@@ -210,7 +210,9 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
     }
     // The nodes that have no alert of their own show whether a problem is one of all nodes.
     let others = evidence.replicas.iter().filter(|it| !groups.contains_key(&it.group));
-    let own: Vec<_> = others.filter_map(|it| node::of_replica(evidence, it)).collect();
+    let mut own: Vec<_> = others.filter_map(|it| node::of_replica(evidence, it)).collect();
+    let without_node = evidence.processes.values().filter(|it| it.lacks_node);
+    own.extend(without_node.filter_map(|it| node::of_process(evidence, it, None)));
     let of_groups = groups.values().flat_map(|group| group.faulty.values());
     let all = of_groups.chain(explained.iter().map(|(_, finding)| finding)).chain(&own);
     let shown = finding::merge(evidence, all);

@@ -367,7 +367,10 @@ impl Evidence {
             replica.failed_requests = replica.failed_requests.max(value)
         })?;
 
-        let late = format!("{} > {limit}", quantile(0.95, "raft_request_duration_seconds"));
+        let late = format!(
+            "{} > {limit} or 0 * (raft_requests_overdue > 0) + {SILENCE}",
+            quantile(0.95, "raft_request_duration_seconds")
+        );
         read(&late, &|replica, _, value| replica.late_requests = replica.late_requests.max(value))?;
 
         type Field = fn(&mut Replica) -> &mut Requests;

@@ -138,6 +138,8 @@ impl World {
         });
         let pages = pages.map(|(_, name, alert)| {
             assert_eq!(alert.state, AlertState::Firing, "{alert:?}");
+            let text = alert.annotations.get("diagnosis").unwrap_or_default();
+            assert!(!text.contains("its Raft node is not") || text.starts_with("All 3"), "{text}");
             let is_prod = alert.labels.iter().any(|(_, value)| value == "prod");
             let cause = alert.annotations.get("diagnosis_cause").unwrap_or("-");
             format!("{name}{} {cause}", if is_prod { " prod" } else { "" })

@@ -5,7 +5,7 @@ use super::{Fleet, MS};
 #[test]
 fn a_tolerated_fault_does_not_explain_the_requests_of_the_application() {
     for (errors, duration, expected) in
-        [(2, MS, "fails up to 50 % of"), (0, 2_000 * MS, "takes up to 2.0 s for")]
+        [(2, MS, "fails up to 50 % of"), (0, 2_000 * MS, "takes 2.0 s or more for some of")]
     {
         let fleet = Fleet::new(3);
         fleet.run(40, [true, false], |nodes| {
