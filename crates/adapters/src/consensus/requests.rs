@@ -1,7 +1,9 @@
 //! Reports how an application answers its clients. This needs nothing from the consensus loop.
 
 use super::open::Open;
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll, ready};
 use tachometer_catalogue::raft::RaftConditionMetrics;
 use tachometer_engine::adapter::add_weak_collector;
 use tachometer_engine::{Counter, Gauge, Histogram, Registry, Stamp};
@@ -100,22 +102,22 @@ impl Requests {
         self.start(READ).end(handler(), reply)
     }
 
-    /// Like [`write`](Self::write), for an asynchronous handler. The write begins with the first poll.
-    pub async fn write_async<T>(
+    /// Like [`write`](Self::write), for an asynchronous handler. The write begins with this call.
+    pub fn write_async<T>(
         &self,
         handler: impl Future<Output = T>,
         reply: impl FnOnce(&T) -> Reply,
-    ) -> T {
-        self.start(WRITE).end(handler.await, reply)
+    ) -> impl Future<Output = T> {
+        Reported { handler, open: Some((self.start(WRITE), reply)) }
     }
 
     /// Like [`write_async`](Self::write_async), for a read.
-    pub async fn read_async<T>(
+    pub fn read_async<T>(
         &self,
         handler: impl Future<Output = T>,
         reply: impl FnOnce(&T) -> Reply,
-    ) -> T {
-        self.start(READ).end(handler.await, reply)
+    ) -> impl Future<Output = T> {
+        Reported { handler, open: Some((self.start(READ), reply)) }
     }
 
     /// Reports that a write has arrived, in an event loop that has no handler to wrap.
@@ -169,5 +171,28 @@ impl Drop for PendingRequest {
         if self.reply == Reply::Served {
             group.record(&series.durations, duration_ns);
         }
+    }
+}
+
+pin_project_lite::pin_project! {
+    /// An `async fn` would have room for the handler twice, and a handler can be large.
+    struct Reported<F, R> {
+        #[pin]
+        handler: F,
+        open: Option<(PendingRequest, R)>,
+    }
+}
+
+impl<F: Future, R: FnOnce(&F::Output) -> Reply> Future for Reported<F, R> {
+    type Output = F::Output;
+
+    #[inline]
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
+        let this = self.project();
+        let response = ready!(this.handler.poll(context));
+        if let Some((request, reply)) = this.open.take() {
+            request.reply(reply(&response));
+        }
+        Poll::Ready(response)
     }
 }
