@@ -41,6 +41,7 @@ pub fn declarations() -> Vec<Bundle> {
     ];
     all.extend(hotstuff2::HotStuffMetrics::declarations());
     all.extend([
+        hotstuff2::ParticipationMetrics::declaration(),
         event_store::EventStoreMetrics::declaration(),
         event_store::ControlPlaneMetrics::declaration(),
         node::NodeMetrics::declaration(),

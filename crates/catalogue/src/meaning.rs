@@ -28,12 +28,27 @@ pub enum Topic {
     SeveralLeaders,
     /// Another problem of a replica, which its labels describe.
     Replica,
+    /// A chain has violated safety.
+    Safety,
+    /// A visible validator fails its duties.
+    OwnValidator,
+    /// Failed views or lost messages, which any absent validator causes.
+    Absence,
+    /// Another problem of a chain or a validator, which its labels describe.
+    Chain,
     /// A problem of a node's process.
     NodeProcess,
     /// A problem of a fleet's target.
     Target,
     /// A problem of any process.
     Process,
+}
+
+impl Topic {
+    /// Whether only a BFT chain has such alerts.
+    pub fn is_of_chain(self) -> bool {
+        matches!(self, Topic::Safety | Topic::OwnValidator | Topic::Absence | Topic::Chain)
+    }
 }
 
 /// Selects the limit of an alert.
@@ -44,7 +59,12 @@ pub type Limit = fn(Latencies) -> f64;
 pub(crate) type Meaning = (&'static str, Topic, Option<Limit>);
 
 fn find(alert: &str) -> Option<&'static Meaning> {
-    let all = [crate::raft::MEANINGS, crate::fleet::MEANINGS, crate::process::MEANINGS];
+    let all = [
+        crate::raft::MEANINGS,
+        crate::hotstuff2::MEANINGS,
+        crate::fleet::MEANINGS,
+        crate::process::MEANINGS,
+    ];
     all.into_iter().flatten().find(|(name, ..)| match name.strip_suffix('*') {
         Some(beginning) => alert.starts_with(beginning),
         None => alert == *name,
@@ -59,4 +79,9 @@ pub fn topic(alert: &str) -> Option<Topic> {
 /// Returns the limit of the alert with this name, if it follows from the expected latency.
 pub fn limit(alert: &str) -> Option<Limit> {
     find(alert)?.2
+}
+
+/// Whether the alert with this name reports that replicas may disagree. No threshold affects such an alert.
+pub fn is_about_safety(alert: &str) -> bool {
+    matches!(topic(alert), Some(Topic::Safety | Topic::SeveralLeaders))
 }

@@ -17,6 +17,7 @@ const DASHBOARDS: &[(&str, &[BundleSections])] = &[
             ("RaftOperationMetrics", &[]),
             ("RaftConditionMetrics", &[]),
             ("ConsensusMetrics", &[]),
+            ("ParticipationMetrics", &[]),
             ("PerformanceMetrics", &[]),
             ("StateMetrics", &[]),
         ],

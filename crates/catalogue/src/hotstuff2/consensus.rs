@@ -1,6 +1,7 @@
 //! Consensus metrics: blocks, views, votes and safety violations.
 
-use super::labels::{SafetyViolation, ViewChange, VotePhase};
+use super::labels::{ByzantineBehavior, SafetyViolation, ViewChange, VotePhase};
+use super::{ParticipationMetrics, limit_by, silence};
 use crate::{increase_5m_query, quantile_query};
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
@@ -10,7 +11,7 @@ use tachometer_engine::{Combine, Counter, EnumFamily, Family, Gauge, Histogram, 
 // takes a PromQL query and a legend, which may be empty.
 bundle! {
     /// Consensus metrics of a HotStuff-2 replica: blocks, views, votes and violations.
-    pub struct ConsensusMetrics("hotstuff_", "HotStuff-2 consensus") {
+    pub struct ConsensusMetrics("hotstuff_", "HotStuff-2 consensus"; beside ParticipationMetrics) {
         "Blocks":
         /// Blocks that this replica proposed as leader.
         pub blocks_proposed: Counter = "blocks_proposed_total"
@@ -27,11 +28,18 @@ bundle! {
                        Bound::Above(2.0),
                    )
                    .hold(Duration::from_secs(10))
-                   .severity(Severity::Critical)
                    .component("consensus")
                    .summary("Blocks are committed too slowly")
-                   .description("The mean time between blocks is {{ $value | humanizeDuration }}.")
-                   .action("Check for view changes, slow peers and slow disks.")),
+                   .description("{{ if gt $value 1000000.0 }}No block has been committed for a minute or more.\
+                                 {{ else }}The mean time between blocks is {{ $value | humanizeDuration }}.{{ end }}")
+                   .action("Check for view changes, slow peers and slow disks. If this block time is normal, raise alerts.max_block_time.")),
+               alert(Alert::when("HotStuffCommitsStalled", silence::stalled_commits())
+                   .hold(Duration::from_secs(1))
+                   .severity(Severity::Critical)
+                   .component("consensus")
+                   .summary("No blocks are committed")
+                   .description("This node has committed nothing for many times its usual block time.")
+                   .action("Check that this node reaches its peers, and that over two thirds of the voting power is running.")),
                plots("1 / (rate(hotstuff_blocks_committed_total[$window]) > 0)", "");
         /// Time from entering a view to sending the proposal.
         pub block_proposal_duration: Histogram = "block_proposal_duration_seconds", unit(Unit::Nanoseconds)
@@ -98,7 +106,6 @@ bundle! {
                        format!("max without (replica) (round({}))", increase_5m_query("hotstuff_liveness_timeouts_total")),
                        Bound::Above(10.0),
                    )
-                   .severity(Severity::Critical)
                    .component("consensus")
                    .summary("Repeated liveness timeouts")
                    .description("{{ $value }} timeouts in the last 5 minutes.")
@@ -108,10 +115,23 @@ bundle! {
         "Votes":
         /// Votes that this replica sent, by phase.
         pub votes_sent: EnumFamily<Counter, VotePhase> = "votes_sent_total"
-            => asks("Does this replica vote?"), titled("Votes sent");
+            => asks("Does this replica vote?"), titled("Votes sent"),
+               alert(Alert::when("HotStuffOwnVotesMissing", silence::missing_own_votes())
+                   .hold(Duration::from_secs(3))
+                   .severity(Severity::Critical)
+                   .component("consensus")
+                   .summary("This validator has stopped voting")
+                   .description("This node commits blocks, but no longer votes for them.")
+                   .action("Check this node's log and its signing key, and that it is still a validator."));
         /// Votes that this replica received, by phase and validator.
-        pub votes_received: Family<Counter, 2> = "votes_received_total", keys(["phase", "validator"])
+        pub votes_received: Family<Counter, 2> = "votes_received_total", keys(["phase", "validator"]), limit(limit_by::<VotePhase>())
             => asks("Whose votes are missing?"), titled("Votes received"),
+               alert(Alert::when("HotStuffVotesMissing", silence::missing_votes())
+                   .hold(Duration::from_secs(3))
+                   .component("consensus")
+                   .summary("Validator {{ $labels.validator }} has stopped voting")
+                   .description("No vote of this validator has arrived while others voted repeatedly.")
+                   .action("Tell the validator's operator.")),
                plots("sum without (phase) (rate(hotstuff_votes_received_total[$window]))", "{{validator}}");
         /// Time to verify and count a vote.
         pub vote_processing_duration: Histogram = "vote_processing_duration_seconds", unit(Unit::Nanoseconds)
@@ -136,21 +156,19 @@ bundle! {
                    .action("Stop the node and preserve its log: it may have committed blocks without agreement.")),
                plots("increase(hotstuff_safety_violations_total[5m])", "{{kind}}");
         /// Protocol violations that a validator's own messages prove, by kind.
-        pub byzantine_behaviors: Family<Counter, 2> = "byzantine_behaviors_total", keys(["kind", "validator"])
-            => asks("Which validators are misbehaving?"), titled("Byzantine behaviours per second"),
+        pub byzantine_behaviors: Family<Counter, 2> = "byzantine_behaviors_total", keys(["kind", "validator"]), limit(limit_by::<ByzantineBehavior>())
+            => asks("Which validators are misbehaving?"), titled("Byzantine behaviours in 5 minutes"), shown_in(PanelUnit::Number),
                alert(Alert::when_beyond(
                        "HotStuffByzantineBehavior",
-                       // Dividing by the 300 seconds in 5 minutes gives events per second.
-                       format!("sum without (kind) ({}) / 300", increase_5m_query("hotstuff_byzantine_behaviors_total")),
+                       format!("round(sum without (kind) ({}))", increase_5m_query("hotstuff_byzantine_behaviors_total")),
                        Bound::Above(0.0),
                    )
                    .keep_firing(Duration::from_secs(300))
-                   .severity(Severity::Critical)
                    .component("consensus")
                    .summary("Validator {{ $labels.validator }} is misbehaving")
-                   .description("{{ $value | humanize }} Byzantine behaviours per second over the last 5 minutes.")
+                   .description("Violations of the protocol within 5 minutes: {{ $value }}.")
                    .action("Inspect the validator's votes and proposals; it may have to be removed.")),
-               plots("rate(hotstuff_byzantine_behaviors_total[5m])", "{{validator}} {{kind}}");
+               plots("increase(hotstuff_byzantine_behaviors_total[5m])", "{{validator}} {{kind}}");
     }
     derived {
         "Blocks":

@@ -21,6 +21,9 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
+//! `facade::consensus::Validator` records the consensus bundle from a few calls. It adds
+//! [`ParticipationMetrics`], and a diagnosis.
+//!
 //! Durations are recorded in nanoseconds and exported in seconds. Recording rules
 //! (`RuleFile::of_bundles`) derive throughput, ratios and efficiency from the counters of all five
 //! bundles.
@@ -28,7 +31,9 @@
 mod consensus;
 mod labels;
 mod network;
+mod participation;
 mod performance;
+mod silence;
 mod state;
 mod storage;
 
@@ -38,13 +43,34 @@ pub use labels::{
     Outcome, SafetyViolation, StorageOperation, Validity, ViewChange, VotePhase,
 };
 pub use network::NetworkMetrics;
+pub use participation::{Conduct, ParticipationMetrics};
 pub use performance::PerformanceMetrics;
 pub use state::StateMetrics;
 pub use storage::StorageMetrics;
 
+use crate::meaning::{Meaning, Topic};
 use tachometer_engine::Unregister as _;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::{Counter, Error, Family, Histogram, LabelEnum, MetricBuilder, Registry};
+
+/// The number of validators or peers for which a family has capacity.
+const MAX_VALIDATORS: usize = 10_000;
+
+/// Returns the limit of a family with a series for each validator and each value of `L`.
+const fn limit_by<L: LabelEnum>() -> usize {
+    MAX_VALIDATORS * L::VALUES.len()
+}
+
+pub(crate) const MEANINGS: &[Meaning] = &[
+    ("HotStuffSafetyViolation", Topic::Safety, None),
+    ("HotStuffOwnValidatorFailing", Topic::OwnValidator, None),
+    ("HotStuffViewChangesFrequent", Topic::Absence, None),
+    ("HotStuffLivenessTimeouts", Topic::Absence, None),
+    ("HotStuffViewsWasted", Topic::Absence, None),
+    ("HotStuffMessageLoss", Topic::Absence, None),
+    ("HotStuffPartitioned", Topic::Absence, None),
+    ("HotStuff*", Topic::Chain, None),
+];
 
 /// All metrics of one HotStuff-2 replica. See the module documentation for an example.
 #[derive(Clone, Debug)]

@@ -1,54 +1,38 @@
 //! Network metrics: messages, bytes, peers and losses.
 
 use super::labels::{Connection, ConnectionError, Disconnection, Message};
+use super::{ConsensusMetrics, ParticipationMetrics, limit_by, silence};
 use crate::quantile_query;
 use std::time::Duration;
-use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
+use tachometer_engine::declare::{Alert, Bound, PanelUnit};
 use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
-
-/// Returns PromQL that selects silent peers. A peer is silent in either of two cases:
-///
-/// - It sent nothing for 4 s, although it has sent messages before and the median peer sent more
-///   than ten messages in those 4 s. The two extra conditions prevent false alerts at startup,
-///   after this machine was paused, and when traffic is low. Such a short window works only if
-///   samples are at most a second or two apart.
-/// - It sent nothing for 30 s, while this replica was sending. The extra condition prevents an
-///   alert about the peers when this replica itself has stopped.
-fn silent_peers_query() -> String {
-    let received = |window: &str| {
-        format!("sum without (kind) (increase(hotstuff_messages_received_total[{window}]))")
-    };
-    let (received_4s, received_30s) = (received("4s"), received("30s"));
-    format!(
-        "({received_4s} == 0 and sum without (kind) (hotstuff_messages_received_total) > 0 \
-         and ignoring (peer) quantile without (peer) (0.5, {received_4s}) > 10) \
-         or ({received_30s} == 0 and sum without (kind) (hotstuff_messages_received_total offset 30s) \
-         unless ignoring (peer) sum without (kind, peer) (increase(hotstuff_messages_sent_total[30s])) == 0)"
-    )
-}
 
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts. `plots`
 // takes a PromQL query and a legend, which may be empty.
 bundle! {
     /// Network metrics of a HotStuff-2 replica.
-    pub struct NetworkMetrics("hotstuff_", "HotStuff-2 network") {
+    pub struct NetworkMetrics("hotstuff_", "HotStuff-2 network"; beside ConsensusMetrics, ParticipationMetrics) {
         "Messages":
         /// Messages submitted for sending, including those that were lost, by kind and peer.
-        pub messages_sent: Family<Counter, 2> = "messages_sent_total", keys(["kind", "peer"])
+        pub messages_sent: Family<Counter, 2> = "messages_sent_total", keys(["kind", "peer"]), limit(limit_by::<Message>())
             => asks("Which messages are sent to each peer?"), titled("Messages sent");
         /// Messages received, by kind and peer.
-        pub messages_received: Family<Counter, 2> = "messages_received_total", keys(["kind", "peer"])
+        pub messages_received: Family<Counter, 2> = "messages_received_total", keys(["kind", "peer"]), limit(limit_by::<Message>())
             => asks("Which messages are received, and which peers are silent?"), titled("Messages received"), headline(),
                plots("sum without (kind) (rate(hotstuff_messages_received_total[$window]))", "{{peer}}"),
-               alert(Alert::when("HotStuffPeerSilent", silent_peers_query())
+               alert(Alert::when("HotStuffPeerSilent", silence::silent_peers())
                    .hold(Duration::from_secs(2))
-                   .severity(Severity::Critical)
                    .component("network")
                    .summary("Replica {{ $labels.peer }} is silent")
-                   .description("The replica has sent no message for several seconds while most \
-                                 other peers kept sending, or none for 30 s.")
+                   .description("The replica has sent no message while other peers voted repeatedly.")
                    .action("Check that its process is running, then check its latest log lines and \
-                            the network path to it."));
+                            the network path to it.")),
+               alert(Alert::when("HotStuffProposalsMissing", silence::missing_proposals())
+                   .hold(Duration::from_secs(3))
+                   .component("consensus")
+                   .summary("Validator {{ $labels.peer }} has stopped proposing")
+                   .description("Views fail, and no proposal of this validator has arrived in the time that ten used to take.")
+                   .action("Tell the validator's operator."));
         /// Messages known to be lost because the queue was full or the connection was broken or
         /// missing.
         pub messages_lost: Counter = "messages_lost_total"

@@ -8,7 +8,8 @@ use tachometer::catalogue::deployment::DeploymentMetrics;
 use tachometer::catalogue::event_store::{ControlPlaneMetrics, EventStoreMetrics};
 use tachometer::catalogue::fleet::FleetMetrics;
 use tachometer::catalogue::hotstuff2::{
-    ConsensusMetrics, NetworkMetrics, PerformanceMetrics, StateMetrics, StorageMetrics,
+    ConsensusMetrics, NetworkMetrics, ParticipationMetrics, PerformanceMetrics, StateMetrics,
+    StorageMetrics,
 };
 use tachometer::catalogue::mixnet::MixnetMetrics;
 use tachometer::catalogue::node::NodeMetrics;
@@ -353,6 +354,21 @@ pub fn record_all(registry: &Registry, recording: &mut Recording) {
             state_size,
             accounts,
             contracts
+        }
+    );
+    drive!(
+        recording,
+        registry,
+        ParticipationMetrics {
+            commit_age,
+            stalled,
+            spare_power,
+            heard_power,
+            own_state,
+            power,
+            state,
+            missed_votes,
+            missed_proposals
         }
     );
     drive!(

@@ -215,6 +215,7 @@ fn handle_names(bundle: &str) -> Option<&'static [&'static str]> {
         ("NetworkMetrics", hotstuff2::NetworkMetrics::NAMES),
         ("StorageMetrics", hotstuff2::StorageMetrics::NAMES),
         ("StateMetrics", hotstuff2::StateMetrics::NAMES),
+        ("ParticipationMetrics", hotstuff2::ParticipationMetrics::NAMES),
         ("EventStoreMetrics", event_store::EventStoreMetrics::NAMES),
         ("ControlPlaneMetrics", event_store::ControlPlaneMetrics::NAMES),
         ("NodeMetrics", node::NodeMetrics::NAMES),

@@ -12,6 +12,7 @@ fn declarations_as(prefix: &str) -> Vec<Bundle> {
         raft::RaftMetrics::declaration_as(prefix),
         raft::RaftOperationMetrics::declaration_as(prefix),
         raft::RaftConditionMetrics::declaration_as(prefix),
+        hotstuff2::ParticipationMetrics::declaration_as(prefix),
         event_store::EventStoreMetrics::declaration_as(prefix),
         event_store::ControlPlaneMetrics::declaration_as(prefix),
         node::NodeMetrics::declaration_as(prefix),

@@ -149,7 +149,23 @@ scenarios! {
         {"hotstuff_blocks_committed_total" "0+1x200"} {"hotstuff_view_changes_total{reason=\"timeout\"}" "0+3x200"}
         / {"hotstuff_blocks_committed_total" "0+1x200"} {"hotstuff_view_changes_total{reason=\"timeout\"}" "3x200"};
     "HotStuffPeerSilent": {"hotstuff_messages_received_total{kind=\"vote\",peer=\"2\"}" "3x200"}
-        / {"hotstuff_messages_received_total{kind=\"vote\",peer=\"2\"}" "0+3x200"};
+        {"hotstuff_messages_received_total{kind=\"vote\",peer=\"3\"}" "0+3x200"}
+        / {"hotstuff_messages_received_total{kind=\"vote\",peer=\"2\"}" "3x200"}
+        {"hotstuff_messages_received_total{kind=\"proposal\",peer=\"3\"}" "0+3x200"};
+    "HotStuffCommitsStalled": {"hotstuff_blocks_committed_total" "0+5x134 670x66"} / {"hotstuff_blocks_committed_total" "0+1x200"};
+    "HotStuffOwnVotesMissing": {"hotstuff_votes_sent_total{phase=\"generic\"}" "3x200"} {"hotstuff_blocks_committed_total" "0+5x200"}
+        / {"hotstuff_votes_sent_total{phase=\"generic\"}" "0x200"} {"hotstuff_blocks_committed_total" "0+5x200"};
+    "HotStuffVotesMissing": {"hotstuff_votes_received_total{validator=\"a\"}" "3x200"} {"hotstuff_votes_received_total{validator=\"b\"}" "0+5x200"}
+        / {"hotstuff_votes_received_total{validator=\"a\"}" "3x200"} {"hotstuff_votes_received_total{validator=\"b\"}" "3x200"};
+    "HotStuffProposalsMissing": {"hotstuff_messages_received_total{kind=\"proposal\",peer=\"2\"}" "0+5x100 500x100"}
+        {"hotstuff_messages_received_total{kind=\"proposal\",peer=\"3\"}" "0+5x200"} {"hotstuff_view_changes_total{reason=\"timeout\"}" "0+5x200"}
+        / {"hotstuff_messages_received_total{kind=\"proposal\",peer=\"2\"}" "2x200"}
+        {"hotstuff_messages_received_total{kind=\"proposal\",peer=\"3\"}" "0+5x200"} {"hotstuff_view_changes_total{reason=\"timeout\"}" "0+5x200"};
+    "HotStuffChainHalted": {"hotstuff_stalled_seconds{instance=\"a\"}" "0+5x200"}
+        / {"hotstuff_stalled_seconds{instance=\"a\"}" "0+5x200"} {"hotstuff_stalled_seconds{instance=\"b\"}" "0x200"};
+    "HotStuffOwnValidatorFailing": {"hotstuff_stalled_seconds{instance=\"a\"}" "0+5x200"} {"hotstuff_stalled_seconds{instance=\"b\"}" "0x200"}
+        / {"hotstuff_own_state" "-1x200"} {"hotstuff_stalled_seconds" "0+5x200"};
+    "HotStuffValidatorAbsent": {"hotstuff_validator_state{validator=\"a\"}" "4x200"} / {"hotstuff_validator_state{validator=\"a\"}" "0x200"};
     "HotStuffPeerDisconnects": {"hotstuff_peer_disconnections_total{reason=\"network\"}" "0+1x200"}
         / {"hotstuff_peer_disconnections_total{reason=\"network\"}" "3x200"};
     "HotStuffPeerLatencyHigh":

@@ -1,0 +1,132 @@
+//! Whether the chain commits, and which validators take part. `facade::consensus::Validator` judges
+//! both in views, so these alerts suit any block time.
+
+use super::MAX_VALIDATORS;
+use crate::served::node_labels;
+use std::time::Duration;
+use tachometer_engine::Combine::{Max, Min};
+use tachometer_engine::declare::{Alert, Severity};
+use tachometer_engine::{Counter, Family, Gauge, Unit, bundle};
+
+/// The values of `hotstuff_validator_state` and `hotstuff_own_state`. A higher one hides a lower one.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Conduct {
+    Outside = -1,
+    #[default]
+    Active,
+    Misbehaves,
+    MissesProposals,
+    MissesVotes,
+    DoesNotVote,
+    BlocksCommits,
+    Stopped,
+}
+
+const STATES: &[(f64, &str)] = &[
+    (-1.0, "not a validator"),
+    (0.0, "active"),
+    (1.0, "misbehaves"),
+    (2.0, "misses its proposals"),
+    (3.0, "misses many votes"),
+    (4.0, "does not vote"),
+    (5.0, "blocks commits"),
+    (6.0, "stopped"),
+];
+
+impl Conduct {
+    pub fn value(self) -> f64 {
+        f64::from(self as i8)
+    }
+
+    pub fn of(value: f64) -> Conduct {
+        use Conduct::*;
+        let all = [
+            Outside,
+            Misbehaves,
+            MissesProposals,
+            MissesVotes,
+            DoesNotVote,
+            BlocksCommits,
+            Stopped,
+        ];
+        all.into_iter().find(|it| it.value() == value).unwrap_or(Active)
+    }
+
+    pub fn text(self) -> &'static str {
+        STATES[(self as i8 + 1) as usize].1
+    }
+}
+
+/// Joins the nodes whose commits are overdue, by `operator`, with those of their chain that still commit.
+fn stalled(operator: &str) -> String {
+    format!(
+        "hotstuff_stalled_seconds > 0 {operator} ignoring ({}) \
+         (hotstuff_stalled_seconds == 0 unless hotstuff_own_state == {})",
+        node_labels(),
+        Conduct::Stopped.value(),
+    )
+}
+
+bundle! {
+    /// The progress of a BFT chain and the participation of its validators, as one node sees them.
+    #[non_exhaustive]
+    pub struct ParticipationMetrics("hotstuff_", "HotStuff-2 participation") {
+        "Chain":
+        /// Time since this node last committed a block, or since it started.
+        pub commit_age: Gauge = "commit_age_seconds", unit(Unit::Seconds)
+            => asks("When was the last block committed?"), titled("Age of the last commit"), combined(Max), headline();
+        /// The age of the last commit if the timeouts of failed leaders do not explain it, and otherwise
+        /// 0. NaN while the node starts, is idle or has stopped.
+        pub stalled: Gauge = "stalled_seconds", unit(Unit::Seconds)
+            => asks("Has the chain halted?"), titled("Time stalled"), combined(Max),
+               alert(Alert::when("HotStuffChainHalted", stalled("unless"))
+                   .hold(Duration::from_secs(1))
+                   .severity(Severity::Critical)
+                   .component("consensus")
+                   .summary("No blocks are committed")
+                   .description("This node has committed nothing for {{ $value | humanizeDuration }}, and no other is known to commit.")
+                   .action("Check that this node reaches its peers, and that over two thirds of the voting power is running."));
+        /// The share of the voting power that votes, minus two thirds. The chain halts at 0 or less.
+        pub spare_power: Gauge = "spare_power_ratio", unit(Unit::Ratio)
+            => asks("How much more voting power can the chain lose?"), titled("Spare voting power"), low_is_worse(), headline();
+        /// The share of the voting power that this node has heard from in a view that failed, or 0 if it
+        /// heard only itself. NaN after a view that succeeded, or if the votes go elsewhere.
+        pub heard_power: Gauge = "heard_power_ratio", unit(Unit::Ratio)
+            => asks("Is this node cut off?"), titled("Power heard in a failed view"), combined(Min);
+        /// This node's own `hotstuff_validator_state`; -1 if it is not a validator, and 6 once it has stopped.
+        pub own_state: Gauge = "own_state"
+            => asks("Does this validator vote and propose?"), titled("Own participation"), combined(Max), states(STATES),
+               alert(Alert::when("HotStuffOwnValidatorFailing", format!("hotstuff_own_state > 0 or {}", stalled("and")))
+                   .hold(Duration::from_secs(3))
+                   .severity(Severity::Critical)
+                   .component("consensus")
+                   .summary("This validator is failing its duties")
+                   .description("This validator misses votes or proposals, misbehaves, or no longer follows its chain.")
+                   .action("Check this node's log, its signing key, its disk and its network connection."));
+
+        "Validators":
+        /// A validator's share of the voting power.
+        pub power: Family<Gauge, 1> = "validator_power_ratio", unit(Unit::Ratio), keys(["validator"]), limit(MAX_VALIDATORS)
+            => asks("How is the voting power divided?"), titled("Voting power"), combined(Max);
+        /// What a validator does: 0 active, 1 misbehaves, 2 misses its proposals, 3 misses many votes,
+        /// 4 does not vote, 5 fails so many views that nothing is committed.
+        pub state: Family<Gauge, 1> = "validator_state", keys(["validator"]), limit(MAX_VALIDATORS)
+            => asks("Which validators do not take part?"), titled("Participation"), combined(Max), states(STATES),
+               alert(Alert::when(
+                       "HotStuffValidatorAbsent",
+                       format!("max without ({}) (hotstuff_validator_state > {})", node_labels(), Conduct::Misbehaves.value()),
+                   )
+                   .hold(Duration::from_secs(3))
+                   .component("consensus")
+                   .summary("Validator {{ $labels.validator }} misses votes or proposals")
+                   .description("The validator was absent from views in which it would have been seen.")
+                   .action("Tell the validator's operator, and watch the spare voting power."));
+        /// Views in which this node would have seen a validator's vote, and did not.
+        pub missed_votes: Family<Counter, 1> = "validator_missed_votes_total", keys(["validator"]), limit(MAX_VALIDATORS)
+            => asks("Who misses votes?"), titled("Missed votes");
+        /// Views that failed for lack of a proposal, by their leader.
+        pub missed_proposals: Family<Counter, 1> = "validator_missed_proposals_total", keys(["validator"]), limit(MAX_VALIDATORS)
+            => asks("Who misses proposals?"), titled("Missed proposals");
+    }
+}

@@ -1,0 +1,80 @@
+//! PromQL that finds a halt or an absent validator from counters alone. The block time is unknown, so
+//! each query has several windows, and uses one only if enough should have happened in it.
+
+/// Only a node with the [participation](super::participation) bundle has this, and it has better alerts.
+const JUDGES_VIEWS: &str = "hotstuff_stalled_seconds";
+
+/// Selects the nodes without a commit for six to nine of their block times, from 8 to 90 s. It counts the
+/// samples with commits, so that catching up does not look like a fast chain. The alert reads its own
+/// series to outlast the ranges.
+pub(super) fn stalled_commits() -> String {
+    let blocks = "hotstuff_blocks_committed_total";
+    let changes = |seconds: u32| format!("changes({blocks}[{seconds}s])");
+    let usual = [8, 12, 18, 27, 40, 60]
+        .map(|seconds| format!("{} == 0 and {} >= 18", changes(seconds), changes(4 * seconds)));
+    format!(
+        "({} or {} == 0 and {blocks} offset 90s or {} == 0 and ignoring (alertname, alertstate, component, severity) \
+         ALERTS{{alertname=\"HotStuffCommitsStalled\"}}) unless {JUDGES_VIEWS}",
+        usual.join(" or "),
+        changes(90),
+        changes(8),
+    )
+}
+
+/// Selects the peers that sent nothing while a quarter of the peers voted repeatedly. Only votes show that,
+/// because a node that is due one peer's vote is due those of all.
+pub(super) fn silent_peers() -> String {
+    let all = "hotstuff_messages_received_total";
+    let silent = |window: &str, votes: u32, is_known: &str| {
+        format!(
+            "sum without (kind) (increase({all}{{peer!=\"\"}}[{window}])) == 0 and {is_known} \
+             and ignoring (peer) quantile without (peer) (0.75, \
+             sum without (kind) (increase({all}{{kind=~\"vote|timeout\"}}[{window}]))) > {votes}"
+        )
+    };
+    let long = ["30s", "3m"].map(|window| {
+        silent(window, 5, &format!("ignoring (kind) {all}{{kind=\"vote\"}} offset {window}"))
+    });
+    format!("{} or {}", silent("4s", 10, &format!("ignoring (kind) {all} > 0")), long.join(" or "))
+}
+
+/// Selects the validators that have stopped voting while a quarter of them voted repeatedly.
+pub(super) fn missing_votes() -> String {
+    let all = "hotstuff_votes_received_total{validator!=\"\"}";
+    let missing = ["30s", "3m"].map(|window| {
+        let votes = format!("sum without (phase) (increase({all}[{window}]))");
+        format!(
+            "{votes} == 0 and ignoring (validator) quantile without (validator) (0.75, {votes}) > 5"
+        )
+    });
+    format!(
+        "({}) and ignoring (phase) {all} > 0 unless ignoring (validator) {JUDGES_VIEWS}",
+        missing.join(" or ")
+    )
+}
+
+/// Selects the peers without a proposal while views failed, although ten were due by their share so far.
+pub(super) fn missing_proposals() -> String {
+    let all = "hotstuff_messages_received_total{kind=\"proposal\"}";
+    let missing = ["1m", "5m"].map(|window| {
+        let recent = format!("increase({all}[{window}])");
+        format!(
+            "{recent} == 0 and {all} * ignoring (peer) group_left () \
+             (sum without (peer) ({recent}) / sum without (peer) ({all})) > 10 and ignoring (kind, peer, reason) \
+             increase(hotstuff_view_changes_total{{reason!=\"sync\"}}[{window}]) > 5"
+        )
+    });
+    format!("({}) unless ignoring (kind, peer) {JUDGES_VIEWS}", missing.join(" or "))
+}
+
+/// Selects the nodes that have stopped voting, and still commit.
+pub(super) fn missing_own_votes() -> String {
+    let all = "hotstuff_votes_sent_total";
+    let missing = ["15s", "2m"].map(|window| {
+        format!(
+            "sum without (phase) (increase({all}[{window}])) == 0 \
+             and increase(hotstuff_blocks_committed_total[{window}]) > 8"
+        )
+    });
+    format!("({}) and ignoring (phase) {all} > 0 unless {JUDGES_VIEWS}", missing.join(" or "))
+}
