@@ -321,3 +321,7 @@ struct Simulation;
 #[cfg(all(doctest, feature = "start", feature = "consensus"))]
 #[doc = include_str!("../docs/consensus.md")]
 struct Consensus;
+
+#[cfg(all(doctest, feature = "start", feature = "consensus"))]
+#[doc = include_str!("../docs/bft.md")]
+struct Bft;

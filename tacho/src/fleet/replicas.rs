@@ -20,7 +20,8 @@ use super::relayed::AGE;
 type Cluster = Vec<(String, String)>;
 
 /// The metrics that show which Raft node a target is.
-pub const METRICS: [&str; 3] = ["raft_node_info", "raft_node_state", "raft_member"];
+pub const METRICS: [&str; 4] =
+    ["raft_node_info", "raft_node_state", "raft_member", "hotstuff_own_state"];
 
 /// The targets that are Raft nodes.
 #[derive(Debug)]
@@ -226,6 +227,8 @@ fn read<'a>(
                     .filter_map(|name| Some((name.clone(), label(name)?.to_owned())))
                     .collect();
             }
+            // A validator has no Raft voters beside it, so it is never redundant.
+            "hotstuff_own_state" => target.is_member = Some(true),
             "raft_member" => *target.is_member.get_or_insert(false) |= value == 1.0,
             _ => {
                 target.members.extend(label("node"));

@@ -97,6 +97,8 @@ impl<Id: Ord> Standing<'_, Id> {
 /// The condition of one node.
 pub(crate) struct Condition {
     pub metrics: RaftConditionMetrics,
+    /// A validator's name, which is exported instead of its ID.
+    pub name: std::sync::OnceLock<String>,
     state: Mutex<State>,
     last_identity: Arc<LastIdentity>,
 }
@@ -132,12 +134,12 @@ impl Condition {
         let metrics = RaftConditionMetrics::register(&giving_way(registry))?;
         metrics.loop_silence.set(f64::NAN);
         let last_identity = attached(registry, "", LastIdentity::default);
-        Ok(Condition { metrics, state: Mutex::default(), last_identity })
+        Ok(Condition { metrics, name: Default::default(), state: Mutex::default(), last_identity })
     }
 
     /// Exports the node's Raft ID.
     pub fn identify(&self, id: &impl ToString) {
-        let identity = self.metrics.node_info.member([&id.to_string()]);
+        let identity = self.metrics.node_info.member([self.name.get().unwrap_or(&id.to_string())]);
         identity.set(1.0);
         *self.last_identity.0.lock() = Some(identity.clone());
         self.state.lock().identity = Some(identity);

@@ -30,6 +30,8 @@
 //! Every call is optional. Leaving one out leaves its series empty and its cause unknown, and fires
 //! no alert. A call that begins something needs the call that ends it.
 //!
+//! If the leader changes with every view, as in BFT protocols, use a [`Validator`] instead.
+//!
 //! # Cost
 //!
 //! The calls that a write passes take no lock. They store plain words, from which a collector sets the
@@ -59,11 +61,13 @@ pub(crate) mod replica;
 mod requests;
 pub(crate) mod stages;
 pub(crate) mod timeline;
+mod validator;
 
 pub use clients::{PendingRead, PendingWrite, Reads, Writes};
 pub use node::{Node, Request, Role};
 pub use probe::Probe;
 pub use requests::{PendingRequest, Reply, Requests};
+pub use validator::Validator;
 
 use tachometer_engine::Stamp;
 

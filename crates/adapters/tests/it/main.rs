@@ -1,6 +1,7 @@
 //! Integration tests of `tachometer-adapters`.
 
 mod allocations;
+mod bft;
 mod bodies;
 mod consensus;
 mod exemplars;

@@ -39,9 +39,16 @@ pub(super) fn unchecked(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, Qu
              Wrap its handlers with Probe::requests, which records raft_requests_total.",
         ),
         (
-            format!("group {nodes} (raft_member) unless group {nodes} (raft_serving == 1)"),
+            format!(
+                "group {nodes} (raft_member unless hotstuff_own_state) unless group {nodes} (raft_serving == 1)"
+            ),
             "no leader is seen to have its quorum (raft_serving). Scrape the leader. If its loop is \
              silent, Probe::always_ticks tells a stuck one from an idle one.",
+        ),
+        (
+            format!("group {nodes} (hotstuff_own_state < 0)"),
+            "a node is not among the validators, so its own votes are not checked. If it should be, \
+             give Validator::register the name that it has in set_validators.",
         ),
     ];
     for (groups, gap) in gaps {

@@ -1,7 +1,8 @@
 //! Diagnoses every group in a source at one time, without rules or alerts.
 
 use super::causes::Diagnosis;
-use super::causes::evidence::Evidence;
+use super::causes::chain::ChainFindings;
+use super::causes::evidence::{Evidence, Replica};
 use super::causes::facts::facts;
 use super::causes::finding::{Finding, Strength, duration, merge};
 use super::causes::group::GroupFindings;
@@ -104,6 +105,14 @@ pub fn survey(
     let unserved = unserved.iter().filter_map(|(labels, _)| evidence.replica_of(labels));
     let unserved: HashMap<_, _> = unserved.map(|replica| (replica.group, replica)).collect();
     for group in (0..evidence.groups.len()).filter(|group| !evidence.is_removed(*group)) {
+        if let Some(chain) = ChainFindings::new(evidence, group) {
+            let of_clients = unserved.get(&group).map(|replica| chain.explain_clients(replica));
+            findings.extend(chain.all().cloned().chain(of_clients).map(|it| (it, Some(group))));
+            doubts.extend(old_samples(evidence, evidence.members(group)));
+            let text = "No visible node of a chain is known to commit blocks.";
+            doubts.extend((!chain.commits()).then(|| text.to_owned()));
+            continue;
+        }
         let found = GroupFindings::new(evidence, group);
         let of_clients = unserved.get(&group).and_then(|replica| found.explain_clients(replica));
         findings.extend(
@@ -162,9 +171,8 @@ fn doubt(found: &GroupFindings<'_>) -> Option<String> {
                     removed, or have lost their logs.";
         return Some(text.to_owned());
     }
-    let age = members.map(|replica| found.evidence.age(replica)).fold(0.0, f64::max);
-    if age > OLDEST_SAMPLE {
-        return Some(format!("The newest samples of a node are {} old.", duration(age)));
+    if let Some(doubt) = old_samples(found.evidence, members.copied()) {
+        return Some(doubt);
     }
     if found.serving.is_some_and(|leader| (leader.followers.len() as f64) < leader.voters - 1.0) {
         return Some("A leader does not report on all of its followers.".to_owned());
@@ -172,6 +180,15 @@ fn doubt(found: &GroupFindings<'_>) -> Option<String> {
     let text = "A group has no visible leader that is known to serve it: the leader is not scraped, \
                 is being elected, has a silent loop or leaves writes waiting, or raft_serving is missing.";
     found.serving.is_none().then(|| text.to_owned())
+}
+
+fn old_samples<'a>(
+    evidence: &Evidence,
+    nodes: impl Iterator<Item = &'a Replica>,
+) -> Option<String> {
+    let age = nodes.map(|replica| evidence.age(replica)).fold(0.0, f64::max);
+    (age > OLDEST_SAMPLE)
+        .then(|| format!("The newest samples of a node are {} old.", duration(age)))
 }
 
 fn fault(evidence: &Evidence, finding: &Finding, group: Option<usize>) -> Fault {

@@ -87,10 +87,28 @@ pub(crate) const SPLIT_BRAIN: FaultCause = cause(
     "consensus",
     "Keep clients away from the node, and save the writes that only it has. Then empty it, and add it to the group as a new member.",
 );
+pub(crate) const ABSENT: FaultCause = cause(
+    "absent",
+    "are absent",
+    "consensus",
+    "Ask the operator of each validator named whether it is running, can sign, and reaches its peers.",
+);
+pub(crate) const BYZANTINE: FaultCause = cause(
+    "byzantine",
+    "misbehave",
+    "consensus",
+    "Keep the validator's messages as evidence. Check whether two processes sign with its key.",
+);
+pub(crate) const SAFETY: FaultCause = cause(
+    "safety",
+    "have violated safety",
+    "consensus",
+    "Stop the node and preserve its log: it may have committed blocks without agreement.",
+);
 pub(crate) const UNKNOWN: FaultCause =
     FaultCause { name: "unknown", of_all: "have the same problem", component: None, advice: None };
 
-const ALL: [FaultCause; 11] = [
+const ALL: [FaultCause; 14] = [
     DOWN,
     RESTARTS,
     PAUSED,
@@ -102,6 +120,9 @@ const ALL: [FaultCause; 11] = [
     ELECTIONS,
     OVERLOAD,
     SPLIT_BRAIN,
+    ABSENT,
+    BYZANTINE,
+    SAFETY,
 ];
 
 impl FaultCause {

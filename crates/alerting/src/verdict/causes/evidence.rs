@@ -32,6 +32,8 @@ pub(crate) struct Replica {
     pub group_key: Vec<String>,
     /// The age of its newest sample. Use [`Evidence::age`].
     pub sample_age: f64,
+    /// What it sees of its chain, if it is a node of one.
+    pub chain: Option<Box<super::sight::Sight>>,
     pub is_stopped: bool,
     /// If it is stopped, whether its node still runs in another group.
     pub runs_elsewhere: bool,

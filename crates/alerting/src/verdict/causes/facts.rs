@@ -104,5 +104,11 @@ fn of_replica(replica: &Replica) -> Vec<String> {
             format!("{} of requests to node {id} fail", percent(share))
         })
     });
-    own.into_iter().flatten().chain(stalled).chain(followers).chain(errors).collect()
+    let of_chain = replica.chain.iter().flat_map(|sight| sight.facts());
+    of_chain
+        .chain(own.into_iter().flatten())
+        .chain(stalled)
+        .chain(followers)
+        .chain(errors)
+        .collect()
 }

@@ -5,7 +5,7 @@
 //! [`evidence`] about the groups that have alerts. Then:
 //!
 //! 1. [`node`] finds what each node shows about itself, and [`group`] weighs what the nodes report
-//!    about each other. They state a [`cause`] only with evidence for it.
+//!    about each other, or [`chain`] if they are BFT validators. They state a [`cause`] only with evidence for it.
 //! 2. [`symptom`] chooses the [`finding`] that explains each alert.
 //! 3. The findings are attached to the alerts as annotations. The dashboard, the health report,
 //!    `tacho top` and notifications all read those, so they agree with each other.
@@ -14,6 +14,7 @@
 
 mod batches;
 mod cause;
+pub(super) mod chain;
 mod clients;
 pub(super) mod evidence;
 pub(super) mod facts;
@@ -23,12 +24,14 @@ mod membership;
 pub(super) mod node;
 mod overload;
 mod queries;
+mod sight;
 mod symptom;
 pub(crate) mod write;
 
 use super::reader::{Reader, Reading};
 use super::roster;
 use cause::{DISK, FaultCause, STATE_MACHINE};
+use chain::ChainFindings;
 use evidence::{Evidence, Process};
 use finding::{Finding, Node, Strength, Subject};
 use group::GroupFindings;
@@ -82,7 +85,7 @@ impl<'a> Diagnosis<'a> {
     }
 }
 
-/// Whether an alert with this name is about a Raft cluster.
+/// Whether an alert with this name is about a Raft cluster or a BFT chain.
 pub(crate) fn is_diagnosed(alert_name: &str) -> bool {
     topic(alert_name).is_some_and(|topic| topic != Topic::Process)
 }
@@ -192,12 +195,18 @@ fn annotations(alert: &Labels, texts: &Labels, finding: &Finding) -> Labels {
 /// Returns the finding that explains each alert, by the alert's labels. All alerts that concern the
 /// same node get the same finding, even if they come from different groups.
 fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding> {
-    let mut groups = BTreeMap::new();
+    let (mut groups, mut chains) = (BTreeMap::new(), BTreeMap::new());
     let mut explained = Vec::new();
     for &alert in alerts {
         // An alert with the labels of a process alone also matches a replica that has no others.
         let is_of_replica = is_of_nodes(alert) && !is_of_process(alert);
         let finding = match evidence.replica_of(alert).filter(|_| is_of_replica) {
+            Some(replica) if replica.chain.is_some() => chains
+                .entry(replica.group)
+                .or_insert_with(|| ChainFindings::new(evidence, replica.group))
+                .as_ref()
+                .and_then(|chain| chain.explain(alert, replica)),
+            Some(_) if topic_of(alert).is_some_and(Topic::is_of_chain) => None,
             Some(replica) => groups
                 .entry(replica.group)
                 .or_insert_with(|| GroupFindings::new(evidence, replica.group))
@@ -209,11 +218,13 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
         explained.extend(finding.map(|finding| (alert, finding)));
     }
     // The nodes that have no alert of their own show whether a problem is one of all nodes.
-    let others = evidence.replicas.iter().filter(|it| !groups.contains_key(&it.group));
+    let others =
+        evidence.replicas.iter().filter(|it| it.chain.is_none() && !groups.contains_key(&it.group));
     let mut own: Vec<_> = others.filter_map(|it| node::of_replica(evidence, it)).collect();
     let without_node = evidence.processes.values().filter(|it| it.lacks_node);
     own.extend(without_node.filter_map(|it| node::of_process(evidence, it, None)));
     let of_groups = groups.values().flat_map(|group| group.faulty.values());
+    let of_groups = of_groups.chain(chains.values().flatten().flat_map(ChainFindings::all));
     let all = of_groups.chain(explained.iter().map(|(_, finding)| finding)).chain(&own);
     let shown = finding::merge(evidence, all);
     let merged = explained.iter().map(|(alert, finding)| {

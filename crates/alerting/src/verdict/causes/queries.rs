@@ -214,6 +214,7 @@ impl Evidence {
     pub fn read_replicas(&mut self, run: Run<'_>) -> Result<(), QueryError> {
         self.read_standing(run)?;
         self.read_storage(run)?;
+        self.read_chains(run)?;
         self.read_requests(run)?;
         self.read_followers(run)
     }

@@ -1,0 +1,256 @@
+//! The validators of an epoch, and the conduct that follows from the duties that each has missed.
+
+use std::collections::HashMap;
+use std::time::Duration;
+use tachometer_catalogue::hotstuff2::{
+    ByzantineBehavior, Conduct, ConsensusMetrics, ParticipationMetrics,
+};
+use tachometer_engine::{Counter, Gauge, LabelEnum};
+
+/// A validator does not vote if it has missed this many votes in a row.
+const VOTES_IN_A_ROW: u32 = 3;
+/// It misses many votes if it has missed this many of the last 32.
+const MANY_VOTES: u32 = 10;
+const PROPOSALS_IN_A_ROW: u32 = 2;
+/// The failed views between two commits for which one leader can be the excuse.
+pub(super) const EXCUSES_PER_LEADER: u32 = 6;
+const MISBEHAVIOR_MEMORY: Duration = Duration::from_secs(300);
+
+/// A set of the views that are kept, with one bit for each.
+pub(super) type ViewSet = u128;
+
+pub(super) struct Member {
+    name: String,
+    power: u64,
+    /// It has no duties before this view.
+    pub first_view: u64,
+    /// The views with its vote for the block, its signature in a certificate, and its vote to skip.
+    pub voted: ViewSet,
+    pub signed: ViewSet,
+    pub skipped: ViewSet,
+    /// The views since the last commit whose failure it would explain.
+    pub excuses: u32,
+    /// A bit for each of its last votes, the newest lowest, which is set if it was missed. An outage
+    /// counts only up to [`VOTES_IN_A_ROW`], so that it ends with the next vote.
+    recent_misses: u32,
+    /// The proposals that it has missed since its last one, and since its last vote.
+    proposal_streak: u32,
+    silent_streak: u32,
+    misbehaves_until: Duration,
+    pub votes_received: Counter,
+    missed_votes: Counter,
+    missed_proposals: Counter,
+    behaviors: Box<[Counter]>,
+    share: Gauge,
+    state: Gauge,
+}
+
+impl Member {
+    pub fn new(
+        name: &str,
+        first_view: u64,
+        consensus: &ConsensusMetrics,
+        participation: &ParticipationMetrics,
+    ) -> Member {
+        let kinds = ByzantineBehavior::VALUES.iter();
+        Member {
+            name: name.to_owned(),
+            power: 0,
+            first_view,
+            voted: 0,
+            signed: 0,
+            skipped: 0,
+            excuses: 0,
+            recent_misses: 0,
+            proposal_streak: 0,
+            silent_streak: 0,
+            misbehaves_until: Duration::ZERO,
+            votes_received: consensus.votes_received.member(["generic", name]),
+            missed_votes: participation.missed_votes.member([name]),
+            missed_proposals: participation.missed_proposals.member([name]),
+            behaviors: kinds
+                .map(|kind| consensus.byzantine_behaviors.member([kind, name]))
+                .collect(),
+            share: participation.power.member([name]),
+            state: participation.state.member([name]),
+        }
+    }
+
+    fn is_absent(&self) -> bool {
+        self.recent_misses.trailing_ones() >= VOTES_IN_A_ROW
+    }
+
+    pub fn has_duty_in(&self, view: u64) -> bool {
+        self.power > 0 && view >= self.first_view
+    }
+
+    pub fn on_vote(&mut self) {
+        // A validator that is back need not wait for its next turn to be cleared.
+        if self.is_absent() || self.silent_streak >= PROPOSALS_IN_A_ROW {
+            self.proposal_streak = 0;
+        }
+        self.silent_streak = 0;
+        self.recent_misses <<= 1;
+    }
+
+    pub fn on_missed_votes(&mut self, count: u64) {
+        self.missed_votes.add(count);
+        for _ in 0..count.min((VOTES_IN_A_ROW - self.recent_misses.trailing_ones()).into()) {
+            self.recent_misses = self.recent_misses << 1 | 1;
+        }
+    }
+
+    pub fn on_proposal(&mut self) {
+        (self.proposal_streak, self.silent_streak) = (0, 0);
+    }
+
+    pub fn on_missed_proposal(&mut self) {
+        self.missed_proposals.inc();
+        self.proposal_streak = self.proposal_streak.saturating_add(1);
+        self.silent_streak = self.silent_streak.saturating_add(1);
+    }
+
+    pub fn on_misbehavior(&mut self, kind: ByzantineBehavior, now: Duration) {
+        self.behaviors[kind.index()].inc();
+        self.misbehaves_until = now + MISBEHAVIOR_MEMORY;
+    }
+
+    pub fn forget(&mut self, views: ViewSet) {
+        for set in [&mut self.voted, &mut self.signed, &mut self.skipped] {
+            *set &= !views;
+        }
+    }
+
+    fn conduct(&self, is_absent: bool, now: Duration) -> Conduct {
+        let misses_proposals = self.proposal_streak >= PROPOSALS_IN_A_ROW;
+        match () {
+            _ if self.power == 0 => Conduct::Active,
+            _ if misses_proposals && self.excuses > EXCUSES_PER_LEADER => Conduct::BlocksCommits,
+            _ if is_absent => Conduct::DoesNotVote,
+            _ if self.recent_misses.count_ones() >= MANY_VOTES => Conduct::MissesVotes,
+            _ if misses_proposals => Conduct::MissesProposals,
+            _ if now < self.misbehaves_until => Conduct::Misbehaves,
+            _ => Conduct::Active,
+        }
+    }
+}
+
+/// A part of the voting power.
+#[derive(Clone, Copy)]
+pub(super) struct Power {
+    part: u128,
+    total: u128,
+}
+
+impl Power {
+    pub fn is_zero(self) -> bool {
+        self.part == 0
+    }
+
+    /// Whether it is more than the faulty validators may have.
+    pub fn exceeds_third(self) -> bool {
+        3 * self.part > self.total
+    }
+
+    pub fn is_quorum(self) -> bool {
+        3 * self.part > 2 * self.total
+    }
+
+    fn share(self) -> f64 {
+        self.part as f64 / self.total as f64
+    }
+}
+
+/// Who has answered in a view that has failed or is overdue.
+#[derive(Clone, Copy)]
+pub(super) struct RollCall {
+    view: ViewSet,
+    /// Whether the answers are votes to skip, which all should receive, rather than any votes.
+    is_of_skips: bool,
+}
+
+impl RollCall {
+    pub fn new(view: ViewSet, members: &Members) -> RollCall {
+        let is_of_skips = match members.own {
+            Some(own) => members.all[own].skipped & view != 0,
+            None => members.heard(|it| it.skipped & view != 0).exceeds_third(),
+        };
+        RollCall { view, is_of_skips }
+    }
+
+    fn has(self, member: &Member) -> bool {
+        (member.skipped | if self.is_of_skips { 0 } else { member.voted }) & self.view != 0
+    }
+
+    /// Returns the share of the power that has answered, unless the answers may have gone elsewhere.
+    pub fn share(self, members: &Members) -> Option<f64> {
+        let heard = members.heard(|it| self.has(it));
+        (self.is_of_skips || heard.exceeds_third()).then(|| heard.share())
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Members {
+    pub all: Vec<Member>,
+    /// The position of this node, if it is a validator.
+    pub own: Option<usize>,
+    total: u128,
+}
+
+impl Members {
+    /// Replaces the validators, and returns the new position of each former one.
+    pub fn replace(
+        &mut self,
+        validators: Vec<(String, u64)>,
+        own_name: &str,
+        new: &dyn Fn(&str) -> Member,
+    ) -> Vec<Option<usize>> {
+        let mut positions = vec![None; self.all.len()];
+        let former = self.all.drain(..).enumerate();
+        let mut former: HashMap<_, _> = former.map(|it| (it.1.name.clone(), it)).collect();
+        self.total = validators.iter().map(|(_, power)| u128::from(*power)).sum();
+        self.own = validators.iter().position(|(name, _)| name == own_name);
+        for (name, power) in validators {
+            let kept = former.remove(&name).map(|(position, member)| {
+                positions[position] = Some(self.all.len());
+                member
+            });
+            let member = Member { power, ..kept.unwrap_or_else(|| new(&name)) };
+            member.share.set(power as f64 / self.total as f64);
+            self.all.push(member);
+        }
+        positions
+    }
+
+    pub fn power(&self, is_counted: impl Fn(&Member) -> bool) -> Power {
+        let counted = self.all.iter().filter(|it| is_counted(it));
+        Power { part: counted.map(|it| u128::from(it.power)).sum(), total: self.total }
+    }
+
+    /// Like [`power`](Self::power), but a node that hears only itself hears nothing.
+    pub fn heard(&self, is_heard: impl Fn(&Member) -> bool) -> Power {
+        let own = self.own.map(|own| &self.all[own]).filter(|own| is_heard(own));
+        let power = self.power(&is_heard);
+        let is_alone = own.is_some_and(|own| power.part == u128::from(own.power));
+        if is_alone { Power { part: 0, ..power } } else { power }
+    }
+
+    /// Sets the gauges. A `roll_call` of the current view says more than the views before.
+    pub fn publish(
+        &self,
+        now: Duration,
+        roll_call: Option<RollCall>,
+        metrics: &ParticipationMetrics,
+    ) {
+        let roll_call = roll_call.filter(|call| {
+            let heard = self.heard(|it| call.has(it));
+            heard.exceeds_third() && !heard.is_quorum()
+        });
+        let is_absent = |it: &Member| roll_call.map_or(it.is_absent(), |call| !call.has(it));
+        let conduct = |it: &Member| it.conduct(is_absent(it), now);
+        self.all.iter().for_each(|it| it.state.set(conduct(it).value()));
+        let own = self.own.map_or(Conduct::Outside, |own| conduct(&self.all[own]));
+        metrics.own_state.set(own.value());
+        metrics.spare_power.set(self.power(|it| !is_absent(it)).share() - 2.0 / 3.0);
+    }
+}

@@ -1,0 +1,144 @@
+//! Decides when the next commit is overdue.
+//!
+//! Each commit sets a deadline. A view moves it to just after its own timeout, for as long as a pipeline
+//! that fills, or the failed leaders that a chain tolerates, explain why nothing was committed.
+
+use super::members::{EXCUSES_PER_LEADER, Members};
+use super::views::Failure;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+use tachometer_catalogue::hotstuff2::ParticipationMetrics;
+use tachometer_engine::adapter::add_weak_collector;
+use tachometer_engine::{Registry, Stamp};
+
+/// No shorter gap between commits is a halt.
+const SHORTEST_HALT: Duration = Duration::from_secs(7);
+/// The time for the first commit, and for each one before the first view.
+const STARTUP: Duration = Duration::from_secs(60);
+/// The time that a view change may take.
+const VIEW_CHANGE: Duration = Duration::from_secs(3);
+/// The successful views in a row that a commit may need.
+const PIPELINE: u32 = 4;
+/// The failed views that can be excused. One in which no quorum was seen counts as several, because a
+/// node that is cut off has those too.
+const EXCUSES: u32 = 16;
+const EXCUSES_WITHOUT_QUORUM: u32 = 4;
+
+/// What the collector reads. Times are nanoseconds since `started`. All accesses are relaxed: the words
+/// publish nothing else, and a mix of old and new ones lasts for one snapshot, which fires no alert.
+struct Shared {
+    started: Stamp,
+    committed_ns: AtomicU64,
+    deadline_ns: AtomicU64,
+    /// Whether the node has committed since it started or was idle.
+    is_committing: AtomicBool,
+    metrics: ParticipationMetrics,
+}
+
+impl Shared {
+    fn collect(&self) {
+        let now_ns = self.started.elapsed_ns();
+        let age = now_ns.saturating_sub(self.committed_ns.load(Relaxed)) as f64 / 1e9;
+        self.metrics.commit_age.set(age);
+        self.metrics.stalled.set(match () {
+            _ if now_ns > self.deadline_ns.load(Relaxed) => age,
+            _ if self.is_committing.load(Relaxed) => 0.0,
+            _ => f64::NAN,
+        });
+    }
+}
+
+pub(super) struct Progress {
+    shared: Arc<Shared>,
+    /// `None` while the chain is idle.
+    deadline: Option<Duration>,
+    /// How long the current view may take.
+    allowance: Duration,
+    /// The successful views in a row, and the excuses used, since the last commit.
+    successes: u32,
+    excuses: u32,
+    is_explained: bool,
+}
+
+fn to_ns(time: Duration) -> u64 {
+    time.as_nanos().try_into().unwrap_or(u64::MAX)
+}
+
+impl Progress {
+    pub fn new(registry: &Registry, metrics: &ParticipationMetrics) -> Progress {
+        let shared = Arc::new(Shared {
+            started: Stamp::now(),
+            committed_ns: AtomicU64::new(0),
+            deadline_ns: AtomicU64::new(to_ns(STARTUP)),
+            is_committing: AtomicBool::new(false),
+            metrics: metrics.clone(),
+        });
+        let _ = add_weak_collector(registry, &shared, Shared::collect);
+        let (deadline, allowance) = (Some(STARTUP), STARTUP);
+        Progress { shared, deadline, allowance, successes: 0, excuses: 0, is_explained: true }
+    }
+
+    /// Returns the time since the node started.
+    pub fn now(&self) -> Duration {
+        Duration::from_nanos(self.shared.started.elapsed_ns())
+    }
+
+    pub fn on_commit(&mut self, members: &mut Members) {
+        let now = self.now();
+        self.shared.committed_ns.store(to_ns(now), Relaxed);
+        if self.deadline.is_some() {
+            self.restart(now, members);
+            self.shared.is_committing.store(true, Relaxed);
+        }
+    }
+
+    pub fn on_idle(&mut self) {
+        self.set_deadline(None);
+        self.shared.is_committing.store(false, Relaxed);
+    }
+
+    /// Called when a view begins, with the `failure` of the one before.
+    pub fn on_view(
+        &mut self,
+        now: Duration,
+        timeout: Duration,
+        failure: Option<Failure>,
+        members: &mut Members,
+    ) {
+        self.allowance = timeout.saturating_add(VIEW_CHANGE);
+        let Some(deadline) = self.deadline else { return self.restart(now, members) };
+        self.is_explained = self.is_explained && now <= deadline && self.explains(failure, members);
+        if self.is_explained {
+            self.set_deadline(Some(deadline.max(now.saturating_add(self.allowance))));
+        }
+    }
+
+    fn explains(&mut self, failure: Option<Failure>, members: &mut Members) -> bool {
+        let Some(Failure { suspect, has_quorum, .. }) = failure else {
+            self.successes += 1;
+            return self.successes <= PIPELINE;
+        };
+        self.successes = 0;
+        self.excuses += if has_quorum { 1 } else { EXCUSES_WITHOUT_QUORUM };
+        let Some(suspect) = suspect else { return false };
+        members.all[suspect].excuses += 1;
+        self.excuses <= EXCUSES
+            && members.all[suspect].excuses <= EXCUSES_PER_LEADER
+            // Any one view can fail, whatever the power of its leader.
+            && (self.excuses == 1 || !members.power(|it| it.excuses > 0).exceeds_third())
+    }
+
+    fn restart(&mut self, now: Duration, members: &mut Members) {
+        if self.excuses > 0 {
+            members.all.iter_mut().for_each(|member| member.excuses = 0);
+        }
+        (self.successes, self.excuses, self.is_explained) = (0, 0, true);
+        self.set_deadline(Some(now.saturating_add(self.allowance.max(SHORTEST_HALT))));
+    }
+
+    fn set_deadline(&mut self, deadline: Option<Duration>) {
+        self.deadline = deadline;
+        self.shared.deadline_ns.store(deadline.map_or(u64::MAX, to_ns), Relaxed);
+    }
+}

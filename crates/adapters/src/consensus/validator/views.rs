@@ -1,0 +1,262 @@
+//! The recent views, and who has missed a duty in each.
+//!
+//! Absence counts only where this node could have seen the validator:
+//!
+//! - A vote, if the votes of that view came here: those of a quorum, or of over a third of the power in a
+//!   view that failed. No setting therefore has to say where votes go.
+//! - A proposal, if its view failed while this node was in touch with the chain.
+
+use super::members::{Members, RollCall, ViewSet};
+use std::time::Duration;
+use tachometer_catalogue::hotstuff2::ViewChange;
+
+/// The number of views that are kept, and how many of those may precede the current one. The rest are for
+/// messages that arrive early.
+const KEPT: u64 = ViewSet::BITS as u64;
+const KEPT_PAST: u64 = KEPT * 3 / 4;
+/// How long a vote may take after its view has ended or failed.
+const LATENESS: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Copy, Default)]
+pub(super) struct View {
+    pub leader: Option<usize>,
+    pub has_proposal: bool,
+    pub began_at: Duration,
+    pub failed_at: Option<Duration>,
+    /// `None` unless this node has entered and left it.
+    ended_at: Option<Duration>,
+    is_certified: bool,
+}
+
+/// A view that has ended without a certificate.
+pub(super) struct Failure {
+    pub at: Duration,
+    pub reason: ViewChange,
+    /// The leader whose absence would explain it: its own, or after a proposal the next, who gets the votes.
+    pub suspect: Option<usize>,
+    /// Whether a quorum was seen to take part.
+    pub has_quorum: bool,
+}
+
+pub(super) struct Views {
+    ring: Box<[View]>,
+    /// The oldest view that has not been judged.
+    first: u64,
+    current: Option<u64>,
+    timeout: Duration,
+    is_new_epoch: bool,
+    last_certified: Option<u64>,
+    /// Whether a view has succeeded since this node last led one.
+    have_others_succeeded: bool,
+    /// The share of the power that was heard in the previous view, if that failed.
+    pub last_heard: Option<f64>,
+}
+
+impl Default for Views {
+    fn default() -> Views {
+        Views {
+            ring: vec![View::default(); KEPT as usize].into(),
+            first: 0,
+            current: None,
+            timeout: Duration::ZERO,
+            is_new_epoch: false,
+            last_certified: None,
+            have_others_succeeded: false,
+            last_heard: None,
+        }
+    }
+}
+
+fn slot(view: u64) -> usize {
+    (view % KEPT) as usize
+}
+
+impl Views {
+    pub fn current(&self) -> Option<u64> {
+        self.current
+    }
+
+    pub fn is_new(&self, view: u64) -> bool {
+        Some(view) > self.current || (self.is_new_epoch && Some(view) < self.current)
+    }
+
+    /// Returns the set with `view`, which is empty if that is not kept.
+    pub fn bit(&self, view: u64) -> ViewSet {
+        ViewSet::from(view.checked_sub(self.first).is_some_and(|ahead| ahead < KEPT)) << slot(view)
+    }
+
+    pub fn get(&mut self, view: u64) -> Option<&mut View> {
+        (self.bit(view) != 0).then(|| &mut self.ring[slot(view)])
+    }
+
+    /// Takes note of a certificate, and returns whether it is the highest so far.
+    pub fn certify(&mut self, view: u64) -> bool {
+        if let Some(view) = self.get(view) {
+            view.is_certified = true;
+        }
+        let is_highest = Some(view) > self.last_certified;
+        self.last_certified = self.last_certified.max(Some(view));
+        is_highest
+    }
+
+    /// `positions` has the new position of each former validator.
+    pub fn begin_epoch(&mut self, positions: &[Option<usize>]) {
+        self.is_new_epoch = true;
+        for view in &mut self.ring {
+            view.leader = view.leader.and_then(|leader| positions[leader]);
+        }
+    }
+
+    /// Forgets all views without judging them.
+    pub fn clear(&mut self, members: &mut Members) {
+        self.ring.fill(View::default());
+        (self.current, self.last_certified, self.last_heard) = (None, None, None);
+        for member in &mut members.all {
+            member.forget(ViewSet::MAX);
+            member.first_view = 0;
+        }
+    }
+
+    /// Enters a [new](Self::is_new) view, and returns the failure of the last one.
+    pub fn begin(
+        &mut self,
+        view: u64,
+        leader: Option<usize>,
+        now: Duration,
+        timeout: Duration,
+        members: &mut Members,
+    ) -> Option<Failure> {
+        let mut failure = None;
+        if let Some(last) = self.current.filter(|last| *last < view) {
+            failure = self.end(last, leader, now, members);
+            self.judge_before(view.saturating_sub(KEPT_PAST), members);
+        } else {
+            self.clear(members);
+            self.first = view;
+        }
+        (self.current, self.timeout, self.is_new_epoch) = (Some(view), timeout, false);
+        let entered = &mut self.ring[slot(view)];
+        (entered.leader, entered.began_at) = (leader, now);
+        failure
+    }
+
+    fn end(
+        &mut self,
+        view: u64,
+        next_leader: Option<usize>,
+        now: Duration,
+        members: &Members,
+    ) -> Option<Failure> {
+        (self.ring[slot(view)].ended_at, self.last_heard) = (Some(now), None);
+        if !self.has_failed(view, members) {
+            return None;
+        }
+        let (View { leader, failed_at, .. }, bit) = (self.ring[slot(view)], self.bit(view));
+        self.last_heard = RollCall::new(bit, members).share(members);
+        Some(Failure {
+            at: failed_at.unwrap_or(now),
+            reason: if failed_at.is_some() { ViewChange::Timeout } else { ViewChange::NewLeader },
+            suspect: if self.has_block(view, members) { next_leader } else { leader },
+            has_quorum: members.power(|it| (it.voted | it.skipped) & bit != 0).is_quorum(),
+        })
+    }
+
+    fn has_failed(&self, view: u64, members: &Members) -> bool {
+        let (View { failed_at, is_certified, .. }, bit) = (self.ring[slot(view)], self.bit(view));
+        !is_certified
+            && (failed_at.is_some() || members.power(|it| it.skipped & bit != 0).exceeds_third())
+    }
+
+    fn has_block(&self, view: u64, members: &Members) -> bool {
+        let (View { has_proposal, is_certified, .. }, bit) =
+            (self.ring[slot(view)], self.bit(view));
+        has_proposal || is_certified || members.all.iter().any(|it| it.voted & bit != 0)
+    }
+
+    fn has_succeeded(&self, view: u64, members: &Members) -> bool {
+        self.has_block(view, members) && !self.has_failed(view, members)
+    }
+
+    /// Returns the roll call of the current view, once all answers should be in.
+    pub fn overdue_roll_call(&self, now: Duration, members: &Members) -> Option<RollCall> {
+        let current = self.current?;
+        let View { began_at, failed_at, is_certified, .. } = self.ring[slot(current)];
+        let due = failed_at.unwrap_or(began_at.saturating_add(self.timeout));
+        (now.saturating_sub(due) >= LATENESS && (failed_at.is_some() || !is_certified))
+            .then(|| RollCall::new(self.bit(current), members))
+    }
+
+    /// Judges the views whose late votes are in, and whose successors have ended.
+    pub fn judge_due(&mut self, now: Duration, members: &mut Members) {
+        while Some(self.first.saturating_add(1)) < self.current
+            && self.ring[slot(self.first)].ended_at.is_none_or(|at| at + LATENESS <= now)
+        {
+            self.judge_first(members);
+        }
+    }
+
+    fn judge_before(&mut self, end: u64, members: &mut Members) {
+        for _ in 0..end.saturating_sub(self.first).min(KEPT) {
+            self.judge_first(members);
+        }
+        if self.first < end {
+            if let Some(own) = members.own {
+                members.all[own].on_missed_votes(end - self.first);
+            }
+            self.first = end;
+        }
+    }
+
+    fn judge_first(&mut self, members: &mut Members) {
+        let (view, bit) = (self.first, self.bit(self.first));
+        let was_entered = self.ring[slot(view)].ended_at.is_some();
+        let has_failed = self.has_failed(view, members);
+        let votes = members.heard(|it| it.voted & bit != 0);
+        let answers = members.heard(|it| (it.voted | it.skipped) & bit != 0);
+        let has_votes = if has_failed { votes.exceeds_third() } else { votes.is_quorum() };
+        // With a quorum of votes to skip, the others need not send theirs.
+        let lacks_answers = has_failed && answers.exceeds_third() && !answers.is_quorum();
+        let is_own_due = self.has_succeeded(view, members) || !(was_entered || has_failed);
+        self.judge_leader(view, answers.exceeds_third(), !votes.is_zero(), members);
+
+        for (position, member) in members.all.iter_mut().enumerate() {
+            let is_missed = was_entered
+                && (has_votes || lacks_answers && member.skipped & bit == 0)
+                || is_own_due && Some(position) == members.own;
+            if (member.voted | member.signed) & bit != 0 {
+                member.on_vote();
+            } else if is_missed && member.has_duty_in(view) {
+                member.on_missed_votes(1);
+            }
+            member.forget(bit);
+        }
+        self.ring[slot(view)] = View::default();
+        self.first += 1;
+    }
+
+    fn judge_leader(
+        &mut self,
+        view: u64,
+        is_in_touch: bool,
+        has_support: bool,
+        members: &mut Members,
+    ) {
+        let Some(leader) = self.ring[slot(view)].leader else { return };
+        let (is_own, has_failed) = (Some(leader) == members.own, self.has_failed(view, members));
+        let has_block = self.has_block(view, members);
+        // This node always sees its own proposal. That was lost if neither the voters nor the next leader
+        // can be to blame.
+        let is_lost = is_own
+            && !has_support
+            && self.have_others_succeeded
+            && self.ring[slot(view + 1)].leader != Some(leader)
+            && self.has_block(view + 1, members);
+        let is_in_touch = is_in_touch || self.has_succeeded(view + 1, members);
+        if has_failed && is_in_touch && (!has_block || is_lost) {
+            members.all[leader].on_missed_proposal();
+        } else if has_block && !(is_own && has_failed) {
+            members.all[leader].on_proposal();
+        }
+        self.have_others_succeeded = !is_own && (self.have_others_succeeded || !has_failed);
+    }
+}

@@ -1,0 +1,93 @@
+//! What single calls of a `Validator` count.
+
+use super::{Chain, small};
+use std::time::Duration;
+use tachometer::Registry;
+use tachometer::facade::consensus::Validator;
+use test_support::counting::allocations;
+use test_support::{random::Random, run_isolated};
+
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+fn succeed(node: &mut Validator, view: u64, voters: &[usize]) {
+    node.view_began(view, voters[0], TIMEOUT);
+    node.proposed(view);
+    voters.iter().for_each(|voter| node.voted(view, *voter));
+    node.certified(view, voters.iter().copied());
+    node.committed(view);
+}
+
+#[test]
+fn misses_follow_names_through_epochs() {
+    run_isolated(|| {
+        Chain::run(small(1), |chain| {
+            let node = &mut chain.nodes[0];
+            (1..=5).for_each(|view| succeed(node, view, &[0, 1, 2]));
+            node.view_began(6, 3, TIMEOUT);
+            node.view_failed(6);
+            node.set_validators([("v3", 1), ("new", 1), ("v2", 5), ("v1", 5), ("v0", 5)]);
+            (7..=8).for_each(|view| succeed(node, view, &[2, 3, 4]));
+            // This node skips 991 views.
+            (1_000..1_003).for_each(|view| succeed(node, view, &[0, 1, 2, 3, 4]));
+            chain.wait(2_000);
+            let snapshot = chain.engine.refresh();
+            let missed = |duty: &str| {
+                let name = format!("hotstuff_validator_missed_{duty}_total");
+                ["v0", "v1", "v3", "new"]
+                    .map(|it| snapshot.counter_with(&name, &[("validator", it)]).unwrap())
+            };
+            assert_eq!((missed("votes"), missed("proposals")), ([991, 0, 7, 2], [0, 0, 1, 0]));
+            let counts = [
+                "blocks_committed",
+                "blocks_proposed",
+                "quorum_certificates",
+                "votes_sent",
+                "view_changes",
+            ];
+            assert_eq!(
+                counts.map(|it| snapshot.counter(&format!("hotstuff_{it}_total")).unwrap()),
+                [10, 5, 10, 10, 2]
+            );
+        });
+    });
+}
+
+#[test]
+fn views_do_not_allocate() {
+    run_isolated(|| {
+        Chain::run(small(1), |chain| {
+            let node = &mut chain.nodes[0];
+            let mut round = |round: u64| {
+                succeed(node, 2 * round, &[0, 1, 2]);
+                node.view_began(2 * round + 1, 3, TIMEOUT);
+                node.view_failed(2 * round + 1);
+                (0..3).for_each(|id| node.voted_to_skip(2 * round + 1, id));
+            };
+            (0..2).for_each(&mut round);
+            assert_eq!(allocations(|| (2..1_000).for_each(&mut round)), 0);
+        });
+    });
+}
+
+#[test]
+fn no_order_of_calls_panics() {
+    let (mut node, mut random) =
+        (Validator::register(&Registry::new(), 0).unwrap(), Random::new(1));
+    for _ in 0..50_000 {
+        let view = [random.below(8), random.below(400), u64::MAX - random.below(3)]
+            [random.below(3) as usize];
+        let id = random.below(6) as usize;
+        match random.below(12) {
+            0 => node.set_validators((0..id).map(|it| (it % 4, view))),
+            1 => node.view_failed(view),
+            2 => node.proposed(view),
+            3 => node.voted(view, id),
+            4 => node.voted_to_skip(view, id),
+            5 => node.certified(view, 0..id),
+            6 => node.committed(view),
+            7 => node.tick(),
+            8 => node.idle(),
+            _ => node.view_began(view, id, Duration::from_secs(view)),
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! The evidence about a BFT chain: what each visible node sees of it.
+
+use super::evidence::{Evidence, label};
+use super::finding::{duration, percent};
+use super::queries::{quantile_in, recent};
+use crate::verdict::Run;
+use std::collections::BTreeMap;
+use tachometer_catalogue::hotstuff2::Conduct;
+use tachometer_query::{Labels, QueryError};
+
+/// What one node sees. Times are in seconds, and powers are shares of the total.
+#[derive(Debug, Default)]
+pub(crate) struct Sight {
+    pub own: Conduct,
+    /// The age of the last commit if the next is overdue, and 0 if the node is known to commit.
+    pub stalled: Option<f64>,
+    pub spare_power: Option<f64>,
+    /// The power that it has heard from in a view that has just failed.
+    pub heard_power: Option<f64>,
+    pub powers: BTreeMap<String, f64>,
+    /// The validators that miss their duties.
+    pub absent: BTreeMap<String, Conduct>,
+    /// A kind of recent misbehaviour, by validator.
+    pub misbehaviors: BTreeMap<String, String>,
+    /// The kind of a safety violation since it started.
+    pub violation: Option<String>,
+    /// The typical round trip to its nearest peer, if even that is slow.
+    pub slow_round_trip: Option<f64>,
+    /// The share of its storage in use, if that is nearly all.
+    pub full_storage: Option<f64>,
+}
+
+impl Sight {
+    pub fn stalled_for(&self) -> Option<f64> {
+        self.stalled.filter(|age| *age > 0.0)
+    }
+
+    /// Whether it hears too few validators to judge the others.
+    pub fn is_cut_off(&self) -> bool {
+        self.heard_power.is_some_and(|power| power <= 1.0 / 3.0)
+    }
+
+    pub fn facts(&self) -> impl Iterator<Item = String> {
+        let facts = [
+            Some(self.own.text().to_owned()),
+            self.stalled_for().map(|age| format!("no commit for {}", duration(age))),
+            self.heard_power.map(|power| format!("hears {} of the power", percent(power))),
+            self.spare_power.map(|power| format!("spare power {}", percent(power))),
+        ];
+        facts.into_iter().flatten()
+    }
+}
+
+impl Evidence {
+    pub fn read_chains(&mut self, run: Run<'_>) -> Result<(), QueryError> {
+        self.of_replica(run, "hotstuff_own_state", |replica, _, value| {
+            replica.chain = Some(Box::new(Sight { own: Conduct::of(value), ..Sight::default() }));
+        })?;
+        // Without any replicas, the caller wants to learn all queries.
+        if !self.replicas.is_empty() && self.replicas.iter().all(|it| it.chain.is_none()) {
+            return Ok(());
+        }
+        let slow = 2.0 * self.limits.request;
+        let mut read = |query: &str, set: fn(&mut Sight, &Labels, f64)| {
+            self.of_replica(run, query, |replica, labels, value| {
+                replica.chain.iter_mut().for_each(|sight| set(sight, labels, value));
+            })
+        };
+        read("hotstuff_stalled_seconds", |it, _, value| it.stalled = Some(value))?;
+        read("hotstuff_spare_power_ratio", |it, _, value| it.spare_power = Some(value))?;
+        read("hotstuff_heard_power_ratio", |it, _, value| it.heard_power = Some(value))?;
+        read("hotstuff_validator_power_ratio", |it, labels, value| {
+            it.powers.insert(label(labels, "validator"), value);
+        })?;
+        let absent = format!("hotstuff_validator_state > {}", Conduct::Misbehaves.value());
+        read(&absent, |it, labels, value| {
+            it.absent.insert(label(labels, "validator"), Conduct::of(value));
+        })?;
+        let events = "hotstuff_byzantine_behaviors_total";
+        read(&format!("{events} > 0 unless {events} == {events} offset 10m"), |it, labels, _| {
+            it.misbehaviors.insert(label(labels, "validator"), kind(labels));
+        })?;
+        read("hotstuff_safety_violations_total > 0", |it, labels, _| {
+            it.violation = Some(kind(labels))
+        })?;
+        let median = recent(|window| {
+            quantile_in(0.5, "hotstuff_peer_latency_seconds", &format!("[{window}]"))
+        });
+        read(&format!("min without (peer) ({median} > 0) > {slow}"), |it, _, value| {
+            it.slow_round_trip = Some(value)
+        })?;
+        let used = "hotstuff_storage_size_bytes / (hotstuff_storage_capacity_bytes > 0) > 0.85";
+        read(used, |it, _, value| it.full_storage = Some(value))
+    }
+}
+
+fn kind(labels: &Labels) -> String {
+    label(labels, "kind").replace('_', " ")
+}
