@@ -37,7 +37,7 @@ enum Input {
 #[derive(Debug)]
 pub(super) struct Alerting {
     pub(super) rules: Arc<RuleSet>,
-    /// `false` if configured rules replace the built-in ones.
+    /// `false` if rule files replace the built-in ones.
     pub(super) evaluates_built_in: bool,
     pub(super) notifier: Option<Arc<Notifier>>,
     /// `None` if the rules read another source.
@@ -80,6 +80,7 @@ impl Alerting {
         let fingerprint = Fingerprint::read(&config.rules);
         let mut parts = RuleParts {
             files: config.rules.load().map_err(&in_rules)?,
+            alerts: config.alerts.clone(),
             thresholds: config.threshold_rules().map_err(&in_rules)?,
             app_files,
             keep_built_in: shared.keep_built_in,
@@ -89,8 +90,10 @@ impl Alerting {
         };
 
         // The built-in rules are the application's default rules, or else those of the bundles. If
-        // configured rules replace them, the bundles are watched only to log that.
-        let evaluates_built_in = shared.keep_built_in || !config.has_rules();
+        // rule files replace them, the bundles are watched only to log that. Thresholds leave the alerts
+        // on safety.
+        let evaluates_built_in = shared.keep_built_in || config.rules.files.is_empty();
+        let are_replaced = !shared.keep_built_in && config.has_rules();
         let watches_bundles = default_files.is_none();
         let mut bundle_rules =
             (watches_bundles && evaluates_built_in).then(|| BundleRules::new(engine));
@@ -111,8 +114,8 @@ impl Alerting {
         let rules = RuleSet::new(manager.map_err(&in_rules)?, parts);
         let file_watcher =
             FileWatcher::start(&config.rules, fingerprint, &rules, engine).map_err(in_rules)?;
-        let bundle_watcher =
-            watches_bundles.then(|| BundleWatcher::start(engine, &rules, bundle_rules));
+        let bundle_watcher = watches_bundles
+            .then(|| BundleWatcher::start(engine, &rules, bundle_rules, are_replaced));
         Ok(Some(Alerting {
             rules,
             evaluates_built_in,

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 use tachometer_alerting::rules::{RuleFile, Rules};
+use tachometer_catalogue::meaning::is_about_safety;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::{Condition, Level, Part, log_message};
 use tachometer_engine::runtime::{
@@ -93,9 +94,10 @@ pub(super) struct BundleWatcher {
 #[derive(Debug)]
 struct Reloader {
     rules: Arc<RuleSet>,
-    /// `None` if configured rules replace the rules of the bundles. The reloader then only logs,
-    /// once per bundle, that the bundle's alerts are not evaluated.
+    /// `None` if rule files replace the rules of the bundles.
     bundle_rules: Option<BundleRules>,
+    /// Whether rule files or thresholds replace the bundles' alerts, which is logged once per bundle.
+    are_replaced: bool,
     /// The IDs of the bundles that were already passed to `log_if_not_evaluated`.
     checked_ids: BTreeSet<String>,
 }
@@ -105,13 +107,21 @@ impl BundleWatcher {
         engine: &Engine,
         rules: &Arc<RuleSet>,
         bundle_rules: Option<BundleRules>,
+        are_replaced: bool,
     ) -> Arc<BundleWatcher> {
-        // Without `bundle_rules`, start with no flags, so that the first snapshot counts as a
+        // With `are_replaced`, start with no flags, so that the first snapshot counts as a
         // change and the existing bundles are checked.
-        let flags =
-            bundle_rules.as_ref().map(|rules| rules.initial_flags.clone()).unwrap_or_default();
-        let reloader =
-            Reloader { rules: rules.clone(), bundle_rules, checked_ids: BTreeSet::new() };
+        let flags = bundle_rules
+            .as_ref()
+            .filter(|_| !are_replaced)
+            .map(|rules| rules.initial_flags.clone())
+            .unwrap_or_default();
+        let reloader = Reloader {
+            rules: rules.clone(),
+            bundle_rules,
+            are_replaced,
+            checked_ids: BTreeSet::new(),
+        };
         let watcher = Arc::new(BundleWatcher {
             registry: engine.registry().clone(),
             flags: Mutex::new(flags),
@@ -175,6 +185,8 @@ impl Reloader {
         if let Some(bundle_rules) = &mut self.bundle_rules {
             let files = bundle_rules.files();
             self.rules.update(|parts| parts.built_in = files);
+        }
+        if !self.are_replaced {
             return;
         }
         for bundle in registry.bundles().iter() {
@@ -188,7 +200,8 @@ impl Reloader {
     /// least one of them.
     fn log_if_not_evaluated(&self, bundle: &Bundle) {
         let is_built_in = BUILT_IN_PREFIXES.iter().any(|name| bundle.prefix().starts_with(name));
-        let alerts: BTreeSet<&str> = bundle.alerts().map(|alert| alert.name).collect();
+        let alerts: BTreeSet<&str> =
+            bundle.alerts().map(|alert| alert.name).filter(|name| !is_about_safety(name)).collect();
         let is_evaluated = |rules: &Rules| {
             let mut rules = rules.status().flat_map(|(_, group, _)| group.rules());
             rules.any(|rule| alerts.contains(rule.name()))

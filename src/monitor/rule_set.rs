@@ -4,7 +4,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_alerting::rules::built_in::{expect_latency, record_roles, remove_overridden};
+use tachometer_alerting::rules::built_in::{
+    expect_latency, keep_only_safety, record_roles, remove_overridden,
+};
+use tachometer_alerting::rules::recipes::AlertConfig;
 use tachometer_alerting::rules::{RuleFile, RuleManager};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_support::sync::Mutex;
@@ -14,11 +17,12 @@ use tachometer_support::sync::Mutex;
 pub(super) struct RuleParts {
     /// The rules of the configured files.
     pub(super) files: Vec<RuleFile>,
-    /// The rules for `[alerts]`.
+    /// `[alerts]`, and its rules.
+    pub(super) alerts: AlertConfig,
     pub(super) thresholds: Option<RuleFile>,
     /// The rules that the application adds.
     pub(super) app_files: Vec<RuleFile>,
-    /// The rules of the bundles, or the application's default rules. Empty if they are replaced.
+    /// The rules of the bundles, or the application's default rules. Empty if rule files replace them.
     pub(super) built_in: Vec<RuleFile>,
     pub(super) keep_built_in: bool,
     pub(super) expected_latency: Option<Duration>,
@@ -41,12 +45,15 @@ impl RuleParts {
                 log_message(Level::Info, message);
             }
             self.overridden = overridden;
+        } else if self.thresholds.is_some() {
+            keep_only_safety(&mut built_in);
         }
         files.extend(built_in);
         record_roles(&mut files, &self.label_roles);
         if let Some(latency) = self.expected_latency {
             expect_latency(&mut files, latency);
         }
+        self.alerts.move_limits(&mut files);
         files
     }
 }

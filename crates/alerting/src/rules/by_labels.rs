@@ -1,5 +1,5 @@
 //! Groups alerts by their cause, from their labels alone. This is for alerts without
-//! [evidence](super::evidence), such as those of HotStuff or those that another server evaluates.
+//! [evidence](super::evidence), such as those of plain bundles or those that another server evaluates.
 //!
 //! A dead node raises no alerts, while the remaining nodes do, so the alerts come from every node
 //! but the faulty one. [`causes`] therefore uses the labels that name a peer to decide which node

@@ -3,6 +3,7 @@
 use super::{advance, body, config_file, manual_builder};
 use serde_json::Value;
 use std::fs;
+use tachometer::catalogue::hotstuff2::{HotStuffMetrics, SafetyViolation};
 use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics};
 use tachometer::config::{Config, SharedConfig, Span};
 use tachometer::rules::{AlertState, RuleFile};
@@ -113,4 +114,39 @@ fn an_absurd_expected_latency_is_refused() {
     shared.expected_latency = Some(Span::from_secs(0));
     let error = Config::default().check_for_startup(&shared).unwrap_err().to_string();
     assert!(error.contains("between 1us and 1m"), "{error}");
+}
+
+#[test]
+fn a_threshold_moves_the_limit_of_its_alert_and_leaves_safety_alone() {
+    for keep in [false, true] {
+        let text = format!(
+            "rules.keep_built_in = {keep}\n[alerts]\nmax_block_time = '20s'\nsafety_violations = 5"
+        );
+        let registry = Registry::new();
+        let (builder, clock) = manual_builder(&registry);
+        let monitor = builder.config_file(config_file("moved", &text)).start().unwrap();
+        let metrics = HotStuffMetrics::register(&registry).unwrap().consensus;
+        metrics.safety_violations.at(SafetyViolation::ConflictingCommit).inc();
+        advance(&monitor, &clock, 3);
+        assert_eq!(firing(&monitor), ["HotStuffSafetyViolation"]);
+        let own = expressions(&monitor, "ConsensusBlockTimeHigh");
+        assert_eq!(expressions(&monitor, "HotStuffBlockTimeHigh"), own[..usize::from(keep)]);
+    }
+
+    let text = "rules.keep_built_in = true\n[alerts]\nconsensus = 'raft'\nmax_block_time = '7s'\n\
+                view_change_rate = 0.5\nmessage_loss_rate = 0.75\nnetwork_latency = '9s'\nstale_data = '77s'";
+    let registry = Registry::new();
+    let _bundles = (RaftMetrics::register(&registry), RaftConditionMetrics::register(&registry));
+    let monitor =
+        manual_builder(&registry).0.config_file(config_file("moved", text)).start().unwrap();
+    for (alert, limit) in [
+        ("CommitLatencyHigh", "> 7"),
+        ("LeaderFlapping", "> 150"),
+        ("RpcErrors", "> 0.75"),
+        ("FollowerSlow", "> 9"),
+        ("DataStale", "> 77"),
+    ] {
+        let expression = &expressions(&monitor, &format!("Raft{alert}"))[0];
+        assert!(expression.contains(limit), "{expression}");
+    }
 }

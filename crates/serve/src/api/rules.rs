@@ -8,7 +8,7 @@ use super::{ActiveAlerts, AlertFilter, ApiError, Form, JsonResult, RulesProvider
 use crate::events::{EventLog, LazyEvent};
 use crate::json::{self, Json, Value, list, object, omit_if_none};
 use crate::query_string::excerpt;
-use tachometer_alerting::rules::built_in::{bound_expecting, expected_latency};
+use tachometer_alerting::rules::built_in::{bound_expecting, expected_latency, limit_in_force};
 use tachometer_alerting::rules::status::{
     EvaluationEvent, EvaluationSubscriber, Evaluator, GroupState, RuleState, formatted,
 };
@@ -36,8 +36,9 @@ impl RulesProvider for Evaluator {
     }
 
     fn bound(&self, alert: &str, declared: Bound) -> Bound {
-        let latency = expected_latency(&self.view());
-        latency.map_or(declared, |latency| bound_expecting(alert, declared, latency))
+        let view = self.view();
+        let expected = || Some(bound_expecting(alert, declared, expected_latency(&view)?));
+        limit_in_force(&view, alert).or_else(expected).unwrap_or(declared)
     }
 
     fn warnings(&self) -> JsonResult {

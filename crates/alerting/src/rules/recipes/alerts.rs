@@ -1,15 +1,49 @@
-//! Translates the thresholds of an [`AlertConfig`] into expressions over the standard consensus
-//! metrics of `tachometer::catalogue`.
+//! Turns the thresholds of an [`AlertConfig`] into alerts, and into the limits of the bundles' alerts.
+//!
+//! [`AlertConfig::limits`] says which alert of a bundle each threshold belongs to. The threshold's own
+//! alert is that declaration under its own name.
 
 use super::error::RecipeError;
 use super::{Bound, Recipe, Severity, Span};
 use crate::rules::file::RuleFile;
+use crate::rules::sampling::visit;
 use crate::thresholds::{AlertConfig, ConsensusKind};
 use std::time::Duration;
+use tachometer_catalogue::hotstuff2::HotStuffMetrics;
+use tachometer_catalogue::meaning::is_about_safety;
+use tachometer_engine::declare::{Alert, Bundle, Condition};
 use tachometer_query::duration;
+use tachometer_query::syntax::{Inspect, Node, Op};
 
 /// The window for rates and ratios of frequent events.
 const MINUTE: Duration = Duration::from_secs(60);
+/// Turns a rate per second into a count in the window for rare events.
+const FIVE_MINUTES: f64 = 300.0;
+
+// The names of the thresholds' own alerts.
+const BLOCK_TIME: &str = "ConsensusBlockTimeHigh";
+const VIEW_CHANGES: &str = "ConsensusViewChangesFrequent";
+const THROUGHPUT: &str = "ConsensusThroughputLow";
+const DISCONNECTS: &str = "NetworkPeerDisconnects";
+const LOSS: &str = "NetworkMessageLoss";
+const LATENCY: &str = "NetworkLatencyHigh";
+const CPU: &str = "NodeCpuHigh";
+const MEMORY: &str = "NodeMemoryHigh";
+const DISK: &str = "NodeDiskFull";
+const BYZANTINE: &str = "ConsensusByzantineBehavior";
+const SAFETY: &str = "ConsensusSafetyViolation";
+const TIMEOUTS: &str = "ConsensusLivenessTimeouts";
+const STALE: &str = "MetricsStale";
+
+/// A threshold that is set.
+struct Limit {
+    /// The name of its own alert.
+    name: &'static str,
+    value: f64,
+    /// The alert of the HotStuff-2 bundles, and that of the Raft bundles with the factor for its unit.
+    hotstuff: Option<&'static str>,
+    raft: Option<(&'static str, f64)>,
+}
 
 impl AlertConfig {
     /// Builds a rule file with the configured alerts in one group, named `alerts`.
@@ -42,152 +76,162 @@ impl AlertConfig {
     ///
     /// Returns the same errors as [`AlertConfig::rules`].
     pub fn recipes(&self) -> Result<Vec<Recipe>, RecipeError> {
-        use Bound::{Above, Below};
         self.check().map_err(|error| RecipeError::new("alerts", error))?;
-        // Selects the expression for the consensus protocol, and replaces each `$` with the metric
-        // name prefix.
-        let for_protocol = |hotstuff2: &str, raft: &str| {
-            let expression = match self.consensus {
-                ConsensusKind::Hotstuff2 => hotstuff2,
-                ConsensusKind::Raft => raft,
-            };
-            expression.replace('$', self.prefix())
-        };
-        let recipes = [
-            self.max_block_time.map(|Span(max)| {
-                // Formatting cannot fail, because `check` has ensured that `max` is whole
-                // milliseconds and at most a day.
-                let window = duration::format(MINUTE.max(max * 5)).unwrap_or_default();
-                let expression = for_protocol(
-                    // The `offset` operand requires the counter to have existed for the whole
-                    // window. Until then, `rate` underestimates the rate.
-                    &format!("1 / rate($blocks_committed_total[{window}]) and $blocks_committed_total offset {window}"),
-                    &p99("$commit_latency_seconds", ""),
-                );
-                let time = match self.consensus {
-                    ConsensusKind::Hotstuff2 => "The mean time between blocks",
-                    ConsensusKind::Raft => "The 99th percentile of commit latency",
+        let bundles = HotStuffMetrics::declarations_as(self.prefix());
+        Ok(self.limits().map(|limit| self.recipe(&limit, &bundles)).collect())
+    }
+
+    #[rustfmt::skip]
+    fn limits(&self) -> impl Iterator<Item = Limit> {
+        let seconds = |span: Option<Span>| span.map(|span| span.0.as_secs_f64());
+        let count = |count: Option<u64>| count.map(|count| count as f64);
+        let all = [
+            (seconds(self.max_block_time), BLOCK_TIME, Some("HotStuffBlockTimeHigh"), Some(("RaftCommitLatencyHigh", 1.0))),
+            (self.view_change_rate, VIEW_CHANGES, Some("HotStuffViewChangesFrequent"), Some(("RaftLeaderFlapping", FIVE_MINUTES))),
+            (self.min_throughput, THROUGHPUT, None, None),
+            (self.peer_disconnect_rate, DISCONNECTS, Some("HotStuffPeerDisconnects"), None),
+            (self.message_loss_rate, LOSS, Some("HotStuffMessageLoss"), Some(("RaftRpcErrors", 1.0))),
+            (seconds(self.network_latency), LATENCY, Some("HotStuffPeerLatencyHigh"), Some(("RaftFollowerSlow", 1.0))),
+            // These replace the alerts of the node bundle, whose names they have.
+            (self.cpu, CPU, None, None),
+            (self.memory, MEMORY, None, None),
+            (self.disk, DISK, None, None),
+            (self.byzantine_rate.map(|rate| (rate * FIVE_MINUTES).min(f64::MAX)), BYZANTINE, Some("HotStuffByzantineBehavior"), None),
+            (count(self.safety_violations), SAFETY, Some("HotStuffSafetyViolation"), None),
+            (count(self.liveness_timeouts), TIMEOUTS, Some("HotStuffLivenessTimeouts"), None),
+            (seconds(self.stale_data), STALE, Some("HotStuffDataStale"), Some(("RaftDataStale", 1.0))),
+        ];
+        all.into_iter().filter_map(|(value, name, hotstuff, raft)| Some(Limit { name, value: value?, hotstuff, raft }))
+    }
+
+    fn recipe(&self, limit: &Limit, bundles: &[Bundle]) -> Recipe {
+        let (&Limit { name, value, .. }, prefix) = (limit, self.prefix());
+        let is_raft = self.consensus == ConsensusKind::Raft;
+        match name {
+            CPU => host_usage(name, "node_cpu_usage", value, "CPU"),
+            MEMORY => host_usage(name, "node_memory_usage", value, "memory"),
+            DISK => host_usage(name, "node_disk_usage", value, "disk"),
+            THROUGHPUT => {
+                // The `offset` operands make Prometheus wait for a full window too. The throughput is
+                // itself a rate over a minute.
+                let expression = match is_raft {
+                    true => {
+                        "rate($entries_committed_total[1m]) and $entries_committed_total offset 1m"
+                    }
+                    false => {
+                        "avg_over_time($transaction_throughput[1m]) and $transaction_throughput offset 2m"
+                    }
                 };
-                Recipe::threshold("ConsensusBlockTimeHigh", expression, Above(max.as_secs_f64()))
-                    .hold(Duration::from_secs(10))
-                    .severity(Severity::Critical)
-                    .component("consensus")
-                    .summary("Blocks are committed too slowly")
-                    .description(format!("{time} is {{{{ $value | humanizeDuration }}}}."))
-                    .action("Check for view changes, slow peers and slow disks.")
-            }),
-            self.view_change_rate.map(|max| {
-                let expression = for_protocol(
-                    // Exclude `sync` view changes, in which a replica merely catches up with the
-                    // other replicas.
-                    r#"sum without (reason) (rate($view_changes_total{reason!="sync"}[5m]))"#,
-                    "rate($leader_changes_total[5m])",
-                );
-                Recipe::threshold("ConsensusViewChangesFrequent", expression, Above(max))
-                    .component("consensus")
-                    .summary("Frequent view changes")
-                    .description(
-                        "{{ $value | humanize }} view or leader changes per second over the last 5 minutes.",
-                    )
-                    .action("Check for unresponsive leaders and for timeouts that are too short.")
-            }),
-            self.min_throughput.map(|min| {
-                let expression = for_protocol(
-                    // The `offset` operands make Prometheus wait for a full window too. The
-                    // throughput is itself a rate over a minute.
-                    "avg_over_time($transaction_throughput[1m]) and $transaction_throughput offset 2m",
-                    "rate($entries_committed_total[1m]) and $entries_committed_total offset 1m",
-                );
-                Recipe::threshold("ConsensusThroughputLow", expression, Below(min))
+                Recipe::threshold(name, expression.replace('$', prefix), Bound::Below(value))
                     .hold(Duration::from_secs(30))
                     .component("consensus")
                     .summary("Throughput is low")
                     .description("{{ $value | humanize }} commits per second over the last minute.")
                     .action("Check that clients are still sending requests, then check latencies and view changes.")
-            }),
-            self.peer_disconnect_rate.map(|max| {
-                let expression = for_protocol(
-                    "sum without (reason) (rate($peer_disconnections_total[5m]))",
-                    r#"sum without (rpc, error) (rate($rpc_errors_total{error=~"connection_refused|network"}[5m]))"#,
-                );
-                Recipe::threshold("NetworkPeerDisconnects", expression, Above(max))
-                    .component("network")
-                    .summary("Peers disconnect often")
-                    .description("{{ $value | humanize }} connections per second were lost over the last 5 minutes.")
-                    .action("Check the network between the nodes, and whether peers are restarting.")
-            }),
-            self.message_loss_rate.map(|max| {
-                let expression = for_protocol(
-                    "1 - $message_delivery_ratio",
-                    "sum without (rpc, result) (rate($rpc_requests_total{result=\"error\"}[1m])) \
-                     / sum without (rpc, result) (rate($rpc_requests_total[1m]))",
-                );
-                Recipe::threshold("NetworkMessageLoss", expression, Above(max))
-                    .hold(Duration::from_secs(15))
-                    .component("network")
-                    .summary("Messages are being lost")
-                    .description("{{ $value | humanizePercentage }} of messages are not delivered.")
-                    .action("Check the network between the nodes and the length of the message queues.")
-            }),
-            self.network_latency.map(|Span(max)| {
-                let expression = for_protocol(
-                    &p99("$peer_latency_seconds", ""),
-                    &p99("$rpc_duration_seconds", r#"{rpc="append_entries"}"#),
-                );
-                Recipe::threshold("NetworkLatencyHigh", expression, Above(max.as_secs_f64()))
-                    .hold(Duration::from_secs(30))
-                    .component("network")
-                    .summary("Peers respond slowly")
-                    .description("The 99th percentile of peer latency is {{ $value | humanizeDuration }}.")
-                    .action("Check the network between the nodes and the load of the peers.")
-            }),
-            self.cpu.map(|max| host_usage("NodeCpuHigh", "node_cpu_usage", max, "CPU")),
-            self.memory.map(|max| host_usage("NodeMemoryHigh", "node_memory_usage", max, "memory")),
-            self.disk.map(|max| host_usage("NodeDiskFull", "node_disk_usage", max, "disk")),
-            self.byzantine_rate.map(|max| {
-                let events = events_in_5m("$byzantine_behaviors_total");
-                // Dividing by the window's 300 seconds gives events per second.
-                let expression = for_protocol(&format!("sum without (kind) ({events}) / 300"), "");
-                Recipe::threshold("ConsensusByzantineBehavior", expression, Above(max))
-                    .keep_firing(Duration::from_secs(300))
-                    .severity(Severity::Critical)
-                    .component("consensus")
-                    .summary("Validator {{ $labels.validator }} is misbehaving")
-                    .description("{{ $value | humanize }} Byzantine behaviours per second over the last 5 minutes.")
-                    .action("Inspect the validator's votes and proposals; it may have to be removed.")
-            }),
-            self.safety_violations.map(|max| {
-                let events = events_in_5m("$safety_violations_total");
-                let expression = for_protocol(&format!("round({events})"), "");
-                Recipe::threshold("ConsensusSafetyViolation", expression, Above(max as f64))
-                    .keep_firing(Duration::from_secs(900))
-                    .severity(Severity::Page)
-                    .component("consensus")
-                    .summary("Safety was violated: {{ $labels.kind }}")
-                    .description("{{ $value }} safety violations in the last 5 minutes.")
-                    .action("Stop the node and preserve its log: it may have committed blocks without agreement.")
-            }),
-            self.liveness_timeouts.map(|max| {
-                let events = for_protocol(
-                    &events_in_5m("$liveness_timeouts_total"),
-                    &events_in_5m(r#"$elections_total{result="lost"}"#),
-                );
-                let expression = format!("round({events})");
-                Recipe::threshold("ConsensusLivenessTimeouts", expression, Above(max as f64))
-                    .severity(Severity::Critical)
-                    .component("consensus")
-                    .summary("Repeated liveness timeouts")
-                    .description("{{ $value }} timeouts in the last 5 minutes.")
-                    .action("Check that enough validators are running and can reach each other.")
-            }),
-            self.stale_data.map(|Span(age)| {
-                let series = for_protocol("$committed_height", "$commit_index");
-                Recipe::stale_data("MetricsStale", series, age)
+            }
+            STALE => {
+                let series = if is_raft { "commit_index" } else { "committed_height" };
+                let age = self.stale_data.map_or(Duration::ZERO, |age| age.0);
+                Recipe::stale_data(name, format!("{prefix}{series}"), age)
                     .component("metrics")
                     .action("Check that the process is running, and check tachometer_callback_panics_total.")
-            }),
-        ];
-        Ok(recipes.into_iter().flatten().collect())
+            }
+            _ => {
+                let mut alerts = bundles.iter().flat_map(Bundle::alerts);
+                let declared = alerts.find(|alert| Some(alert.name) == limit.hotstuff);
+                Recipe::from(&self.derive(limit, declared.expect("the bundles have the alert")))
+            }
+        }
+    }
+
+    /// Returns the `declared` alert with the name and the value of `limit`.
+    fn derive(&self, &Limit { name, value, .. }: &Limit, declared: &Alert) -> Alert {
+        let mut alert = Alert { name, ..declared.clone() };
+        // A bundle only guesses these limits, whereas the operator has chosen this one.
+        if matches!(name, BLOCK_TIME | BYZANTINE | TIMEOUTS) {
+            alert.severity = Severity::Critical;
+        }
+        let expression = match (self.consensus, name, self.max_block_time) {
+            (ConsensusKind::Raft, ..) => for_raft(&mut alert).replace('$', self.prefix()),
+            (_, BLOCK_TIME, Some(Span(max))) => {
+                // `check` has ensured that `max` is whole milliseconds and at most a day.
+                let window = duration::format(MINUTE.max(max * 5)).unwrap_or_default();
+                let expression = declared.expression().replace("[1m]", &format!("[{window}]"));
+                expression.replace("offset 1m", &format!("offset {window}"))
+            }
+            _ => declared.expression().to_owned(),
+        };
+        Alert { condition: Condition::Beyond { expression, bound: Bound::Above(value) }, ..alert }
+    }
+
+    /// Moves the limits of the bundles' alerts in `files` to the thresholds. Alerts on safety, and those
+    /// of bundles with another prefix, stay as they are.
+    #[doc(hidden)]
+    pub fn move_limits(&self, files: &mut [RuleFile]) {
+        // The names of recorded series have a colon instead of the underscore.
+        let stem = self.prefix().trim_end_matches('_');
+        for limit in self.limits() {
+            let (target, least_window) = match self.consensus {
+                ConsensusKind::Raft => (limit.raft, 0.0),
+                ConsensusKind::Hotstuff2 => (
+                    limit.hotstuff.map(|alert| (alert, 1.0)),
+                    if limit.name == BLOCK_TIME { 5.0 * limit.value } else { 0.0 },
+                ),
+            };
+            let Some((alert, factor)) = target.filter(|it| !is_about_safety(it.0)) else {
+                continue;
+            };
+            let groups = files.iter_mut().flat_map(|file| &mut file.groups);
+            let rules = groups.filter(|it| it.is_from_bundle).flat_map(|it| &mut it.rules);
+            for rule in rules.filter(|it| it.name == alert && it.formatted.contains(stem)) {
+                let (mut root, mut value) = (rule.query.root().clone(), Some(factor * limit.value));
+                let least_ms = (1e3 * least_window).round() as i64;
+                visit(&mut root, &mut |node| match node {
+                    // The first comparison is the limit.
+                    Node::Binary(binary) if binary.op == Op::Greater => {
+                        if let Node::Number(number) = &mut binary.rhs
+                            && let Some(value) = value.take()
+                        {
+                            // The age has been adapted to the sampling interval, which it must exceed.
+                            *number = if limit.name == STALE { value.max(*number) } else { value };
+                        }
+                    }
+                    Node::Matrix(_, range_ms) => *range_ms = least_ms.max(*range_ms),
+                    Node::Selector(it) if it.time_modifiers.offset_ms > 0 => {
+                        it.time_modifiers.offset_ms = least_ms.max(it.time_modifiers.offset_ms);
+                    }
+                    _ => {}
+                });
+                rule.set_expression(&root);
+            }
+        }
+    }
+}
+
+/// Adapts the texts of a threshold's alert to Raft, and returns its expression, with `$` for the prefix.
+fn for_raft(alert: &mut Alert) -> String {
+    match alert.name {
+        BLOCK_TIME => {
+            alert.description = "The 99th percentile of commit latency is {{ $value | humanizeDuration }}.";
+            alert.action = "Check for view changes, slow peers and slow disks.";
+            p99("$commit_latency_seconds", "")
+        }
+        VIEW_CHANGES => {
+            alert.description = "{{ $value | humanize }} view or leader changes per second over the last 5 minutes.";
+            "rate($leader_changes_total[5m])".to_owned()
+        }
+        DISCONNECTS => r#"sum without (rpc, error) (rate($rpc_errors_total{error=~"connection_refused|network"}[5m]))"#.to_owned(),
+        LOSS => "sum without (rpc, result) (rate($rpc_requests_total{result=\"error\"}[1m])) \
+                 / sum without (rpc, result) (rate($rpc_requests_total[1m]))"
+            .to_owned(),
+        LATENCY => {
+            alert.summary = "Peers respond slowly";
+            alert.description = "The 99th percentile of peer latency is {{ $value | humanizeDuration }}.";
+            alert.action = "Check the network between the nodes and the load of the peers.";
+            p99("$rpc_duration_seconds", r#"{rpc="append_entries"}"#)
+        }
+        TIMEOUTS => format!("round({})", events_in_5m(r#"$elections_total{result="lost"}"#)),
+        name => unreachable!("`check` rejects the threshold of {name} for Raft"),
     }
 }
 
