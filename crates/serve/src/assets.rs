@@ -83,6 +83,7 @@ const FILES: &[File] = if cfg!(not(feature = "page")) {
         "times.js" is SCRIPT,
         "tools.js" is SCRIPT,
         "uplot.js" is SCRIPT,
+        "validators.js" is SCRIPT,
         "worst.js" is SCRIPT,
     }
 };

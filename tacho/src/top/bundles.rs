@@ -82,6 +82,10 @@ impl Bundle {
 pub(super) fn overview<'a>(bundles: impl Iterator<Item = &'a Bundle>) -> Vec<&'a PanelSpec> {
     let mut bundles: Vec<_> = bundles.collect();
     bundles.sort_by_key(|bundle| bundle.is_about_process());
+    // A validator records its loop and its disk in the Raft bundles, whose headlines stay empty.
+    if bundles.iter().any(|bundle| bundle.id == "hotstuff_2_participation") {
+        bundles.retain(|bundle| !bundle.id.starts_with("raft"));
+    }
     let panels = || bundles.iter().flat_map(|&bundle| bundle.panels());
     let has_stages = |panel: &PanelSpec| {
         let Some(stem) = panel.metric.strip_suffix("_seconds") else { return false };

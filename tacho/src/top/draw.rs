@@ -10,6 +10,7 @@ use super::draw_alerts::{alerts, severity_style};
 use super::format::format_value;
 use super::slowest::Operation;
 use super::state::State;
+use super::validators;
 use super::view::{Line, Panel, View};
 use crate::terminal::needs_escape;
 use crate::text::{format_integer, format_whole_seconds};
@@ -61,6 +62,7 @@ pub fn screen(frame: &mut Frame<'_>, view: &View, state: &State) {
         Some(Err(error)) => frame.render_widget(Paragraph::new(error.as_str()).red(), query_area),
         None => {}
     }
+    let panels = draw_validators(frame, view, panels);
     let panels = draw_slowest(frame, view, state, panels);
     let last_panel = draw_panels(frame, view, state, panels);
     frame.render_widget(Paragraph::new(key_help(view, state, last_panel)), help_area);
@@ -183,6 +185,28 @@ fn height(panel: &Panel) -> u16 {
     let lines = panel.lines.len().clamp(1, limit)
         + usize::from(panel.lines.len() > limit || panel.omitted_series > 0);
     u16::try_from(lines + 2).unwrap_or(u16::MAX)
+}
+
+/// Draws the worst validators in at most the upper half of `area`, and returns the area below them.
+fn draw_validators(frame: &mut Frame<'_>, view: &View, area: Rect) -> Rect {
+    // The borders and the headings take three rows.
+    let total = view.validators.len();
+    let count = total.min((area.height / 2).saturating_sub(3).into());
+    if count == 0 {
+        return area;
+    }
+    let [own, below] =
+        Layout::vertical([Constraint::Length(count as u16 + 3), Constraint::Fill(1)]).areas(area);
+    let title = vec![
+        Span::from(" Validators ").bold(),
+        Span::from(format!(" {count} of {total}, worst first ")),
+    ];
+    let block = Block::bordered().border_type(BorderType::Rounded).border_style(Style::new().dim());
+    frame.render_widget(
+        Paragraph::new(validators::rows(&view.validators[..count])).block(block.title(title)),
+        own,
+    );
+    below
 }
 
 /// Draws the slowest operations at the bottom of `area`, and returns the area above them.

@@ -3,7 +3,7 @@
 //! `poller` polls the process, `view` holds the results, and `state` holds the user's selection.
 //! `draw` and `draw_alerts` render them, and `format` formats numbers. `bundles` describes the
 //! panels, `worst` selects and orders their series, and `alerts` groups alerts by cause.
-//! `names` names the nodes, and `slowest` describes the slowest operations.
+//! `names` names the nodes, `slowest` describes the slowest operations, and `validators` lists those of a chain.
 
 mod alerts;
 mod bundles;
@@ -14,6 +14,7 @@ mod names;
 mod poller;
 mod slowest;
 mod state;
+mod validators;
 mod view;
 mod worst;
 

@@ -17,6 +17,7 @@ use super::bundles::{self, Bundle, PanelSpec};
 use super::names::Names;
 use super::slowest::{self, Operation};
 use super::state::{POINTS, Selection};
+use super::validators::{self, Validator};
 use super::view::{Alert, Health, Line, Panel, View};
 use super::worst::{self, Order};
 use crate::access::{credentials_error, explain_error};
@@ -142,6 +143,7 @@ impl Poller {
                 .map(|spec| self.panel(spec, selection))
                 .collect(),
             slowest: self.slowest(selection).unwrap_or_default(),
+            validators: self.validators(selection).unwrap_or_default(),
             query_result: selection
                 .expression
                 .as_ref()
@@ -209,6 +211,15 @@ impl Poller {
             operation.rename_labels(&self.names);
         }
         Some(operations)
+    }
+
+    fn validators(&self, selection: &Selection) -> Option<Vec<Validator>> {
+        let mut panels = self.all_bundles().flat_map(Bundle::panels);
+        panels.find(|panel| selection.tab == 0 && panel.metric == validators::STATE)?;
+        let grid = Grid::new(self.now, selection.range, POINTS);
+        Some(validators::worst_first(
+            &self.instant_query(&validators::query(selection.range), grid)?,
+        ))
     }
 
     /// Finds out what the bundles call a replica, and which node runs on each target of a fleet.

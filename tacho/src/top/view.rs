@@ -6,6 +6,7 @@ use serde::Deserialize;
 use tachometer_alerting::severity::usual_name;
 
 use super::slowest::Operation;
+use super::validators::Validator;
 use crate::time::unix_now;
 
 /// How long the process may take to respond before it is shown as unresponsive.
@@ -35,6 +36,8 @@ pub struct View {
     pub panels: Vec<Panel>,
     /// The slowest operations of the time range, slowest first. Only the overview has them.
     pub slowest: Vec<Operation>,
+    /// The validators of a chain, worst first. Only the overview has them.
+    pub validators: Vec<Validator>,
     /// The result or error of the user's query.
     pub query_result: Option<Result<Panel, String>>,
 }

@@ -17,6 +17,7 @@ import { showRange, startRange } from "./range.js";
 import { findOperations } from "./slowest.js";
 import { applyTheme, begin, change, follow, state, switchTheme } from "./state.js";
 import { QUANTILES } from "./heatmap.js";
+import { VALIDATOR_STATE, ValidatorTable } from "./validators.js";
 
 /** After how long without a tick, in seconds, data are stale: at the least, and in times that ticks are apart. */
 const STALE = 4;
@@ -29,6 +30,8 @@ const MOST_QUERIES = 180;
 const panels = new Map();
 /** The table of a Raft cluster's nodes, if there is such a cluster. */
 let nodeTable = null;
+/** The table of a chain's validators, if there is a chain. */
+let validatorTable = null;
 let last = null;
 let heardAt = performance.now();
 let heardTime = Date.now() / 1000;
@@ -97,6 +100,7 @@ function soon() {
 
 /** Updates what has queries of its own instead of a part in the stream. */
 async function updateOverview() {
+  validatorTable?.update(last.time);
   nodeTable?.update(last.time, last.causes ?? []);
   if (await findOperations(view(last.time, interval))) for (const panel of panels.values()) panel.arrange();
   for (const panel of panels.values()) if (panel.isShown) panel.slowest?.updatePreview();
@@ -299,7 +303,10 @@ async function build() {
     const prefix = all.find(({ raftPrefix }) => typeof raftPrefix === "string")?.raftPrefix;
     nodeTable = prefix === undefined ? null : new NodeTable(prefix, refit);
     const totals = nodeTable ? [throughput(prefix)].filter(hasData(known.names)).map(place) : [];
-    const cluster = nodeTable ? [make("div", { class: "cluster" }, nodeTable.element, ...totals)] : [];
+    const states = panelsOf(all).find(({ metric }) => metric === VALIDATOR_STATE && known.names.includes(metric))?.states;
+    validatorTable = states?.length ? new ValidatorTable(states) : null;
+    const tables = [validatorTable, nodeTable].filter(Boolean).map(({ element }) => element);
+    const cluster = tables.length ? [make("div", { class: "cluster" }, ...tables, ...totals)] : [];
     byId("staged").replaceChildren(...cluster, ...panelsOf(all).filter(({ isInOverview }) => isInOverview).map(place));
     byId("happened").replaceChildren(place(happened(known.names)));
     exploring.run();

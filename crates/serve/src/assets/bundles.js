@@ -83,7 +83,10 @@ export function groups({ bundles, metadata, names }) {
   const declared = new Set();
   const out = [];
   const isCharted = hasData(names);
+  // A validator records its loop and its disk in the Raft bundles, but has no Raft peers.
+  const hasOnlyValidators = names.includes("hotstuff_own_state") && !names.includes("raft_follower_lag_seconds");
   for (const bundle of bundles) {
+    const isMinor = hasOnlyValidators && bundle.prefix === "raft_";
     const extra = companions(bundle);
     const sections = bundle.sections.map(({ title, panels }) => ({
       id: `${bundle.id}/${title}`,
@@ -91,14 +94,14 @@ export function groups({ bundles, metadata, names }) {
       panels: panels.map((panel) => {
         declared.add(panel.metric);
         // A source such as etcd has only some of a bundle's metrics. The other panels stay in their collapsed sections.
-        const headline = panel.headline && isCharted(panel);
+        const headline = panel.headline && !isMinor && isCharted(panel);
         return { ...panel, headline, bundle: bundle.title, companions: panel.kind === "timeline" && headline ? extra : undefined };
       }),
     }));
     // What nobody records here, an event store's panels beside a Raft cluster's, stays folded up behind the others.
     const isRecorded = ({ metric }) => names.includes(metric) || names.includes(`${metric}_bucket`);
     const isIdle = names.length > 0 && !sections.some(({ panels }) => panels.some(isRecorded));
-    const raftPrefix = bundle.name === "RaftMetrics" && !isIdle ? bundle.prefix : null;
+    const raftPrefix = bundle.name === "RaftMetrics" && !isIdle && !isMinor ? bundle.prefix : null;
     out.push({ id: bundle.id, raftPrefix, title: bundle.title, help: bundle.help.replace(/ See the module\.$/, ""), sections, isIdle });
   }
   const others = [];

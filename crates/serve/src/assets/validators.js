@@ -1,0 +1,101 @@
+// @ts-check
+// The overview of a BFT chain: a table of its validators, worst first. `tacho top` has the same.
+
+import { ask } from "./api.js";
+import { failure, make } from "./dom.js";
+import { counted, inUnit } from "./format.js";
+import { GROUPS } from "./nodes.js";
+import { filtered } from "./promql.js";
+import { state } from "./state.js";
+
+/** @typedef {{ name: string, chain: string, facts: Record<string, number> }} Validator */
+
+/** The columns, in the order in which they rank the validators. */
+const FACTS = {
+  state: "hotstuff_validator_state",
+  proposals: "round(increase(hotstuff_validator_missed_proposals_total[5m]))",
+  votes: "round(increase(hotstuff_validator_missed_votes_total[5m]))",
+  power: "hotstuff_validator_power_ratio",
+};
+/** Each fact is the worst that any node reports. */
+const QUERY = Object.entries(FACTS)
+  .map(([name, text]) => `label_replace(max by (validator, ${GROUPS.join(", ")}) (${text}), "fact", "${name}", "", "")`).join(" or ");
+const HEADINGS = [
+  ["Validator"], ["State"], ["Power", "Its share of the voting power"], ["Missed proposals", "In 5 minutes"],
+  ["Missed votes", "In 5 minutes, of those that a visible node would have received"],
+];
+
+/** The metric whose panel has the names of the states. */
+export const VALIDATOR_STATE = FACTS.state;
+
+/** @param {{ metric: Record<string, string>, value: [number, string] }[]} result */
+function worstFirst(result) {
+  /** @type {Map<string, Validator>} */
+  const all = new Map();
+  for (const { metric, value } of result) {
+    const chain = GROUPS.map((label) => metric[label]).filter(Boolean).join(" · ");
+    const key = JSON.stringify([chain, metric.validator]);
+    const validator = all.get(key) ?? { name: metric.validator ?? "", chain, facts: {} };
+    validator.facts[metric.fact] = Number(value[1]);
+    all.set(key, validator);
+  }
+  // One that has left the set has misses, but no state.
+  return [...all.values()].filter(({ facts }) => "state" in facts).sort((a, b) => {
+    return Object.keys(FACTS).map((fact) => (b.facts[fact] ?? 0) - (a.facts[fact] ?? 0)).find(Boolean) ?? a.name.localeCompare(b.name);
+  });
+}
+
+export class ValidatorTable {
+  /** @param {[number, string][]} states The values of `VALIDATOR_STATE`, with their names. */
+  constructor(states) {
+    this.states = new Map(states);
+    /** The time and the filter of the rows. */
+    this.shown = "";
+    /** The next query starts no earlier than this time of `performance.now()`. */
+    this.restsUntil = 0;
+    /** @type {HTMLElement} */
+    this.title = make("h4", {}, "Validators");
+    /** @type {HTMLElement} */
+    this.rows = make("tbody");
+    /** @type {HTMLElement} */
+    this.problem = make("div");
+    const headings = HEADINGS.map(([text, title]) => make("th", { scope: "col", class: title && "number", title }, text));
+    /** @type {HTMLElement} */
+    this.element = make("article", { id: "validators", "aria-label": "Validators" }, this.title,
+      make("div", { class: "table", tabindex: 0 }, make("table", {}, make("thead", {}, make("tr", {}, ...headings)), this.rows)), this.problem);
+  }
+
+  /**
+   * Shows the validators at the end of the time range.
+   * @param {number} now The time of the newest data.
+   */
+  async update(now) {
+    const time = state.to ?? now;
+    const wanted = JSON.stringify([time, state.filter]);
+    const started = performance.now();
+    if (wanted === this.shown || started < this.restsUntil) return;
+    this.restsUntil = Infinity;
+    try {
+      const { result } = await ask("query", { query: filtered(QUERY, state.filter), time });
+      this.show(worstFirst(result));
+      this.shown = wanted;
+    } catch (error) {
+      this.problem.replaceChildren(failure(/** @type {Error & { query: string }} */ (error)));
+    } finally {
+      // Rest for as long as the query took, so that the table does not keep a large process busy.
+      this.restsUntil = performance.now() + (performance.now() - started);
+    }
+  }
+
+  /** @param {Validator[]} validators */
+  show(validators) {
+    const hasSeveralChains = validators.some(({ chain }) => chain !== validators[0].chain);
+    this.title.textContent = `${counted(validators.length, "validator")}, worst first`;
+    this.rows.replaceChildren(...validators.map(({ name, chain, facts }) => make("tr", { "data-validator": name },
+      make("th", { scope: "row" }, make("bdi", { title: name }, name), hasSeveralChains ? make("bdi", { class: "quiet" }, ` ${chain}`) : null),
+      make("td", {}, make("span", { class: `badge ${facts.state ? "warning" : "good"}` }, this.states.get(facts.state) ?? "unknown")),
+      make("td", { class: "number" }, inUnit(facts.power, "ratio")),
+      ...[facts.proposals, facts.votes].map((count) => make("td", { class: "number" }, count?.toLocaleString("en") ?? "–")))));
+    this.problem.replaceChildren();
+  }
+}

@@ -1,0 +1,79 @@
+//! The table of a chain's validators, worst first. The dashboard has the same in `validators.js`.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ratatui::style::Stylize;
+use ratatui::text::Line as Row;
+use tachometer::catalogue::hotstuff2::Conduct;
+use tachometer::query::InstantSample;
+use tachometer_support::labels::{CLUSTER_LABELS, GROUP_LABELS};
+
+use super::format::format_value;
+
+/// A process with this metric has validators.
+pub(super) const STATE: &str = "hotstuff_validator_state";
+
+#[derive(Clone, Debug)]
+pub struct Validator {
+    name: String,
+    /// Its state, its missed proposals, its missed votes and its power, which is the order of sorting.
+    facts: [f64; 4],
+}
+
+/// Returns one query for all facts, with the misses in `range`. Each is the worst that a node reports.
+pub(super) fn query(range: Duration) -> String {
+    let chain = [&CLUSTER_LABELS[..], &GROUP_LABELS].concat().join(", ");
+    let missed = |duty| {
+        format!(
+            "round(increase(hotstuff_validator_missed_{duty}_total[{}s]))",
+            range.as_secs().max(1)
+        )
+    };
+    let facts = [STATE, &missed("proposals"), &missed("votes"), "hotstuff_validator_power_ratio"];
+    let facts = facts.iter().enumerate().map(|(index, fact)| {
+        format!(r#"label_replace(max by (validator, {chain}) ({fact}), "fact", "{index}", "", "")"#)
+    });
+    Vec::from_iter(facts).join(" or ")
+}
+
+/// Reads the result of [`query`].
+pub(super) fn worst_first(samples: &[InstantSample]) -> Vec<Validator> {
+    let mut all: BTreeMap<_, [Option<f64>; 4]> = BTreeMap::new();
+    for InstantSample { labels, value, .. } in samples {
+        let chain = CLUSTER_LABELS.iter().chain(&GROUP_LABELS).filter_map(|name| labels.get(name));
+        let name = labels.get("validator").unwrap_or_default();
+        let facts = all.entry((Vec::from_iter(chain).join(" "), name)).or_default();
+        if let Some(fact) =
+            labels.get("fact").and_then(|it| facts.get_mut(it.parse::<usize>().ok()?))
+        {
+            *fact = value.as_float();
+        }
+    }
+    // One that has left the set has misses, but no state.
+    all.retain(|_, facts| facts[0].is_some());
+    let is_one_chain = all.keys().next().map(|it| &it.0) == all.keys().last().map(|it| &it.0);
+    let mut validators = Vec::from_iter(all.into_iter().map(|((chain, name), facts)| Validator {
+        name: if is_one_chain { name.to_owned() } else { format!("{name} ({chain})") },
+        facts: facts.map(Option::unwrap_or_default),
+    }));
+    // The bits of floats that are not negative have their order.
+    validators.sort_by_key(|it| std::cmp::Reverse(it.facts.map(f64::to_bits)));
+    validators
+}
+
+/// Returns the headings, and a row for each validator.
+pub(super) fn rows(validators: &[Validator]) -> Vec<Row<'static>> {
+    let row = |[name, state, power, proposals, votes]: [&str; 5]| {
+        Row::from(format!("{name:17.17} {state:20} {power:>7} {proposals:>17} {votes:>13}"))
+    };
+    let rows =
+        validators.iter().map(|Validator { name, facts: [state, proposals, votes, power] }| {
+            let (conduct, power) = (Conduct::of(*state), format_value(*power, "ratio"));
+            let row =
+                row([name, conduct.text(), &power, &proposals.to_string(), &votes.to_string()]);
+            if conduct == Conduct::Active { row } else { row.yellow() }
+        });
+    let headings = row(["validator", "state", "power", "missed proposals", "missed votes"]).dim();
+    std::iter::once(headings).chain(rows).collect()
+}
