@@ -10,13 +10,10 @@ use crate::cli::{HotStuffArgs, RunArgs};
 use crate::hotstuff::cluster::Cluster;
 use crate::hotstuff::config::{ClusterConfig, REPLICAS};
 use crate::hotstuff::fault::{self, Fault};
-use crate::hotstuff::{app, handles, store};
+use crate::hotstuff::{app, handles};
 use crate::report::RowSpec;
 use crate::summary::Setup;
 use crate::text::format_integer;
-
-/// The name of the only row whose latency is sampled.
-const STORE_READ: &str = "read from the store, sampled";
 
 /// The rows of the summary, in display order.
 const ROWS: &[RowSpec] = &[
@@ -25,13 +22,11 @@ const ROWS: &[RowSpec] = &[
     ("insertion to commit", "hotstuff_block_commit_duration_seconds", &[]),
     ("proposal to commit", "hotstuff_block_finalization_duration_seconds", &[]),
     ("making a proposal", "hotstuff_block_proposal_duration_seconds", &[]),
-    ("processing a vote", "hotstuff_vote_processing_duration_seconds", &[]),
     ("failed views", "hotstuff_view_change_duration_seconds", &[]),
     ("transactions a block", "hotstuff_block_transactions", &[]),
     ("round trip to a peer", "hotstuff_peer_latency_seconds", &[]),
-    ("applying a block", "hotstuff_state_transition_duration_seconds", &[]),
-    ("write to the store", "hotstuff_storage_batch_duration_seconds", &[]),
-    (STORE_READ, "hotstuff_storage_read_duration_seconds", &[]),
+    ("applying a block", "raft_apply_duration_seconds", &[]),
+    ("write to the store", "raft_log_append_duration_seconds", &[]),
 ];
 
 impl Flags for HotStuffArgs {
@@ -70,23 +65,11 @@ impl System for Cluster {
     }
 
     fn sampled_latencies(_sample_every: NonZeroU32) -> Vec<SampledLatency> {
-        vec![
-            SampledLatency {
-                latency: "storage read",
-                one_in: store::READ_SAMPLE_EVERY,
-                row: Some(STORE_READ),
-            },
-            SampledLatency {
-                latency: "storage write",
-                one_in: store::WRITE_SAMPLE_EVERY,
-                row: None,
-            },
-            SampledLatency {
-                latency: "transaction validation",
-                one_in: app::VALIDATION_SAMPLE_EVERY,
-                row: None,
-            },
-        ]
+        vec![SampledLatency {
+            latency: "transaction validation",
+            one_in: app::VALIDATION_SAMPLE_EVERY,
+            row: None,
+        }]
     }
 
     fn start_faults(self: &Arc<Self>, args: &HotStuffArgs, context: &RunContext) -> Tasks {

@@ -45,8 +45,8 @@ fn the_requested_files_are_written() {
     assert!(succeeded, "{log}");
     assert_eq!(
         files(&out.join("rules")).len(),
-        6,
-        "five HotStuff bundles and the event store, without its control plane: {log}"
+        7,
+        "six HotStuff bundles and the event store, without its control plane: {log}"
     );
     let (succeeded, log) =
         generate("prometheus --target 10.0.0.1:9464 --interval 2s", &out.join("prometheus"));

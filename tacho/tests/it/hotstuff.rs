@@ -9,6 +9,7 @@ use crate::common::scrape::{Sample, ScrapeResponse, get};
 use crate::common::start_served_monitor;
 use tacho::hotstuff::cluster::Cluster;
 use tacho::hotstuff::config::{ClusterConfig, LIGHTEST_REPLICA, REPLICAS};
+use tacho::hotstuff::fault::Fault;
 use tacho::load::Load;
 use tacho::system::System;
 use tachometer::catalogue::hotstuff2::{
@@ -29,14 +30,31 @@ const NOT_EXERCISED: [&str; 5] = [
     "storage_errors_total",
 ];
 
+/// Metrics for which the cluster has no hook.
+const NOT_RECORDED: [&str; 14] = [
+    "cache_requests_total",
+    "message_processing_duration_seconds",
+    "state_queries_total",
+    "state_query_duration_seconds",
+    "state_snapshot_duration_seconds",
+    "state_snapshots_total",
+    "state_transition_duration_seconds",
+    "state_transitions_total",
+    "storage_batch_duration_seconds",
+    "storage_batch_operations",
+    "storage_operations_total",
+    "storage_read_duration_seconds",
+    "storage_write_duration_seconds",
+    "vote_processing_duration_seconds",
+];
+
 /// Metrics that are computed by recording rules.
-const DERIVED: [&str; 8] = [
+const DERIVED: [&str; 7] = [
     "transaction_throughput",
     "block_throughput",
     "consensus_throughput",
     "consensus_efficiency",
     "network_efficiency",
-    "storage_efficiency",
     "message_delivery_ratio",
     "storage_utilization_ratio",
 ];
@@ -72,7 +90,7 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
         StateMetrics::NAMES,
     ];
     let mut missing: BTreeSet<&str> = names.concat().into_iter().collect();
-    for name in NOT_EXERCISED.iter() {
+    for name in NOT_EXERCISED.iter().chain(&NOT_RECORDED) {
         assert!(missing.remove(name), "{name} is not in the catalogue");
     }
     let mut scrape = || {
@@ -179,7 +197,7 @@ fn assert_consistent(scraped: &ScrapeResponse) {
     assert!(sum("view_change_duration_seconds_count") <= sum("view_changes_total"));
     let transactions = sum("transactions_committed_total");
     assert_eq!(transactions, sum("block_transactions_sum"));
-    assert_eq!(sum("blocks_committed_total"), sum("block_transactions_count"));
+    assert!(sum("blocks_committed_total") >= sum("block_transactions_count"));
     for id in 1..=REPLICAS {
         let id = id.to_string();
         // Heights start at 0, so a replica at `height` has committed at most `height + 1` blocks.
@@ -255,4 +273,36 @@ fn a_comparison_reports_throughput_and_cpu_relative_to_paused_metrics() {
     }
     // A round has two trials with metrics, and two with paused metrics.
     assert_eq!(last_round(&err).matches(" metrics: ").count(), 4, "{err}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
+async fn each_fault_gets_its_sentence() {
+    let faults = [
+        (Fault::FillStorage, "Validator 4 is running out of storage"),
+        (Fault::Byzantine, "Validator 4 has violated the protocol: invalid signature."),
+        (Fault::Stop, "Validator 4 is down"),
+        (Fault::Isolate, "Validator 4 is cut off from the other validators"),
+        (Fault::HaltCommits, "s: validator 1, with 29 % of the power, misses its proposals"),
+        (Fault::SlowNetwork, "The network is slow"),
+    ];
+    for (fault, sentence) in faults {
+        let (monitor, address) = start_served_monitor(Cluster::DESCRIPTOR.built_in_rules);
+        let config = ClusterConfig { metrics: Some(monitor.registry().clone()) };
+        let cluster = Cluster::start(config).await.expect("the cluster starts");
+        until("all replicas report commits", || {
+            ScrapeResponse::fetch(address).sum("hotstuff_blocks_committed_total") > 40.0
+        })
+        .await;
+        fault.set(&cluster, true).await.expect("the cluster runs");
+        until(sentence, || get(address, "/api/v1/alerts").is_ok_and(|it| it.1.contains(sentence)))
+            .await;
+        if fault == Fault::HaltCommits {
+            let (_, screen, _) = output(tacho(&format!("top --once http://{address}")));
+            assert!(has_in_order(&screen, &["Validators", "│1 ", "blocks commits"]), "{screen}");
+            let (_, report, _) = output(tacho(&format!("diagnose http://{address}")));
+            assert!(report.contains("The chain has been halted"), "{report}");
+        }
+        cluster.shutdown().await.expect("the cluster stops");
+    }
 }

@@ -127,7 +127,7 @@ impl App<Store> for Accounts {
         if block.data_hash != data_hash(&block.data) {
             return ValidateBlockResponse::Invalid;
         }
-        let block_start = self.probe.stamp();
+        self.probe.report(|validator| validator.apply_began());
         // The highest nonce so far of each account in the block.
         let mut nonces: HashMap<u64, u64> = HashMap::new();
         let mut updates = AppStateUpdates::new();
@@ -137,6 +137,7 @@ impl App<Store> for Accounts {
             });
             let Some(transaction) = Transaction::decode(datum.bytes()) else {
                 self.probe.transaction_validated(Validity::Invalid, validation_start);
+                self.probe.report(|validator| validator.apply_ended());
                 return ValidateBlockResponse::Invalid;
             };
             let Transaction { account, nonce, .. } = transaction;
@@ -153,7 +154,7 @@ impl App<Store> for Accounts {
             let validity = if is_new { Validity::Valid } else { Validity::Invalid };
             self.probe.transaction_validated(validity, validation_start);
         }
-        self.probe.block_applied(block_start);
+        self.probe.report(|validator| validator.apply_ended());
         let app_state_updates = (!nonces.is_empty()).then_some(updates);
         ValidateBlockResponse::Valid { app_state_updates, validator_set_updates: None }
     }

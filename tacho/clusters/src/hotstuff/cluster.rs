@@ -140,7 +140,8 @@ impl Cluster {
         let replica = replica.with_context(|| format!("replica {id} is not running"))?;
         self.switch.disconnect(id);
         let replicas = self.replicas.clone();
-        run_blocking(move || replicas[id as usize - 1].stop(replica)).await?
+        run_blocking(move || replicas[id as usize - 1].stop(replica)).await??;
+        Ok(self.replica(id)?.probe().set_running(false)?)
     }
 
     /// Starts replica `id` from its stored state.
@@ -151,6 +152,7 @@ impl Cluster {
         if replica.is_some() {
             bail!("replica {id} is already running");
         }
+        self.replica(id)?.probe().set_running(true)?;
         let replicas = self.replicas.clone();
         *replica = Some(run_blocking(move || replicas[id as usize - 1].start()).await?);
         Ok(())

@@ -30,6 +30,16 @@ pub const MAX_FAULTY: usize = 1;
 /// powers, six consecutive views have a live leader while [`LIGHTEST_REPLICA`] is down.
 pub const VOTING_POWERS: [u64; REPLICAS as usize] = [2, 2, 2, 1];
 
+/// Returns the position of a replica among the validators.
+pub fn position(id: ReplicaId) -> usize {
+    id as usize - 1
+}
+
+/// Returns the leader that hotstuff_rs chooses for `view`, which it does not report.
+pub fn leader(view: u64) -> ReplicaId {
+    view % VOTING_POWERS.iter().sum::<u64>() % REPLICAS + 1
+}
+
 /// The replica with the least voting power. The others keep committing while it is down.
 pub const LIGHTEST_REPLICA: ReplicaId = REPLICAS;
 

@@ -4,10 +4,12 @@
 use std::array;
 use std::sync::atomic::AtomicBool;
 
-use tachometer::catalogue::hotstuff2::{HotStuffMetrics, PeerMetrics, ValidatorMetrics};
+use parking_lot::Mutex;
+use tachometer::catalogue::hotstuff2::{HotStuffMetrics, PeerMetrics};
+use tachometer::facade::consensus::Validator;
 use tachometer::{Counter, EnumFamily, Registry, Stages, Unit, catalogue, labels};
 
-use super::config::{REPLICAS, ReplicaId, STORAGE_BYTES};
+use super::config::{REPLICAS, ReplicaId, STORAGE_BYTES, VOTING_POWERS};
 
 labels! {
     /// A stage between a block's insertion and its commit. Each takes one view if no view fails.
@@ -21,8 +23,7 @@ labels! {
     }
 }
 
-/// The handles of one replica. Recording only reads this struct, so every CPU can keep a copy in
-/// its cache.
+/// The handles of one replica.
 #[derive(Debug)]
 pub struct Handles {
     /// Whether recording is paused.
@@ -30,17 +31,12 @@ pub struct Handles {
     pub metrics: HotStuffMetrics,
     /// Records the commit duration of each block, and lists the slowest blocks by height.
     pub block_stages: Stages<BlockStage>,
-    /// The series for each member, indexed by its ID minus 1. The application never changes the
-    /// validator set, so the array needs no lock.
-    members: [Member; REPLICAS as usize],
-}
-
-/// The series that one replica records for a member of the cluster.
-#[derive(Debug)]
-pub struct Member {
-    pub validator: ValidatorMetrics,
-    /// `None` for the replica itself, which is not its own peer.
-    pub peer: Option<PeerMetrics>,
+    /// `None` while the replica is stopped. hotstuff_rs has several threads, which share it.
+    pub validator: Mutex<Option<Validator>>,
+    /// The series for each other replica, by its position.
+    peers: [Option<PeerMetrics>; REPLICAS as usize],
+    registry: Registry,
+    id: ReplicaId,
 }
 
 impl Handles {
@@ -55,27 +51,39 @@ impl Handles {
         let by_stage: EnumFamily<Counter, BlockStage> =
             by_stage.unit(Unit::Nanoseconds).enum_family()?;
         let block_stages = Stages::new(&metrics.consensus.block_commit_duration, &by_stage)?;
-        let members = array::from_fn(|position| {
+        let peers = array::from_fn(|position| {
             let id = position as ReplicaId + 1;
-            let name = id.to_string();
-            Member {
-                validator: metrics.validator(&name),
-                peer: (id != replica).then(|| metrics.peer(&name)),
-            }
+            (id != replica).then(|| metrics.peer(&id.to_string()))
         });
-        Ok(Self { is_paused: AtomicBool::new(false), metrics, block_stages, members })
+        let (is_paused, validator) = Default::default();
+        let handles =
+            Self { is_paused, metrics, block_stages, validator, peers, registry, id: replica };
+        handles.set_running(true)?;
+        Ok(handles)
     }
 
-    /// Returns the handles for `id`, if it is a member.
+    pub fn set_running(&self, is_running: bool) -> Result<(), tachometer::Error> {
+        let mut validator = self.validator.lock();
+        if !is_running {
+            *validator = None;
+        } else if validator.is_none() {
+            let started = validator.insert(Validator::register(&self.registry, self.id)?);
+            started.set_validators((1..=REPLICAS).zip(VOTING_POWERS));
+        }
+        Ok(())
+    }
+
+    /// Returns the handles for `id`, if it is another replica.
     #[inline]
-    pub fn member(&self, id: ReplicaId) -> Option<&Member> {
-        self.members.get(usize::try_from(id).ok()?.checked_sub(1)?)
+    pub fn peer(&self, id: ReplicaId) -> Option<&PeerMetrics> {
+        self.peers.get(usize::try_from(id).ok()?.checked_sub(1)?)?.as_ref()
     }
 }
 
-/// Returns the rules that ship with the catalogue's HotStuff metrics.
+/// Returns the rules of the bundles that a replica registers.
 pub fn built_in_rules() -> anyhow::Result<Vec<tachometer::rules::RuleFile>> {
-    let bundles = catalogue::hotstuff2::HotStuffMetrics::declarations();
+    let mut bundles = catalogue::declarations();
+    bundles.retain(|bundle| ["hotstuff_", "raft_"].contains(&bundle.prefix()));
     Ok(vec![tachometer::rules::RuleFile::of_bundles("hotstuff.yml", &bundles)?])
 }
 
@@ -95,7 +103,7 @@ mod tests {
         assert!(has("peer", "2") && has("validator", "2"));
         // A replica is not its own peer, but it does vote.
         assert!(!has("peer", "1") && has("validator", "1"));
-        assert!(handles.member(REPLICAS).is_some());
-        assert!(handles.member(0).is_none() && handles.member(REPLICAS + 1).is_none());
+        assert!(handles.peer(REPLICAS).is_some());
+        assert!(handles.peer(0).is_none() && handles.peer(REPLICAS + 1).is_none());
     }
 }

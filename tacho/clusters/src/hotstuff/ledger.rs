@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 
 use super::config::ReplicaId;
 use super::mempool::{Confirmations, Mempool};
-use super::probe::{BlockProgress, CacheResult, Commit, Probe, SafetyViolation};
+use super::probe::{BlockProgress, Commit, Probe, SafetyViolation};
 use super::store::Store;
 use super::transaction::{TRANSACTION_BYTES, Transaction};
 
@@ -143,9 +143,6 @@ impl Ledger {
         let proposed_at = proposal.map(|(_, proposed_at)| *proposed_at);
         drop(blocks);
 
-        let cache_result =
-            if cached_block.is_some() { CacheResult::Hit } else { CacheResult::Miss };
-        self.probe.cache_lookup(cache_result);
         let read_from_store = || Some(CachedBlock::new(&self.store.block(&block).ok()??, None));
         let Some(CachedBlock { height, parent, progress, transactions }) =
             cached_block.or_else(read_from_store)

@@ -11,15 +11,16 @@
 //!
 //! `load` runs the clients. `cluster` starts and stops replicas, `replica` assembles one replica,
 //! and `fault` injects faults periodically. `handles` registers each replica's metrics with a
-//! constant `replica` label. Only `probe` maps events to those metrics.
+//! constant `replica` label. `probe` passes events to them, and to tachometer's `Validator`.
 //!
 //! A replica records only what it could see as a process of its own. `links` finds partitions from
 //! unanswered pings, and `witness` finds misbehaviour in the messages that the replica receives.
 //!
 //! # Metrics that this cluster cannot exercise
 //!
-//! The cluster records every metric that hotstuff_rs lets it observe. The following metrics do not
-//! change here (most stay at 0), and are covered only by the bundles' tests:
+//! The cluster reports each write to its store as an append, and each execution as an apply. It does
+//! not time single keys, queries or messages. These metrics do not change here either, and are covered
+//! only by the bundles' tests:
 //!
 //! - `hotstuff_contracts`: the application has only accounts.
 //! - `hotstuff_bandwidth_limit_bytes` and the ratio derived from it: an in-memory network has no
@@ -35,10 +36,6 @@
 //! - Messages of the kind `nudge`, and votes of phases other than `generic`: these occur only while
 //!   the validator set changes, which it never does here. For the same reason, peers are never
 //!   added or removed.
-//! - `hotstuff_message_processing_duration_seconds`: it covers only the messages for which
-//!   hotstuff_rs reports both the start and the end of processing. These are proposals (timed until
-//!   the replica votes), view advances, sync requests, and the votes and timeout votes that
-//!   complete a certificate.
 //!
 //! # Workarounds for hotstuff_rs 0.4
 //!

@@ -28,7 +28,7 @@ use hotstuff_rs::types::update_sets::ValidatorSetUpdates;
 use hotstuff_rs::types::validator_set::ValidatorSet;
 use parking_lot::{Mutex, RwLock};
 
-use super::config::{Members, REPLICAS, ReplicaId};
+use super::config::{Members, REPLICAS, ReplicaId, position};
 use super::links::{LinkEvent, Links};
 use super::priority;
 use super::probe::{Connection, ConnectionError, Disconnection, MessageKind, Probe};
@@ -321,6 +321,20 @@ impl Endpoint {
         let message = Message::try_from_slice(bytes).ok()?;
         if probe.is_recording() {
             profile_as_hook(|| self.witness.lock().examine(origin, &message, members, probe));
+            // The events of hotstuff_rs leave out the votes that arrive after the quorum.
+            match &message {
+                Message::ProgressMessage(ProgressMessage::HotStuffMessage(
+                    HotStuffMessage::PhaseVote(vote),
+                )) if origin != self.id => {
+                    probe.report(|it| it.voted(vote.view.int(), position(origin)));
+                }
+                Message::ProgressMessage(ProgressMessage::PacemakerMessage(
+                    PacemakerMessage::TimeoutVote(vote),
+                )) => {
+                    probe.report(|it| it.voted_to_skip(vote.view.int(), position(origin)));
+                }
+                _ => {}
+            }
         }
         Some(message)
     }

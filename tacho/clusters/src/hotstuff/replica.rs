@@ -77,7 +77,7 @@ impl ReplicaState {
             self.probe.clone(),
             self.is_running.clone(),
         );
-        let observer = Observer::new(self.switch.clone(), self.ledger.clone(), self.probe.clone());
+        let observer = Observer::new(self.id, self.ledger.clone(), self.probe.clone());
         let configuration = self.switch.members().configuration(self.id);
         observer.start(app, endpoint, self.store.clone(), configuration)
     }
@@ -124,10 +124,8 @@ impl ReplicaState {
 
     /// Returns an account's last committed nonce and value.
     pub fn account(&self, account: u64) -> Option<(u64, Value)> {
-        let started_at = self.probe.stamp();
         let tree = BlockTreeCamera::new(self.store.clone());
         let state = tree.snapshot().committed_app_state(&account_key(account));
-        self.probe.state_queried(started_at);
         read_account(&state?)
     }
 
@@ -141,6 +139,8 @@ impl ReplicaState {
     pub fn update_gauges(&self) {
         let _profiler_section = enter_hook();
         if self.probe.is_recording() {
+            // The loop of hotstuff_rs has no hook for a tick.
+            self.probe.report(|validator| validator.tick());
             self.probe.set_sampled_gauges(&GaugeValues {
                 size: self.store.size(),
                 cache_bytes: self.ledger.cache_bytes(),

@@ -1,11 +1,8 @@
-//! A replica's in-memory store for the block tree and the application's state. Every operation is
-//! counted, but only some are timed.
+//! A replica's in-memory store for the block tree and the application's state.
 //!
 //! Like a disk, the store survives a restart of its replica. hotstuff_rs leaves pruning to the
 //! store, so committing the block at height `h` removes the block at `h - RETAINED_BLOCKS`.
 
-use std::cell::RefCell;
-use std::num::NonZeroU32;
 use std::sync::Arc;
 
 use hashbrown::HashMap;
@@ -13,23 +10,9 @@ use hotstuff_rs::block_tree::pluggables::{KVGet, KVGetError, KVStore, Key, Write
 use hotstuff_rs::block_tree::variables as keys;
 use hotstuff_rs::types::data_types::{CryptoHash, Data};
 use parking_lot::{RwLock, RwLockReadGuard};
-use tachometer::Sampler;
 
 use super::config::RETAINED_BLOCKS;
-use super::probe::{KeyType, Probe};
-use crate::clock::Stamp;
-use crate::profiler::profile_as_hook;
-
-/// One in this many reads is timed.
-pub const READ_SAMPLE_EVERY: NonZeroU32 = NonZeroU32::new(32).unwrap();
-
-/// One in this many writes of a single key is timed. Every batch is timed.
-pub const WRITE_SAMPLE_EVERY: NonZeroU32 = NonZeroU32::new(8).unwrap();
-
-thread_local! {
-    static READ_SAMPLER: RefCell<Sampler> = RefCell::new(Sampler::one_in(READ_SAMPLE_EVERY));
-    static WRITE_SAMPLER: RefCell<Sampler> = RefCell::new(Sampler::one_in(WRITE_SAMPLE_EVERY));
-}
+use super::probe::Probe;
 
 /// The size of a store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -69,21 +52,11 @@ impl Entries {
         }
     }
 
-    fn get(&self, probe: &Probe, key: &[u8]) -> Option<Vec<u8>> {
-        let started_at =
-            profile_as_hook(|| READ_SAMPLER.with_borrow_mut(|sampler| probe.read_started(sampler)));
-        let value = self.map.get(key).cloned();
-        if started_at != Stamp::NONE {
-            profile_as_hook(|| probe.timed_read_finished(key_type(key), started_at));
-        }
-        value
-    }
-
-    /// Removes the committed block at `height`, if it exists. Returns the number of keys removed.
-    fn remove_block(&mut self, height: u64) -> u64 {
+    /// Removes the committed block at `height`, if it exists.
+    fn remove_block(&mut self, height: u64) {
         // hotstuff_rs stores each field of a block, and each part of its data, under its own key.
         let height_key = keys::concat(&keys::BLOCK_AT_HEIGHT, &height.to_le_bytes());
-        let Some(hash) = self.map.get(&height_key).cloned() else { return 0 };
+        let Some(hash) = self.map.get(&height_key).cloned() else { return };
         let block_prefix = keys::concat(&keys::BLOCKS, &hash);
         let field_key = |field: &[u8]| keys::concat(&block_prefix, field);
         let data_prefix = field_key(&keys::BLOCK_DATA);
@@ -104,7 +77,6 @@ impl Entries {
         for key in &block_keys {
             self.remove(key);
         }
-        block_keys.len() as u64
     }
 }
 
@@ -116,7 +88,7 @@ pub struct Store {
 }
 
 impl Store {
-    /// Creates an empty store that records its operations through `probe`.
+    /// Creates an empty store that reports its writes through `probe`.
     pub fn new(probe: Probe) -> Self {
         Self { entries: Arc::default(), probe }
     }
@@ -128,7 +100,7 @@ impl Store {
 
 impl KVGet for Store {
     fn get(&self, key: &[u8]) -> Option<Vec<u8>> {
-        self.entries.read().get(&self.probe, key)
+        self.entries.read().map.get(key).cloned()
     }
 
     fn block_data(&self, block: &CryptoHash) -> Result<Option<Data>, KVGetError> {
@@ -141,35 +113,22 @@ impl KVStore for Store {
     type Snapshot<'a> = Snapshot<'a>;
 
     fn write(&mut self, batch: Batch) {
-        let operations = batch.0.len() as u64;
-        let started_at = self.probe.stamp();
-        let (mut written_keys, mut deleted_keys) = (0, 0);
+        self.probe.report(|validator| validator.append_began());
         let mut entries = self.entries.write();
         for (key, value) in batch.0 {
             let Some(value) = value else {
                 entries.remove(&key);
-                deleted_keys += 1;
                 continue;
             };
-            let committed_height = committed_height(&key);
-            let timed_write = profile_as_hook(|| {
-                let started_at =
-                    WRITE_SAMPLER.with_borrow_mut(|sampler| self.probe.stamp_sampled(sampler));
-                (started_at != Stamp::NONE).then(|| (key_type(&key), started_at))
-            });
+            let pruned =
+                committed_height(&key).and_then(|height| height.checked_sub(RETAINED_BLOCKS));
             entries.insert(key, value);
-            if let Some((kind, started_at)) = timed_write {
-                self.probe.timed_write_finished(kind, started_at);
-            }
-            written_keys += 1;
-            if let Some(pruned_height) =
-                committed_height.and_then(|height| height.checked_sub(RETAINED_BLOCKS))
-            {
-                deleted_keys += entries.remove_block(pruned_height);
+            if let Some(height) = pruned {
+                entries.remove_block(height);
             }
         }
         drop(entries);
-        self.probe.batch_written(operations, written_keys, deleted_keys, started_at);
+        self.probe.report(|validator| validator.append_ended());
     }
 
     fn clear(&mut self) {
@@ -177,10 +136,7 @@ impl KVStore for Store {
     }
 
     fn snapshot<'b>(&'b self) -> Snapshot<'b> {
-        let started_at = self.probe.stamp();
-        let entries = self.entries.read();
-        self.probe.snapshot_taken(started_at);
-        Snapshot { entries, probe: &self.probe }
+        Snapshot { entries: self.entries.read() }
     }
 }
 
@@ -188,12 +144,11 @@ impl KVStore for Store {
 #[derive(Debug)]
 pub struct Snapshot<'a> {
     entries: RwLockReadGuard<'a, Entries>,
-    probe: &'a Probe,
 }
 
 impl KVGet for Snapshot<'_> {
     fn get(&self, key: &[u8]) -> Option<Vec<u8>> {
-        self.entries.get(self.probe, key)
+        self.entries.map.get(key).cloned()
     }
 
     fn block_data(&self, block: &CryptoHash) -> Result<Option<Data>, KVGetError> {
@@ -236,29 +191,6 @@ impl WriteBatch for Batch {
 fn committed_height(key: &[u8]) -> Option<u64> {
     let height = key.strip_prefix(&keys::BLOCK_AT_HEIGHT)?;
     Some(u64::from_le_bytes(height.try_into().ok()?))
-}
-
-/// Classifies `key` for the `key_type` label.
-fn key_type(key: &[u8]) -> KeyType {
-    let Some(first) = key.first() else { return KeyType::Other };
-    match [*first] {
-        keys::BLOCKS
-        | keys::BLOCK_AT_HEIGHT
-        | keys::BLOCK_TO_CHILDREN
-        | keys::NEWEST_BLOCK
-        | keys::HIGHEST_COMMITTED_BLOCK => KeyType::Block,
-        keys::COMMITTED_APP_STATE | keys::PENDING_APP_STATE_UPDATES => KeyType::State,
-        keys::HIGHEST_PC | keys::HIGHEST_TC => KeyType::Certificate,
-        keys::LOCKED_PC | keys::HIGHEST_VIEW_ENTERED | keys::HIGHEST_VIEW_PHASE_VOTED => {
-            KeyType::Protocol
-        }
-        keys::COMMITTED_VALIDATOR_SET
-        | keys::PREVIOUS_VALIDATOR_SET
-        | keys::VALIDATOR_SET_UPDATES_STATUS
-        | keys::VALIDATOR_SET_UPDATE_BLOCK_HEIGHT
-        | keys::VALIDATOR_SET_UPDATE_DECIDED => KeyType::Validators,
-        _ => KeyType::Other,
-    }
 }
 
 #[cfg(test)]

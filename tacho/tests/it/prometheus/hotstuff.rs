@@ -20,8 +20,10 @@ use crate::prometheus::{
 const INTERVAL: &str = "2s";
 
 /// Panels that cannot have data in this cluster.
-const SILENT_PANELS: Exceptions =
-    &[("hotstuff_bandwidth_utilization_ratio", "an in-memory network has no bandwidth limit")];
+const SILENT_PANELS: Exceptions = &[
+    ("hotstuff_bandwidth_utilization_ratio", "an in-memory network has no bandwidth limit"),
+    ("hotstuff_storage_efficiency", "the cluster does not count cache requests"),
+];
 
 /// Alerts that none of the faults can trigger.
 const SILENT_ALERTS: Exceptions = &[
@@ -30,6 +32,10 @@ const SILENT_ALERTS: Exceptions = &[
         "HotStuffSafetyViolation",
         "needs more than a third of the votes, and only one of the four replicas is Byzantine",
     ),
+    ("HotStuffCommitsStalled", "is for nodes without a Validator"),
+    ("HotStuffOwnVotesMissing", "is for nodes without a Validator"),
+    ("HotStuffProposalsMissing", "is for nodes without a Validator"),
+    ("HotStuffVotesMissing", "is for nodes without a Validator"),
     ("HotStuffStorageErrors", "the in-memory store does not fail"),
 ];
 
@@ -86,6 +92,9 @@ async fn every_panel_has_data_and_every_alert_fires() {
         &[
             "HotStuffPeerDisconnects",
             "HotStuffBlockTimeHigh",
+            "HotStuffChainHalted",
+            "HotStuffOwnValidatorFailing",
+            "HotStuffValidatorAbsent",
             "HotStuffViewsWasted",
             "HotStuffViewChangesFrequent",
             "HotStuffLivenessTimeouts",

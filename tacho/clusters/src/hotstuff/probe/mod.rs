@@ -1,7 +1,7 @@
-//! The instrumentation hooks: one method for each event that the metrics in
-//! `tachometer::catalogue::hotstuff2` record.
+//! The instrumentation hooks. [`Probe::report`] passes views, votes, commits, writes and executions to
+//! tachometer's [`Validator`]. The other hooks record the clients' latencies and the network.
 //!
-//! The hooks are the methods of [`Probe`], and no other code maps events to metrics. If the probe
+//! If the probe
 //! is disabled, a hook costs one branch, and returns [`Stamp::NONE`] instead of reading the clock.
 //! An enabled probe can be paused, so that one cluster can be measured with and without metrics. A
 //! paused hook costs a load and two branches.
@@ -12,21 +12,21 @@
 
 mod consensus;
 mod network;
-mod storage;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
 pub use tachometer::catalogue::hotstuff2::{
-    ByzantineBehavior, CacheResult, Connection, ConnectionError, Disconnection, KeyType,
-    Message as MessageKind, Outcome, SafetyViolation, StorageOperation, Validity, ViewChange,
-    VotePhase,
+    ByzantineBehavior, Connection, ConnectionError, Disconnection, Message as MessageKind,
+    SafetyViolation, Validity,
 };
+use tachometer::facade::consensus::Validator;
 use tachometer::{Registry, Sampler};
 
 pub use self::consensus::{BlockProgress, Commit};
-use super::config::ReplicaId;
+use super::app::VALIDATION_SAMPLE_EVERY;
+use super::config::{ReplicaId, position};
 use super::handles::Handles;
 use super::store::Size;
 use crate::clock::Stamp;
@@ -71,6 +71,51 @@ impl Probe {
         if let Some(handles) = &self.handles {
             // Relaxed, here and in `active_handles`: threads need not see the change at once.
             handles.is_paused.store(is_paused, Ordering::Relaxed);
+            if is_paused && let Some(validator) = &mut *handles.validator.lock() {
+                validator.append_ended();
+                validator.apply_ended();
+                validator.idle();
+            }
+        }
+    }
+
+    /// Makes calls on the replica's validator, if the probe is recording and the replica runs.
+    #[inline]
+    pub fn report(&self, calls: impl FnOnce(&mut Validator)) {
+        let _section = enter_hook();
+        // The second check keeps a call from following those of `set_paused`.
+        if let Some(handles) = self.active_handles()
+            && let Some(validator) = &mut *handles.validator.lock()
+            && self.is_recording()
+        {
+            calls(validator);
+        }
+    }
+
+    /// Reports that the replica has stopped, or is about to start.
+    pub fn set_running(&self, is_running: bool) -> Result<(), tachometer::Error> {
+        self.handles.as_ref().map_or(Ok(()), |handles| handles.set_running(is_running))
+    }
+
+    /// This replica saw proof that safety was violated.
+    pub fn safety_violated(&self, kind: SafetyViolation) {
+        self.report(|validator| validator.safety_violated(kind));
+    }
+
+    /// The replica `id` violated the protocol.
+    pub fn misbehaved(&self, id: ReplicaId, kind: ByzantineBehavior) {
+        self.report(|validator| validator.misbehaved(position(id), kind));
+    }
+
+    /// A transaction was validated. One in [`VALIDATION_SAMPLE_EVERY`] is timed.
+    pub fn transaction_validated(&self, validity: Validity, started_at: Stamp) {
+        let _section = enter_hook();
+        let Some(handles) = self.active_handles() else { return };
+        let state = &handles.metrics.state;
+        state.transaction_validations.at(validity).inc();
+        if let Some(duration_ns) = elapsed_ns(started_at) {
+            let weight = VALIDATION_SAMPLE_EVERY.get().into();
+            state.transaction_validation_duration.record_n(duration_ns, weight);
         }
     }
 
@@ -135,25 +180,13 @@ mod tests {
     use tachometer::ManualClock;
 
     use super::*;
-    use crate::hotstuff::app::VALIDATION_SAMPLE_EVERY;
-    use crate::hotstuff::store::{READ_SAMPLE_EVERY, WRITE_SAMPLE_EVERY};
 
     #[test]
     fn each_timed_hook_records_its_own_duration_and_nothing_from_a_pause() {
         /// A histogram, the number of operations that one timed call stands for, and its hook.
         type Case = (&'static str, u32, fn(&Probe, Stamp));
-        let cases: [Case; 8] = [
+        let cases: [Case; 2] = [
             ("end_to_end", 1, Probe::transaction_confirmed),
-            ("state_transition", 1, Probe::block_applied),
-            ("state_query", 1, Probe::state_queried),
-            ("state_snapshot", 1, Probe::snapshot_taken),
-            ("storage_batch", 1, |probe, start| probe.batch_written(1, 1, 0, start)),
-            ("storage_read", READ_SAMPLE_EVERY.get(), |probe, start| {
-                probe.timed_read_finished(KeyType::Block, start);
-            }),
-            ("storage_write", WRITE_SAMPLE_EVERY.get(), |probe, start| {
-                probe.timed_write_finished(KeyType::Block, start);
-            }),
             ("transaction_validation", VALIDATION_SAMPLE_EVERY.get(), |probe, start| {
                 probe.transaction_validated(Validity::Valid, start);
             }),
@@ -186,30 +219,15 @@ mod tests {
         let registry = Registry::new();
         let engine = test_support::manual_engine(&registry);
         let probe = Probe::register(&registry, 1).expect("the metrics register");
-        let certificates_and_batches = || {
-            let snapshot = engine.refresh();
-            let batches = snapshot.histogram("hotstuff_storage_batch_duration_seconds");
-            let certificates = snapshot.counter("hotstuff_quorum_certificates_total");
-            (certificates.unwrap_or(0), batches.map_or(0, |batches| batches.count()))
-        };
-        // Record through clones, to check that they share the probe's state.
-        let record = |started_at| {
-            probe.clone().higher_certificate_seen();
-            probe.clone().batch_written(1, 1, 0, started_at);
-        };
-        record(probe.stamp());
-        assert_eq!(certificates_and_batches(), (1, 1));
-        probe.set_paused(true);
-        let paused_stamp = probe.stamp();
-        assert_eq!(paused_stamp, Stamp::NONE);
-        record(paused_stamp);
-        assert!(!probe.is_recording());
-        assert_eq!(certificates_and_batches(), (1, 1));
-        probe.set_paused(false);
-        // The batch started during the pause, so its duration is unknown.
-        record(paused_stamp);
-        assert_eq!(certificates_and_batches(), (2, 1));
-        record(probe.stamp());
-        assert_eq!(certificates_and_batches(), (3, 2));
+        for (view, is_paused, expected) in [(1, false, 1), (2, true, 1), (3, false, 2)] {
+            probe.set_paused(is_paused);
+            assert_eq!(probe.stamp() == Stamp::NONE, is_paused);
+            // Record through a clone, to check that it shares the probe's state.
+            probe.clone().report(|validator| validator.certified(view, []));
+            assert_eq!(
+                engine.refresh().counter("hotstuff_quorum_certificates_total"),
+                Ok(expected)
+            );
+        }
     }
 }

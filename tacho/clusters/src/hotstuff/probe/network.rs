@@ -2,11 +2,9 @@
 //!
 //! The documentation of each hook describes the event that it records.
 
-use std::time::Duration;
-
 use tachometer::group;
 
-use super::{Connection, ConnectionError, Disconnection, MessageKind, Probe, elapsed_ns, to_ns};
+use super::{Connection, ConnectionError, Disconnection, MessageKind, Probe, elapsed_ns};
 use crate::clock::Stamp;
 use crate::hotstuff::config::ReplicaId;
 use crate::profiler::enter_hook;
@@ -47,9 +45,7 @@ impl Probe {
     /// A message is about to be delivered to `to`.
     pub fn message_sent(&self, to: ReplicaId, kind: MessageKind, bytes: usize) {
         let _section = enter_hook();
-        if let Some(member) = self.active_handles().and_then(|handles| handles.member(to))
-            && let Some(peer) = &member.peer
-        {
+        if let Some(peer) = self.active_handles().and_then(|handles| handles.peer(to)) {
             let group = group();
             group.add(peer.sent(kind), 1);
             group.add(&peer.bytes_sent, bytes as u64);
@@ -61,9 +57,7 @@ impl Probe {
         let _section = enter_hook();
         let Some(handles) = self.active_handles() else { return };
         let group = group();
-        if let Some(member) = handles.member(to)
-            && let Some(peer) = &member.peer
-        {
+        if let Some(peer) = handles.peer(to) {
             group.add(peer.sent(kind), 1);
         }
         group.add(&handles.metrics.network.messages_lost, 1);
@@ -73,9 +67,7 @@ impl Probe {
     /// A message from `from` was taken out of the inbox.
     pub fn message_received(&self, from: ReplicaId, kind: MessageKind, bytes: usize) {
         let _section = enter_hook();
-        if let Some(member) = self.active_handles().and_then(|handles| handles.member(from))
-            && let Some(peer) = &member.peer
-        {
+        if let Some(peer) = self.active_handles().and_then(|handles| handles.peer(from)) {
             let group = group();
             group.add(peer.received(kind), 1);
             group.add(&peer.bytes_received, bytes as u64);
@@ -85,19 +77,10 @@ impl Probe {
     /// `peer` answered the ping that this replica sent at `sent_at`.
     pub fn ping_answered(&self, peer: ReplicaId, sent_at: Stamp) {
         let _section = enter_hook();
-        if let Some(member) = self.active_handles().and_then(|handles| handles.member(peer))
-            && let Some(peer) = &member.peer
+        if let Some(peer) = self.active_handles().and_then(|handles| handles.peer(peer))
             && let Some(duration_ns) = elapsed_ns(sent_at)
         {
             peer.latency.record(duration_ns);
-        }
-    }
-
-    /// A message was handled.
-    pub fn message_processed(&self, kind: MessageKind, duration: Duration) {
-        let _section = enter_hook();
-        if let Some(handles) = self.active_handles() {
-            handles.metrics.network.message_processing_duration.at(kind).record(to_ns(duration));
         }
     }
 }
