@@ -21,7 +21,6 @@ const ROWS: &[RowSpec] = &[
     ("transaction to commit", "hotstuff_transaction_confirmation_duration_seconds", &[]),
     ("insertion to commit", "hotstuff_block_commit_duration_seconds", &[]),
     ("proposal to commit", "hotstuff_block_finalization_duration_seconds", &[]),
-    ("making a proposal", "hotstuff_block_proposal_duration_seconds", &[]),
     ("failed views", "hotstuff_view_change_duration_seconds", &[]),
     ("transactions a block", "hotstuff_block_transactions", &[]),
     ("round trip to a peer", "hotstuff_peer_latency_seconds", &[]),

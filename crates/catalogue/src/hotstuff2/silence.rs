@@ -14,7 +14,7 @@ pub(super) fn stalled_commits() -> String {
         .map(|seconds| format!("{} == 0 and {} >= 18", changes(seconds), changes(4 * seconds)));
     format!(
         "({} or {} == 0 and {blocks} offset 90s or {} == 0 and ignoring (alertname, alertstate, component, severity) \
-         ALERTS{{alertname=\"HotStuffCommitsStalled\"}}) unless {JUDGES_VIEWS}",
+         ALERTS{{alertname=\"HotStuffCommitsStalled\"}}) and {blocks} unless {JUDGES_VIEWS}",
         usual.join(" or "),
         changes(90),
         changes(8),

@@ -1,7 +1,8 @@
 //! Handles the events that hotstuff_rs publishes for a replica.
 //!
 //! Events arrive in order on a separate thread, after a short delay. Each has the time at which it
-//! occurred, and the latencies of blocks are computed from those times.
+//! occurred, and the latencies of blocks are computed from those times. The durations of proposals and
+//! of view changes are taken when the events are handled, so that delay distorts them.
 
 use std::sync::Arc;
 

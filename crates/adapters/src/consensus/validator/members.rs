@@ -30,6 +30,8 @@ pub(super) struct Member {
     pub skipped: ViewSet,
     /// The views since the last commit whose failure it would explain.
     pub excuses: u32,
+    /// Whether it is this node, and commits blocks without entering their views.
+    pub only_follows: bool,
     /// A bit for each of its last votes, the newest lowest, which is set if it was missed. An outage
     /// counts only up to [`VOTES_IN_A_ROW`], so that it ends with the next vote.
     recent_misses: u32,
@@ -61,6 +63,7 @@ impl Member {
             signed: 0,
             skipped: 0,
             excuses: 0,
+            only_follows: false,
             recent_misses: 0,
             proposal_streak: 0,
             silent_streak: 0,
@@ -77,7 +80,7 @@ impl Member {
     }
 
     fn is_absent(&self) -> bool {
-        self.recent_misses.trailing_ones() >= VOTES_IN_A_ROW
+        self.only_follows || self.recent_misses.trailing_ones() >= VOTES_IN_A_ROW
     }
 
     pub fn has_duty_in(&self, view: u64) -> bool {
@@ -222,6 +225,12 @@ impl Members {
         positions
     }
 
+    pub fn set_only_follows(&mut self, only_follows: bool) {
+        if let Some(own) = self.own {
+            self.all[own].only_follows = only_follows;
+        }
+    }
+
     pub fn power(&self, is_counted: impl Fn(&Member) -> bool) -> Power {
         let counted = self.all.iter().filter(|it| is_counted(it));
         Power { part: counted.map(|it| u128::from(it.power)).sum(), total: self.total }
@@ -251,6 +260,11 @@ impl Members {
         self.all.iter().for_each(|it| it.state.set(conduct(it).value()));
         let own = self.own.map_or(Conduct::Outside, |own| conduct(&self.all[own]));
         metrics.own_state.set(own.value());
-        metrics.spare_power.set(self.power(|it| !is_absent(it)).share() - 2.0 / 3.0);
+        // This node collects no votes while the leader before it is dead, so only proposals show that.
+        let is_unheard =
+            |it: &Member| roll_call.is_none() && it.silent_streak >= PROPOSALS_IN_A_ROW;
+        metrics
+            .spare_power
+            .set(self.power(|it| !is_absent(it) && !is_unheard(it)).share() - 2.0 / 3.0);
     }
 }

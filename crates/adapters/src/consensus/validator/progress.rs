@@ -53,12 +53,15 @@ pub(super) struct Progress {
     shared: Arc<Shared>,
     /// `None` while the chain is idle.
     deadline: Option<Duration>,
-    /// How long the current view may take.
+    /// When the current view began, and how long it may take.
+    view_began_at: Duration,
     allowance: Duration,
     /// The successful views in a row, and the excuses used, since the last commit.
     successes: u32,
     excuses: u32,
     is_explained: bool,
+    /// The commits since the current view should have ended.
+    late_commits: u64,
 }
 
 fn to_ns(time: Duration) -> u64 {
@@ -76,7 +79,16 @@ impl Progress {
         });
         let _ = add_weak_collector(registry, &shared, Shared::collect);
         let (deadline, allowance) = (Some(STARTUP), STARTUP);
-        Progress { shared, deadline, allowance, successes: 0, excuses: 0, is_explained: true }
+        Progress {
+            shared,
+            deadline,
+            view_began_at: Duration::ZERO,
+            allowance,
+            late_commits: 0,
+            successes: 0,
+            excuses: 0,
+            is_explained: true,
+        }
     }
 
     /// Returns the time since the node started.
@@ -88,6 +100,8 @@ impl Progress {
         let now = self.now();
         self.shared.committed_ns.store(to_ns(now), Relaxed);
         if self.deadline.is_some() {
+            self.late_commits += u64::from(now.saturating_sub(self.view_began_at) > self.allowance);
+            members.set_only_follows(self.late_commits > u64::from(PIPELINE));
             self.restart(now, members);
             self.shared.is_committing.store(true, Relaxed);
         }
@@ -106,6 +120,8 @@ impl Progress {
         failure: Option<Failure>,
         members: &mut Members,
     ) {
+        (self.view_began_at, self.late_commits) = (now, 0);
+        members.set_only_follows(false);
         self.allowance = timeout.saturating_add(VIEW_CHANGE);
         let Some(deadline) = self.deadline else { return self.restart(now, members) };
         self.is_explained = self.is_explained && now <= deadline && self.explains(failure, members);

@@ -91,3 +91,29 @@ fn no_order_of_calls_panics() {
         }
     }
 }
+
+#[test]
+fn a_node_that_unregisters_fires_nothing() {
+    run_isolated(|| {
+        Chain::run(small(1), |chain| {
+            chain.run_for(25_000);
+            chain.nodes.remove(0).unregister();
+            assert_eq!(chain.run_for(20_000), []);
+        });
+    });
+}
+
+#[test]
+fn a_node_that_commits_without_entering_views_does_not_vote() {
+    run_isolated(|| {
+        Chain::run(small(1), |chain| {
+            succeed(&mut chain.nodes[0], 1, &[0, 1, 2]);
+            for height in 2..17 {
+                chain.nodes[0].committed(height);
+                chain.wait(1_000);
+            }
+            let page = chain.firing().into_iter().find(|it| it.is_page).unwrap();
+            assert!(page.sentence.starts_with("Validator v0 does not vote"), "{page:?}");
+        });
+    });
+}

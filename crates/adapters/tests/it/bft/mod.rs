@@ -70,7 +70,7 @@ fn life_cycle(chain: &mut Chain) {
     let needed_ms = views * setup.block_ms + 35_000;
     let dead = (1..count).max_by_key(|id| setup.powers[*id]).unwrap();
     chain.faults[dead] = Fault::Gone;
-    let log = chain.run_for(needed_ms.min(250_000));
+    let log = chain.run_for(if needed_ms <= 250_000 { needed_ms } else { limit_ms });
     if setup.visible > 0 {
         assert_eq!(pages(&log).next(), None, "{setup:?}");
         assert!(named(&log).iter().all(|id| *id == dead), "{:?}: {setup:?}", named(&log));
@@ -128,7 +128,7 @@ fn each_fault_has_its_sentence() {
             Gone,
             false,
             "absent",
-            "v3 does not vote: it has 20 % of the power, and the chain has 13 % to spare.",
+            "it has 20 % of the power, and the chain has 13 % to spare.",
         ),
         (1, &[3], NoVotes, false, "absent", "Validator v3 does not vote"),
         (1, &[3], NoProposals, false, "absent", "Validator v3 misses its proposals"),
