@@ -8,8 +8,8 @@ groups:
       component: consensus
       severity: critical
     annotations:
-      action: 'Check for view changes, slow peers and slow disks.'
-      description: 'The mean time between blocks is {{ $value | humanizeDuration }}.'
+      action: 'Check for view changes, slow peers and slow disks. If this block time is normal, raise alerts.max_block_time.'
+      description: '{{ if gt $value 1000000.0 }}No block has been committed for a minute or more.{{ else }}The mean time between blocks is {{ $value | humanizeDuration }}.{{ end }}'
       summary: 'Blocks are committed too slowly'
   - alert: ConsensusViewChangesFrequent
     expr: 'sum without (reason) (rate(hotstuff_view_changes_total{reason!="sync"}[5m])) > 0.1'
@@ -18,7 +18,7 @@ groups:
       severity: warning
     annotations:
       action: 'Check for unresponsive leaders and for timeouts that are too short.'
-      description: '{{ $value | humanize }} view or leader changes per second over the last 5 minutes.'
+      description: '{{ $value | humanize }} views per second failed over the last 5 minutes.'
       summary: 'Frequent view changes'
   - alert: ConsensusThroughputLow
     expr: '(avg_over_time(hotstuff_transaction_throughput[1m]) and hotstuff_transaction_throughput offset 2m) < 100'
@@ -56,9 +56,9 @@ groups:
       component: network
       severity: warning
     annotations:
-      action: 'Check the network between the nodes and the load of the peers.'
-      description: 'The 99th percentile of peer latency is {{ $value | humanizeDuration }}.'
-      summary: 'Peers respond slowly'
+      action: 'Check the peer''s load and the network path to it.'
+      description: 'The 99th percentile of the peer''s latency is {{ $value | humanizeDuration }}.'
+      summary: 'Peer {{ $labels.peer }} responds slowly'
   - alert: NodeCpuHigh
     expr: 'node_cpu_usage > 0.9'
     for: 1m
@@ -90,14 +90,14 @@ groups:
       description: '{{ $value | humanizePercentage }} of the host''s disk is in use.'
       summary: 'High disk usage on the host'
   - alert: ConsensusByzantineBehavior
-    expr: '(sum without (kind) ((hotstuff_byzantine_behaviors_total unless hotstuff_byzantine_behaviors_total offset 5m) or increase(hotstuff_byzantine_behaviors_total[5m])) / 300) > 0'
+    expr: 'round(sum without (kind) ((hotstuff_byzantine_behaviors_total unless hotstuff_byzantine_behaviors_total offset 5m) or increase(hotstuff_byzantine_behaviors_total[5m]))) > 0'
     keep_firing_for: 5m
     labels:
       component: consensus
       severity: critical
     annotations:
       action: 'Inspect the validator''s votes and proposals; it may have to be removed.'
-      description: '{{ $value | humanize }} Byzantine behaviours per second over the last 5 minutes.'
+      description: 'Violations of the protocol within 5 minutes: {{ $value }}.'
       summary: 'Validator {{ $labels.validator }} is misbehaving'
   - alert: ConsensusSafetyViolation
     expr: 'round((hotstuff_safety_violations_total unless hotstuff_safety_violations_total offset 5m) or increase(hotstuff_safety_violations_total[5m])) > 0'
@@ -110,7 +110,7 @@ groups:
       description: '{{ $value }} safety violations in the last 5 minutes.'
       summary: 'Safety was violated: {{ $labels.kind }}'
   - alert: ConsensusLivenessTimeouts
-    expr: 'round((hotstuff_liveness_timeouts_total unless hotstuff_liveness_timeouts_total offset 5m) or increase(hotstuff_liveness_timeouts_total[5m])) > 10'
+    expr: 'max without (replica) (round((hotstuff_liveness_timeouts_total unless hotstuff_liveness_timeouts_total offset 5m) or increase(hotstuff_liveness_timeouts_total[5m]))) > 10'
     labels:
       component: consensus
       severity: critical

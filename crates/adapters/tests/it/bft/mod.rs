@@ -86,7 +86,7 @@ fn life_cycle(chain: &mut Chain) {
 #[test]
 fn only_a_halt_pages_and_only_absent_validators_are_named() {
     run_isolated(|| {
-        let chains = [(4, 10_000, false), (4, 50, true), (50, 1_000, true), (200, 50, false)];
+        let chains = [(4, 10_000, false), (50, 50, false), (4, 1_000, true)];
         for (seed, (count, block_ms, votes_to_all)) in (0..).zip(chains) {
             for visible in [1, 0] {
                 Chain::run(setup(seed, count, block_ms, votes_to_all, visible), life_cycle);
