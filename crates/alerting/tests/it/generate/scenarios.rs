@@ -71,6 +71,16 @@ scenarios! {
         / {"raft_proposals_total{result=\"error\"}" "0+5x200"} {"raft_serving" "0x200"} {"raft_isr_size" "0x200"};
     "RaftGroupsMixed": {"raft_serving{instance=\"a\"}" "1x200"} {"raft_serving{instance=\"b\"}" "1x200"}
         / {"raft_serving{instance=\"a\"}" "1x200"} {"raft_serving{instance=\"b\",cluster=\"c\"}" "1x200"};
+    "RaftSplitBrain": {"raft_node_info{instance=\"b\",node=\"2\"}" "1x200"} {"raft_follower_silence_seconds{instance=\"a\",follower=\"2\"}" "0+5x200"}
+        {"raft_serving{instance=\"a\"}" "1x200"} {"raft_serving_seconds_total{instance=\"a\"}" "0+5x200"}
+        {"raft_serving{instance=\"b\"}" "1x200"} {"raft_serving_seconds_total{instance=\"b\"}" "0+5x200"}
+        / {"raft_node_info{instance=\"b\",node=\"2\"}" "1x200"} {"raft_follower_silence_seconds{instance=\"a\",follower=\"2\"}" "0+5x200"}
+        {"raft_serving{instance=\"a\"}" "1x200"} {"raft_serving_seconds_total{instance=\"a\"}" "0+5x200"}
+        {"raft_serving{instance=\"b\"}" "1x200"} {"raft_serving_seconds_total{instance=\"b\"}" "5x200"};
+    "RaftClientsUnserved": {"raft_commit_index{instance=\"a\"}" "0+5x200"} {"raft_requests_total{instance=\"a\",operation=\"write\",result=\"ok\"}" "0+9x200"}
+        {"raft_requests_total{instance=\"b\",operation=\"write\",result=\"error\"}" "0+1x200"}
+        / {"raft_commit_index{instance=\"a\"}" "0+5x200"} {"raft_requests_total{instance=\"a\",operation=\"write\",result=\"ok\"}" "0+9x200"}
+        {"raft_requests_total{instance=\"b\",operation=\"write\",result=\"redirected\"}" "0+1x200"};
     "RaftOftenUnavailable":
         {"raft_serving_seconds_total" "0+2x200"} {"raft_member" "1x200"} {"raft_cluster_size" "1x200"} {"raft_isr_size" "1x200"}
         / {"raft_serving_seconds_total" "0x200"} {"raft_member" "1x200"} {"raft_cluster_size" "3x200"} {"raft_current_term" "0+1x200"};
