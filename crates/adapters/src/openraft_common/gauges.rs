@@ -56,7 +56,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
                 state.publish_stopped();
                 return false;
             };
-            // The node of an earlier probe in this scope may have ended after this one started.
+            // Each update sets this, because the node of an earlier probe in this scope may end later.
             state.replica.metrics.running.set(1.0);
             // During a pre-vote, openraft still reports the node as a follower with a leader.
             // Export the node as a candidate without a leader.

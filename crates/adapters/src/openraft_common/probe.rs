@@ -202,10 +202,7 @@ pub(super) fn update_gauges_from<C: RaftTypeConfig, K: Contents<C>>(
     let has_run: Arc<dyn Updater> = Arc::new(has_run);
     let for_any_thread = MaybeSend(&has_run).for_any_thread();
     let local_pulse = for_any_thread.is_none().then(|| state.pulse.clone());
-    state.gauge_updates.stop(|| {
-        state.pulse.start(for_any_thread);
-        state.replica.metrics.running.set(1.0);
-    });
+    state.gauge_updates.stop(|| state.pulse.start(for_any_thread));
     let has_stopped = read().status.is_none();
     let read = move || {
         if let Some(pulse) = &local_pulse {
