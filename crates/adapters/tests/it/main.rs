@@ -12,6 +12,7 @@ mod metrics_idle;
 mod metrics_versions;
 mod openraft;
 mod openraft_0_10;
+mod openraft_failures;
 mod opentelemetry;
 mod paused_time;
 mod process;

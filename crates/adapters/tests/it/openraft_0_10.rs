@@ -8,6 +8,7 @@ mod network;
 mod silence;
 mod store;
 
+use crate::openraft_failures::{assert_fails, assert_stops};
 use futures_util::StreamExt as _;
 use openraft_0_10::Raft;
 use openraft_0_10::storage::RaftStateMachine as _;
@@ -21,9 +22,9 @@ use tachometer::facade::openraft_0_10::{Contents, Probe};
 use tachometer::{Engine, Registry, Snapshot};
 use test_support::manual_engine;
 
-/// Starts a node, and returns the `raft_failed` gauge once the node has stopped. If `fails` is set,
+/// Starts a node, and checks its gauges once it has stopped. If `fails` is set,
 /// a failed append stops the node. Otherwise the node is shut down.
-async fn failed_after_stop(probe: &Probe<Types>, engine: &Engine, fails: bool) -> f64 {
+async fn start_and_stop(probe: &Probe<Types>, engine: &Engine, fails: bool) {
     let parts = Parts::default();
     if fails {
         parts.fault.set(Fault::FullDisk).unwrap();
@@ -36,15 +37,7 @@ async fn failed_after_stop(probe: &Probe<Types>, engine: &Engine, fails: bool) -
         // the node's metrics.
         Raft::shutdown(&raft).await.unwrap();
     }
-    let stopped = async {
-        while engine.refresh().gauge("raft_running") != Ok(0.0) {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), stopped).await.unwrap();
-    let snapshot = engine.refresh();
-    assert_eq!(snapshot.gauge("raft_failure_cause"), Ok(fails.into()), "1 is the disk");
-    snapshot.gauge("raft_failed").unwrap()
+    assert_stops(engine, fails).await;
 }
 
 #[tokio::test]
@@ -52,8 +45,8 @@ async fn a_storage_error_is_a_failure_and_a_shutdown_is_not() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let probe = Probe::<Types>::register(&registry, 1).unwrap();
-    assert_eq!(failed_after_stop(&probe, &engine, true).await, 1.0);
-    assert_eq!(failed_after_stop(&probe, &engine, false).await, 0.0);
+    start_and_stop(&probe, &engine, true).await;
+    start_and_stop(&probe, &engine, false).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -69,17 +62,11 @@ async fn an_error_or_a_panic_is_a_failure_even_if_the_probe_was_dropped() {
         let _probe = keeps_probe.then_some(probe);
         raft.initialize(BTreeMap::from([(1, ())])).await.unwrap();
         raft.wait(None).applied_index_at_least(Some(1), "the election").await.unwrap();
-        assert_eq!(engine.refresh().gauge("raft_running"), Ok(1.0));
-
-        parts.fault.set(fault).unwrap();
-        raft.client_write(1).await.unwrap_err();
-        // Paused time advances only when no task has anything left to do.
-        tokio::time::sleep(Duration::from_secs(2)).await;
-        // A series that has ended is still in the first snapshots.
-        let [.., now] = [(); 4].map(|()| engine.refresh());
-        let gauges = ["running", "serving", "failed", "failure_cause", "node_info"]
-            .map(|name| now.gauge(&format!("raft_{name}")).ok());
-        assert_eq!(gauges, [0.0, 0.0, 1.0, cause, 1.0].map(Some), "{fault:?}, {keeps_probe}");
+        let write = async {
+            parts.fault.set(fault).unwrap();
+            raft.client_write(1).await.unwrap_err()
+        };
+        assert_fails(&engine, write, cause, &format!("{fault:?}, {keeps_probe}")).await;
     }
 }
 

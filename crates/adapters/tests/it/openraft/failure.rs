@@ -2,17 +2,17 @@
 
 use super::network::Switchboard;
 use super::store::{Fault, Log, Machine, Types};
+use crate::openraft_failures::{assert_fails, assert_stops};
 use openraft::{Config, Raft};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 use tachometer::facade::openraft::Probe;
 use tachometer::{Engine, Registry};
 use test_support::manual_engine;
 
-/// Starts a node, and returns the `raft_failed` gauge once the node has stopped. If `fails` is set,
+/// Starts a node, and checks its gauges once it has stopped. If `fails` is set,
 /// a failed append stops the node. Otherwise the node is shut down.
-async fn failed_after_stop(probe: &Probe<Types>, engine: &Engine, fails: bool) -> f64 {
+async fn start_and_stop(probe: &Probe<Types>, engine: &Engine, fails: bool) {
     let network = probe.network(Switchboard::default().of(1));
     let log = Log::default();
     if fails {
@@ -29,13 +29,7 @@ async fn failed_after_stop(probe: &Probe<Types>, engine: &Engine, fails: bool) -
         // the node's metrics.
         Raft::shutdown(&raft).await.unwrap();
     }
-    let stopped = async {
-        while engine.refresh().gauge("raft_running") != Ok(0.0) {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), stopped).await.unwrap();
-    engine.refresh().gauge("raft_failed").unwrap()
+    assert_stops(engine, fails).await;
 }
 
 #[tokio::test]
@@ -43,8 +37,8 @@ async fn a_storage_error_is_a_failure_and_a_shutdown_is_not() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let probe = Probe::<Types>::register(&registry, 1).unwrap();
-    assert_eq!(failed_after_stop(&probe, &engine, true).await, 1.0);
-    assert_eq!(failed_after_stop(&probe, &engine, false).await, 0.0);
+    start_and_stop(&probe, &engine, true).await;
+    start_and_stop(&probe, &engine, false).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -63,16 +57,10 @@ async fn an_error_or_a_panic_is_a_failure_even_if_the_probe_was_dropped() {
         let _probe = keeps_probe.then_some(probe);
         raft.initialize(BTreeMap::from([(1, ())])).await.unwrap();
         raft.wait(None).applied_index_at_least(Some(1), "the election").await.unwrap();
-        assert_eq!(engine.refresh().gauge("raft_running"), Ok(1.0));
-
-        log.fault.set(fault).unwrap();
-        raft.client_write(1).await.unwrap_err();
-        // Paused time advances only when no task has anything left to do.
-        tokio::time::sleep(Duration::from_secs(2)).await;
-        // A series that has ended is still in the first snapshots.
-        let [.., now] = [(); 4].map(|()| engine.refresh());
-        let gauges = ["running", "serving", "failed", "failure_cause", "node_info"]
-            .map(|name| now.gauge(&format!("raft_{name}")).ok());
-        assert_eq!(gauges, [0.0, 0.0, 1.0, cause, 1.0].map(Some), "{fault:?}, {keeps_probe}");
+        let write = async {
+            log.fault.set(fault).unwrap();
+            raft.client_write(1).await.unwrap_err()
+        };
+        assert_fails(&engine, write, cause, &format!("{fault:?}, {keeps_probe}")).await;
     }
 }
