@@ -3,26 +3,34 @@
 use super::contents::Contents;
 use super::translate::{self, StorageResult, index_of};
 use crate::openraft_common::{LogHooks, debug_wrapper};
-use openraft::storage::{LogFlushed, LogState, RaftLogStorage};
+use openraft::storage::{LogFlushed, LogState, RaftLogStorage, RaftLogStorageExt as _};
 use openraft::{LogId, OptionalSend, RaftLogReader, RaftTypeConfig, Vote};
 use std::fmt::Debug;
+use std::future::poll_fn;
 use std::ops::RangeBounds;
+use std::pin::pin;
+use tachometer_engine::Stamp;
+
+/// For how long a log that has flushed inside `append` is taken to go on doing so.
+const RECHECK_NS: u64 = 100 * crate::consensus::MS;
 
 /// A log wrapper that records appends, votes and purges. Created by
 /// [`Probe::log`](super::Probe::log).
 ///
-/// An append is timed until the log's `append` returns, because openraft's completion callback
-/// cannot be wrapped. A log that makes entries durable later must time its own appends: see
-/// [`ProbedLog::times_itself`].
+/// An append is timed until its entries are durable, even if the log flushes in the background.
+/// openraft's callback cannot be observed, so the wrapper gives the log a callback of its own, and its
+/// `append` waits for that, as openraft would next. That callback is allocated. A log that has just
+/// completed an append without any wait therefore gets openraft's own for the next 100 ms.
 pub struct ProbedLog<C: RaftTypeConfig, L, K> {
     pub(super) log: L,
     pub(super) hooks: LogHooks<C::NodeId, K>,
+    /// The start of the last append whose flush was awaited, if it completed without any wait.
+    pub(super) flushed_at_once: Option<Stamp>,
 }
 
 impl<C: RaftTypeConfig, L, K> ProbedLog<C, L, K> {
-    /// Disables the wrapper's timing of appends. Use this if the log makes entries durable after
-    /// `append` has returned. Such a log should time its appends with an
-    /// [`AppendTimer`](super::AppendTimer), whose first use has the same effect.
+    /// Disables the wrapper's timing of appends, and its waits for their flushes. The log should then time
+    /// them with an [`AppendTimer`](super::AppendTimer), whose first use has the same effect.
     pub fn times_itself(self) -> Self {
         self.hooks.leave_timing_to_the_log();
         self
@@ -52,8 +60,24 @@ where
         let Some(mut append) = self.hooks.start_append() else {
             return self.log.append(entries, callback).await;
         };
+        let started = append.started();
+        let needs_no_wait =
+            self.flushed_at_once.is_some_and(|at| started.ns_since(at) < RECHECK_NS)
+                || append.is_timed_by_log();
         let record = |entry: &C::Entry| translate::add_to_append::<C, K>(&mut append, entry);
-        self.log.append(entries.into_iter().inspect(record), callback).await?;
+        let entries = entries.into_iter().inspect(record);
+        if needs_no_wait {
+            self.log.append(entries, callback).await?;
+        } else {
+            let (mut flush, mut polls) = (pin!(self.log.blocking_append(entries)), 0_u64);
+            poll_fn(|context| {
+                polls += 1;
+                flush.as_mut().poll(context)
+            })
+            .await?;
+            self.flushed_at_once = (polls == 1).then_some(started);
+            callback.log_io_completed(Ok(()));
+        }
         append.finish();
         Ok(())
     }

@@ -33,8 +33,7 @@
 //!
 //! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics) tracks the log
 //! writes, state machine updates, snapshot builds and installations in progress. Its alert fires
-//! if such an operation hangs. If the log makes entries durable after `append` has returned, use an
-//! [`AppendTimer`] to track the log's writes.
+//! if such an operation hangs.
 //!
 //! [`ProbedRaft::client_write`] times each successful write by
 //! [stage](tachometer_catalogue::raft::WriteStage), and each metrics snapshot includes the slowest
@@ -43,7 +42,8 @@
 //! # Cost
 //!
 //! Every append, apply and RPC is timed. The hooks that a write passes take no lock, and allocate
-//! only for a backlog of over 64 batches. Those for elections, membership changes, snapshots,
+//! only for a backlog of over 64 batches, and to [see a flush](ProbedLog).
+//! Those for elections, membership changes, snapshots,
 //! truncations and purges lock and allocate. A probe
 //! that is [`off`](Probe::off) costs one branch per hook.
 
@@ -86,7 +86,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// Wraps a log to record its appends, votes and purges.
     #[cfg(feature = "openraft")]
     pub fn log<L>(&self, log: L) -> ProbedLog<C, L, K> {
-        ProbedLog { log, hooks: LogHooks::new(self.shared.clone()) }
+        ProbedLog { log, hooks: LogHooks::new(self.shared.clone()), flushed_at_once: None }
     }
 
     /// Wraps a `RaftStorage`, which is both the log and the state machine. Pass the result to

@@ -232,6 +232,16 @@ pub(crate) struct Append<'a, Id, K> {
 }
 
 impl<Id: NodeId, K> Append<'_, Id, K> {
+    #[inline]
+    pub fn started(&self) -> Stamp {
+        Stamp::from_bits(self.started.at)
+    }
+
+    #[inline]
+    pub fn is_timed_by_log(&self) -> bool {
+        self.call.0.flushes.is_timed_by_log()
+    }
+
     /// Adds the entry at `index`. `bytes` returns its size.
     #[inline]
     pub fn add_entry(&mut self, index: u64, bytes: impl FnOnce(&K) -> u64) {

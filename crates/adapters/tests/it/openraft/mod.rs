@@ -5,6 +5,7 @@ mod disabled;
 #[path = "../../../../../examples/openraft/store.rs"]
 mod example;
 mod failure;
+mod flushes;
 mod follow;
 mod membership;
 #[path = "../../../../../examples/openraft/network.rs"]

@@ -3,12 +3,13 @@
 
 pub use super::example::{Machine, Types};
 
-use openraft::storage::{LogFlushed, LogState, RaftLogStorage};
+use openraft::storage::{LogFlushed, LogState, RaftLogStorage, RaftLogStorageExt as _};
 use openraft::{Entry, LogId, OptionalSend, RaftLogReader, StorageError, StorageIOError, Vote};
 use std::fmt::Debug;
 use std::ops::RangeBounds;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
+use tokio::sync::mpsc::UnboundedSender;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Fault {
@@ -21,6 +22,8 @@ pub struct Log {
     log: super::example::Log,
     pub entries_read: Arc<AtomicUsize>,
     pub fault: Arc<OnceLock<Fault>>,
+    /// Once this is set, appends leave their callbacks to its receiver.
+    pub flusher: Arc<OnceLock<UnboundedSender<LogFlushed<Types>>>>,
 }
 
 type StorageResult<T> = Result<T, StorageError<u64>>;
@@ -64,7 +67,12 @@ impl RaftLogStorage<Types> for Log {
             return Err(StorageIOError::write_logs(&std::io::Error::other("disk full")).into());
         }
         assert_ne!(self.fault.get(), Some(&Fault::LogPanics));
-        self.log.append(entries, callback).await
+        let Some(flusher) = self.flusher.get() else {
+            return self.log.append(entries, callback).await;
+        };
+        self.log.blocking_append(entries).await?;
+        assert!(flusher.send(callback).is_ok());
+        Ok(())
     }
 
     async fn truncate(&mut self, from: LogId<u64>) -> StorageResult<()> {
