@@ -119,6 +119,7 @@ pub mod model;
 pub mod operations;
 mod platform;
 pub mod prefetch;
+pub mod probe;
 pub mod publish;
 pub mod record;
 mod retired;

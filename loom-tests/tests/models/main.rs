@@ -16,6 +16,7 @@ mod lease;
 mod merging;
 mod messages;
 mod operations;
+mod probe;
 mod publish;
 mod ring;
 mod running;

@@ -93,6 +93,24 @@ pub enum Site {
     RingReuse,
     /// The release store that raises the limit of a running clock.
     RunningLimit,
+    /// The release store of a published word.
+    PublishedStore,
+    /// The fence before a record's words are replaced.
+    RecordFence,
+    /// The release store of a record's key.
+    RecordPublish,
+    /// Leaving a record alone while another thread writes it.
+    RecordClaim,
+    /// Keeping earlier numbers in their records when the slots grow.
+    RecordsKept,
+    /// The release store that publishes a grown value.
+    GrowingPublish,
+    /// Taking a busy clock back from the thread that it was lent to.
+    BusyTakeBack,
+    /// Numbering the loans of a busy clock.
+    BusyLoanNumber,
+    /// Counting a waiting request in one atomic step.
+    WaitingCount,
     /// The compare-and-swap by which an operation claims its slot.
     OperationClaim,
     /// The fence before a reader checks that a table of operations is idle.
