@@ -5,7 +5,7 @@
 //!    process-wide totals.
 //! 3. Update the registry's [`Layout`], which gives each series an index in the snapshot's
 //!    [`Columns`], and copy the totals there.
-//! 4. Unlock the cutter, and call the gauge callbacks.
+//! 4. Unlock the cutter, let collectors amend their series, and call the gauge callbacks.
 //!
 //! A snapshot is incomplete if its cut timed out while a thread was inside an update or a group.
 
@@ -15,12 +15,14 @@ use super::periodic::is_periodic_snapshot;
 use super::sources::{Source, Sources};
 use crate::logging::{Level, log_message};
 use crate::peaks::HistogramPeaks;
+use crate::registry::amendments::{Amender, Amendments};
 use crate::registry::layout::current_layout;
 use crate::registry::slowest::DrainedOperations;
 use crate::registry::{Callback, Registry, Rejected, idle};
 use crate::time::engine_clock::{Clock, Moment};
 use crate::{Definition, Error, Kind, Snapshot};
 use std::cell::RefCell;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -123,6 +125,8 @@ impl SnapshotBuilder {
         let removed = registry.remove_ended(ended_count);
         registry.forget_old_removals(moment.elapsed);
         drop(cutter);
+        // No slot of the layout can be reused while `removed` exists.
+        let collector_panics = collector_panics + self.amend(&mut columns);
         // Drop the removed series outside the lock: the destructors of their callbacks may use the
         // registry.
         drop(removed);
@@ -155,6 +159,28 @@ impl SnapshotBuilder {
             self.sources.reassigned = Some(Vec::new());
         }
         BuiltSnapshot { snapshot, cut, panics: panics + collector_panics }
+    }
+
+    /// Lets collectors [amend](crate::registry::amendments) `columns`, and returns how many panicked.
+    /// The caller must not hold any process-wide lock.
+    fn amend(&self, columns: &mut Columns) -> u64 {
+        let amenders = std::mem::take(&mut self.registry.inner.lock().amenders);
+        let (mut amendments, mut changed, mut panics) = (Amendments::default(), Vec::new(), 0);
+        for Amender(amend) in amenders {
+            panics += u64::from(catch_unwind(AssertUnwindSafe(|| amend(&mut amendments))).is_err());
+            for (slot, value) in amendments.0.drain(..) {
+                if let Some(index) = self.sources.scalar_of(slot as usize)
+                    && std::mem::replace(&mut columns.scalars[index], value) != value
+                {
+                    changed.push(slot);
+                }
+            }
+        }
+        // The columns will be reused, and a gauge may have its old value again by the next cut.
+        if !changed.is_empty() {
+            locks::cutter().invalidate(changed);
+        }
+        panics
     }
 
     /// Returns a copy of the columns of `last_complete`, in the memory of `spare` if possible.

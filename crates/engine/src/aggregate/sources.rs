@@ -141,6 +141,12 @@ impl Sources {
         }
     }
 
+    /// Returns the index of the scalar that exports `slot`.
+    #[inline]
+    pub(super) fn scalar_of(&self, slot: usize) -> Option<usize> {
+        self.scalar_by_slot.get(slot).filter(|index| **index != NONE).map(|index| *index as usize)
+    }
+
     /// Brings the scalars that have a slot up to date. On entry, `values` has the layout of the
     /// last complete snapshot, and holds the totals as of the cut whose number is `last_cut`. A cut
     /// adds the updates of all threads to the totals. If `last_cut` is zero, all values are read.
@@ -162,8 +168,8 @@ impl Sources {
             }
         }
         for slot in changed {
-            if let Some(&index) = self.scalar_by_slot.get(slot).filter(|index| **index != NONE) {
-                values[index as usize] = cutter.scalar(slot);
+            if let Some(index) = self.scalar_of(slot) {
+                values[index] = cutter.scalar(slot);
             }
         }
     }

@@ -68,7 +68,7 @@ impl Registry {
 
     /// Registers `call` as a collector. `name` identifies it in logs, and the collector is removed
     /// once `owner` has been dropped.
-    fn add_hook(
+    pub(super) fn add_hook(
         &self,
         call: Arc<dyn Fn() + Send + Sync>,
         name: Option<Arc<str>>,

@@ -14,6 +14,7 @@
 //!    and the submodules of [`dynamic`] that change a family.
 
 pub(crate) mod allocation;
+pub(crate) mod amendments;
 pub(crate) mod attached;
 mod bind;
 pub(crate) mod borrowed_slots;

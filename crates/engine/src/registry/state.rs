@@ -111,6 +111,8 @@ pub(crate) struct Tables {
     pub(crate) settings: Settings,
     /// The hooks that are called before each snapshot.
     pub(super) collectors: Hooks,
+    /// The collectors that have asked to amend the next snapshot.
+    pub(crate) amenders: Vec<super::amendments::Amender>,
     /// The slowest operations of each metric that has stages.
     pub(crate) slowest: SlowestTables,
     /// See [`add_slow_operations`](super::slowest::add_slow_operations).

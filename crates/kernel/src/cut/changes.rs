@@ -9,26 +9,30 @@ const REMEMBERED_CUTS: usize = 8;
 /// The maximum number of changes tracked per cut. With more, reading all scalars is just as fast.
 const MAX_CHANGES: usize = 1 << 16;
 
-/// The slots that changed in each cut, oldest first. `None` means more than [`MAX_CHANGES`].
 #[derive(Debug)]
-pub(super) struct Changes(VecDeque<Option<Vec<u32>>>);
+pub(super) struct Changes {
+    /// The slots that changed in each cut, oldest first. `None` means more than [`MAX_CHANGES`].
+    cuts: VecDeque<Option<Vec<u32>>>,
+    /// The slots that will count as changed in the next cut.
+    pub(super) upcoming: Vec<u32>,
+}
 
 impl Changes {
     pub(super) const fn new() -> Self {
-        Changes(VecDeque::new())
+        Changes { cuts: VecDeque::new(), upcoming: Vec::new() }
     }
 
     pub(super) fn begin_cut(&mut self) {
-        if self.0.len() == REMEMBERED_CUTS {
-            self.0.pop_front();
+        if self.cuts.len() == REMEMBERED_CUTS {
+            self.cuts.pop_front();
         }
-        self.0.push_back(Some(Vec::new()));
+        self.cuts.push_back(Some(std::mem::take(&mut self.upcoming)));
     }
 
     /// Records that `slot` changed in the current cut.
     #[inline]
     pub(super) fn push(&mut self, slot: usize) {
-        match self.0.back_mut() {
+        match self.cuts.back_mut() {
             Some(Some(slots)) if slots.len() < MAX_CHANGES => slots.push(slot as u32),
             Some(slots) => *slots = None,
             None => {}
@@ -38,7 +42,7 @@ impl Changes {
     /// The slots that changed in the last `cuts` cuts, or `None` if they were not all tracked. A
     /// slot can occur more than once.
     pub(super) fn changed_in_last(&self, cuts: u64) -> Option<impl Iterator<Item = usize>> {
-        let lists = self.0.range(self.0.len().checked_sub(usize::try_from(cuts).ok()?)?..);
+        let lists = self.cuts.range(self.cuts.len().checked_sub(usize::try_from(cuts).ok()?)?..);
         let are_all_tracked = lists.clone().all(Option::is_some);
         are_all_tracked.then(|| lists.flatten().flatten().map(|&slot| slot as usize))
     }

@@ -32,6 +32,11 @@ impl Cutter {
         self.scalars.changes.changed_in_last(self.cuts().checked_sub(since)?)
     }
 
+    /// Makes the next cut list `slots` as changed, because a copy of the totals has other values for them.
+    pub fn invalidate(&mut self, slots: impl IntoIterator<Item = u32>) {
+        self.scalars.changes.upcoming.extend(slots);
+    }
+
     /// Returns the cumulative counts of a histogram, or `None` if they have not been allocated.
     pub fn counts(&self, slot: usize) -> Option<&SharedCounts> {
         self.histograms.counts(slot)
