@@ -2,60 +2,44 @@
 
 use super::open::Open;
 use super::timeline::Timeline;
-use super::{before, now, to_ns};
+use super::{Instant, now};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
-use tachometer_catalogue::raft::{Outcome, RaftConditionMetrics, RaftMetrics};
+use tachometer_catalogue::raft::{Outcome, RaftConditionMetrics};
+use tachometer_engine::adapter::probe::Waiting;
 use tachometer_engine::{Counter, Histogram, LabelEnum, Stamp};
 
 /// What the writes of one node share.
 #[derive(Debug)]
 pub(crate) struct WriteState {
-    /// The low half counts the writes that have not ended, and the high half those that succeeded.
-    /// Relaxed: it is a statistic that synchronizes no other data.
-    counts: AtomicU64,
-    /// The arrival of a write during whose wait no other write has ended, or 0. That write is still
-    /// open, because its own end also clears this. Relaxed, like `counts`.
-    unanswered_since: AtomicU64,
+    waiting: Waiting,
     timeline: Arc<Timeline>,
-    outcomes: [Counter; 2],
 }
 
 impl WriteState {
-    pub fn new(timeline: &Arc<Timeline>, metrics: &RaftMetrics) -> WriteState {
+    pub fn new(timeline: &Arc<Timeline>) -> WriteState {
         timeline.expect_clients();
-        let outcomes = [Outcome::Ok, Outcome::Error].map(|it| metrics.proposals.handle(it));
-        let (counts, unanswered_since) = Default::default();
-        WriteState { counts, unanswered_since, timeline: timeline.clone(), outcomes }
+        WriteState { waiting: Waiting::default(), timeline: timeline.clone() }
     }
 
     /// If writes are open, returns a number that changes when one succeeds.
     pub fn open(&self) -> Option<u32> {
-        let counts = self.counts.load(Relaxed);
-        (counts as u32 > 0).then_some((counts >> 32) as u32)
+        let (open, successes) = self.waiting.counts();
+        (open > 0).then_some(successes)
     }
 
     /// Returns for how long a write has waited while none ended. A write that the application has
     /// forgotten therefore only counts until the next one ends.
     pub fn unanswered(&self) -> Duration {
         // Read the clock first, so that a write cannot seem older than it became.
-        let (now, since) = (now(), self.unanswered_since.load(Relaxed));
-        Duration::from_nanos(if since == 0 { 0 } else { to_ns(now.saturating_sub(since)) })
-    }
-
-    /// Ends an open write.
-    #[inline(always)]
-    fn end(&self, outcome: Outcome) {
-        let successes = u64::from(matches!(outcome, Outcome::Ok));
-        self.counts.fetch_add((successes << 32).wrapping_sub(1), Relaxed);
-        self.clear_unanswered();
+        let now = now();
+        self.waiting.since().map_or(Duration::ZERO, |since| (now - Instant(since)).duration())
     }
 
     /// Leaves the writes that are open now out of [`WriteState::unanswered`].
     #[inline]
     pub fn clear_unanswered(&self) {
-        self.unanswered_since.store(0, Relaxed);
+        self.waiting.forget_arrivals();
     }
 }
 
@@ -71,12 +55,9 @@ impl Writes {
     /// Reports that a write has just arrived.
     #[inline]
     pub fn start(&self) -> PendingWrite {
-        let arrived = self.0.as_ref().map_or(0, |state| {
-            state.counts.fetch_add(1, Relaxed);
+        let arrived = self.0.as_ref().map_or(Instant::ZERO, |state| {
             let now = now();
-            if state.unanswered_since.load(Relaxed) == 0 {
-                state.unanswered_since.store(now, Relaxed);
-            }
+            state.waiting.begin(now.0);
             now
         });
         PendingWrite { state: self.0.clone(), arrived, commands: None }
@@ -89,7 +70,7 @@ impl Writes {
 pub struct PendingWrite {
     /// `None` if the probe is off, or the write has ended.
     state: Option<Arc<WriteState>>,
-    arrived: u64,
+    arrived: Instant,
     commands: Option<u64>,
 }
 
@@ -97,7 +78,7 @@ impl PendingWrite {
     /// Adds time that the client had already waited when the write was started.
     #[inline]
     pub fn waited(mut self, duration: Duration) -> PendingWrite {
-        self.arrived = before(self.arrived, duration);
+        self.arrived = self.arrived.before(duration);
         self
     }
 
@@ -111,7 +92,7 @@ impl PendingWrite {
     /// Reports that the client has the result of the log entry at `index`.
     #[inline]
     pub fn succeeded(self, index: u64) {
-        let arrival = (Stamp::from_bits(self.arrived), self.commands.unwrap_or(1));
+        let arrival = (self.arrived.stamp(), self.commands.unwrap_or(1));
         self.succeeded_each(index, [arrival]);
     }
 
@@ -120,19 +101,9 @@ impl PendingWrite {
     /// If the items are only a sample, set the true number with [`commands`](Self::commands).
     pub fn succeeded_each(mut self, index: u64, arrivals: impl IntoIterator<Item = (Stamp, u64)>) {
         let Some(state) = self.state.take() else { return };
-        state.end(Outcome::Ok);
-        let recorder = &state.timeline.recorder;
-        let timing = state.timeline.time_write(index, None, self.arrived, now());
-        let (mut recording, mut earliest) = (recorder.record(), self.arrived);
-        let mut timed: u64 = 0;
-        for (arrived, commands) in arrivals {
-            timed = timed.saturating_add(commands);
-            earliest = earliest.min(arrived.to_bits());
-            recording.add(&recorder.since(arrived.to_bits(), timing), commands);
-        }
-        state.outcomes[0].add(self.commands.unwrap_or(timed));
-        drop(recording);
-        recorder.list(&recorder.since(earliest, timing), index);
+        state.waiting.end(true);
+        let parts = arrivals.into_iter().map(|(at, commands)| (Instant::of(at), commands));
+        state.timeline.on_write_succeeded(index, None, self.arrived, parts, self.commands);
     }
 }
 
@@ -140,9 +111,8 @@ impl Drop for PendingWrite {
     #[inline]
     fn drop(&mut self) {
         if let Some(state) = &self.state {
-            state.end(Outcome::Error);
-            state.outcomes[1].add(self.commands.unwrap_or(1));
-            state.timeline.list_failure(None, self.arrived, now());
+            state.waiting.end(false);
+            state.timeline.on_write_failed(None, self.arrived, self.commands.unwrap_or(1));
         }
     }
 }
@@ -190,7 +160,7 @@ impl Reads {
     /// Reports that a read has just arrived.
     #[inline]
     pub fn start(&self) -> PendingRead {
-        let arrived = if self.0.is_some() { now() } else { 0 };
+        let arrived = if self.0.is_some() { now() } else { Instant::ZERO };
         let series = self.0.as_ref().map(|state| state.0.start());
         PendingRead { series, arrived, confirmed: None, outcome: Outcome::Error }
     }
@@ -202,8 +172,8 @@ impl Reads {
 pub struct PendingRead {
     /// `None` if the probe is off.
     series: Option<Arc<ReadSeries>>,
-    arrived: u64,
-    confirmed: Option<u64>,
+    arrived: Instant,
+    confirmed: Option<Instant>,
     outcome: Outcome,
 }
 
@@ -211,7 +181,7 @@ impl PendingRead {
     /// Adds time that the client had already waited when the read was started.
     #[inline]
     pub fn waited(mut self, duration: Duration) -> PendingRead {
-        self.arrived = before(self.arrived, duration);
+        self.arrived = self.arrived.before(duration);
         self
     }
 
@@ -233,13 +203,13 @@ impl Drop for PendingRead {
     #[inline]
     fn drop(&mut self) {
         let Some(series) = &self.series else { return };
-        let total_ns = to_ns(now().saturating_sub(self.arrived));
+        let total_ns = (now() - self.arrived).ns();
         let ((count, durations), group) =
             (&series.outcomes[self.outcome as usize], tachometer_engine::group());
         group.add(count, 1);
         group.record(durations, total_ns);
         if let (Outcome::Ok, Some(confirmed)) = (self.outcome, self.confirmed) {
-            let quorum_ns = to_ns(confirmed.saturating_sub(self.arrived)).min(total_ns);
+            let quorum_ns = (confirmed - self.arrived).ns().min(total_ns);
             group.add(&series.stages[0], quorum_ns);
             group.add(&series.stages[1], total_ns - quorum_ns);
         }

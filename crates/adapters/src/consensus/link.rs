@@ -2,19 +2,20 @@
 //! long commits wait for it.
 //!
 //! A follower's *silence* is the leader's [running time](super::presence) since the last response.
-//! An idle leader sends no requests and so waits for nothing. The silence therefore grows only while a
-//! request is open, between two failed requests, and for [`IDLE_NS`] after the last of either.
+//! An idle leader waits for nothing, so the silence is that of a [`SilenceClock`].
 
 use super::timeline::{MIN_QUORUM_WAIT_NS, QuorumWait};
-use super::{MS, to_ns, to_ticks};
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering::Relaxed};
+use super::{Instant, MS, RunningTime, Span};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tachometer_catalogue::raft::RaftConditionMetrics;
+use tachometer_engine::adapter::probe::{Published, SilenceClock};
 use tachometer_engine::{Counter, Gauge, Stamp};
 use tachometer_support::sync::Mutex;
 
-/// The value equals TiKV's tick interval, which is longer than that of most applications.
-const IDLE_NS: u64 = 1_000 * MS;
+/// For how long a silence grows after the last request. This equals TiKV's tick interval, which is
+/// longer than that of most applications.
+const GRACE: Duration = Duration::from_secs(1);
 
 /// How long a round trip stays exported if no other is measured.
 const ROUND_TRIP_VALIDITY_NS: u64 = 5_000 * MS;
@@ -22,47 +23,33 @@ const ROUND_TRIP_VALIDITY_NS: u64 = 5_000 * MS;
 /// The value of `fastest_ns` if no round trip has been measured.
 const NONE: u64 = u64::MAX;
 
-// The bits of `Link::state`.
-/// The follower has responded since the node became the leader.
-const RESPONDED: u8 = 1;
-/// A request waits for its response.
-const OPEN: u8 = 2;
-/// A request has failed since the last response.
-const FAILED: u8 = 4;
-
 /// The link from a leader to one follower.
 ///
-/// All accesses are relaxed, because the fields are statistics that synchronize no other data. A
-/// reading that overlaps an update can be off by [`IDLE_NS`]. The fields that a response updates share
-/// a cache line.
+/// The plain atomics are relaxed, because each stands alone.
 #[repr(C, align(64))]
 pub(crate) struct Link {
-    /// The running time from which the silence is counted.
-    silent_since: AtomicU64,
-    /// The running time at which the last request ended.
-    ended_at: AtomicU64,
-    state: AtomicU8,
+    silence: SilenceClock,
     pub is_voter: AtomicBool,
     /// Whether the follower has not responded for too many ticks, if the node counts those.
     pub is_late: AtomicBool,
     /// The fastest round trip since the series were last set.
     fastest_ns: AtomicU64,
     /// The highest index that the follower has acknowledged to this leader, and when it did.
-    acked_index: AtomicU64,
-    acked_at: AtomicU64,
+    acked_index: Published,
+    acked_at: Published,
     /// The time that commits have waited for the follower since the series were last set.
     quorum_wait_ns: AtomicU64,
     /// The totals of each kind of [`Traffic`], if one task counts them all.
-    pub traffic: [AtomicU64; 4],
+    traffic: [Published; 4],
     series: Mutex<Option<Series>>,
 }
 
-/// What is counted about append-entries requests.
+/// What is counted about append-entries requests. Effects come before their causes, as they are read.
 #[derive(Clone, Copy)]
 pub(crate) enum Traffic {
-    Sent,
-    SentBytes,
     Succeeded,
+    SentBytes,
+    Sent,
     Received,
 }
 
@@ -74,16 +61,14 @@ struct Series {
 }
 
 impl Link {
-    pub fn new(running: u64) -> Link {
+    pub fn new(running: RunningTime) -> Link {
         Link {
-            silent_since: AtomicU64::new(running),
-            ended_at: AtomicU64::new(running),
-            state: AtomicU8::new(0),
+            silence: SilenceClock::new(running.0, Span::of(GRACE).0),
             is_voter: AtomicBool::new(false),
             is_late: AtomicBool::new(true),
             fastest_ns: AtomicU64::new(NONE),
-            acked_index: AtomicU64::new(0),
-            acked_at: AtomicU64::new(0),
+            acked_index: Published::default(),
+            acked_at: Published::default(),
             quorum_wait_ns: AtomicU64::new(0),
             traffic: Default::default(),
             series: Mutex::default(),
@@ -91,91 +76,66 @@ impl Link {
     }
 
     /// Called when the node becomes the leader.
-    pub fn restart(&self, running: u64) {
-        self.on_response(running);
-        self.state.store(0, Relaxed);
-        self.acked_index.store(0, Relaxed);
+    pub fn restart(&self, running: RunningTime) {
+        self.silence.restart(running.0);
+        self.acked_index.set(0);
     }
 
     #[inline]
-    pub fn on_response(&self, running: u64) {
-        self.silent_since.store(running, Relaxed);
-        self.ended_at.store(running, Relaxed);
-        self.state.store(RESPONDED, Relaxed);
+    pub fn on_response(&self, running: RunningTime) {
+        self.silence.on_response(running.0);
     }
 
-    /// Called when the leader sends a request that may remain open without ever failing.
     #[inline]
-    pub fn on_request(&self, running: u64) {
-        let state = self.state.load(Relaxed);
-        if state & OPEN == 0 {
-            self.end_idleness(state, running);
-            self.state.store(state | OPEN, Relaxed);
-        }
+    pub fn on_request(&self, running: RunningTime) {
+        self.silence.on_request(running.0);
     }
 
-    /// Called when a request fails. The time between two failures counts in full, however long the
-    /// leader backs off.
-    pub fn on_failure(&self, running: u64) {
-        let state = self.state.load(Relaxed);
-        self.end_idleness(state, running);
-        self.ended_at.store(running, Relaxed);
-        self.state.store(state & RESPONDED | FAILED, Relaxed);
+    pub fn on_failure(&self, running: RunningTime) {
+        self.silence.on_failure(running.0);
     }
 
-    /// Called when the open requests are cancelled.
-    pub fn on_cancelled(&self, running: u64) {
-        if self.state.fetch_and(!OPEN, Relaxed) & OPEN != 0 {
-            self.ended_at.store(running, Relaxed);
-        }
-    }
-
-    /// Leaves the time for which the leader had nothing to send out of the silence.
-    #[inline]
-    fn end_idleness(&self, state: u8, running: u64) {
-        let idle = running.saturating_sub(self.ended_at.load(Relaxed));
-        if state & (OPEN | FAILED) == 0 && to_ns(idle) > IDLE_NS {
-            self.silent_since.fetch_add(idle.saturating_sub(to_ticks(IDLE_NS)), Relaxed);
-        }
+    pub fn on_cancelled(&self, running: RunningTime) {
+        self.silence.on_cancelled(running.0);
     }
 
     /// Returns `true` if the follower has responded since the node became the leader.
     pub fn has_responded(&self) -> bool {
-        self.state.load(Relaxed) & RESPONDED != 0
+        self.silence.has_responded()
     }
 
-    pub fn silence(&self, running: u64) -> Duration {
-        let is_open = self.state.load(Relaxed) & OPEN != 0;
-        let idle_from = self.ended_at.load(Relaxed).saturating_add(to_ticks(IDLE_NS));
-        let until = if is_open { running } else { running.min(idle_from) };
-        Duration::from_nanos(to_ns(until.saturating_sub(self.silent_since.load(Relaxed))))
+    pub fn silence(&self, running: RunningTime) -> Duration {
+        Span(self.silence.read(running.0)).duration()
     }
 
     #[inline(always)]
     pub fn count(&self, kind: Traffic, amount: u64) {
-        let total = &self.traffic[kind as usize];
-        total.store(total.load(Relaxed).wrapping_add(amount), Relaxed);
+        self.traffic[kind as usize].add(amount);
+    }
+
+    pub fn traffic(&self) -> [u64; 4] {
+        self.traffic.each_ref().map(Published::get)
     }
 
     #[inline]
     pub fn on_round_trip(&self, duration_ns: u64) {
         if duration_ns < self.fastest_ns.load(Relaxed) {
-            self.fastest_ns.store(duration_ns, Relaxed);
+            self.fastest_ns.fetch_min(duration_ns, Relaxed);
         }
     }
 
     /// Returns the highest index that the follower has acknowledged, or 0.
     #[inline]
     pub fn acknowledged(&self) -> u64 {
-        self.acked_index.load(Relaxed)
+        self.acked_index.get()
     }
 
     /// Called when the follower confirms that it has the entries up to `index`.
     #[inline]
-    pub fn on_acknowledged(&self, index: u64, now: impl FnOnce() -> u64) {
+    pub fn on_acknowledged(&self, index: u64, now: impl FnOnce() -> Instant) {
         if index > self.acknowledged() {
-            self.acked_at.store(now(), Relaxed);
-            self.acked_index.store(index, Relaxed);
+            self.acked_at.set(now().0);
+            self.acked_index.set(index);
         }
     }
 
@@ -212,7 +172,7 @@ pub(crate) fn charge_quorum_wait<'a>(
 ) {
     let voters = links.filter(|link| link.is_voter.load(Relaxed));
     let acked_at =
-        |link: &Link| (link.acknowledged() >= index).then(|| link.acked_at.load(Relaxed));
+        |link: &Link| (link.acknowledged() >= index).then(|| Instant(link.acked_at.get()));
     let (needed, mut last) = (voters.clone().count().div_ceil(2), None);
     for link in voters.clone() {
         let Some(at) = acked_at(link).filter(|at| last.is_none_or(|(last, _)| *at >= last)) else {
@@ -224,7 +184,7 @@ pub(crate) fn charge_quorum_wait<'a>(
     }
     let Some((at, link)) = last else { return };
     // The commit can be much later than the acknowledgement, if the leader itself was busy.
-    let waited_ns = to_ns(at.saturating_sub(since));
+    let waited_ns = (at - since).ns();
     if waited_ns >= MIN_QUORUM_WAIT_NS {
         link.quorum_wait_ns.fetch_add(waited_ns.min(duration_ns), Relaxed);
     }

@@ -1,13 +1,14 @@
 //! The series of one member of a Raft group.
 
+use super::RunningTime;
 use super::append_history::AppendHistory;
 use super::link::Link;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tachometer_catalogue::raft::{NodeState, PeerMetrics, RaftConditionMetrics, RaftMetrics, Rpc};
-use tachometer_engine::adapter::wall_time;
-use tachometer_engine::{Gauge, Stamp};
+use tachometer_engine::adapter::{Amendments, wall_time};
+use tachometer_engine::{Counter, Gauge, Stamp};
 use tachometer_support::sync::Mutex;
 
 /// The series of one member, which can be this node.
@@ -57,7 +58,7 @@ impl Member {
 
     /// Returns the member's [`Peer`]. On first use, registers the peer's series with `name` as
     /// their label value. `running` is the node's running time.
-    pub fn peer(&self, metrics: &RaftMetrics, name: &impl ToString, running: u64) -> &Peer {
+    pub fn peer(&self, metrics: &RaftMetrics, name: &impl ToString, running: RunningTime) -> &Peer {
         self.peer.get_or_init(|| Peer {
             name: name.to_string(),
             metrics: metrics.peer(&name.to_string()),
@@ -84,7 +85,7 @@ impl Member {
 
 impl Peer {
     /// Called when this node becomes the leader.
-    pub fn reset_for_new_leader(&self, running: u64) {
+    pub fn reset_for_new_leader(&self, running: RunningTime) {
         self.link.restart(running);
         // Discard the saved append time, because another leader may have replaced that entry.
         self.progress.lock().oldest_missing = None;
@@ -119,28 +120,42 @@ impl Peer {
         self.publish(true, matched.unwrap_or(0), lag, age);
     }
 
-    /// Adds the link's new traffic to the counters.
-    pub fn publish_traffic(&self) {
+    /// Returns the counter of each kind of [`Traffic`](super::link::Traffic).
+    fn traffic_counters(&self) -> [&Counter; 4] {
         let metrics = &self.metrics;
-        let succeeded = &metrics.requests(Rpc::AppendEntries).ok;
-        let counters = [
-            &metrics.append_entries_sent,
+        [
+            &metrics.requests(Rpc::AppendEntries).ok,
             &metrics.append_entries_sent_bytes,
-            succeeded,
+            &metrics.append_entries_sent,
             &metrics.append_entries_received,
-        ];
+        ]
+    }
+
+    /// Amends the series that follow from the peer's progress.
+    pub fn amend(&self, amendments: &mut Amendments) {
+        let PeerMetrics { matched_index, lag_entries, lag_seconds, entries_replicated, .. } =
+            &self.metrics;
+        for gauge in [matched_index, lag_entries, lag_seconds] {
+            amendments.gauge(gauge);
+        }
+        for counter in self.traffic_counters().into_iter().chain([entries_replicated]) {
+            amendments.counter(counter);
+        }
+    }
+
+    /// Brings the counters up to these `totals` of the link's traffic.
+    pub fn publish_traffic(&self, totals: [u64; 4]) {
         let mut counted = self.counted.lock();
         for ((counter, counted), total) in
-            counters.iter().zip(&mut *counted).zip(&self.link.traffic)
+            self.traffic_counters().iter().zip(&mut *counted).zip(totals)
         {
-            let total = total.load(Ordering::Relaxed);
             // A node that is still used after its successor has started can set a total back.
             counter.add(total.saturating_sub(std::mem::replace(counted, total)));
         }
     }
 
     /// Sets the series that depend on time. Called before each metrics snapshot.
-    pub fn publish_link(&self, metrics: &RaftConditionMetrics, running: u64) {
+    pub fn publish_link(&self, metrics: &RaftConditionMetrics, running: RunningTime) {
         let is_our_follower = self.is_our_follower.load(Ordering::Relaxed);
         let silence = is_our_follower.then(|| self.link.silence(running));
         // An idle leader sends no requests and so is not waiting. This time therefore advances even

@@ -52,12 +52,12 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
     }
 
     /// Returns all members.
-    pub fn all(&self) -> Vec<(Id, Arc<Member>)> {
-        self.list.load().to_vec()
+    pub fn all(&self) -> Arc<Vec<(Id, Arc<Member>)>> {
+        self.list.load_full()
     }
 
     /// Calls `f` with each member that this node has had contact with.
-    pub fn for_each_peer(&self, f: impl Fn(&Peer)) {
+    pub fn for_each_peer(&self, mut f: impl FnMut(&Peer)) {
         for peer in self.list.load().iter().filter_map(|(_, member)| member.peer.get()) {
             f(peer);
         }

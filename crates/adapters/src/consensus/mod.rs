@@ -46,6 +46,7 @@ pub(crate) mod activity;
 pub(crate) mod append_history;
 pub(crate) mod clients;
 pub(crate) mod condition;
+mod elections;
 pub(crate) mod link;
 pub(crate) mod member;
 pub(crate) mod members;
@@ -54,10 +55,12 @@ mod open;
 pub(crate) mod operations;
 pub(crate) mod presence;
 mod probe;
+mod progress;
 pub(crate) mod queue;
 pub(crate) mod replica;
 mod requests;
 pub(crate) mod stages;
+mod time;
 pub(crate) mod timeline;
 
 pub use clients::{PendingRead, PendingWrite, Reads, Writes};
@@ -65,7 +68,7 @@ pub use node::{Node, Request, Role};
 pub use probe::Probe;
 pub use requests::{PendingRequest, Reply, Requests};
 
-use tachometer_engine::Stamp;
+pub(crate) use time::{Instant, RunningTime, Span, now};
 
 /// The value of the `current_leader` gauge on a node without a leader.
 pub(crate) const NO_LEADER: f64 = -1.0;
@@ -75,29 +78,3 @@ pub(crate) const MS: u64 = 1_000_000;
 
 /// Work that blocks a node for this long is slow on any storage.
 pub(crate) const STALL_NS: u64 = 50 * MS;
-
-/// Returns the current time in ticks, which are the bits of a [`Stamp`].
-#[inline(always)]
-pub(crate) fn now() -> u64 {
-    Stamp::now().to_bits()
-}
-
-#[inline(always)]
-pub(crate) fn to_ns(ticks: u64) -> u64 {
-    Stamp::from_bits(ticks).ns_since(Stamp::from_bits(0))
-}
-
-/// The inverse of [`to_ns`], once the clock has been read.
-pub(crate) fn to_ticks(ns: u64) -> u64 {
-    let ticks = (u128::from(ns) << 32) / u128::from(to_ns(1 << 32).max(1));
-    ticks.try_into().unwrap_or(u64::MAX)
-}
-
-/// Returns the time `waited` before `at`.
-#[inline]
-pub(crate) fn before(at: u64, waited: std::time::Duration) -> u64 {
-    if waited.is_zero() {
-        return at;
-    }
-    at.saturating_sub(to_ticks(waited.as_nanos().try_into().unwrap_or(u64::MAX)))
-}

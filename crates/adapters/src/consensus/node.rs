@@ -1,5 +1,6 @@
 //! The writer of a consensus loop: its clock, its ticks, and what holds it up.
 
+mod accounting;
 mod entries;
 mod log;
 mod peers;
@@ -10,35 +11,25 @@ pub use standing::Role;
 
 use super::condition::Failure;
 use super::presence::{Expectation, paused};
-use super::probe::{Probe, Running, Shared, UNKNOWN};
+use super::probe::{Probe, Running, Shared};
+use super::progress::UNKNOWN;
 use super::replica::Status;
 use super::timeline::Timeline;
-use super::{MS, STALL_NS, now, to_ns, to_ticks};
+use super::{Instant, MS, Span, now};
+use accounting::{Blocker, LoopTime};
 use entries::Entries;
 use log::Log;
 use peers::PeerState;
 use standing::Standing;
-use std::ops::{Deref, DerefMut, Range};
+use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 use tachometer_catalogue::raft::{NodeState, Rpc};
 use tachometer_engine::{Histogram, Registry, Stamp};
 
-/// How often a busy loop shows its presence.
-const CHECK_NS: u64 = 20 * MS;
-
-/// The longest interval between ticks that is expected, and the one before the first tick. Two of these
-/// with their checks, and a second without requests, must be too short for a peer to count as down.
-const MAX_TICK_NS: u64 = 960 * MS;
-
-/// The number of intervals from which the period of the loop's timer is known.
-const MIN_TICKS: u64 = 8;
-
 /// A call that may read the log is taken to have waited for it if it takes this long.
 const MIN_LOG_WAIT_NS: u64 = MS;
-
-/// A loop that has had no event for a shorter time may well be idle while another thread applies.
-const MIN_INLINE_APPLY_NS: u64 = 20 * MS;
 
 /// Whether the calls share a reading of the clock.
 #[derive(Clone, Copy, PartialEq)]
@@ -48,65 +39,30 @@ enum Reading {
     Read,
 }
 
-/// The work that blocks the loop.
-#[derive(Clone, Copy, PartialEq)]
-enum Hold {
-    None,
-    Log,
-    Apply,
-    LogOrApply,
-}
-
 /// Tells a [`Probe`] what happens in the loop of one node. Created by [`Probe::start`].
 ///
 /// Log indexes start at 1, and an index of 0 means that there is no such entry. The node counts as
 /// stopped when this is dropped.
 #[repr(C)]
 pub struct Node {
-    /// The last reading of the clock. All times are in ticks of that clock.
-    now: u64,
-    /// When the loop last showed its presence, and how soon it will again.
-    checked_at: u64,
-    check_interval: u64,
-    /// The difference between the time and the [running time](super::presence).
-    away: u64,
     timeline: Arc<Timeline>,
     shared: Arc<Shared>,
     reading: Reading,
-    hold: Hold,
-    /// Whether the loop has looked for messages since the end of `excused`.
-    has_polled: bool,
     is_leader: bool,
     /// Whether the application is known to report the responses of peers.
     knows_responses: bool,
-    /// When `hold` began, and the value of `held` by then.
-    hold_since: u64,
-    held_before: u64,
-    /// The time for which something other than the log has held up the loop.
-    held: u64,
-    /// The last long period in which the loop could not see responses. It ends after 0, the time of an
-    /// untimed request.
-    excused: Range<u64>,
+    time: LoopTime,
     peers: Vec<PeerState>,
     round_trips: Histogram,
-    ticks: u64,
     log: Log,
     entries: Entries,
-    ticked_at: u64,
-    /// The usual time between two ticks. It rises when the loop is slow in every turn, so that such a loop
-    /// still counts as running, and notices a silent peer.
-    tick_interval: u64,
-    /// The lowest mean of all intervals since the first tick. It does not rise, so that slow turns are not
-    /// charged to round trips. It is 0 before the first tick, when any gap may be a stall.
-    tick_period: u64,
-    first_ticked_at: u64,
     always_ticks: bool,
     /// The value of `Words::starts` when this node started.
     number: u64,
     standing: Standing,
 }
 
-tachometer_engine::debug! { Node { is_leader, ticks } }
+tachometer_engine::debug! { Node { is_leader } }
 
 impl Node {
     pub(super) fn start(probe: &Probe, id: u64) -> Node {
@@ -134,9 +90,9 @@ impl Node {
         };
         state.running = Some(Running { id, status, counts_ticks: false });
         for word in [&words.log_end, &words.inherited_end, &words.durable, &words.applied] {
-            word.store(0, Relaxed);
+            word.set(0);
         }
-        words.committed.store(UNKNOWN, Relaxed);
+        words.committed.set(UNKNOWN);
         replica.members.get_or_register(&replica.metrics, &id);
         replica.condition.identify(&id);
         replica.metrics.running.set(1.0);
@@ -145,30 +101,16 @@ impl Node {
         drop(state);
         let round_trips = replica.metrics.rpc_duration.handle(Rpc::AppendEntries);
         let mut node = Node {
-            now,
-            checked_at: now,
-            check_interval: to_ticks(CHECK_NS),
-            away: 0,
             timeline,
             shared,
             reading: Reading::Each,
-            hold: Hold::None,
-            has_polled: true,
             is_leader: false,
             knows_responses: false,
-            hold_since: now,
-            held_before: 0,
-            held: 0,
-            excused: 1..1,
+            time: LoopTime::new(now, Span::of(Duration::from_millis(1))),
             peers: Vec::new(),
             round_trips,
             log: Log::default(),
             entries: Entries::default(),
-            ticks: 0,
-            ticked_at: now,
-            tick_interval: to_ticks(MAX_TICK_NS),
-            tick_period: 0,
-            first_ticked_at: now,
             always_ticks: probe.always_ticks,
             number,
             standing: Standing::new(id),
@@ -183,18 +125,7 @@ impl Node {
     pub fn tick(&mut self) {
         self.on_event();
         let now = self.now();
-        // One late tick must not hide the next.
-        let longest = (2 * self.tick_interval + self.check_interval)
-            .min(MAX_TICK_NS / CHECK_NS * self.check_interval);
-        let interval = now.saturating_sub(self.ticked_at).min(longest);
-        self.tick_interval = (3 * self.tick_interval + interval) / 4;
-        if self.ticks == 0 {
-            (self.first_ticked_at, self.tick_period) = (now, u64::MAX);
-        } else if self.ticks >= MIN_TICKS {
-            let mean = now.saturating_sub(self.first_ticked_at) / self.ticks;
-            self.tick_period = self.tick_period.min(mean);
-        }
-        (self.ticks, self.ticked_at) = (self.ticks + 1, now);
+        self.time.on_tick();
         let expectation = if self.always_ticks { Expectation::Ticks } else { Expectation::MayIdle };
         self.timeline.presence.expect(expectation);
         self.shared.words.is_idle.store(false, Relaxed);
@@ -210,9 +141,10 @@ impl Node {
     pub fn idle(&mut self) {
         self.always_ticks = true;
         self.shared.words.is_idle.store(true, Relaxed);
-        let running = self.now().wrapping_sub(self.away);
+        let now = self.now();
+        let running = self.time.running(now);
         self.peers.iter().for_each(|peer| peer.link.on_cancelled(running));
-        if self.ticks > 0 {
+        if self.time.ticks() > 0 {
             self.timeline.presence.expect(Expectation::MayIdle);
         }
     }
@@ -223,7 +155,7 @@ impl Node {
     pub fn turn_began(&mut self) -> Stamp {
         let now = self.now();
         self.timeline.turn.set(1, Some(now));
-        Stamp::from_bits(now)
+        now.stamp()
     }
 
     /// Reports that the turn has ended.
@@ -248,19 +180,18 @@ impl Node {
 
     #[inline(never)]
     fn end_log_call(&mut self) {
-        let ended = now();
-        if to_ns(ended.saturating_sub(self.now)) >= MIN_LOG_WAIT_NS {
-            self.on_log_wait(self.now..ended);
+        let (ended, began) = (now(), self.time.now());
+        self.time.advance(ended);
+        if (ended - began).ns() >= MIN_LOG_WAIT_NS {
+            self.on_log_wait(began, ended);
         }
-        self.now = ended;
     }
 
     #[cold]
-    fn on_log_wait(&mut self, wait: Range<u64>) {
-        self.timeline.log.add(wait.start, wait.end);
-        self.now = wait.end;
-        self.check(wait.end);
-        self.excuse(wait);
+    fn on_log_wait(&mut self, began: Instant, ended: Instant) {
+        self.timeline.log.add(ended - began);
+        self.check(ended);
+        self.time.on_busy_since(began);
     }
 
     /// Returns this node for calls that report things that happen at the same time. They read the clock
@@ -273,11 +204,11 @@ impl Node {
     }
 
     #[inline(always)]
-    fn now(&mut self) -> u64 {
+    fn now(&mut self) -> Instant {
         if self.reading != Reading::Read {
             self.read_clock();
         }
-        self.now
+        self.time.now()
     }
 
     #[inline(never)]
@@ -286,31 +217,20 @@ impl Node {
             self.reading = Reading::Read;
         }
         let now = now();
-        if now.wrapping_sub(self.checked_at) >= self.check_interval {
+        if self.time.is_check_due(now) {
             return self.check(now);
         }
-        self.now = now;
+        self.time.advance(now);
     }
 
     /// Shows the loop's presence, and accounts for the time since it last read the clock.
     #[cold]
     #[inline(never)]
-    fn check(&mut self, now: u64) {
+    fn check(&mut self, now: Instant) {
         if self.shared.words.starts.load(Relaxed) != self.number {
             self.detach();
         }
-        let (presence, gap) = (&self.timeline.presence, now.saturating_sub(self.now));
-        let period = self.tick_period.min(self.tick_interval);
-        let is_late = presence.overdue(now) > 0 || gap > 2 * (period + self.check_interval);
-        let late = if is_late { gap.saturating_sub(period) } else { 0 };
-        presence.on_seen(now, 2 * (self.tick_interval + self.check_interval));
-        (self.checked_at, self.away) = (now, now - presence.running(now));
-        self.now = now;
-        let absent = late.max(paused(gap));
-        if absent > 0 && self.hold != Hold::Log {
-            self.add_held(absent);
-            self.excuse(now - absent..now);
-        }
+        self.time.check(now, paused(now - self.time.now()), &self.timeline.presence);
     }
 
     /// Moves a node that has a successor to a probe of its own, which nothing exports.
@@ -319,49 +239,34 @@ impl Node {
         *self = probe.start(self.standing.id);
     }
 
-    fn add_held(&mut self, ticks: u64) {
-        self.held += ticks;
-        self.timeline.presence.add_held(ticks);
-    }
-
-    /// Takes note of a period in which responses had to wait for the loop.
-    #[inline]
-    fn excuse(&mut self, period: Range<u64>) {
-        if to_ns(period.end.saturating_sub(period.start)) >= STALL_NS {
-            let continues = !std::mem::take(&mut self.has_polled);
-            let start = if continues { self.excused.start.min(period.start) } else { period.start };
-            self.excused = start..period.end;
-        }
-    }
-
     /// Called when the loop handles a message, a tick or a proposal. Any append or apply in progress
     /// is therefore on another thread.
     #[inline(always)]
     fn on_event(&mut self) {
-        if self.hold != Hold::None {
+        if self.time.blocker() != Blocker::None {
             self.resume();
         }
-        self.has_polled = true;
+        self.time.on_polled();
     }
 
     #[inline(always)]
-    fn block(&mut self, hold: Hold, now: u64) {
-        (self.hold, self.hold_since, self.held_before) = (hold, now, self.held);
+    fn block(&mut self, blocker: Blocker, now: Instant) {
+        self.time.block(blocker, now);
         self.shared.words.is_blocked.store(true, Relaxed);
     }
 
     #[inline(always)]
     fn unblock(&mut self) {
-        self.hold = Hold::None;
+        self.time.unblock();
         self.shared.words.is_blocked.store(false, Relaxed);
     }
 
-    /// Ends the hold, whose work may go on in the background.
+    /// Ends the block, whose work may go on in the background.
     fn resume(&mut self) {
-        match self.hold {
-            Hold::Log => self.leave_log(),
-            Hold::LogOrApply => self.leave_log_or_apply(),
-            Hold::None | Hold::Apply => self.unblock(),
+        match self.time.blocker() {
+            Blocker::Log => self.leave_log(),
+            Blocker::LogOrApply => self.leave_log_or_apply(),
+            Blocker::None | Blocker::Apply => self.unblock(),
         }
     }
 
@@ -369,16 +274,8 @@ impl Node {
     fn leave_log(&mut self) {
         let now = self.now();
         self.timeline.log.stop(|| now);
-        self.excuse(self.hold_since..now);
+        self.time.on_busy_since(self.time.blocked_since());
         self.unblock();
-    }
-
-    /// Counts the whole hold as time for which the loop was held up.
-    #[cold]
-    fn count_hold(&mut self, now: u64) {
-        let counted = self.held - self.held_before;
-        self.add_held(now.saturating_sub(self.hold_since).saturating_sub(counted));
-        self.excuse(self.hold_since..now);
     }
 }
 

@@ -2,17 +2,17 @@
 
 use super::clients::{Reads, Writes};
 use super::link::Link;
-use super::member::Peer;
 use super::node::Node;
 use super::now;
 use super::operations::READY;
+use super::progress::{Progress, Words};
 use super::replica::{Liveness, Replica, Status};
 use super::requests::Requests;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tachometer_catalogue::raft::RaftMetrics;
-use tachometer_engine::adapter::add_weak_collector;
+use tachometer_engine::adapter::{Amendments, add_amending_collector};
 use tachometer_engine::{Collector, Error, Registry};
 use tachometer_support::sync::Mutex;
 
@@ -21,9 +21,6 @@ const PEER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long after an election the followers have to report their progress.
 const ELECTION_GRACE: Duration = Duration::from_secs(1);
-
-/// The value of `Words::committed` until a commit index is reported.
-pub(super) const UNKNOWN: u64 = u64::MAX;
 
 /// The metrics of one node of a consensus group. See the [module documentation](super).
 ///
@@ -37,29 +34,6 @@ pub struct Probe {
     collector: Collector,
 }
 
-/// What a node publishes with plain stores. All accesses are relaxed, because the values are
-/// statistics that synchronize no other data.
-#[derive(Default)]
-#[repr(C)]
-pub(super) struct Words {
-    /// The index after the last entry of the log.
-    pub log_end: AtomicU64,
-    pub durable: AtomicU64,
-    pub committed: AtomicU64,
-    pub applied: AtomicU64,
-    /// Whether the loop is in an append or an apply.
-    pub is_blocked: AtomicBool,
-    pub knows_progress: AtomicBool,
-    /// Whether the application has declared the group idle.
-    pub is_idle: AtomicBool,
-    /// The end of the entries that have been in the log since the role last changed. A leader that
-    /// appends no entry of its own need not commit those.
-    pub inherited_end: AtomicU64,
-    /// The number of nodes that have started, which changes under the lock of the [`State`]. A node may
-    /// start before its predecessor is dropped, so this number tells it whether it is still the newest.
-    pub starts: AtomicU64,
-}
-
 #[repr(C, align(64))]
 pub(super) struct Shared {
     pub words: Words,
@@ -71,8 +45,11 @@ pub(super) struct Shared {
 #[derive(Default)]
 pub(super) struct State {
     pub running: Option<Running>,
-    /// The last term for which a leader change was counted.
-    pub leader_term: Option<u64>,
+    /// What the series were last set from, and whether that was after the collector had run.
+    progress: Progress,
+    needs_amending: bool,
+    /// See `Probe::reports_appends_late`.
+    has_late_appends: bool,
     /// The index up to which commits are counted. Those from before the first start never are.
     pub counted_commit: Option<u64>,
 }
@@ -89,26 +66,36 @@ impl Shared {
     pub fn update(&self, state: &mut State) {
         let Some(Running { id, status, counts_ticks }) = &mut state.running else { return };
         let (words, replica) = (&self.words, &self.replica);
-        status.committed = Some(words.committed.load(Relaxed)).filter(|index| *index != UNKNOWN);
-        status.last_index = words.log_end.load(Relaxed).saturating_sub(1);
-        let has_own_entries = words.log_end.load(Relaxed) > words.inherited_end.load(Relaxed);
+        let progress = Progress::read(words, &replica.members);
+        status.committed = progress.committed;
+        status.last_index = progress.log_end.saturating_sub(1);
+        for (id, matched) in status.replication.iter_mut().flatten() {
+            *matched = progress.peer(*id).map(|peer| peer.matched).filter(|index| *index > 0);
+        }
+        if state.has_late_appends {
+            let matched = status.replication.iter().flatten().filter_map(|(_, index)| *index);
+            status.last_index = matched.chain(status.committed).fold(status.last_index, u64::max);
+        }
+        let has_own_entries = progress.log_end > words.inherited_end.get();
         status.waiting_at =
             status.committed.filter(|index| *index < status.last_index && has_own_entries);
         status.is_idle = words.is_idle.load(Relaxed)
             && replica.writes.get().is_none_or(|writes| writes.open().is_none());
-        status.durable = words.durable.load(Relaxed);
-        status.last_applied = words.applied.load(Relaxed);
+        status.durable = progress.durable;
+        status.last_applied = progress.applied;
         // Followers need not confirm anything until their leader has appended an entry.
         status.knows_progress = words.knows_progress.load(Relaxed) && has_own_entries;
-        for (peer, matched) in status.replication.iter_mut().flatten() {
-            let member = replica.members.get_or_register(&replica.metrics, peer);
-            *matched = member.peer.get().map(|it| it.link.acknowledged()).filter(|it| *it > 0);
-        }
+        replica.metrics.last_log_index.set(status.last_index as f64);
+        replica.metrics.commit_index.set(status.committed.map_or(f64::NAN, |index| index as f64));
         if let (Some(committed), Some(counted)) = (status.committed, &mut state.counted_commit) {
             replica.metrics.entries_committed.add(committed.saturating_sub(*counted));
             *counted = committed.max(*counted);
         }
-        replica.members.for_each_peer(Peer::publish_traffic);
+        for (id, member) in replica.members.all().iter() {
+            if let Some(peer) = progress.peer(*id) {
+                member.as_peer().publish_traffic(peer.traffic);
+            }
+        }
         let entries = status.last_index.saturating_sub(status.purged_index);
         replica.metrics.log_entries.set(entries as f64);
         let is_responsive = |link: &Link, silence| match counts_ticks {
@@ -117,6 +104,33 @@ impl Shared {
         };
         let liveness = Liveness { timeout: ELECTION_GRACE, is_responsive: &is_responsive };
         replica.update(id, status, liveness);
+        (state.progress, state.needs_amending) = (progress, true);
+    }
+
+    /// Gives the snapshot the [progress](super::progress) that the node has made since `collect`.
+    fn amend(&self, amendments: &mut Amendments) {
+        let (mut state, Replica { metrics, members, .. }) = (self.state.lock(), &self.replica);
+        if state.progress != Progress::read(&self.words, members) {
+            self.update(&mut state);
+        }
+        if !state.needs_amending {
+            return;
+        }
+        for gauge in [
+            &metrics.purged_index,
+            &metrics.last_applied,
+            &metrics.commit_index,
+            &metrics.last_quorum_acked_index,
+            &metrics.last_log_index,
+            &metrics.snapshot_index,
+            &metrics.log_entries,
+            &metrics.log_bytes,
+            &metrics.max_follower_lag_entries,
+        ] {
+            amendments.gauge(gauge);
+        }
+        amendments.counter(&metrics.entries_committed);
+        members.for_each_peer(|peer| peer.amend(amendments));
     }
 
     fn collect(&self) {
@@ -132,6 +146,7 @@ impl Shared {
             self.replica.publish_links();
         }
         self.replica.timeline.recorder.publish_slowest();
+        state.needs_amending = false;
     }
 }
 
@@ -148,7 +163,11 @@ impl Probe {
     pub fn register(registry: &Registry) -> Result<Probe, Error> {
         let replica = Replica::register(registry, READY)?;
         let shared = Arc::new(Shared { words: Words::default(), replica, state: Mutex::default() });
-        let collector = add_weak_collector(registry, &shared, Shared::collect);
+        let collect = |shared: &Shared| {
+            shared.collect();
+            true
+        };
+        let collector = add_amending_collector(registry, &shared, collect, Shared::amend);
         Ok(Probe { shared, always_ticks: false, collector })
     }
 
@@ -157,6 +176,13 @@ impl Probe {
     /// work waits for it.
     pub fn always_ticks(mut self) -> Probe {
         self.always_ticks = true;
+        self
+    }
+
+    /// Declares that committed and acknowledged entries are in the log, even before their append is reported.
+    #[cfg(feature = "raft-base")]
+    pub(crate) fn reports_appends_late(self) -> Probe {
+        self.shared.state.lock().has_late_appends = true;
         self
     }
 

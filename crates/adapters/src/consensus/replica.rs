@@ -3,18 +3,19 @@
 use super::append_history::SharedHistory;
 use super::clients::{ReadState, Reads, WriteState, Writes};
 use super::condition::{Activity, Condition, Failure, Leading, Standing};
+use super::elections::Elections;
 use super::link::Link;
 use super::member::{Member, Peer};
 use super::members::{Members, Roles};
 use super::operations::{APPLY, LOG_WRITE, NodeOperations, READY};
 use super::stages::WriteRecorder;
 use super::timeline::Timeline;
-use super::{NO_LEADER, Requests, now};
+use super::{NO_LEADER, Requests, RunningTime, now};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tachometer_catalogue::raft::{ElectionResult, NodeState, RaftMetrics};
+use tachometer_catalogue::raft::{NodeState, RaftMetrics};
 use tachometer_engine::{Error, Registry, Stamp, Unregister as _, WeakRegistry};
 use tachometer_support::sync::Mutex;
 
@@ -83,6 +84,7 @@ pub(crate) struct Replica<Id> {
     requests: OnceLock<Requests>,
     registry: WeakRegistry,
     leadership: Mutex<Option<Leadership>>,
+    pub(super) elections: Mutex<Elections<Id>>,
 }
 
 impl<Id: Clone + Ord + ToString> Replica<Id> {
@@ -91,7 +93,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         let metrics = RaftMetrics::register(registry)?;
         let operations = NodeOperations::register(registry, operation)?;
         let condition = Condition::register(registry)?;
-        let recorder = WriteRecorder::new(&operations.metrics, &condition.metrics)?;
+        let recorder = WriteRecorder::new(&metrics, &operations.metrics, &condition.metrics)?;
         let timeline = Arc::new(Timeline::new(recorder));
         operations.watch(&timeline);
         metrics.current_leader.set(NO_LEADER);
@@ -108,6 +110,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
             requests: OnceLock::new(),
             registry: registry.downgrade(),
             leadership: Mutex::default(),
+            elections: Mutex::default(),
         })
     }
 
@@ -118,7 +121,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
     }
 
     pub fn writes(&self) -> Writes {
-        let new = || Arc::new(WriteState::new(&self.timeline, &self.metrics));
+        let new = || Arc::new(WriteState::new(&self.timeline));
         Writes(Some(self.writes.get_or_init(new).clone()))
     }
 
@@ -131,16 +134,8 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         self.requests.get_or_init(|| Requests::new(&registry, &self.condition.metrics)).clone()
     }
 
-    /// Called when the node learns of a new leader, before it appends any entry of that leader.
-    pub fn on_leader_changed(&self) {
-        let interruption_ns = self.append_history.lock().take_interruption_ns(Stamp::now());
-        let group = tachometer_engine::group();
-        group.add(&self.metrics.leader_changes, 1);
-        group.add(&self.condition.metrics.leaderless_time, interruption_ns);
-    }
-
     /// Returns the node's [running time](super::presence).
-    pub fn running(&self) -> u64 {
+    pub fn running(&self) -> RunningTime {
         self.timeline.presence.running(now())
     }
 
@@ -151,32 +146,14 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         member
     }
 
-    /// Called when the node becomes the leader.
-    pub fn on_elected(&self) {
-        self.members.for_each_peer(|peer| peer.reset_for_new_leader(self.running()));
-        // A write from before the election may never get an answer, even from a good leader.
-        if let Some(writes) = self.writes.get() {
-            writes.clear_unanswered();
-        }
-    }
-
-    /// Records the result and the duration of an election in which this node was a candidate.
-    pub fn record_election(&self, started: Stamp, is_won: bool) {
-        let result = if is_won { ElectionResult::Won } else { ElectionResult::Lost };
-        let group = tachometer_engine::group();
-        group.add(self.metrics.elections.at(result), 1);
-        group.record(&self.metrics.election_duration, started.elapsed_ns());
-    }
-
-    /// Sets the gauges that follow from the `status` of the node `id`.
+    /// Sets the gauges that follow from the `status` of the node `id`. The caller has set the last index and the
+    /// commit index.
     pub fn update(&self, id: &Id, status: &Status<Id>, liveness: Liveness<'_>) {
         let metrics = &self.metrics;
         // A node that has not reported its role must not look like one that has lost its log.
         let is_known = status.state != NodeState::None || status.term > 0;
         metrics.current_term.set(if is_known { status.term as f64 } else { f64::NAN });
         metrics.current_leader.set(status.leader.as_ref().map_or(NO_LEADER, id_as_gauge_value));
-        metrics.last_log_index.set(status.last_index as f64);
-        metrics.commit_index.set(status.committed.map_or(f64::NAN, |index| index as f64));
         metrics.last_applied.set(status.last_applied as f64);
         metrics.purged_index.set(status.purged_index as f64);
         let (_, log_bytes) = self.append_history.lock().entries_and_bytes();
@@ -203,7 +180,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
             let Some(Peer { link, .. }) = peer else { return Some(Duration::ZERO) };
             Some(link.silence(running)).filter(|silence| !(liveness.is_responsive)(link, *silence))
         };
-        for (member, series) in &members {
+        for (member, series) in members.iter() {
             series.publish(match roles.get(member) {
                 None => NodeState::None,
                 _ if member == id => status.state,
@@ -333,9 +310,10 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
 
     /// Sets the gauges of a node that is not running.
     pub fn publish_stopped(&self) {
+        self.discard_campaign();
         self.metrics.running.set(0.0);
         self.metrics.current_leader.set(NO_LEADER);
-        for (_, member) in self.members.all() {
+        for (_, member) in self.members.all().iter() {
             member.publish(NodeState::None);
         }
         self.publish_no_followers();

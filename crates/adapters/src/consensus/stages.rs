@@ -5,37 +5,38 @@
 //! long anything else had held up the loop. The time between two moments can therefore go to whatever
 //! delayed the node, even if that was the work for another write.
 
-use super::{STALL_NS, to_ns};
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use tachometer_catalogue::raft::{RaftConditionMetrics, RaftOperationMetrics, WriteStage};
-use tachometer_engine::adapter::list_if_slow;
-use tachometer_engine::{
-    Counter, EnumFamily, Error, Group, Histogram, LabelEnum as _, Stages, Stamp,
+use super::{Instant, STALL_NS, Span};
+use tachometer_catalogue::raft::{
+    Outcome, RaftConditionMetrics, RaftMetrics, RaftOperationMetrics, WriteStage,
 };
+use tachometer_engine::adapter::probe::Record;
+use tachometer_engine::adapter::{SlowestTable, list_if_slow};
+use tachometer_engine::{Counter, EnumFamily, Error, Group, Histogram, LabelEnum as _, Stages};
+use tachometer_support::sync::Mutex;
 
 const STAGES: usize = WriteStage::ALL.len();
 
-/// The bits of a word that hold a duration, of up to 18 minutes.
-const NANOS: u64 = (1 << 40) - 1;
+/// The number of threads that can offer a slowest write at once. A further one is a dropped timing.
+const MAX_OFFERS: usize = 7;
 
-/// A time, and the readings of the node's other clocks at that time. All are in ticks.
+/// A time, and the readings of the node's other clocks at that time.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Moment {
-    pub at: u64,
-    pub log: u64,
-    pub machine: u64,
-    pub held: u64,
+    pub at: Instant,
+    pub log: Span,
+    pub machine: Span,
+    pub delay: Span,
 }
 
 impl Moment {
     #[inline(always)]
     pub fn to_words(self) -> [u64; 4] {
-        [self.at, self.log, self.machine, self.held]
+        [self.at.0, self.log.0, self.machine.0, self.delay.0]
     }
 
     #[inline(always)]
-    pub fn from_words([at, log, machine, held]: [u64; 4]) -> Moment {
-        Moment { at, log, machine, held }
+    pub fn from_words([at, log, machine, delay]: [u64; 4]) -> Moment {
+        Moment { at: Instant(at), log: Span(log), machine: Span(machine), delay: Span(delay) }
     }
 
     #[inline(always)]
@@ -51,12 +52,11 @@ impl Moment {
 
     /// Returns the time until `later`, and the parts of it in which each clock ran.
     #[inline(always)]
-    pub fn until(self, later: Moment) -> [u64; 4] {
-        let time = later.at.saturating_sub(self.at);
-        // A reading that races with the start of a call can be slightly too low, and even negative.
-        let part = |from: u64, to: u64| ((to.wrapping_sub(from) as i64).max(0) as u64).min(time);
-        let held = part(self.held, later.held);
-        [time, part(self.log, later.log), part(self.machine, later.machine), held]
+    pub fn until(self, later: Moment) -> [Span; 4] {
+        let time = later.at - self.at;
+        let part = |from, to: Span| to.increase_since(from).min(time);
+        let delay = part(self.delay, later.delay);
+        [time, part(self.log, later.log), part(self.machine, later.machine), delay]
     }
 }
 
@@ -78,7 +78,7 @@ impl Write {
         Write { proposed, appended: step, durable: step, committed: step, applied: step, ended }
     }
 
-    /// Returns the ticks spent in each stage.
+    /// Returns the time spent in each stage.
     ///
     /// The time in which the node was blocked in its log goes to the log, unless the write was
     /// committed and the state machine was busy too. Writing the entry can overlap its replication,
@@ -86,10 +86,10 @@ impl Write {
     /// node, the client did not wait for that. A loop that is held up cannot see responses, so that
     /// time goes to the state machine if that was busy, and otherwise counts as waiting.
     #[inline(always)]
-    pub fn stages(&self) -> [u64; STAGES] {
+    pub fn stages(&self) -> [Span; STAGES] {
         let Write { proposed, appended, durable, committed, applied, ended } = *self;
         let times = [proposed.at, appended.at, durable.at, committed.at, applied.at, ended.at];
-        if times.is_sorted() && appended.held == applied.held {
+        if times.is_sorted() && appended.delay == applied.delay {
             return self.stages_in_order();
         }
         cold_path();
@@ -97,7 +97,7 @@ impl Write {
     }
 
     #[inline(always)]
-    fn stages_in_order(&self) -> [u64; STAGES] {
+    fn stages_in_order(&self) -> [Span; STAGES] {
         let Write { proposed, appended, durable, committed, applied, ended } = *self;
         let [waiting, log_while_waiting, ..] = proposed.until(appended);
         let [writing, ..] = appended.until(durable);
@@ -120,7 +120,7 @@ impl Write {
 
     /// This is inline, because a call would make every write store all of its moments.
     #[inline(always)]
-    fn stages_in_any_order(self) -> [u64; STAGES] {
+    fn stages_in_any_order(self) -> [Span; STAGES] {
         use WriteStage::{Apply, LogWrite, Replication, Waiting};
         let Write { proposed, ended, .. } = self;
         let appended = self.appended.within(proposed, ended);
@@ -130,7 +130,7 @@ impl Write {
         let committed = self.committed.within(durable, ended);
         let mut stages =
             Write { proposed, appended, durable, committed, applied, ended }.stages_in_order();
-        if appended.held == applied.held {
+        if appended.delay == applied.delay {
             return stages;
         }
         let spans = [
@@ -139,10 +139,10 @@ impl Write {
             (Apply, committed, applied),
         ];
         for (stage, from, to) in spans {
-            let [time, log, machine, held] = from.until(to);
-            let held = held.min(time - log);
-            let applying = if stage == Replication { held.min(machine) } else { 0 };
-            let waiting = held.saturating_sub(machine);
+            let [time, log, machine, delay] = from.until(to);
+            let delay = delay.min(time - log);
+            let applying = if stage == Replication { delay.min(machine) } else { Span::ZERO };
+            let waiting = delay.saturating_sub(machine);
             stages[stage as usize] -= applying + waiting;
             stages[Apply as usize] += applying;
             stages[Waiting as usize] += waiting;
@@ -156,32 +156,27 @@ fn cold_path() {}
 
 /// Records the stages of all writes, and separately those of the slowest write between two metrics
 /// snapshots. Sums over all writes can hide the cause of the few slow ones.
-///
-/// All accesses are relaxed, because the fields are statistics that synchronize no other data.
 #[derive(Debug)]
 #[repr(C)]
 pub(crate) struct WriteRecorder {
-    /// The duration of the slowest write in the [`NANOS`] bits. The bits above count the writes that
-    /// have been the slowest.
-    slowest: AtomicU64,
+    outcomes: [Counter; 2],
     durations: Histogram,
     counters: [Counter; STAGES],
     list: Stages<WriteStage>,
-    /// The start and the end of the last append that took [`STALL_NS`] or longer.
-    last_stall: [AtomicU64; 2],
-    /// The stages of the slowest write, each with the same high bits as `slowest` had for it. So
-    /// `fetch_max` leaves the same write in every word, in whichever order threads arrive.
-    slowest_stages: [AtomicU64; STAGES],
-    slowest_totals: EnumFamily<Counter, WriteStage>,
+    /// The end and the start of the last append that took [`STALL_NS`] or longer.
+    last_stall: Record<2>,
+    slowest: SlowestTable<STAGES>,
+    /// Locked while `slowest` is taken.
+    slowest_totals: Mutex<EnumFamily<Counter, WriteStage>>,
     pub dropped_timings: Counter,
 }
 
 /// The nanoseconds of a write's stages, from the time `start` on.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub(crate) struct Timing {
-    pub start: u64,
+    pub start: Instant,
     /// The reading of the log's clock at the proposal.
-    log: u64,
+    log: Span,
     nanos: [u64; STAGES],
 }
 
@@ -189,26 +184,26 @@ impl Timing {
     #[inline(always)]
     pub fn of(write: &Write) -> Timing {
         let (stages, Moment { at, log, .. }) = (write.stages(), write.proposed);
-        Timing { start: at, log, nanos: std::array::from_fn(|stage| to_ns(stages[stage])) }
+        Timing { start: at, log, nanos: std::array::from_fn(|stage| stages[stage].ns()) }
     }
 
     /// Returns the timing of a write about which only its `start` and its `end` are known.
     #[inline(always)]
-    pub fn unknown(start: u64, end: u64) -> Timing {
+    pub fn unknown(start: Instant, end: Instant) -> Timing {
         let mut nanos = [0; STAGES];
-        nanos[WriteStage::Waiting as usize] = to_ns(end.saturating_sub(start));
-        Timing { start, log: 0, nanos }
+        nanos[WriteStage::Waiting as usize] = (end - start).ns();
+        Timing { start, log: Span::ZERO, nanos }
     }
 
     /// Extends the timing back to a proposal `at` an earlier time, with that reading of the `log`'s clock.
     /// Returns `None` if the proposal is later.
     #[inline(always)]
-    pub fn proposed(mut self, at: u64, log: u64) -> Option<Timing> {
-        let time = self.start.checked_sub(at)?;
-        let in_log = ((self.log.wrapping_sub(log) as i64).max(0) as u64).min(time);
-        self.nanos[WriteStage::Waiting as usize] += to_ns(time - in_log);
-        if in_log > 0 {
-            self.nanos[WriteStage::LogWrite as usize] += to_ns(in_log);
+    pub fn proposed(mut self, at: Instant, log: Span) -> Option<Timing> {
+        let time = (at <= self.start).then(|| self.start - at)?;
+        let in_log = self.log.increase_since(log).min(time);
+        self.nanos[WriteStage::Waiting as usize] += (time - in_log).ns();
+        if in_log > Span::ZERO {
+            self.nanos[WriteStage::LogWrite as usize] += in_log.ns();
         }
         Some(Timing { start: at, log, ..self })
     }
@@ -221,42 +216,53 @@ impl Timing {
 
 impl WriteRecorder {
     pub fn new(
+        metrics: &RaftMetrics,
         operations: &RaftOperationMetrics,
         condition: &RaftConditionMetrics,
     ) -> Result<WriteRecorder, Error> {
         let RaftOperationMetrics { write_duration, write_stages, .. } = operations;
         Ok(WriteRecorder {
-            slowest: AtomicU64::new(0),
+            outcomes: [Outcome::Ok, Outcome::Error].map(|it| metrics.proposals.handle(it)),
             durations: write_duration.clone(),
             counters: std::array::from_fn(|stage| write_stages.handle(WriteStage::ALL[stage])),
             list: Stages::new(write_duration, write_stages)?,
             last_stall: Default::default(),
-            slowest_stages: Default::default(),
-            slowest_totals: condition.slowest_write_stages.clone(),
+            slowest: SlowestTable::new(1, 1 + MAX_OFFERS),
+            slowest_totals: Mutex::new(condition.slowest_write_stages.clone()),
             dropped_timings: condition.dropped_timings.clone(),
         })
     }
 
     /// Called when an append has become durable. Returns its duration in nanoseconds.
     #[inline]
-    pub fn on_durable(&self, started: u64, now: u64) -> u64 {
-        let duration_ns = to_ns(now.saturating_sub(started));
+    pub fn on_durable(&self, started: Instant, now: Instant) -> u64 {
+        let duration_ns = (now - started).ns();
         if duration_ns >= STALL_NS {
-            self.last_stall[0].store(started, Relaxed);
-            self.last_stall[1].store(now, Relaxed);
+            self.on_stall(started, now);
         }
         duration_ns
+    }
+
+    #[cold]
+    fn on_stall(&self, started: Instant, now: Instant) {
+        self.last_stall.try_write([now.0, started.0]);
+    }
+
+    /// Counts the `commands` of writes that have ended.
+    #[inline(always)]
+    pub fn count(&self, outcome: Outcome, commands: u64) {
+        self.outcomes[outcome as usize].add(commands);
     }
 
     /// Extends `timing` back to the time at which its request `arrived`. A queue also grows under a
     /// healthy log that is merely busy, so only a stall of the log is charged to the log.
     #[inline(always)]
-    pub fn since(&self, arrived: u64, mut timing: Timing) -> Timing {
+    pub fn since(&self, arrived: Instant, mut timing: Timing) -> Timing {
         if arrived < timing.start {
-            let [from, to] = self.last_stall.each_ref().map(|word| word.load(Relaxed));
-            let stalled = to.min(timing.start).saturating_sub(from.max(arrived));
-            timing.nanos[WriteStage::Waiting as usize] += to_ns(timing.start - arrived - stalled);
-            timing.nanos[WriteStage::LogWrite as usize] += to_ns(stalled);
+            let [to, from] = self.last_stall.read().unwrap_or_default().map(Instant);
+            let stalled = to.min(timing.start) - from.max(arrived);
+            timing.nanos[WriteStage::Waiting as usize] += (timing.start - arrived - stalled).ns();
+            timing.nanos[WriteStage::LogWrite as usize] += stalled.ns();
             timing.start = arrived;
         }
         timing
@@ -272,29 +278,20 @@ impl WriteRecorder {
     #[inline(always)]
     pub fn list(&self, timing: &Timing, index: u64) {
         let total = timing.total();
-        list_if_slow(&self.list, index, Stamp::from_bits(timing.start), total, || timing.nanos);
-        if total.min(NANOS) > self.slowest.load(Relaxed) & NANOS {
-            self.offer_slowest(total.min(NANOS), std::array::from_fn(|stage| timing.nanos[stage]));
-        }
+        list_if_slow(&self.list, index, timing.start.stamp(), total, || timing.nanos);
+        self.slowest.offer(total, || std::array::from_fn(|stage| timing.nanos[stage]));
     }
 
-    #[cold]
-    fn offer_slowest(&self, duration_ns: u64, stages: [u64; STAGES]) {
-        let next_count = |word: u64| (word | NANOS).wrapping_add(1);
-        let replace = |word| (duration_ns > word & NANOS).then(|| next_count(word) | duration_ns);
-        if let Ok(before) = self.slowest.fetch_update(Relaxed, Relaxed, replace) {
-            for (word, nanos) in self.slowest_stages.iter().zip(stages) {
-                word.fetch_max(next_count(before) | nanos.min(NANOS), Relaxed);
-            }
-        }
-    }
-
-    /// Counts the stages of the slowest write since the last call. The stages of a write that ends
-    /// during this call can be divided between it and the next.
+    /// Counts the stages of the slowest write since the last call.
     pub fn publish_slowest(&self) {
-        self.slowest.fetch_and(!NANOS, Relaxed);
-        for (stage, word) in WriteStage::ALL.iter().zip(&self.slowest_stages) {
-            self.slowest_totals.at(*stage).add(word.swap(0, Relaxed) & NANOS);
+        let totals = self.slowest_totals.lock();
+        let missed = self.slowest.take(|stages| {
+            for (stage, nanos) in WriteStage::ALL.iter().zip(stages) {
+                totals.at(*stage).add(nanos);
+            }
+        });
+        if missed > 0 {
+            self.dropped_timings.add(missed);
         }
     }
 }
@@ -307,6 +304,12 @@ pub(crate) struct Recording<'a> {
 }
 
 impl Recording<'_> {
+    /// Counts `commands` as successful.
+    #[inline(always)]
+    pub fn count(&self, commands: u64) {
+        self.group.add(&self.recorder.outcomes[Outcome::Ok as usize], commands);
+    }
+
     /// Records `commands` that all had the same `timing`.
     #[inline(always)]
     pub fn add(&mut self, timing: &Timing, commands: u64) {
@@ -341,6 +344,7 @@ mod tests {
         let [proposed, appended, committed, applied, ended] = times.map(moment);
         Write { proposed, appended, durable: moment(durable_at), committed, applied, ended }
             .stages()
+            .map(|span| span.0)
     }
 
     #[test]
@@ -370,10 +374,14 @@ mod tests {
         for _ in 0..10_000 {
             let mut next = || random.magnitude(8);
             let [proposed, appended, durable, committed, applied, ended] =
-                [(); 6].map(|()| Moment { at: next(), log: next(), machine: next(), held: next() });
-            let ended = Moment { at: ended.at + proposed.at, ..ended };
+                [(); 6].map(|()| Moment::from_words([next(), next(), next(), next()]));
+            let ended = Moment { at: proposed.at + Span(ended.at.0), ..ended };
             let write = Write { proposed, appended, durable, committed, applied, ended };
-            assert_eq!(write.stages().iter().sum::<u64>(), ended.at - proposed.at, "{write:?}");
+            assert_eq!(
+                write.stages().into_iter().fold(Span::ZERO, |sum, stage| sum + stage),
+                ended.at - proposed.at,
+                "{write:?}"
+            );
         }
     }
 }

@@ -10,8 +10,8 @@
 //! pending, so that a mark outlasts the apply until its clients have run. If a client is later still,
 //! the rings grow too.
 //!
-//! The rings order their own records. All other accesses are relaxed, because a stale value can only
-//! misplace the time of a write.
+//! The marks are in primitives of the kernel, which return a whole mark or none. The plain atomics are
+//! relaxed: they only say where to look or when to grow, and publish nothing.
 
 mod log_writer;
 mod marks;
@@ -21,14 +21,16 @@ pub(crate) use log_writer::LogWriter;
 use super::activity::{BusyClock, Calls, InProgress};
 use super::presence::Presence;
 use super::stages::{Moment, Timing, Write, WriteRecorder};
-use super::{MS, to_ns};
+use super::{Instant, MS, now};
 use marks::{Commit, Marks};
 use std::ops::Range;
 use std::sync::OnceLock;
-use std::sync::atomic::Ordering::{Acquire, Relaxed};
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
+use tachometer_catalogue::raft::Outcome;
 use tachometer_engine::adapter::Ring;
+use tachometer_engine::adapter::probe::{Growing, Record};
 
 /// The number of batches that can wait for their commit or their apply, for each size of the rings.
 const MAX_PENDING: [u64; 5] = [16, 64, 256, 1_024, 4_096];
@@ -43,7 +45,7 @@ pub(super) const MIN_QUORUM_WAIT_NS: u64 = 5 * MS;
 /// A write that fails sooner, such as one that a follower refuses, is not listed as slow.
 const MIN_LISTED_FAILURE_NS: u64 = MS;
 
-/// The value of a field that holds no number or time.
+/// The value of a field that holds no number.
 const NONE: u64 = u64::MAX;
 
 /// The timeline of one node.
@@ -66,18 +68,15 @@ pub(crate) struct Timeline {
     /// The numbers of the first append and commit from which on the indexes only rise.
     first_append: AtomicU64,
     first_commit: AtomicU64,
-    /// The position in `sizes` of the rings in use.
-    size: AtomicUsize,
     /// Set by a client whose marks were overwritten before it ran.
     is_too_small: AtomicBool,
     /// Whether clients end their own writes.
     has_clients: AtomicBool,
     /// The range of indexes of each apply, followed by its moment. Only clients read it.
     applied: OnceLock<Ring<6>>,
+    /// The first size is allocated when the node first leads.
+    marks: Growing<Marks, { MAX_PENDING.len() }>,
     pub recorder: WriteRecorder,
-    /// The first is allocated when the node first leads. The smaller rings stay, because a reader may
-    /// still be using them.
-    sizes: [OnceLock<Marks>; MAX_PENDING.len()],
 }
 
 /// Identifies a marked append, so that it can be reported as durable.
@@ -87,7 +86,7 @@ pub(crate) struct AppendNumber(pub u64);
 /// The time for which the commit of `index` waited for followers alone.
 pub(crate) struct QuorumWait {
     pub index: u64,
-    pub since: u64,
+    pub since: Instant,
     pub duration_ns: u64,
 }
 
@@ -104,12 +103,11 @@ impl Timeline {
             next_to_apply: AtomicU64::new(NONE),
             first_append: AtomicU64::new(0),
             first_commit: AtomicU64::new(0),
-            size: AtomicUsize::new(0),
             is_too_small: AtomicBool::new(false),
             has_clients: AtomicBool::new(false),
             applied: OnceLock::new(),
             recorder,
-            sizes: Default::default(),
+            marks: Growing::default(),
         }
     }
 
@@ -133,61 +131,52 @@ impl Timeline {
 
     /// Called when the node becomes the leader.
     pub fn prepare_to_lead(&self) {
-        self.sizes[0].get_or_init(|| Marks::new(MAX_PENDING[0]));
+        if !self.has_led() {
+            self.marks.grow(|size| Marks::new(MAX_PENDING[size]));
+        }
     }
 
     /// Returns `true` if this node has ever been the leader.
     #[inline]
     pub fn has_led(&self) -> bool {
-        self.sizes[0].get().is_some()
+        !self.marks.is_empty()
     }
 
     #[inline(always)]
-    fn marks(&self) -> Option<&Marks> {
-        // Acquire: `LogWriter::grow` releases the larger rings.
-        self.sizes.get(self.size.load(Acquire))?.get()
-    }
-
-    #[inline(always)]
-    pub fn moment(&self, now: u64) -> Moment {
+    pub fn moment(&self, now: Instant) -> Moment {
         let (log, machine) = (self.log.read(now), self.machine.read(now));
-        Moment { at: now, log, machine, held: self.presence.held(now) }
+        Moment { at: now, log, machine, delay: self.presence.delay(now) }
     }
 
     /// Returns the slot in which an append becomes durable, unless a later append has that slot.
     #[inline(always)]
-    fn durable(&self, AppendNumber(number): AppendNumber) -> Option<&[AtomicU64; 4]> {
-        let marks = self.marks()?;
+    fn durable(&self, AppendNumber(number): AppendNumber) -> Option<&Record<4>> {
+        let marks = self.marks.get()?;
         (marks.appends.next_number() < number + 2 * marks.max_pending)
-            .then(|| marks.durable(number))
+            .then(|| marks.durable.get(number))?
     }
 
     /// Called when the log begins to write an append in the background.
     #[inline]
     pub fn on_flush_started(&self, number: AppendNumber) {
-        // With this time, no reader uses the other words.
-        if let Some([at, ..]) = self.durable(number) {
-            at.store(NONE, Relaxed);
+        if let Some(record) = self.durable(number) {
+            record.set_pending();
         }
     }
 
     /// Called when an append is durable. Any thread may call this, also before the append is marked.
     #[inline]
-    pub fn on_durable(&self, number: AppendNumber, now: u64) {
-        if let Some(words) = self.durable(number) {
-            let moment = self.moment(now).to_words();
-            // The time comes last, because it makes readers use the other words.
-            for word in [3, 2, 1, 0] {
-                words[word].store(moment[word], Relaxed);
-            }
+    pub fn on_durable(&self, number: AppendNumber, now: Instant) {
+        if let Some(record) = self.durable(number) {
+            record.write(self.moment(now).to_words());
         }
     }
 
     /// Called when the entries at `indexes` are applied. Returns the marked ones that were not fully
     /// applied before, or `None` if there are none.
     #[inline(always)]
-    pub fn on_applied(&self, indexes: Range<u64>, now: u64) -> Option<Applied<'_>> {
-        let marks = self.marks()?;
+    pub fn on_applied(&self, indexes: Range<u64>, now: Instant) -> Option<Applied<'_>> {
+        let marks = self.marks.get()?;
         let Range { start, end } = marks.commits.numbers();
         let next = Some(self.next_to_apply.load(Relaxed)).filter(|next| *next != NONE);
         // The clients of earlier commits were given up on.
@@ -198,20 +187,51 @@ impl Timeline {
         let (end, moment) = (indexes.end, self.moment(now));
         if self.has_clients() {
             let applies = self.applied.get_or_init(|| Ring::new(APPLY_SLOTS));
-            applies.push([indexes.start, end, moment.at, moment.log, moment.machine, moment.held]);
+            let [at, log, machine, delay] = moment.to_words();
+            applies.push([indexes.start, end, at, log, machine, delay]);
         }
         Some(Applied { timeline: self, marks, next, end, moment })
+    }
+
+    /// Counts, times and lists a client's write, which has succeeded with the entry at `index`. Each of its
+    /// `parts` has an arrival and a number of commands. If they are only a sample, `commands` is the total.
+    #[inline(always)]
+    pub fn on_write_succeeded(
+        &self,
+        index: u64,
+        proposed: Option<Moment>,
+        arrived: Instant,
+        parts: impl IntoIterator<Item = (Instant, u64)>,
+        commands: Option<u64>,
+    ) {
+        let (recorder, timing) = (&self.recorder, self.time_write(index, proposed, arrived, now()));
+        let (mut recording, mut earliest, mut timed) = (recorder.record(), arrived, 0_u64);
+        for (arrived, commands) in parts {
+            timed = timed.saturating_add(commands);
+            earliest = earliest.min(arrived);
+            recording.add(&recorder.since(arrived, timing), commands);
+        }
+        recording.count(commands.unwrap_or(timed));
+        drop(recording);
+        recorder.list(&recorder.since(earliest, timing), index);
+    }
+
+    /// Counts and lists a client's write that has failed or was cancelled.
+    #[cold]
+    pub fn on_write_failed(&self, proposed: Option<Moment>, arrived: Instant, commands: u64) {
+        self.recorder.count(Outcome::Error, commands);
+        self.list_failure(proposed, arrived, now());
     }
 
     /// Returns the timing of the successful write at `index` that ends `now`. It begins when the write
     /// was `proposed`, or else at its append, but not before its request `arrived`.
     #[inline]
-    pub fn time_write(
+    fn time_write(
         &self,
         index: u64,
         proposed: Option<Moment>,
-        arrived: u64,
-        now: u64,
+        arrived: Instant,
+        now: Instant,
     ) -> Timing {
         let timing = self.time_latest(index, now).and_then(|timing| match proposed {
             Some(Moment { at, log, .. }) => timing.proposed(at, log),
@@ -223,8 +243,8 @@ impl Timeline {
     /// Returns the timing of the write at `index` from its append on, if it is in the latest commit and
     /// that has been applied at once.
     #[inline(always)]
-    fn time_latest(&self, index: u64, now: u64) -> Option<Timing> {
-        let (marks, applies) = (self.marks()?, self.applied.get()?);
+    fn time_latest(&self, index: u64, now: Instant) -> Option<Timing> {
+        let (marks, applies) = (self.marks.get()?, self.applied.get()?);
         let commit = marks.commits.get(marks.commits.next_number().wrapping_sub(1));
         let commit = commit.map(Commit::from_words).filter(|it| it.indexes.contains(&index))?;
         let [first, end, applied @ ..] = applies.get(applies.next_number().wrapping_sub(1))?;
@@ -235,7 +255,13 @@ impl Timeline {
     }
 
     #[inline(never)]
-    fn time_any(&self, index: u64, proposed: Option<Moment>, arrived: u64, now: u64) -> Timing {
+    fn time_any(
+        &self,
+        index: u64,
+        proposed: Option<Moment>,
+        arrived: Instant,
+        now: Instant,
+    ) -> Timing {
         let ended = self.moment(now);
         // Nothing is known about an entry that another leader appended.
         let start = proposed.unwrap_or(Moment { at: arrived, ..ended });
@@ -250,18 +276,18 @@ impl Timeline {
     /// Lists a write that has failed or was cancelled, with the stage that it had reached. It is taken
     /// to be in the first append after its arrival, unless that was applied without it.
     #[cold]
-    pub fn list_failure(&self, proposed: Option<Moment>, arrived: u64, now: u64) {
-        if to_ns(now.saturating_sub(arrived)) < MIN_LISTED_FAILURE_NS {
+    fn list_failure(&self, proposed: Option<Moment>, arrived: Instant, now: Instant) {
+        if (now - arrived).ns() < MIN_LISTED_FAILURE_NS {
             return;
         }
         let ended = self.moment(now);
-        let write = self.marks().and_then(|marks| {
+        let write = self.marks.get().and_then(|marks| {
             let first = self.first_append.load(Relaxed);
-            let append = marks.appends.partition_point(first, |[_, at, ..]| at < arrived);
+            let append = marks.appends.partition_point(first, |[_, at, ..]| Instant(at) < arrived);
             let [index, ..] = marks.appends.get(append)?;
             let write = self.find_write(index, ended).or_else(|| marks.write(append, ended))?;
             // The write has waited for a flush that is still in progress.
-            let durable = if write.durable.at == NONE { ended } else { write.durable };
+            let durable = if write.durable.at == Instant::NEVER { ended } else { write.durable };
             let is_applied = self.find_apply(index, write.committed).is_some();
             (!is_applied).then_some(Write { durable, ..write })
         });
@@ -273,7 +299,7 @@ impl Timeline {
     /// Returns the write at `index`, as if it was proposed at its append, if its commit is marked.
     #[inline(always)]
     fn find_write(&self, index: u64, ended: Moment) -> Option<Write> {
-        let (marks, first) = (self.marks()?, self.first_commit.load(Relaxed));
+        let (marks, first) = (self.marks.get()?, self.first_commit.load(Relaxed));
         let after = marks.commits.partition_point(first, |[first, ..]| first <= index);
         if after <= first {
             return None;
@@ -303,7 +329,7 @@ impl Timeline {
 
     #[inline(always)]
     fn find_apply(&self, index: u64, committed: Moment) -> Option<Moment> {
-        let is_later = |[_, end, at, ..]: &[u64; 6]| index < *end && committed.at <= *at;
+        let is_later = |[_, end, at, ..]: &[u64; 6]| index < *end && committed.at <= Instant(*at);
         let (count, [_, _, applied @ ..]) =
             self.applied.get()?.newest().take_while(is_later).enumerate().last()?;
         let applied = Moment::from_words(applied);

@@ -2,6 +2,7 @@
 
 use super::contents::Contents;
 use super::translate::{self, StorageResult, index_of};
+use crate::consensus::{Instant, MS};
 use crate::openraft_common::{LogHooks, debug_wrapper};
 use openraft::storage::{LogFlushed, LogState, RaftLogStorage, RaftLogStorageExt as _};
 use openraft::{LogId, OptionalSend, RaftLogReader, RaftTypeConfig, Vote};
@@ -9,10 +10,9 @@ use std::fmt::Debug;
 use std::future::poll_fn;
 use std::ops::RangeBounds;
 use std::pin::pin;
-use tachometer_engine::Stamp;
 
 /// For how long a log that has flushed inside `append` is taken to go on doing so.
-const RECHECK_NS: u64 = 100 * crate::consensus::MS;
+const RECHECK_NS: u64 = 100 * MS;
 
 /// A log wrapper that records appends, votes and purges. Created by
 /// [`Probe::log`](super::Probe::log).
@@ -25,7 +25,7 @@ pub struct ProbedLog<C: RaftTypeConfig, L, K> {
     pub(super) log: L,
     pub(super) hooks: LogHooks<C::NodeId, K>,
     /// The start of the last append whose flush was awaited, if it completed without any wait.
-    pub(super) flushed_at_once: Option<Stamp>,
+    pub(super) flushed_at_once: Option<Instant>,
 }
 
 impl<C: RaftTypeConfig, L, K> ProbedLog<C, L, K> {
@@ -61,9 +61,8 @@ where
             return self.log.append(entries, callback).await;
         };
         let started = append.started();
-        let needs_no_wait =
-            self.flushed_at_once.is_some_and(|at| started.ns_since(at) < RECHECK_NS)
-                || append.is_timed_by_log();
+        let needs_no_wait = self.flushed_at_once.is_some_and(|at| (started - at).ns() < RECHECK_NS)
+            || append.is_timed_by_log();
         let record = |entry: &C::Entry| translate::add_to_append::<C, K>(&mut append, entry);
         let entries = entries.into_iter().inspect(record);
         if needs_no_wait {

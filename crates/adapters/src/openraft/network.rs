@@ -3,6 +3,7 @@
 #![allow(clippy::result_large_err, reason = "the errors are openraft's own")]
 
 use super::contents::Contents;
+use crate::consensus::Instant;
 use crate::openraft_common::{Call, Connection, EndGuard, ProbeState, debug_wrapper};
 use openraft::error::{
     Fatal, Infallible, InstallSnapshotError, RPCError, RaftError, ReplicationClosed, StreamingError,
@@ -100,7 +101,7 @@ where
         let response = self.link.vote(request, option).await;
         finish_call::<C, K, _, _>(call, &response);
         if response.as_ref().is_ok_and(|response| response.vote_granted) {
-            connection.state.on_vote_granted(term);
+            connection.state.replica.on_vote_granted(term);
         }
         response
     }
@@ -155,7 +156,7 @@ where
 fn finish_call<C: RaftTypeConfig, K: Contents<C>, T, E: Error>(
     call: Call<'_, C::NodeId, K>,
     response: &Result<T, RPCError<C::NodeId, C::Node, E>>,
-) -> u64 {
+) -> Instant {
     let contents = call.contents();
     call.finish(response.as_ref().map(drop).map_err(|error| match error {
         RPCError::Timeout(_) => RpcError::Timeout,

@@ -177,7 +177,7 @@ where
         if response.vote_granted
             && let Some(connection) = connection
         {
-            connection.state.on_vote_granted(term);
+            connection.state.replica.on_vote_granted(term);
         }
         Ok(response)
     }
@@ -189,14 +189,14 @@ where
     ) -> Result<VoteResponse<C>, RPCError<C>> {
         let connection = self.connection.as_deref();
         if let Some(connection) = connection {
-            connection.state.elections.on_pre_vote_sent();
+            connection.state.votes.on_pre_vote_sent();
         }
         let own_last = request.last_log_id.clone();
         let response =
             record_vote(connection, option.hard_ttl(), self.transport.pre_vote(request, option))
                 .await?;
         if let Some(connection) = connection.filter(|_| response.last_log_id > own_last) {
-            connection.state.elections.on_longer_log_seen();
+            connection.state.votes.on_longer_log_seen();
         }
         Ok(response)
     }

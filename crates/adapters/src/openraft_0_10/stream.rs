@@ -6,13 +6,14 @@
 //! The transport may read requests and responses on different tasks, which share a ring of the
 //! pending requests. While the ring is full, further requests are counted but not timed.
 
-use crate::consensus::now;
+use crate::consensus::{RunningTime, now};
 use crate::openraft_common::{Connection, Request};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_catalogue::raft::{Rpc, RpcError};
 use tachometer_engine::adapter::Ring;
+use tachometer_engine::adapter::probe::Published;
 
 /// The number of pending requests that are timed.
 const MAX_TIMED: u64 = 63;
@@ -33,10 +34,10 @@ pub(super) fn open<Id, K>(
 #[repr(C)]
 struct Shared<Id, K> {
     connection: Arc<Connection<Id, K>>,
-    /// The number of requests so far. Storing it releases `newest`.
-    sent: AtomicU64,
+    /// The number of requests so far. It is set after `newest`, and read before it.
+    sent: Published,
     /// The index after the last entry of the newest request, and the running time when that was sent.
-    newest: [AtomicU64; 2],
+    newest: [Published; 2],
     /// The oldest record whose request is not complete. Relaxed: a stale value only makes the ring
     /// seem fuller, and the ring detects a record that is overwritten while it is read.
     next_record: AtomicU64,
@@ -67,16 +68,15 @@ impl<Id, K> Requests<Id, K> {
         if is_closed.load(Ordering::Relaxed) {
             return;
         }
-        let (number, end, now) =
-            (sent.load(Ordering::Relaxed), end_of(last_index), connection.running(now()));
+        let (number, end, now) = (sent.get(), end_of(last_index), connection.running(now()));
         connection.count_append_sent(bytes);
         connection.link.on_request(now);
         if records.next_number() < next_record.load(Ordering::Relaxed) + MAX_TIMED {
-            records.push([number, end, now]);
+            records.push([number, end, now.0]);
         }
-        newest[0].store(end, Ordering::Relaxed);
-        newest[1].store(now, Ordering::Relaxed);
-        sent.store(number + 1, Ordering::Release);
+        newest[0].set(end);
+        newest[1].set(now.0);
+        sent.set(number + 1);
     }
 }
 
@@ -108,15 +108,14 @@ impl<Id, K> Responses<Id, K> {
     #[inline]
     fn pending(&self, number: u64) -> Option<(Request, u64)> {
         let Shared { sent, newest, next_record, records, .. } = &*self.shared;
-        if number >= sent.load(Ordering::Acquire) {
+        if number >= sent.get() {
             return None;
         }
         let mut later = (next_record.load(Ordering::Relaxed)..).map_while(|at| records.get(at));
-        let [recorded, end, sent_at] =
-            later.find(|record| record[0] >= number).unwrap_or_else(|| {
-                [u64::MAX, newest[0].load(Ordering::Relaxed), newest[1].load(Ordering::Relaxed)]
-            });
-        let (started, is_timed) = (sent_at, recorded == number);
+        let [recorded, end, sent_at] = later
+            .find(|record| record[0] >= number)
+            .unwrap_or_else(|| [u64::MAX, newest[0].get(), newest[1].get()]);
+        let (started, is_timed) = (RunningTime(sent_at), recorded == number);
         Some((Request { rpc: Rpc::AppendEntries, timeout: self.timeout, started, is_timed }, end))
     }
 
@@ -134,7 +133,7 @@ impl<Id, K> Responses<Id, K> {
         let (acknowledged_end, now) = (end_of(index), now());
         self.connection().link.on_acknowledged(index.unwrap_or(0), || now);
         // A request that is sent from now on cannot be part of this response.
-        let sent = self.shared.sent.load(Ordering::Acquire);
+        let sent = self.shared.sent.get();
         while let Some((request, end)) = self.pending(self.complete) {
             let is_timed = request.is_timed;
             if self.counted == self.complete {
@@ -297,7 +296,7 @@ mod tests {
                     open(connection.clone(), Duration::from_millis(50));
                 let seconds_waited_after = |seconds| {
                     clock.advance(Duration::from_secs(seconds));
-                    connection.link.silence(now()).as_secs()
+                    connection.link.silence(connection.running(now())).as_secs()
                 };
                 // Without an open request, at most one second of waiting is counted.
                 assert_eq!(seconds_waited_after(100), 1, "an idle group does not wait");

@@ -5,7 +5,7 @@ use super::state::ProbeState;
 use crate::consensus::link::Link;
 use crate::consensus::member::{Member, Peer};
 use crate::consensus::timeline::Timeline;
-use crate::consensus::{now, to_ns};
+use crate::consensus::{Instant, RunningTime, now};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_catalogue::raft::{Direction, Outcome, Rpc, RpcError};
@@ -33,7 +33,7 @@ pub(crate) struct Request {
     pub rpc: Rpc,
     pub timeout: Duration,
     /// The node's running time at the start.
-    pub started: u64,
+    pub started: RunningTime,
     /// If this is `false`, the request started at `started` or earlier.
     pub is_timed: bool,
 }
@@ -63,7 +63,7 @@ impl<Id, K> Connection<Id, K> {
 
     /// Returns the node's running time at `now`.
     #[inline]
-    pub fn running(&self, now: u64) -> u64 {
+    pub fn running(&self, now: Instant) -> RunningTime {
         self.timeline.presence.running(now)
     }
 
@@ -97,9 +97,9 @@ impl<Id, K> Connection<Id, K> {
 
     /// Records the result of `request`. A duration is recorded only if the request succeeded.
     #[inline]
-    pub fn finish(&self, request: Request, result: Result<(), RpcError>, now: u64) {
+    pub fn finish(&self, request: Request, result: Result<(), RpcError>, now: Instant) {
         let running = self.running(now);
-        let duration_ns = to_ns(running.saturating_sub(request.started));
+        let duration_ns = (running - request.started).ns();
         if request.rpc == Rpc::AppendEntries && request.is_timed && result.is_ok() {
             self.appends_succeeded.inc();
             self.append_durations.record(duration_ns);
@@ -112,7 +112,7 @@ impl<Id, K> Connection<Id, K> {
 
     /// The slow path of `finish`, for errors, untimed requests, and RPCs other than append-entries.
     #[cold]
-    fn finish_slow(&self, request: Request, result: Result<u64, RpcError>, running: u64) {
+    fn finish_slow(&self, request: Request, result: Result<u64, RpcError>, running: RunningTime) {
         let counters = self.peer().metrics.requests(request.rpc);
         match result {
             Err(error) => {
@@ -132,9 +132,7 @@ impl<Id, K> Connection<Id, K> {
     /// so the request counts as timed out if its timeout has passed. Otherwise it is not counted.
     pub fn abandon(&self, request: Request) {
         let now = now();
-        if Duration::from_nanos(to_ns(self.running(now).saturating_sub(request.started)))
-            >= request.timeout
-        {
+        if (self.running(now) - request.started).duration() >= request.timeout {
             self.finish(request, Err(RpcError::Timeout), now);
         }
     }
@@ -154,7 +152,7 @@ impl<'a, Id, K> Call<'a, Id, K> {
 
     /// Records the result, and returns the current time.
     #[inline]
-    pub fn finish(mut self, result: Result<(), RpcError>) -> u64 {
+    pub fn finish(mut self, result: Result<(), RpcError>) -> Instant {
         let now = now();
         if let Some(request) = self.request.take() {
             self.connection.finish(request, result, now);

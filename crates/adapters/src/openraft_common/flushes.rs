@@ -1,11 +1,12 @@
 //! Times the appends of a log that makes entries durable in the background.
 
 use super::state::ProbeState;
-use crate::consensus::now;
 use crate::consensus::timeline::{AppendNumber, Timeline};
+use crate::consensus::{Instant, now};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
+use tachometer_engine::adapter::probe::Loan;
 use tachometer_engine::adapter::started_at;
 use tachometer_engine::{Histogram, Operation, Operations};
 
@@ -14,15 +15,12 @@ const UNMARKED: u64 = u64::MAX;
 
 /// The state that a log's wrapper shares with its [`AppendTimer`]s.
 ///
-/// All accesses are relaxed, because the values are statistics that synchronize no other data.
+/// All accesses are relaxed, because only the log's task makes them.
 #[derive(Debug)]
 #[repr(C)]
 pub(crate) struct Flushes {
     /// The number of the latest append in the timeline.
     marked_append: AtomicU64,
-    /// The start of the flush that the node is waiting for, in ticks plus one, or
-    /// 0 if there is none. The log's busy clock then runs until that flush ends.
-    awaited: AtomicU64,
     /// Whether the log times its own appends. It says so, or shows it by starting a timer.
     is_timed_by_log: AtomicBool,
     /// Whether the node does nothing else until an append is durable, as openraft 0.9 does.
@@ -39,17 +37,9 @@ impl Flushes {
         in_progress: Operations,
         durations: Histogram,
     ) -> Flushes {
-        let (marked_append, awaited) = (AtomicU64::new(UNMARKED), AtomicU64::new(0));
+        let marked_append = AtomicU64::new(UNMARKED);
         let is_timed_by_log = AtomicBool::new(false);
-        Flushes {
-            marked_append,
-            awaited,
-            is_timed_by_log,
-            blocks_node,
-            timeline,
-            in_progress,
-            durations,
-        }
+        Flushes { marked_append, is_timed_by_log, blocks_node, timeline, in_progress, durations }
     }
 
     #[inline]
@@ -68,19 +58,8 @@ impl Flushes {
         self.marked_append.store(number.map_or(UNMARKED, |number| number.0), Relaxed);
     }
 
-    /// Called when the node calls its log, which shows that it is not waiting for a flush.
-    #[inline]
-    pub fn stop_waiting(&self) {
-        self.awaited.store(0, Relaxed);
-    }
-
     pub fn oldest_age(&self) -> Duration {
         self.in_progress.oldest_age()
-    }
-
-    #[inline]
-    pub fn is_awaited(&self) -> bool {
-        self.awaited.load(Relaxed) != 0
     }
 }
 
@@ -104,17 +83,15 @@ impl AppendTimer {
         let Some(flushes) = &self.flushes else { return Appending(None) };
         flushes.set_timed_by_log(true);
         let write = flushes.in_progress.start().into_owned();
-        let started = started_at(&write).to_bits();
+        let started = Instant::of(started_at(&write));
         let number = Some(flushes.marked_append.load(Relaxed)).filter(|number| *number != UNMARKED);
         let number = number.map(AppendNumber);
         if let Some(number) = number {
             flushes.timeline.on_flush_started(number);
-            if flushes.blocks_node {
-                flushes.awaited.store(started.wrapping_add(1), Relaxed);
-                flushes.timeline.log.start(started);
-            }
         }
-        Appending(Some(Flush { flushes: flushes.clone(), write, number }))
+        let loan =
+            (flushes.blocks_node && number.is_some()).then(|| flushes.timeline.log.lend(started));
+        Appending(Some(Flush { flushes: flushes.clone(), write, number, loan }))
     }
 }
 
@@ -127,6 +104,8 @@ struct Flush {
     flushes: Arc<Flushes>,
     write: Operation<'static>,
     number: Option<AppendNumber>,
+    /// Keeps the log's busy clock running while the node waits for this flush.
+    loan: Option<Loan>,
 }
 
 impl Appending {
@@ -134,24 +113,22 @@ impl Appending {
     /// durability guarantee is met, such as after `fsync`.
     #[inline]
     pub fn durable(self) {
-        let Some(flush) = self.0 else { return };
+        let Some(mut flush) = self.0 else { return };
         let now = now();
         if let Some(number) = flush.number {
             flush.flushes.timeline.on_durable(number, now);
         }
         flush.release_node(|| now);
         let Flushes { timeline, durations, .. } = &*flush.flushes;
-        durations.record(timeline.recorder.on_durable(started_at(&flush.write).to_bits(), now));
+        durations.record(timeline.recorder.on_durable(Instant::of(started_at(&flush.write)), now));
     }
 }
 
 impl Flush {
     #[inline]
-    fn release_node(&self, now: impl FnOnce() -> u64) {
-        let Flushes { awaited, timeline, .. } = &*self.flushes;
-        if awaited.load(Relaxed) == started_at(&self.write).to_bits().wrapping_add(1) {
-            awaited.store(0, Relaxed);
-            timeline.log.stop(now);
+    fn release_node(&mut self, now: impl FnOnce() -> Instant) {
+        if let Some(loan) = self.loan.take() {
+            self.flushes.timeline.log.end_loan(loan, now());
         }
     }
 }

@@ -4,12 +4,12 @@
 //! cost more, because the channel changes with every entry.
 
 use super::NodeId;
+use super::indexes::{CountedIndex, Reported};
 use super::state::ProbeState;
 use crate::consensus::condition::Failure;
 use crate::consensus::link::Link;
 use crate::consensus::replica::{Liveness, Status};
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use tachometer_catalogue::raft::NodeState;
 use tachometer_engine::Stamp;
@@ -44,7 +44,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         read: R,
     ) -> impl Fn() -> bool + use<Id, K, R> {
         let peer_timeout = MIN_PEER_TIMEOUT.max(heartbeat.saturating_mul(PEER_TIMEOUT_HEARTBEATS));
-        let counted_index = self.shared_counted_index(identity);
+        let counted_index = self.indexes.counted_index(identity);
         let state = Arc::downgrade(self);
         move || {
             let Some(state) = state.upgrade() else { return false };
@@ -61,12 +61,14 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             // During a pre-vote, openraft still reports the node as a follower with a leader.
             // Export the node as a candidate without a leader.
             if status.state == NodeState::Follower
-                && state.elections.is_pre_voting(heartbeat, election_timeout)
+                && state.votes.is_pre_voting(heartbeat, election_timeout)
             {
                 status.state = NodeState::Candidate;
                 status.leader = None;
             }
-            if !state.is_paused() {
+            if state.is_paused() {
+                state.indexes.freeze();
+            } else {
                 state.replica.metrics.snapshot_index.set(report.snapshot_index as f64);
                 state.publish(status, report.flushed, peer_timeout, &counted_index);
             }
@@ -81,8 +83,9 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 
     pub(super) fn publish_stopped(&self) {
-        self.elections.on_stopped();
+        self.votes.on_stopped();
         self.pulse.stop();
+        self.indexes.freeze();
         self.replica.publish_stopped();
     }
 
@@ -93,15 +96,16 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         mut status: Status<Id>,
         flushed: Option<u64>,
         timeout: Duration,
-        counted_index: &AtomicU64,
+        counted_index: &CountedIndex,
     ) {
         let replica = &self.replica;
         // Take the highest known lower bound of the commit index. openraft 0.9 reveals that index
         // only when saving it to the log, so after a restart only the applied index may be known.
-        let committed =
-            self.commit_index().max(status.committed.unwrap_or(0)).max(status.last_applied);
-        status.committed = Some(committed);
-        self.count_committed(committed, counted_index);
+        let committed = self.indexes.publish(Reported {
+            last: status.last_index,
+            committed: status.committed.unwrap_or(0).max(status.last_applied),
+            counted: counted_index.clone(),
+        });
         // The core reports its status only between two rounds of its loop, and a round lasts for as long
         // as proposals queue for the log. Only the hooks see the entries of that round. A core that waits
         // for its log also answers no client during the round, however much it commits.

@@ -1,12 +1,12 @@
 //! Records the operations of openraft's log, whose wrapper calls these hooks.
 
 use super::NodeId;
-use super::elections::Vote;
 use super::ending::EndGuard;
 use super::state::{ProbeState, state_if_recording};
-use crate::consensus::now;
+use super::votes::Vote;
 use crate::consensus::stages::Moment;
 use crate::consensus::timeline::LogWriter;
+use crate::consensus::{Instant, now};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use tachometer_engine::Stamp;
@@ -58,6 +58,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         let Some(shared) = &self.shared else { return };
         *shared.next_ticker.lock() = Some(Arc::downgrade(&self.is_busy));
         shared.exclude_existing_entries(last);
+        shared.indexes.on_started(last.unwrap_or(0));
         let [start, end] = [purged, last].map(|index| index.map_or(0, |index| index + 1));
         shared.replica.append_history.lock().start_with_entries(start..end, Stamp::now());
         shared.direct_writes.on_appended(start, false);
@@ -67,8 +68,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
 
     /// A leader will also commit the entries that it has inherited.
     fn prepare_to_lead(&mut self) {
-        let Some(shared) = self.shared.as_ref().filter(|shared| shared.elections.is_leader())
-        else {
+        let Some(shared) = self.shared.as_ref().filter(|shared| shared.votes.is_leader()) else {
             return;
         };
         let timeline = &shared.replica.timeline;
@@ -76,9 +76,9 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         if self.writer.is_marking() {
             return;
         }
-        let (first, moment) = (shared.highest_commit_index() + 1, timeline.moment(now()));
+        let (first, moment) = (shared.indexes.highest_committed() + 1, timeline.moment(now()));
         for (indexes, at) in shared.replica.append_history.lock().appends_from(first) {
-            let at = at.to_bits();
+            let at = Instant::of(at);
             self.writer.on_appended(timeline, indexes, at, Moment { at, ..moment });
         }
     }
@@ -108,7 +108,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     /// Called at startup with the commit index that the log has saved.
     pub fn on_commit_index_read(&self, index: u64) {
         if let Some(shared) = &self.shared {
-            shared.set_commit_index(index);
+            shared.indexes.set_committed(index);
         }
     }
 
@@ -116,7 +116,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     #[inline]
     pub fn on_committed(&mut self, index: u64) -> Option<LogCall<'_, Id, K>> {
         let shared = self.shared.as_deref()?;
-        shared.set_commit_index(index);
+        shared.indexes.set_committed(index);
         if shared.is_paused() {
             self.writer.forget_from(0);
             return None;
@@ -124,7 +124,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         let (replica, now) = (&shared.replica, now());
         // If the entries carry no proposal time, the leader records the time from append to commit.
         let record = |latency_ns, entries| {
-            if !shared.has_proposal_times && shared.elections.is_leader() {
+            if !shared.has_proposal_times && shared.votes.is_leader() {
                 replica.metrics.commit_latency.record_n(latency_ns, entries);
             }
         };
@@ -151,8 +151,8 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
             return None;
         }
         // Only a leader sends entries, so a node that appends has one.
-        shared.elections.end_pre_vote();
-        let (timeline, is_leader) = (&shared.replica.timeline, shared.elections.is_leader());
+        shared.votes.end_pre_vote();
+        let (timeline, is_leader) = (&shared.replica.timeline, shared.votes.is_leader());
         if !self.has_ticker {
             self.has_ticker = shared.start_ticker();
         } else if is_leader {
@@ -182,6 +182,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     pub fn on_truncated(&mut self, from: u64) {
         if let Some(shared) = &self.shared {
             shared.replica.append_history.lock().truncate(from);
+            shared.indexes.last.set(shared.indexes.last.get().min(from.saturating_sub(1)));
             self.writer.forget_from(from);
         }
     }
@@ -199,11 +200,10 @@ pub(crate) struct LogCall<'a, Id, K>(&'a ProbeState<Id, K>);
 
 impl<'a, Id, K> LogCall<'a, Id, K> {
     #[inline]
-    fn start(shared: &'a ProbeState<Id, K>, now: u64) -> Self {
+    fn start(shared: &'a ProbeState<Id, K>, now: Instant) -> Self {
         shared.replica.timeline.log_writes.set(1, Some(now));
         // The writes of a deposed leader can still be waiting.
         if shared.replica.timeline.has_led() {
-            shared.flushes.stop_waiting();
             shared.replica.timeline.log.start(now);
         }
         LogCall(shared)
@@ -214,9 +214,7 @@ impl<Id, K> Drop for LogCall<'_, Id, K> {
     #[inline]
     fn drop(&mut self) {
         self.0.replica.timeline.log_writes.set(0, None);
-        if !self.0.flushes.is_awaited() {
-            self.0.replica.timeline.log.stop(now);
-        }
+        self.0.replica.timeline.log.stop(now);
     }
 }
 
@@ -233,8 +231,8 @@ pub(crate) struct Append<'a, Id, K> {
 
 impl<Id: NodeId, K> Append<'_, Id, K> {
     #[inline]
-    pub fn started(&self) -> Stamp {
-        Stamp::from_bits(self.started.at)
+    pub fn started(&self) -> Instant {
+        self.started.at
     }
 
     #[inline]
@@ -254,6 +252,9 @@ impl<Id: NodeId, K> Append<'_, Id, K> {
     pub fn finish(self) {
         let Append { call: LogCall(shared), started, entry_count, is_leader, .. } = self;
         let (replica, timeline) = (&shared.replica, &shared.replica.timeline);
+        if let Some(first) = self.first_index {
+            shared.indexes.last.set(first + entry_count - 1);
+        }
         let durable_at = (!shared.flushes.is_timed_by_log()).then(now);
         if let Some(durable_at) = durable_at {
             timeline.log.stop(|| durable_at);
@@ -263,7 +264,7 @@ impl<Id: NodeId, K> Append<'_, Id, K> {
                 .record(timeline.recorder.on_durable(started.at, durable_at));
         }
         let Some(first) = self.first_index else { return };
-        replica.append_history.append(first, entry_count, self.bytes, Stamp::from_bits(started.at));
+        replica.append_history.append(first, entry_count, self.bytes, started.at.stamp());
         shared.direct_writes.on_appended(first, is_leader);
         if !is_leader {
             return self.writer.on_following();

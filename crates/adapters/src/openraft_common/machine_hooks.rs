@@ -7,10 +7,10 @@ use super::state::{ProbeState, state_if_recording};
 use crate::consensus::members::Roles;
 use crate::consensus::operations::{SNAPSHOT_BUILD, SNAPSHOT_INSTALL};
 use crate::consensus::timeline::{Applied, Timeline};
-use crate::consensus::{now, to_ns};
+use crate::consensus::{Instant, now};
 use std::sync::Arc;
 use tachometer_catalogue::raft::{Direction, Outcome, SnapshotTrigger};
-use tachometer_engine::{Operation, Stamp};
+use tachometer_engine::Operation;
 
 /// The hooks that a state machine wrapper calls. They do nothing if the probe is off.
 pub(crate) struct MachineHooks<Id: NodeId, K> {
@@ -41,7 +41,7 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
     #[inline]
     pub fn start_apply(&mut self) -> Option<Apply<'_, Id, K>> {
         let shared = state_if_recording(&self.shared)?;
-        let (is_leader, started) = (shared.elections.is_leader(), now());
+        let (is_leader, started) = (shared.votes.is_leader(), now());
         shared.replica.timeline.applies.set(1, Some(started));
         if shared.replica.timeline.has_led() {
             shared.replica.timeline.machine.start(started);
@@ -119,7 +119,7 @@ impl Drop for Applying<'_> {
 pub(crate) struct Apply<'a, Id, K> {
     shared: &'a ProbeState<Id, K>,
     _in_progress: Applying<'a>,
-    started: u64,
+    started: Instant,
     /// Only the leader records commits, so that each commit is counted once in the cluster.
     is_leader: bool,
     commands: u64,
@@ -150,10 +150,8 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
                 self.own_commands += commands;
             }
             if shared.has_proposal_times {
-                let commit = Commit::new(
-                    &shared.replica.metrics.commit_latency,
-                    Stamp::from_bits(self.started),
-                );
+                let commit =
+                    Commit::new(&shared.replica.metrics.commit_latency, self.started.stamp());
                 proposed_at(&shared.contents, &commit);
             }
         }
@@ -173,7 +171,7 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
             let last_index = self.indexes.end - 1;
             // Entries without commands, such as a new leader's first entry, are not writes.
             let direct =
-                shared.direct_writes.on_applied(last_index, own_commands, &replica.metrics);
+                shared.direct_writes.on_applied(last_index, own_commands, &timeline.recorder);
             if let Some(parts) = timeline.on_applied(self.indexes.clone(), now)
                 && direct > 0
                 && replica.writes.get().is_none()
@@ -184,7 +182,7 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
         if commands > 0 {
             replica.metrics.commit_batch.record(commands);
         }
-        replica.metrics.apply_duration.record(to_ns(now.saturating_sub(started)));
+        replica.metrics.apply_duration.record((now - started).ns());
     }
 
     /// The direct `commands` of the batch are taken to be spread evenly over its entries.

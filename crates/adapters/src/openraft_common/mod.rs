@@ -9,10 +9,10 @@
 
 mod calls;
 mod contents;
-mod elections;
 mod ending;
 mod flushes;
 mod gauges;
+mod indexes;
 mod log_hooks;
 mod machine_hooks;
 mod pulse;
@@ -21,6 +21,7 @@ mod state;
 mod tests;
 mod ticker;
 mod updater;
+mod votes;
 mod writes;
 
 pub use contents::{Commit, Plain};
@@ -28,13 +29,13 @@ pub use flushes::{AppendTimer, Appending};
 
 pub(crate) use calls::{Call, Connection, Request};
 pub(crate) use contents::{knows_sizes, unknown_size};
-pub(crate) use elections::Vote;
 pub(crate) use ending::EndGuard;
 pub(crate) use gauges::{Report, classify_failure};
 pub(crate) use log_hooks::{Append, LogHooks};
 pub(crate) use machine_hooks::{Apply, MachineHooks, SnapshotBuild};
 pub(crate) use state::{ProbeState, state_if_recording};
 pub(crate) use updater::{MaybeSend, ThreadBound};
+pub(crate) use votes::Vote;
 pub(crate) use writes::ClientWrite;
 
 use std::fmt::Display;

@@ -10,7 +10,7 @@
 //! application.
 
 use super::updater::SendUpdater;
-use crate::consensus::{MS, now, to_ns};
+use crate::consensus::{Instant, MS, now};
 use tachometer_engine::Gauge;
 use tachometer_support::sync::Mutex;
 
@@ -26,9 +26,9 @@ pub(crate) struct Pulse {
 struct Watch {
     /// Returns whether the core has run since the last call. `None` if only the node's thread can tell.
     has_run: Option<SendUpdater>,
-    looked_at: u64,
+    looked_at: Instant,
     /// When the core last ran. Unless `is_known`, it may have been much earlier.
-    ran_at: u64,
+    ran_at: Instant,
     is_known: bool,
     /// Whether the core has no round unless it has work.
     may_sleep: bool,
@@ -37,9 +37,9 @@ struct Watch {
 impl Watch {
     fn record(&mut self, has_run: bool) {
         let now = now();
-        let gap = now.saturating_sub(std::mem::replace(&mut self.looked_at, now));
+        let gap = now - std::mem::replace(&mut self.looked_at, now);
         if has_run {
-            self.is_known = to_ns(gap) <= MAX_GAP_NS;
+            self.is_known = gap.ns() <= MAX_GAP_NS;
             self.ran_at = if self.is_known { now - gap / 2 } else { now };
         }
     }
@@ -96,7 +96,7 @@ impl Pulse {
     pub fn publish(&self) {
         self.look();
         let Some(watch) = &*self.watch.lock() else { return };
-        let silence_ns = to_ns(now().saturating_sub(watch.ran_at));
+        let silence_ns = (now() - watch.ran_at).ns();
         let is_known = watch.is_known || silence_ns > MAX_GAP_NS;
         self.silence.set(if is_known { silence_ns as f64 / 1e9 } else { f64::NAN });
     }

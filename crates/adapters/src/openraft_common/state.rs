@@ -2,22 +2,22 @@
 //! metrics, members, elections, and positions in the log.
 
 use super::NodeId;
-use super::elections::Elections;
 use super::ending::Lives;
 use super::flushes::Flushes;
+use super::indexes::Indexes;
 use super::pulse::Pulse;
 use super::ticker::Ticker;
 use super::updater::GaugeUpdates;
+use super::votes::Votes;
 use super::writes::DirectWrites;
 use crate::consensus::Reads;
 use crate::consensus::members::{Roles, count_changes};
 use crate::consensus::operations::{LOG_WRITE, SNAPSHOT_BUILD};
 use crate::consensus::replica::Replica;
-use std::collections::HashMap;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use tachometer_catalogue::raft::SnapshotTrigger;
-use tachometer_engine::adapter::{add_weak_collector, attached};
+use tachometer_engine::adapter::{add_amending_collector, add_weak_collector};
 use tachometer_engine::{Collector, Error, Registry};
 use tachometer_support::sync::Mutex;
 
@@ -35,16 +35,14 @@ pub(crate) struct ProbeState<Id, K> {
     /// Whether the application reports its reads. Relaxed, like `is_paused`.
     pub has_reads: AtomicBool,
     pub flushes: Arc<Flushes>,
+    pub indexes: Arc<Indexes>,
     pub node: Id,
     pub contents: K,
-    pub elections: Elections<Id>,
+    pub votes: Votes,
 
     pub direct_writes: DirectWrites,
 
     // Written for each entry.
-    commit_index: AtomicU64,
-    /// The highest `commit_index` so far, which does not fall when the node restarts.
-    highest_commit_index: AtomicU64,
     pub replica: Replica<Id>,
 
     /// Spawns a task on the node's executor. Set once the probe follows a node.
@@ -57,18 +55,13 @@ pub(crate) struct ProbeState<Id, K> {
     pub lives: Mutex<Lives>,
     /// Whether a node has started with this probe.
     has_started: AtomicBool,
-    /// The index up to which this probe has counted committed entries. It starts at the last index
-    /// that was in the log when the process started.
-    last_counted_commit: AtomicU64,
-    /// Shared by all probes in the scope, so that each committed entry is counted once.
-    counted_commits: Arc<CountedCommits>,
     /// The reason that the application has given for the next Raft snapshot.
     pub next_snapshot_trigger: Mutex<Option<SnapshotTrigger>>,
     /// Copies the metrics that the node reports into the gauges.
     pub gauge_updates: Arc<GaugeUpdates>,
     pub pulse: Arc<Pulse>,
-    /// Run `gauge_updates` and `pulse`, and count the slowest write, before each metrics snapshot.
-    collectors: [Collector; 3],
+    /// Run `gauge_updates` and `pulse`, count the slowest write, and amend `indexes`.
+    collectors: [Collector; 4],
 }
 
 impl<Id: NodeId, K> ProbeState<Id, K> {
@@ -90,6 +83,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let pulse = Arc::new(Pulse::new(replica.condition.metrics.loop_silence.clone()));
         // A write can end after its node, so this does not depend on the updater.
         let slowest = add_weak_collector(registry, &timeline, |it| it.recorder.publish_slowest());
+        let indexes = Arc::new(Indexes::new(registry, &replica.metrics));
         Ok(Self {
             replica,
             flushes: Arc::new(Flushes::new(flush_blocks_node, timeline, log_writes, durations)),
@@ -99,23 +93,20 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             contents,
             has_proposal_times,
             has_reads: AtomicBool::new(false),
-            elections: Elections::default(),
+            votes: Votes::default(),
             direct_writes: DirectWrites::default(),
             lives: Mutex::default(),
             has_started: AtomicBool::new(false),
             applied_members: Mutex::default(),
-            commit_index: AtomicU64::new(0),
-            highest_commit_index: AtomicU64::new(0),
-            last_counted_commit: AtomicU64::new(0),
-            // `attached` returns the one value of this type that the registry's scope stores.
-            counted_commits: attached(registry, "", CountedCommits::default),
             next_snapshot_trigger: Mutex::default(),
             is_paused: AtomicBool::new(false),
             collectors: [
                 add_weak_collector(registry, &gauge_updates, GaugeUpdates::update),
                 add_weak_collector(registry, &pulse, Pulse::publish),
                 slowest,
+                add_amending_collector(registry, &indexes, Indexes::is_live, Indexes::amend),
             ],
+            indexes,
             pulse,
             gauge_updates,
         })
@@ -128,6 +119,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         self.replica.timeline.recorder.publish_slowest();
         self.pulse.stop();
         self.gauge_updates.stop(|| self.replica.unregister());
+        self.indexes.freeze();
         for collector in &self.collectors {
             collector.unregister();
         }
@@ -155,25 +147,6 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         self.is_paused.store(is_paused, Ordering::Relaxed);
     }
 
-    /// Returns the index of the last entry that is known to be committed.
-    pub fn commit_index(&self) -> u64 {
-        // Relaxed: the index is a statistic that synchronizes no other data.
-        self.commit_index.load(Ordering::Relaxed)
-    }
-
-    pub fn set_commit_index(&self, index: u64) {
-        // Relaxed: see `commit_index`.
-        self.commit_index.store(index, Ordering::Relaxed);
-        let highest = self.highest_commit_index.load(Ordering::Relaxed);
-        self.highest_commit_index.store(highest.max(index), Ordering::Relaxed);
-    }
-
-    /// Returns the highest commit index so far.
-    pub fn highest_commit_index(&self) -> u64 {
-        // Relaxed: see `commit_index`.
-        self.highest_commit_index.load(Ordering::Relaxed)
-    }
-
     /// Returns the handle for the reads that pass through the wrapper, if those are recorded.
     pub fn wrapped_reads(&self) -> &Reads {
         let is_off = self.is_paused() || self.has_reads.load(Ordering::Relaxed);
@@ -184,7 +157,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     #[inline]
     pub fn on_append_received(&self, leader: &Id) {
         if *leader != self.node {
-            self.elections.end_pre_vote();
+            self.votes.end_pre_vote();
             if !self.replica.members.count_append_from(leader) {
                 self.replica.peer(leader).as_peer().metrics.append_entries_received.inc();
             }
@@ -195,35 +168,11 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// these entries count neither as commits nor as changes of the membership: openraft reports
     /// them again, although most were committed earlier.
     pub fn exclude_existing_entries(&self, index: Option<u64>) {
-        // Relaxed: nodes start one after the other, and see `count_committed`.
+        // Relaxed: nodes start one after the other.
         if !self.has_started.swap(true, Ordering::Relaxed) {
-            self.last_counted_commit.fetch_max(index.unwrap_or(0), Ordering::Relaxed);
+            self.indexes.count_commits_after(index.unwrap_or(0));
             self.applied_members.lock().1 = index;
         }
-    }
-
-    /// Returns the index of the last entry counted as committed, shared by all probes that observe
-    /// the node `identity`.
-    pub fn shared_counted_index(&self, identity: usize) -> Arc<AtomicU64> {
-        let mut nodes = self.counted_commits.0.lock();
-        nodes.retain(|_, counted_index| counted_index.strong_count() > 0);
-        let counted_index = nodes.get(&identity).and_then(Weak::upgrade).unwrap_or_default();
-        nodes.insert(identity, Arc::downgrade(&counted_index));
-        // Relaxed: see `count_committed`.
-        counted_index
-            .fetch_max(self.last_counted_commit.load(Ordering::Relaxed), Ordering::Relaxed);
-        counted_index
-    }
-
-    /// Counts entries up to `index` as committed, skipping those that any probe has already
-    /// counted. Skipping matters after a restart, when the node begins at a lower commit index and
-    /// reports the same entries again. `shared_index` comes from `shared_counted_index`.
-    pub fn count_committed(&self, index: u64, shared_index: &AtomicU64) {
-        // Relaxed: the increment depends only on these two atomics, which guard no other data.
-        let counted_by_this_probe = self.last_counted_commit.fetch_max(index, Ordering::Relaxed);
-        let counted_by_any_probe = shared_index.fetch_max(index, Ordering::Relaxed);
-        let already_counted = counted_by_this_probe.max(counted_by_any_probe);
-        self.replica.metrics.entries_committed.add(index.saturating_sub(already_counted));
     }
 
     /// Sets the membership with which the state machine started.
@@ -242,11 +191,6 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         *applied_roles = roles;
     }
 }
-
-/// For each running node, the index of the last entry that was counted as committed. The key is the
-/// node's identity. All probes of one scope share this map.
-#[derive(Default)]
-struct CountedCommits(Mutex<HashMap<usize, Weak<AtomicU64>>>);
 
 /// Returns the state if the probe is recording: it is neither off (`None`) nor paused.
 #[inline]

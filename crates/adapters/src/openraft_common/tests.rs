@@ -1,5 +1,5 @@
 use super::*;
-use crate::consensus::{now, to_ns};
+use crate::consensus::now;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::task::{Context, Poll, Waker};
@@ -315,7 +315,7 @@ fn repeated_stalls_of_an_idle_leader_do_not_make_a_follower_slow() {
                 assert!(task.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
                 let start = state.replica.running();
                 clock.advance(Duration::from_millis(millis));
-                to_ns(state.replica.running() - start) / 1_000_000
+                (state.replica.running() - start).ns() / 1_000_000
             };
             assert!((0..500).all(|_| turn(10) == 10));
             let charged = Vec::from_iter((0..40).map(|_| turn(400)));

@@ -8,7 +8,7 @@ use super::pulse::Pulse;
 use super::state::ProbeState;
 use crate::consensus::presence::Expectation;
 use crate::consensus::timeline::Timeline;
-use crate::consensus::{now, to_ticks};
+use crate::consensus::{Span, now};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -50,11 +50,11 @@ impl Ticker {
         while let Some(is_busy) = self.is_busy.upgrade().map(|flag| flag.swap(false, Relaxed)) {
             let now = now();
             let overdue = presence.overdue(now);
-            let has_stalled = overdue > 0 && self.timeline.has_led();
+            let has_stalled = overdue > Span::ZERO && self.timeline.has_led();
             quiet = if is_busy || has_stalled { Duration::ZERO } else { quiet + BUSY_PERIOD };
             let period = if quiet < IDLE_PERIOD { BUSY_PERIOD } else { IDLE_PERIOD };
-            presence.on_seen(now, to_ticks((period + TOLERANCE).as_nanos() as u64));
-            presence.add_held(overdue);
+            presence.on_seen(now, Span::of(period + TOLERANCE));
+            presence.add_delay(overdue);
             presence.expect(Expectation::Ticks);
             self.pulse.look();
             // The core waits for the state machine only if their queue is full, which cannot be seen.

@@ -7,11 +7,11 @@
 
 use super::state::ProbeState;
 use crate::consensus::now;
-use crate::consensus::stages::Moment;
+use crate::consensus::stages::{Moment, WriteRecorder};
 use crate::consensus::timeline::Timeline;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use tachometer_catalogue::raft::{Outcome, RaftMetrics};
+use tachometer_catalogue::raft::Outcome;
 
 /// The value of `DirectWrites::first_index` while the node does not append as the leader.
 const NOT_LEADING: u64 = u64::MAX;
@@ -102,14 +102,14 @@ impl DirectWrites {
     /// Called when a batch is applied, with its `commands` that this node has appended for clients.
     /// Returns how many of them are direct.
     #[inline]
-    pub fn on_applied(&self, last_index: u64, commands: u64, metrics: &RaftMetrics) -> u64 {
+    pub fn on_applied(&self, last_index: u64, commands: u64, recorder: &WriteRecorder) -> u64 {
         if commands == 0 {
             return 0;
         }
         self.own_batch_end.store(last_index, Ordering::Relaxed);
         let direct = commands - self.take_wrapped(commands);
         if direct > 0 && !self.is_counted_by_application.load(Ordering::Relaxed) {
-            metrics.proposals.at(Outcome::Ok).add(direct);
+            recorder.count(Outcome::Ok, direct);
         }
         direct
     }
@@ -126,7 +126,6 @@ impl DirectWrites {
 /// A client's write in progress. It is counted when it is dropped, so that a cancelled write counts
 /// as an error.
 pub(crate) struct ClientWrite<'a> {
-    metrics: &'a RaftMetrics,
     timeline: &'a Timeline,
     direct_writes: &'a DirectWrites,
     /// The number of application commands in the write.
@@ -141,18 +140,11 @@ impl<'a> ClientWrite<'a> {
     pub fn start<Id, K>(state: &'a ProbeState<Id, K>, commands: u64) -> Self {
         let direct_writes = &state.direct_writes;
         direct_writes.wrapped_commands.fetch_add(commands, Ordering::Relaxed);
-        let (metrics, timeline) = (&state.replica.metrics, &*state.replica.timeline);
+        let timeline = &*state.replica.timeline;
         if !timeline.has_clients() {
             timeline.expect_clients();
         }
-        Self {
-            metrics,
-            timeline,
-            direct_writes,
-            commands,
-            proposed: timeline.moment(now()),
-            index: None,
-        }
+        Self { timeline, direct_writes, commands, proposed: timeline.moment(now()), index: None }
     }
 
     #[inline]
@@ -174,14 +166,13 @@ impl<'a> ClientWrite<'a> {
 impl Drop for ClientWrite<'_> {
     #[inline]
     fn drop(&mut self) {
-        let outcome = if self.index.is_some() { Outcome::Ok } else { Outcome::Error };
-        self.metrics.proposals.at(outcome).add(self.commands);
-        let ClientWrite { timeline, proposed, .. } = *self;
-        let Some(index) = self.index else {
-            return timeline.list_failure(Some(proposed), proposed.at, now());
-        };
-        let timing = timeline.time_write(index, Some(proposed), proposed.at, now());
-        timeline.recorder.record().add(&timing, self.commands);
-        timeline.recorder.list(&timing, index);
+        let ClientWrite { timeline, proposed, commands, index, .. } = *self;
+        let (arrived, proposed) = (proposed.at, Some(proposed));
+        match index {
+            Some(index) => {
+                timeline.on_write_succeeded(index, proposed, arrived, [(arrived, commands)], None)
+            }
+            None => timeline.on_write_failed(proposed, arrived, commands),
+        }
     }
 }

@@ -114,7 +114,9 @@ impl Probe {
         let (has_writes, has_reads) = Default::default();
         let shared =
             Arc::new(Shared { has_writes, has_reads, replayed_index: AtomicU64::new(u64::MAX) });
-        Ok(Probe { probe: consensus::Probe::register(registry)?, shared, proposal_timeout: None })
+        // A follower commits entries in `step`, before a `Ready` has them.
+        let probe = consensus::Probe::register(registry)?.reports_appends_late();
+        Ok(Probe { probe, shared, proposal_timeout: None })
     }
 
     tachometer_engine::setters! {

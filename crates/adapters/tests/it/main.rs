@@ -14,6 +14,7 @@ mod openraft;
 mod openraft_0_10;
 mod openraft_failures;
 mod opentelemetry;
+mod orders;
 mod paused_time;
 mod process;
 mod raft;

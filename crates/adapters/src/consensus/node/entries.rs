@@ -1,15 +1,14 @@
 //! The way of entries through a node: they are proposed, committed and applied.
 
-use super::{Hold, MIN_INLINE_APPLY_NS, Node};
+use super::{Blocker, Node};
 use crate::consensus::link::charge_quorum_wait;
-use crate::consensus::probe::UNKNOWN;
+use crate::consensus::progress::UNKNOWN;
 use crate::consensus::queue::Queue;
 use crate::consensus::stages::Timing;
 use crate::consensus::timeline::LogWriter;
-use crate::consensus::{before, to_ns};
+use crate::consensus::{Instant, Span};
 use std::collections::VecDeque;
 use std::ops::Range;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 /// The length of each queue at which further work is no longer timed on its own. It bounds memory even
@@ -26,20 +25,20 @@ pub(super) struct Entries {
     pub committed_end: u64,
     applied: u64,
     /// The last index and the start of each apply in progress.
-    applies: Queue<(u64, u64)>,
+    applies: Queue<(u64, Instant)>,
     /// The proposals that are not applied yet.
     proposals: VecDeque<Proposal>,
     /// The time of the first proposal that is not in an append yet.
-    pub unappended_since: Option<u64>,
+    pub unappended_since: Option<Instant>,
     pub log: LogWriter,
 }
 
 struct Proposal {
     indexes: Range<u64>,
-    arrived: u64,
+    arrived: Instant,
     /// The time of the proposal, and the reading of the log's clock.
-    at: u64,
-    log: u64,
+    at: Instant,
+    log: Span,
 }
 
 impl Entries {
@@ -65,17 +64,17 @@ impl Node {
         self.on_event();
         if indexes.end > self.log.appended_end {
             // If the loop stops, no append will show that a write is waiting.
-            self.shared.words.log_end.store(indexes.end, Relaxed);
+            self.shared.words.log_end.set(indexes.end);
             self.entries.unappended_since.get_or_insert(at);
         }
         if self.timeline.has_clients() || indexes.is_empty() {
             return;
         }
-        let (arrived, proposals) = (before(at, waited), &mut self.entries.proposals);
+        let (arrived, proposals) = (at.before(waited), &mut self.entries.proposals);
         let is_full = proposals.len() == MAX_QUEUED;
         let is_close = |last: &Proposal| {
             last.indexes.end == indexes.start
-                && to_ns(arrived.abs_diff(last.arrived)) < PROPOSAL_RESOLUTION_NS
+                && arrived.abs_diff(last.arrived).ns() < PROPOSAL_RESOLUTION_NS
         };
         match proposals.back_mut() {
             Some(last) if is_close(last) => last.indexes.end = indexes.end,
@@ -99,7 +98,7 @@ impl Node {
             if std::mem::replace(&mut self.entries.committed_end, index + 1) == 0 {
                 self.count_commits_after(index);
             }
-            self.shared.words.committed.store(index, Relaxed);
+            self.shared.words.committed.set(index);
             if self.entries.log.awaits(index) {
                 self.time_commit(index);
             }
@@ -123,14 +122,14 @@ impl Node {
         if indexes.is_empty() {
             return;
         }
-        if matches!(self.hold, Hold::Log | Hold::LogOrApply) {
+        if matches!(self.time.blocker(), Blocker::Log | Blocker::LogOrApply) {
             self.resume();
         }
         let now = self.now();
         self.count_batch(&indexes);
         self.push_apply(indexes.end - 1, now, now);
-        if self.hold == Hold::None {
-            self.block(Hold::Apply, now);
+        if self.time.blocker() == Blocker::None {
+            self.block(Blocker::Apply, now);
         }
     }
 
@@ -143,7 +142,7 @@ impl Node {
     }
 
     #[inline(always)]
-    pub(super) fn push_apply(&mut self, last_index: u64, started: u64, now: u64) {
+    pub(super) fn push_apply(&mut self, last_index: u64, started: Instant, now: Instant) {
         // The end of this apply must not look like a repeated report, as that of index 0 would.
         if last_index == self.entries.applied {
             self.entries.applied = last_index.wrapping_sub(1);
@@ -157,7 +156,7 @@ impl Node {
     }
 
     #[inline(always)]
-    fn publish_applies(&self, now: u64) {
+    fn publish_applies(&self, now: Instant) {
         let oldest = self.entries.applies.front().map(|(_, started)| *started);
         self.timeline.applies.set(self.entries.applies.len(), oldest);
         match oldest {
@@ -186,33 +185,27 @@ impl Node {
 
     #[inline(never)]
     fn end_applies(&mut self, index: u64, is_timed: bool) {
-        if self.hold == Hold::LogOrApply {
+        if self.time.blocker() == Blocker::LogOrApply {
             self.leave_log_or_apply();
         }
         let now = self.now();
         let first = std::mem::replace(&mut self.entries.applied, index).saturating_add(1);
-        self.shared.words.applied.store(index, Relaxed);
+        self.shared.words.applied.set(index);
         while let Some(&(last_index, started)) = self.entries.applies.front()
             && last_index <= index
         {
             self.entries.applies.remove_front();
             if is_timed {
-                self.shared
-                    .replica
-                    .metrics
-                    .apply_duration
-                    .record(to_ns(now.saturating_sub(started)));
+                self.shared.replica.metrics.apply_duration.record((now - started).ns());
             }
         }
         self.publish_applies(now);
-        if self.hold == Hold::Apply {
-            if to_ns(now.saturating_sub(self.hold_since)) >= MIN_INLINE_APPLY_NS {
-                self.count_hold(now);
-            }
+        if self.time.blocker() == Blocker::Apply {
+            self.time.count_block_as_delay(&self.timeline.presence);
             if self.entries.applies.is_empty() {
                 self.unblock()
             } else {
-                self.block(Hold::Apply, now)
+                self.block(Blocker::Apply, now)
             }
         }
         if self.timeline.has_led() {
@@ -222,14 +215,14 @@ impl Node {
 
     /// Ends the proposals up to the end of `indexes`, which have just been applied.
     #[inline(never)]
-    fn end_writes(&mut self, indexes: Range<u64>, now: u64, is_timed: bool) {
+    fn end_writes(&mut self, indexes: Range<u64>, now: Instant, is_timed: bool) {
         let (timeline, proposals, applied_end) =
             (&*self.timeline, &mut self.entries.proposals, indexes.end);
         let mut parts = timeline.on_applied(indexes, now);
         if proposals.front().is_none_or(|proposal| proposal.indexes.start >= applied_end) {
             return;
         }
-        let (recorder, mut part_end, mut part) = (&timeline.recorder, 0, Timing::unknown(0, 0));
+        let (recorder, mut part_end, mut part) = (&timeline.recorder, 0, Timing::default());
         let mut recording = recorder.record();
         while let Some(Proposal { indexes, arrived, at, log }) = proposals.front_mut()
             && indexes.start < applied_end
@@ -237,7 +230,7 @@ impl Node {
             while part_end <= indexes.start {
                 let next = parts.as_mut().and_then(Iterator::next);
                 (part_end, part) =
-                    next.map_or((applied_end, Timing::unknown(0, 0)), |(it, part)| (it.end, part));
+                    next.map_or((applied_end, Timing::default()), |(it, part)| (it.end, part));
             }
             let end = indexes.end.min(part_end);
             if is_timed {

@@ -1,14 +1,13 @@
 //! A node's log: its appends, its snapshots and its purges.
 
 use super::entries::MAX_QUEUED;
-use super::{Hold, Node};
+use super::{Blocker, Node};
 use crate::consensus::operations::SNAPSHOT_INSTALL;
 use crate::consensus::queue::Queue;
 use crate::consensus::timeline::{AppendNumber, LogWriter, Timeline};
-use crate::consensus::{MS, STALL_NS, to_ns};
+use crate::consensus::{Instant, MS, STALL_NS};
 use std::collections::VecDeque;
 use std::ops::Range;
-use std::sync::atomic::Ordering::Relaxed;
 use tachometer_catalogue::raft::{Direction, Outcome};
 use tachometer_engine::{Operation, Stamp};
 
@@ -23,18 +22,18 @@ pub(super) struct Log {
     appends: Queue<Append>,
     /// The ID, the last index and the operation of each snapshot that is being installed.
     installs: VecDeque<(u64, u64, Operation<'static>)>,
-    /// The last index that is being applied during [`Hold::LogOrApply`].
+    /// The last index that is being applied during [`Blocker::LogOrApply`].
     applying_too: u64,
     first_index: u64,
     /// The values of `appended_end` and of the clock when the append times were last saved.
-    kept: (u64, u64),
+    kept: (u64, Instant),
 }
 
 struct Append {
     /// The application's ID of a background append, and otherwise `u64::MAX`.
     id: u64,
     last_index: u64,
-    started: u64,
+    started: Instant,
     is_timed: bool,
     mark: Option<AppendNumber>,
 }
@@ -44,11 +43,11 @@ impl Node {
     /// after a purge. Appends up to `durable` that are still in progress end without being timed.
     #[inline]
     pub fn set_log(&mut self, entries: Range<u64>, durable: u64) {
+        self.shared.words.log_end.set(entries.end);
         if entries.start != self.log.first_index || self.log.appended_end == 0 {
             self.move_log_start(&entries);
         }
-        self.shared.words.log_end.store(entries.end, Relaxed);
-        self.shared.words.durable.store(durable, Relaxed);
+        self.shared.words.durable.set(durable);
         self.cut_inherited(entries.end);
         let installs = &mut self.log.installs;
         // If an entry after a snapshot is durable, then so is the snapshot.
@@ -66,7 +65,7 @@ impl Node {
         let (replica, purged) = (&self.shared.replica, entries.start.saturating_sub(1));
         if self.log.appended_end == 0 {
             self.log.appended_end = entries.end.max(1);
-            self.shared.words.inherited_end.store(entries.end, Relaxed);
+            self.shared.words.inherited_end.set(entries.end);
             replica.append_history.lock().start_with_entries(entries.clone(), Stamp::now());
             self.count_commits_after(entries.end.saturating_sub(1));
         } else if entries.start > self.log.first_index.max(1) {
@@ -87,9 +86,9 @@ impl Node {
         });
     }
 
-    pub(super) fn keep_append_times(&mut self, now: u64) {
+    pub(super) fn keep_append_times(&mut self, now: Instant) {
         let Log { appended_end, kept, .. } = &mut self.log;
-        if kept.0 != *appended_end && to_ns(now.wrapping_sub(kept.1)) >= KEEP_INTERVAL_NS {
+        if kept.0 != *appended_end && now.abs_diff(kept.1).ns() >= KEEP_INTERVAL_NS {
             *kept = (*appended_end, now);
             drop(self.shared.replica.append_history.lock());
         }
@@ -104,7 +103,7 @@ impl Node {
             if self.is_leader {
                 self.timeline.log.start(now);
             }
-            self.block(Hold::Log, now);
+            self.block(Blocker::Log, now);
         }
     }
 
@@ -128,18 +127,18 @@ impl Node {
         self.count_batch(&committed);
         self.log.applying_too = committed.end - 1;
         self.timeline.turn.set(1, Some(now));
-        self.block(Hold::LogOrApply, now);
+        self.block(Blocker::LogOrApply, now);
     }
 
     #[inline(never)]
     pub(super) fn leave_log_or_apply(&mut self) {
-        let (since, now) = (self.hold_since, self.now());
-        let duration_ns = to_ns(now.saturating_sub(since));
+        let (since, now) = (self.time.blocked_since(), self.now());
+        let duration_ns = (now - since).ns();
         if duration_ns < STALL_NS {
-            self.timeline.log.add(since, now);
+            self.timeline.log.add(now - since);
             self.push_apply(self.log.applying_too, since, now);
         } else {
-            self.count_hold(now);
+            self.time.count_block_as_delay(&self.timeline.presence);
             self.log.appends.back_mut().into_iter().for_each(|it| it.is_timed = false);
             let (metrics, group) =
                 (&self.shared.replica.condition.metrics, tachometer_engine::group());
@@ -153,11 +152,11 @@ impl Node {
 
     /// Adds an append to the log and to the queue. Returns its start, or `None` if it is empty.
     #[inline(always)]
-    fn push_append(&mut self, indexes: Range<u64>, bytes: u64) -> Option<u64> {
+    fn push_append(&mut self, indexes: Range<u64>, bytes: u64) -> Option<Instant> {
         if indexes.is_empty() {
             return None;
         }
-        if self.hold != Hold::None {
+        if self.time.blocker() != Blocker::None {
             self.resume();
         }
         let (started, last_index) = (self.now(), indexes.end - 1);
@@ -183,20 +182,20 @@ impl Node {
     }
 
     #[inline(always)]
-    fn extend_log(&mut self, indexes: &Range<u64>, bytes: u64, at: u64) {
+    fn extend_log(&mut self, indexes: &Range<u64>, bytes: u64, at: Instant) {
         if indexes.start != self.log.appended_end {
             self.cut_log(indexes.start);
         }
         self.log.appended_end = indexes.end;
-        self.shared.words.log_end.store(indexes.end, Relaxed);
+        self.shared.words.log_end.set(indexes.end);
         let history = &self.shared.replica.append_history;
-        history.append(indexes.start, indexes.end - indexes.start, bytes, Stamp::from_bits(at));
+        history.append(indexes.start, indexes.end - indexes.start, bytes, at.stamp());
     }
 
     #[inline]
     fn cut_inherited(&self, end: u64) {
         let inherited_end = &self.shared.words.inherited_end;
-        inherited_end.store(inherited_end.load(Relaxed).min(end), Relaxed);
+        inherited_end.set(inherited_end.get().min(end));
     }
 
     #[cold]
@@ -214,9 +213,9 @@ impl Node {
         self.resume();
         let (now, shared) = (self.now(), self.shared.clone());
         let empty = indexes.start..indexes.start;
-        shared.replica.append_history.lock().start_with_entries(empty, Stamp::from_bits(now));
+        shared.replica.append_history.lock().start_with_entries(empty, now.stamp());
         self.log.appended_end = indexes.start;
-        shared.words.log_end.store(indexes.start, Relaxed);
+        shared.words.log_end.set(indexes.start);
         self.set_first_index(indexes.start);
         if !indexes.is_empty() {
             self.extend_log(&indexes, bytes, now);
@@ -225,14 +224,14 @@ impl Node {
         if self.log.installs.len() < MAX_QUEUED {
             self.log.installs.push_back((u64::MAX, indexes.end.saturating_sub(1), install));
         }
-        self.block(Hold::Log, now);
+        self.block(Blocker::Log, now);
     }
 
     /// Reports that the loop goes on, while the append that it has begun continues in the background.
     /// End it with [`appends_ended`](Self::appends_ended) and this `id`, which must rise.
     #[inline]
     pub fn append_continues(&mut self, id: u64) {
-        if matches!(self.hold, Hold::Log | Hold::LogOrApply) {
+        if matches!(self.time.blocker(), Blocker::Log | Blocker::LogOrApply) {
             self.resume();
         }
         if let Some(append) = self.log.appends.back_mut().filter(|it| it.id == u64::MAX) {
@@ -253,7 +252,10 @@ impl Node {
     /// Reports that the background appends up to the one with this `id` are durable.
     #[inline(always)]
     pub fn appends_ended(&mut self, id: u64) {
-        if !self.log.appends.is_empty() || self.hold == Hold::Log || !self.log.installs.is_empty() {
+        if !self.log.appends.is_empty()
+            || self.time.blocker() == Blocker::Log
+            || !self.log.installs.is_empty()
+        {
             self.end_appends(id);
         }
     }
@@ -261,9 +263,9 @@ impl Node {
     #[inline(never)]
     fn end_appends(&mut self, id: u64) {
         let now = self.now();
-        match self.hold {
-            Hold::Log if id == u64::MAX => self.leave_log(),
-            Hold::LogOrApply if id == u64::MAX => self.leave_log_or_apply(),
+        match self.time.blocker() {
+            Blocker::Log if id == u64::MAX => self.leave_log(),
+            Blocker::LogOrApply if id == u64::MAX => self.leave_log_or_apply(),
             _ => {}
         }
         let (shared, timeline) = (&*self.shared, &*self.timeline);
@@ -272,7 +274,7 @@ impl Node {
             && own <= id
         {
             self.log.appends.remove_front();
-            shared.words.durable.store(last_index, Relaxed);
+            shared.words.durable.set(last_index);
             if is_timed {
                 let duration_ns = timeline.recorder.on_durable(started, now);
                 shared.replica.metrics.log_append_duration.record(duration_ns);
@@ -292,7 +294,7 @@ impl Node {
         let (installs, metrics) = (&mut self.log.installs, &self.shared.replica.metrics);
         let done = installs.iter().take_while(|(own, ..)| *own <= id).count();
         for (_, last_index, install) in installs.drain(..done) {
-            self.shared.words.durable.store(last_index, Relaxed);
+            self.shared.words.durable.set(last_index);
             metrics.snapshot_transfers.at((Direction::Receive, Outcome::Ok)).inc();
             metrics.snapshot_apply_duration.record_duration(install.stop());
         }
@@ -311,8 +313,8 @@ fn mark_append(
     log: &mut LogWriter,
     timeline: &Timeline,
     indexes: Range<u64>,
-    began: u64,
-    now: u64,
+    began: Instant,
+    now: Instant,
 ) -> Option<AppendNumber> {
     log.on_appended(timeline, indexes, began, timeline.moment(now))
 }

@@ -1,12 +1,12 @@
 //! A node's requests to its peers, and their responses.
 
 use super::Node;
+use super::accounting::LoopTime;
+use crate::consensus::Instant;
 use crate::consensus::link::{Link, Traffic};
 use crate::consensus::member::Member;
 use crate::consensus::members::MAX_UNLISTED;
 use crate::consensus::replica::Replica;
-use crate::consensus::to_ns;
-use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use tachometer_catalogue::raft::{Rpc, RpcError};
@@ -15,15 +15,15 @@ use tachometer_catalogue::raft::{Rpc, RpcError};
 #[derive(Clone, Copy, Debug)]
 pub struct Request {
     rpc: Rpc,
-    /// 0 if the request is not timed.
-    sent_at: u64,
+    /// Zero if the request is not timed.
+    sent_at: Instant,
 }
 
 impl Request {
     /// Returns a request that is counted but not timed, such as one that a response may not belong to.
     #[inline]
     pub fn untimed(rpc: Rpc) -> Request {
-        Request { rpc, sent_at: 0 }
+        Request { rpc, sent_at: Instant::ZERO }
     }
 }
 
@@ -64,7 +64,7 @@ impl Node {
             }
             // An application that never reports a response must not make its peers look silent.
             if self.knows_responses {
-                peer.link.on_request(sent_at.wrapping_sub(self.away));
+                peer.link.on_request(self.time.running(sent_at));
             }
         }
         Request { rpc, sent_at }
@@ -91,23 +91,22 @@ impl Node {
         self.knows_responses = true;
         let Some(peer) = self.peers.iter_mut().find(|it| it.id == peer) else { return };
         peer.link.on_acknowledged(index, || now);
-        peer.link.on_response(now.wrapping_sub(self.away));
+        peer.link.on_response(self.time.running(now));
         if peer.link.is_late.load(Relaxed) {
             peer.link.is_late.store(false, Relaxed);
             self.standing.is_stale = true;
         }
-        peer.answered_tick = self.ticks;
+        peer.answered_tick = self.time.ticks();
         let Some(Request { rpc, sent_at }) = request else { return };
-        if rpc != Rpc::AppendEntries || sent_at < self.excused.end {
+        if rpc != Rpc::AppendEntries || self.time.has_stalled_since(sent_at) {
             return count_rare_response(
                 &self.shared.replica,
                 peer,
                 Request { rpc, sent_at },
-                now,
-                &self.excused,
+                &self.time,
             );
         }
-        let duration_ns = to_ns(now.saturating_sub(sent_at));
+        let duration_ns = (now - sent_at).ns();
         peer.link.count(Traffic::Succeeded, 1);
         peer.link.on_round_trip(duration_ns);
         self.round_trips.record(duration_ns);
@@ -160,29 +159,26 @@ impl Node {
     pub(super) fn find_late_peers(&self) -> bool {
         let Some(timeout) = self.standing.peer_timeout else { return false };
         let late = self.peers.iter().filter(|peer| {
-            self.ticks - peer.answered_tick > timeout && !peer.link.is_late.load(Relaxed)
+            self.time.ticks() - peer.answered_tick > timeout && !peer.link.is_late.load(Relaxed)
         });
         late.map(|peer| peer.link.is_late.store(true, Relaxed)).count() > 0
     }
 }
 
 /// Counts the response to a vote, to an untimed request, or to one that was open while the loop was
-/// `excused`. What remains of such a round trip says nothing about the link.
+/// stalled. What remains of such a round trip says nothing about the link.
 #[inline(never)]
 fn count_rare_response(
     replica: &Replica<u64>,
     peer: &PeerState,
     Request { rpc, sent_at }: Request,
-    now: u64,
-    excused: &Range<u64>,
+    time: &LoopTime,
 ) {
     match rpc {
         Rpc::AppendEntries => peer.link.count(Traffic::Succeeded, 1),
         _ => peer.member.as_peer().metrics.requests(rpc).ok.inc(),
     }
-    if sent_at != 0 {
-        let excused = excused.end.saturating_sub(excused.start.max(sent_at));
-        let duration_ns = to_ns(now.saturating_sub(sent_at).saturating_sub(excused));
-        replica.metrics.rpc_duration.at(rpc).record(duration_ns);
+    if sent_at != Instant::ZERO {
+        replica.metrics.rpc_duration.at(rpc).record(time.unstalled_since(sent_at).ns());
     }
 }

@@ -7,7 +7,6 @@ use crate::consensus::probe::State;
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::Relaxed;
 use tachometer_catalogue::raft::NodeState;
-use tachometer_engine::Stamp;
 
 /// What a node does in its term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,8 +28,6 @@ pub(super) struct Standing {
     pub id: u64,
     /// The term and the role, once they are reported.
     role: Option<(u64, Role)>,
-    /// The term and the start of the election in which this node is a candidate.
-    campaign: Option<(u64, Stamp)>,
     /// `None` until the membership is reported.
     roles: Option<Roles<u64>>,
     voter_sets: Vec<BTreeSet<u64>>,
@@ -43,11 +40,10 @@ pub(super) struct Standing {
 
 impl Standing {
     pub fn new(id: u64) -> Standing {
-        let (role, campaign, roles, voter_sets, peer_timeout) = Default::default();
+        let (role, roles, voter_sets, peer_timeout) = Default::default();
         Standing {
             id,
             role,
-            campaign,
             roles,
             voter_sets,
             accepts_proposals: true,
@@ -81,40 +77,41 @@ impl Node {
 
     #[cold]
     fn change_role(&mut self, term: u64, role: Role) {
-        let (replica, standing) = (&self.shared.replica, &mut self.standing);
-        standing.role = Some((term, role));
-        self.is_leader = role == Role::Leader;
-        let campaign = standing.campaign.take_if(|(it, _)| *it != term || role != Role::Candidate);
-        if let Some((campaign_term, started)) = campaign {
-            replica.record_election(started, self.is_leader && campaign_term == term);
-        }
-        let is_sole_voter = standing.voter_sets == [BTreeSet::from([standing.id])];
-        if role == Role::Candidate {
-            standing.campaign.get_or_insert((term, Stamp::now()));
-        } else if self.is_leader && is_sole_voter && campaign.is_none_or(|(it, _)| it != term) {
-            // Such a node wins before it can be seen as a candidate.
-            replica.record_election(Stamp::now(), true);
-        }
-        let mut state = self.shared.state.lock();
-        let leader_term = state.leader_term.get_or_insert(term);
-        if standing.leader().is_some() && std::mem::replace(leader_term, term) != term {
-            replica.on_leader_changed();
-        }
-        drop(state);
-        let words = &self.shared.words;
-        if self.entries.unappended_since.is_some() {
-            words.log_end.store(self.log.appended_end.max(self.entries.committed_end), Relaxed);
-        }
-        words.inherited_end.store(words.log_end.load(Relaxed), Relaxed);
-        words.is_idle.store(false, Relaxed);
-        if self.is_leader {
+        if role == Role::Leader {
             self.now();
             self.timeline.prepare_to_lead();
-            self.shared.replica.on_elected();
         }
+        (self.standing.role, self.is_leader) = (Some((term, role)), role == Role::Leader);
+        self.update_peers();
+        self.with_state(|state| {
+            self.count_election(term, role);
+            let words = &self.shared.words;
+            if self.entries.unappended_since.is_some() {
+                words.log_end.set(self.log.appended_end.max(self.entries.committed_end));
+            }
+            words.inherited_end.set(words.log_end.get());
+            words.is_idle.store(false, Relaxed);
+            self.update_status(state);
+        });
         // Another leader may replace the entries of an earlier leadership.
         self.entries.abandon_writes();
-        self.publish_standing();
+    }
+
+    fn count_election(&self, term: u64, role: Role) {
+        let (replica, standing) = (&self.shared.replica, &self.standing);
+        if !replica.knows_a_term() {
+            replica.restore_term(term, None);
+        }
+        // A sole voter wins before it can be seen as a candidate.
+        let is_sole_voter = standing.voter_sets == [BTreeSet::from([standing.id])];
+        if role == Role::Candidate || self.is_leader && is_sole_voter {
+            replica.on_candidate(term);
+        }
+        if let Some(leader) = standing.leader() {
+            replica.on_leader(term, &leader, self.is_leader);
+        } else if role != Role::Candidate {
+            replica.on_leaderless();
+        }
     }
 
     /// Reports the members of the group, this node among them. `voters` has one set, or two during a
@@ -170,6 +167,11 @@ impl Node {
     /// does not wait for the collector.
     #[cold]
     pub(super) fn publish_standing(&mut self) {
+        self.update_peers();
+        self.with_state(|state| self.update_status(state));
+    }
+
+    fn update_peers(&mut self) {
         let standing = &mut self.standing;
         standing.is_stale = false;
         let (id, leader) = (standing.id, standing.leader());
@@ -183,26 +185,28 @@ impl Node {
                 });
             self.peers[position].link.is_voter.store(is_voter, Relaxed);
         }
+    }
+
+    fn update_status(&self, state: &mut State) {
         let standing = &self.standing;
-        self.with_state(|state| {
-            // A node without a role must not look like one without a leader.
-            if let (Some(running), Some((term, role))) = (&mut state.running, standing.role) {
-                let status = &mut running.status;
-                status.state = match role {
-                    Role::Leader => NodeState::Leader,
-                    Role::PreCandidate | Role::Candidate => NodeState::Candidate,
-                    _ if roles.get(&id) == Some(&false) => NodeState::Learner,
-                    _ => NodeState::Follower,
-                };
-                let followers = roles.keys().filter(|member| **member != id);
-                status.replication =
-                    self.is_leader.then(|| followers.map(|it| (*it, None)).collect());
-                (status.term, status.leader, status.roles) = (term, leader, roles);
-                status.voter_sets.clone_from(&standing.voter_sets);
-                status.accepts_proposals = standing.accepts_proposals;
-                running.counts_ticks = standing.peer_timeout.is_some();
-            }
-            self.shared.update(state);
-        });
+        let (id, leader) = (standing.id, standing.leader());
+        let roles = standing.roles.clone().unwrap_or_default();
+        // A node without a role must not look like one without a leader.
+        if let (Some(running), Some((term, role))) = (&mut state.running, standing.role) {
+            let status = &mut running.status;
+            status.state = match role {
+                Role::Leader => NodeState::Leader,
+                Role::PreCandidate | Role::Candidate => NodeState::Candidate,
+                _ if roles.get(&id) == Some(&false) => NodeState::Learner,
+                _ => NodeState::Follower,
+            };
+            let followers = roles.keys().filter(|member| **member != id);
+            status.replication = self.is_leader.then(|| followers.map(|it| (*it, None)).collect());
+            (status.term, status.leader, status.roles) = (term, leader, roles);
+            status.voter_sets.clone_from(&standing.voter_sets);
+            status.accepts_proposals = standing.accepts_proposals;
+            running.counts_ticks = standing.peer_timeout.is_some();
+        }
+        self.shared.update(state);
     }
 }

@@ -2,11 +2,11 @@
 
 use super::marks::{Commit, Marks};
 use super::{AppendNumber, MAX_PENDING, MIN_QUORUM_WAIT_NS, NONE, QuorumWait, Timeline};
+use crate::consensus::Instant;
 use crate::consensus::queue::Queue;
 use crate::consensus::stages::Moment;
-use crate::consensus::to_ns;
 use std::ops::Range;
-use std::sync::atomic::Ordering::{Relaxed, Release};
+use std::sync::atomic::Ordering::Relaxed;
 
 /// The state of the one task that writes to a node's log.
 #[derive(Debug, Default)]
@@ -22,7 +22,7 @@ struct Batch {
     indexes: Range<u64>,
     number: u64,
     /// The time from which the commit latency is measured.
-    began: u64,
+    began: Instant,
 }
 
 impl LogWriter {
@@ -35,7 +35,7 @@ impl LogWriter {
     /// largest are full.
     #[inline(always)]
     fn marks_with_room(timeline: &Timeline, appends: usize) -> Option<&Marks> {
-        let marks = timeline.marks()?;
+        let marks = timeline.marks.get()?;
         let oldest = timeline.next_to_apply.load(Relaxed).max(timeline.first_commit.load(Relaxed));
         let pending = marks.commits.next_number().saturating_sub(oldest) + appends as u64;
         if pending < marks.max_pending { Some(marks) } else { Self::grow(timeline, marks) }
@@ -43,11 +43,7 @@ impl LogWriter {
 
     #[cold]
     fn grow<'a>(timeline: &'a Timeline, marks: &Marks) -> Option<&'a Marks> {
-        let size = timeline.size.load(Relaxed) + 1;
-        let grown = timeline.sizes.get(size)?.get_or_init(|| marks.grown(MAX_PENDING[size]));
-        // Release: `Timeline::marks` acquires the larger rings.
-        timeline.size.store(size, Release);
-        Some(grown)
+        timeline.marks.grow(|size| marks.grown(MAX_PENDING[size]))
     }
 
     /// Returns the number that the next append will have, if it will be marked.
@@ -63,8 +59,8 @@ impl LogWriter {
         &mut self,
         timeline: &Timeline,
         indexes: Range<u64>,
-        began: u64,
-        Moment { at, log, machine, held }: Moment,
+        began: Instant,
+        moment: Moment,
     ) -> Option<AppendNumber> {
         let is_gap = self.next_index.replace(indexes.end) != Some(indexes.start);
         if is_gap || timeline.is_too_small.load(Relaxed) {
@@ -79,14 +75,15 @@ impl LogWriter {
             return None;
         };
         let number = marks.appends.next_number();
-        marks.appends.push([indexes.start, at, log, machine, held]);
+        let [at, log, machine, delay] = moment.to_words();
+        marks.appends.push([indexes.start, at, log, machine, delay]);
         self.uncommitted.push_back(Batch { indexes, number, began });
         Some(AppendNumber(number))
     }
 
     #[cold]
     fn adjust(&mut self, timeline: &Timeline, is_gap: bool) {
-        let Some(marks) = timeline.marks() else { return };
+        let Some(marks) = timeline.marks.get() else { return };
         if is_gap {
             // The earlier marks are from another term, or from before a pause in recording.
             self.uncommitted = Queue::default();
@@ -127,7 +124,7 @@ impl LogWriter {
         &mut self,
         timeline: &Timeline,
         index: u64,
-        now: u64,
+        now: Instant,
         record: impl Fn(u64, u64),
     ) -> Option<QuorumWait> {
         let (moment, mut last) = (timeline.moment(now), None);
@@ -135,7 +132,7 @@ impl LogWriter {
             && batch.indexes.start <= index
         {
             let indexes = batch.indexes.start..(batch.indexes.end - 1).min(index) + 1;
-            let (append, latency_ns) = (batch.number, to_ns(now.saturating_sub(batch.began)));
+            let (append, latency_ns) = (batch.number, (now - batch.began).ns());
             record(latency_ns, indexes.end - indexes.start);
             batch.indexes.start = indexes.end;
             if batch.indexes.is_empty() {
@@ -148,9 +145,9 @@ impl LogWriter {
                 None => timeline.recorder.dropped_timings.inc(),
             }
         }
-        let since = timeline.marks()?.replicated_from(last?)?;
-        let [time, log, _, held] = since.until(moment);
-        let duration_ns = to_ns((time - log).saturating_sub(held));
+        let since = timeline.marks.get()?.replicated_from(last?)?;
+        let [time, log, _, delay] = since.until(moment);
+        let duration_ns = (time - log).saturating_sub(delay).ns();
         (duration_ns >= MIN_QUORUM_WAIT_NS).then_some(QuorumWait {
             index,
             since: since.at,

@@ -1,5 +1,4 @@
 use super::*;
-use crate::consensus::now;
 use crate::consensus::operations::READY;
 use crate::consensus::replica::Replica;
 use std::cell::RefCell;
@@ -214,7 +213,7 @@ fn racing_threads_leave_all_stages_of_the_slowest_write() {
     test_support::run_isolated(|| {
         with_leader(|leader| {
             let recorder = &leader.timeline.recorder;
-            let at = |at| Moment { at, ..Moment::default() };
+            let at = |at| Moment { at: Instant(at), ..Moment::default() };
             for round in 1..=200 {
                 // Each thread's writes spend all their time in another stage, and get slower.
                 let record = |stage: usize| {

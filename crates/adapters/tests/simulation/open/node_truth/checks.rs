@@ -85,7 +85,6 @@ impl NodeTruth {
         let leader = status.leader.map_or(-1.0, |id| id as f64);
         check.within("current_leader", "", leader, leader);
         check.equals("current_term", "", status.term);
-        check.equals("last_log_index", "", status.last_log_index);
         check.equals("last_applied", "", status.last_applied);
         check.equals("snapshot_index", "", status.snapshot_index);
         check.equals("purged_index", "", status.purged_index);
@@ -93,6 +92,10 @@ impl NodeTruth {
         let [highest, current] = [self.highest_committed, self.current_committed]
             .map(|index| index.max(status.committed).max(status.last_applied) as f64);
         check.within("commit_index", "", current, highest);
+        // The log may be ahead of what openraft has reported.
+        let last =
+            disk.log.keys().next_back().map_or(0, |index| *index).max(status.last_log_index) as f64;
+        check.within("last_log_index", "", last.max(current), last.max(highest));
         check.within("entries_committed_total", "", current, highest);
         check.equals("log_entries", "", disk.log.len() as u64);
         // The application does not give the size of its entries.

@@ -1,4 +1,4 @@
-//! Derives elections and the current leader from the votes that a node saves.
+//! Tells the replica of its elections and its leader, from the votes that a node saves.
 //!
 //! openraft's metrics channel coalesces changes, so it can miss an election. Saved votes give an
 //! exact count, because every vote is saved before it takes effect. A node starts a campaign by
@@ -11,16 +11,14 @@ use crate::consensus::replica::id_as_gauge_value;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_engine::Stamp;
-use tachometer_support::sync::Mutex;
 
-/// The value of `Elections::pre_voted_at` while no pre-vote is in progress.
+/// The value of `Votes::pre_voted_at` while no pre-vote is in progress.
 const NO_PRE_VOTE: u64 = u64::MAX;
 
 /// The least time that is allowed for a late tick.
 const MIN_TICK_ALLOWANCE: Duration = Duration::from_millis(500);
 
 /// A vote in either version of openraft.
-#[derive(PartialEq)]
 pub(crate) struct Vote<Id> {
     pub term: u64,
     pub candidate: Option<Id>,
@@ -34,42 +32,26 @@ pub(crate) struct Vote<Id> {
 /// All atomic accesses are relaxed: the values only decide what is recorded, and synchronize no
 /// other data.
 #[repr(C)]
-pub(crate) struct Elections<Id> {
+pub(crate) struct Votes {
     is_leader: AtomicBool,
     /// The time of the last pre-vote, as the bits of a [`Stamp`], or [`NO_PRE_VOTE`] if the node
     /// has heard from a leader since.
     pre_voted_at: AtomicU64,
     /// Whether a peer has had a longer log since the pre-votes began.
     is_behind: AtomicBool,
-    progress: Mutex<Progress<Id>>,
 }
 
-struct Progress<Id> {
-    /// The last committed vote, which names the leader.
-    leader_vote: Option<Vote<Id>>,
-    campaign: Option<Campaign>,
-}
-
-/// An election in which this node is a candidate.
-struct Campaign {
-    term: u64,
-    votes: u64,
-    started: Stamp,
-}
-
-impl<Id> Default for Elections<Id> {
+impl Default for Votes {
     fn default() -> Self {
-        let progress = Mutex::new(Progress { leader_vote: None, campaign: None });
         Self {
             is_leader: AtomicBool::new(false),
             pre_voted_at: AtomicU64::new(NO_PRE_VOTE),
             is_behind: AtomicBool::new(false),
-            progress,
         }
     }
 }
 
-impl<Id> Elections<Id> {
+impl Votes {
     /// Returns `true` if this node believes that it is the leader.
     #[inline]
     pub fn is_leader(&self) -> bool {
@@ -111,12 +93,10 @@ impl<Id> Elections<Id> {
         bits != NO_PRE_VOTE && Duration::from_nanos(Stamp::from_bits(bits).elapsed_ns()) < timeout
     }
 
-    /// Called when the node stops. The node is no longer the leader, and an unfinished campaign is
-    /// discarded without being counted.
+    /// Called when the node stops.
     pub fn on_stopped(&self) {
         self.is_leader.store(false, Ordering::Relaxed);
         self.end_pre_vote();
-        self.progress.lock().campaign = None;
     }
 }
 
@@ -124,66 +104,29 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// Called at startup with the last saved vote, because a former leader can resume leading
     /// without a new vote.
     pub fn on_vote_restored(&self, vote: Vote<Id>) {
-        let mut progress = self.elections.progress.lock();
-        progress.campaign = None;
+        self.replica.discard_campaign();
         if vote.is_committed {
-            self.set_leader(&mut progress, vote);
+            self.replica.restore_term(vote.term, vote.candidate.clone());
+            self.on_vote_saved(vote);
         }
     }
 
     /// Called when a vote is durable.
-    pub fn on_vote_saved(&self, vote: Vote<Id>) {
-        self.elections.end_pre_vote();
-        let mut progress = self.elections.progress.lock();
-        let is_for_this_node = self.is_for_this_node(&vote);
-        let term = vote.term;
-        if let Some(campaign) = progress.campaign.take() {
-            let is_won = is_for_this_node && vote.is_committed && campaign.term == term;
-            self.replica.record_election(campaign.started, is_won);
-            if is_won {
+    pub fn on_vote_saved(&self, Vote { term, candidate, is_committed }: Vote<Id>) {
+        let (replica, is_for_this_node) = (&self.replica, candidate.as_ref() == Some(&self.node));
+        self.votes.end_pre_vote();
+        self.votes.is_leader.store(is_committed && is_for_this_node, Ordering::Relaxed);
+        if let Some(leader) = candidate.filter(|_| is_committed) {
+            replica.metrics.current_term.set(term as f64);
+            replica.metrics.current_leader.set(id_as_gauge_value(&leader));
+            if replica.on_leader(term, &leader, is_for_this_node) {
                 self.direct_writes.on_elected();
             }
-        }
-        if vote.is_committed {
-            if progress.leader_vote.as_ref() != Some(&vote) {
-                self.replica.on_leader_changed();
-            }
-            return self.set_leader(&mut progress, vote);
-        }
-        self.elections.is_leader.store(false, Ordering::Relaxed);
-        if is_for_this_node {
+        } else if !is_for_this_node {
+            replica.on_leaderless();
+        } else if replica.on_candidate(term) {
             // A candidate starts with its own vote.
-            progress.campaign = Some(Campaign { term, votes: 1, started: Stamp::now() });
-            self.replica.metrics.votes_received.set(1.0);
-        }
-    }
-
-    /// Called when a peer votes for this node in `term`.
-    pub fn on_vote_granted(&self, term: u64) {
-        let mut progress = self.elections.progress.lock();
-        if let Some(campaign) = &mut progress.campaign
-            && campaign.term == term
-        {
-            campaign.votes += 1;
-            self.replica.metrics.votes_received.set(campaign.votes as f64);
-        }
-    }
-
-    fn is_for_this_node(&self, vote: &Vote<Id>) -> bool {
-        vote.candidate.as_ref() == Some(&self.node)
-    }
-
-    fn set_leader(&self, progress: &mut Progress<Id>, vote: Vote<Id>) {
-        self.elections.is_leader.store(self.is_for_this_node(&vote), Ordering::Relaxed);
-        if self.is_for_this_node(&vote) {
-            self.replica.on_elected();
-        }
-        if progress.leader_vote.as_ref() != Some(&vote) {
-            self.replica.metrics.current_term.set(vote.term as f64);
-            if let Some(id) = &vote.candidate {
-                self.replica.metrics.current_leader.set(id_as_gauge_value(id));
-            }
-            progress.leader_vote = Some(vote);
+            replica.on_vote_granted(term);
         }
     }
 }

@@ -1,0 +1,79 @@
+//! The indexes and the counts that a [`Node`](super::Node) publishes, and how they keep their order.
+//!
+//! An entry is appended, sent, acknowledged, committed and applied. The loop publishes each step in a
+//! [`Published`] word, before it records anything about that step in a counter or a histogram.
+//!
+//! - [`Progress::read`] gets the words in the opposite order, so none is beyond one that it depends on.
+//! - They are read again after the cut, and [amend](tachometer_engine::adapter::Amendments) the snapshot
+//!   if they have changed. So no counter or histogram is beyond them either.
+//!
+//! Both need an upper bound that does not fall below what was read. A log is never cut below its commit
+//! index. It is cut below an acknowledged index only once its node has ceased to lead, and a change of
+//! role, like a restart, holds the lock that the reader holds.
+
+use super::members::Members;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use tachometer_engine::adapter::probe::Published;
+
+/// The value of `Words::committed` until a commit index is reported.
+pub(super) const UNKNOWN: u64 = u64::MAX;
+
+/// What a node publishes with plain stores. The flags are relaxed, because each stands alone.
+#[derive(Default)]
+#[repr(C)]
+pub(super) struct Words {
+    /// The index after the last entry of the log.
+    pub log_end: Published,
+    pub durable: Published,
+    pub committed: Published,
+    pub applied: Published,
+    /// Whether the loop is in an append or an apply.
+    pub is_blocked: AtomicBool,
+    pub knows_progress: AtomicBool,
+    /// Whether the application has declared the group idle.
+    pub is_idle: AtomicBool,
+    /// The end of the entries that have been in the log since the role last changed. A leader that
+    /// appends no entry of its own need not commit those.
+    pub inherited_end: Published,
+    /// The number of nodes that have started. A node may start before its predecessor is dropped, so this
+    /// tells it whether it is still the newest. Relaxed: it changes under the probe's lock.
+    pub starts: AtomicU64,
+}
+
+/// One reading of a node's words.
+#[derive(Default, PartialEq)]
+pub(super) struct Progress {
+    pub applied: u64,
+    pub committed: Option<u64>,
+    pub peers: Vec<PeerProgress>,
+    pub durable: u64,
+    pub log_end: u64,
+}
+
+#[derive(PartialEq)]
+pub(super) struct PeerProgress {
+    pub id: u64,
+    pub matched: u64,
+    /// The total of each kind of [`Traffic`](super::link::Traffic).
+    pub traffic: [u64; 4],
+}
+
+impl Progress {
+    pub fn read(words: &Words, members: &Members<u64>) -> Progress {
+        // Time between two loads would show as lag, so allocate first.
+        let members = members.all();
+        let mut peers = Vec::with_capacity(members.len());
+        let applied = words.applied.get();
+        let committed = Some(words.committed.get()).filter(|index| *index != UNKNOWN);
+        peers.extend(members.iter().filter_map(|(id, member)| {
+            let link = &member.peer.get()?.link;
+            Some(PeerProgress { id: *id, matched: link.acknowledged(), traffic: link.traffic() })
+        }));
+        let durable = words.durable.get();
+        Progress { applied, committed, peers, durable, log_end: words.log_end.get() }
+    }
+
+    pub fn peer(&self, id: u64) -> Option<&PeerProgress> {
+        self.peers.iter().find(|peer| peer.id == id)
+    }
+}

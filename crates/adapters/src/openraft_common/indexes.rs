@@ -1,0 +1,142 @@
+//! Exports the last index and the commit index of an openraft node, and counts its commits.
+//!
+//! The node reports its indexes together, but only between two rounds of its loop. The hooks of its log
+//! see these two earlier, and publish them before they record anything that depends on them. Both are
+//! upper bounds of the other indexes and of the counts, so exporting the newest values keeps those in
+//! order. They are read again after the cut, and [amend](Amendments) the snapshot.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Weak};
+use tachometer_catalogue::raft::RaftMetrics;
+use tachometer_engine::adapter::probe::Published;
+use tachometer_engine::adapter::{Amendments, attached};
+use tachometer_engine::{Counter, Gauge, Registry};
+use tachometer_support::sync::Mutex;
+
+/// The index up to which any probe has counted the commits of one running node.
+pub(crate) type CountedIndex = Arc<Mutex<u64>>;
+
+/// The [`CountedIndex`] of each running node in a scope, by its identity.
+#[derive(Default)]
+struct CountedIndexes(Mutex<HashMap<usize, Weak<Mutex<u64>>>>);
+
+#[repr(C)]
+pub(crate) struct Indexes {
+    // Only the log's task writes these.
+    pub last: Published,
+    committed: Published,
+    /// The highest `committed` so far, which does not fall when the node restarts.
+    highest_committed: Published,
+
+    state: Mutex<State>,
+    nodes: Arc<CountedIndexes>,
+    last_log_index: Gauge,
+    commit_index: Gauge,
+    entries_committed: Counter,
+}
+
+#[derive(Default)]
+struct State {
+    /// The index up to which this probe has counted commits. A node that restarts reports them again.
+    counted: u64,
+    /// `None` while the gauges are not updated.
+    reported: Option<Reported>,
+}
+
+/// What a running node has last reported.
+pub(crate) struct Reported {
+    pub last: u64,
+    pub committed: u64,
+    pub counted: CountedIndex,
+}
+
+impl Indexes {
+    pub fn new(registry: &Registry, metrics: &RaftMetrics) -> Indexes {
+        let (last, committed, highest_committed, state) = Default::default();
+        Indexes {
+            last,
+            committed,
+            highest_committed,
+            state,
+            nodes: attached(registry, "", CountedIndexes::default),
+            last_log_index: metrics.last_log_index.clone(),
+            commit_index: metrics.commit_index.clone(),
+            entries_committed: metrics.entries_committed.clone(),
+        }
+    }
+
+    /// Called when a node starts, which may have lost the log of its predecessor.
+    pub fn on_started(&self, last: u64) {
+        self.committed.set(self.committed.get().min(last));
+        self.last.set(last);
+    }
+
+    #[inline]
+    pub fn set_committed(&self, index: u64) {
+        self.committed.set(index);
+        self.highest_committed.set(self.highest_committed().max(index));
+    }
+
+    #[inline]
+    pub fn highest_committed(&self) -> u64 {
+        self.highest_committed.get()
+    }
+
+    /// Leaves the entries up to `index` out of the count of commits.
+    pub fn count_commits_after(&self, index: u64) {
+        raise(&mut self.state.lock().counted, index);
+    }
+
+    /// Returns the index that all probes of the node `identity` share.
+    pub fn counted_index(&self, identity: usize) -> CountedIndex {
+        // The address of a stopped node can be that of the next.
+        self.freeze();
+        let counted = self.state.lock().counted;
+        let mut nodes = self.nodes.0.lock();
+        nodes.retain(|_, index| index.strong_count() > 0);
+        let index = nodes.get(&identity).and_then(Weak::upgrade).unwrap_or_default();
+        nodes.insert(identity, Arc::downgrade(&index));
+        raise(&mut index.lock(), counted);
+        index
+    }
+
+    /// Sets the series, and returns the commit index.
+    pub fn publish(&self, reported: Reported) -> u64 {
+        let state = &mut *self.state.lock();
+        self.export(state.reported.insert(reported), &mut state.counted)
+    }
+
+    /// Leaves the series as they are until the next [`Indexes::publish`].
+    pub fn freeze(&self) {
+        self.state.lock().reported = None;
+    }
+
+    pub fn is_live(&self) -> bool {
+        self.state.lock().reported.is_some()
+    }
+
+    pub fn amend(&self, amendments: &mut Amendments) {
+        let State { counted, reported: Some(reported) } = &mut *self.state.lock() else { return };
+        self.export(reported, counted);
+        amendments.counter(&self.entries_committed);
+        amendments.gauge(&self.commit_index);
+        amendments.gauge(&self.last_log_index);
+    }
+
+    fn export(&self, reported: &Reported, counted: &mut u64) -> u64 {
+        let committed = self.committed.get().max(reported.committed);
+        // A snapshot, or an append during a pause, extends the log unseen.
+        self.last_log_index.set(self.last.get().max(reported.last).max(committed) as f64);
+        self.commit_index.set(committed as f64);
+        let new = raise(counted, committed).min(raise(&mut reported.counted.lock(), committed));
+        self.entries_committed.add(new);
+        committed
+    }
+}
+
+/// Raises `index` to at least `least`, and returns by how much.
+fn raise(index: &mut u64, least: u64) -> u64 {
+    let increase = least.saturating_sub(*index);
+    *index += increase;
+    increase
+}
