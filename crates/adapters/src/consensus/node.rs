@@ -262,6 +262,7 @@ impl Node {
     }
 
     /// Ends the block, whose work may go on in the background.
+    #[inline(never)]
     fn resume(&mut self) {
         match self.time.blocker() {
             Blocker::Log => self.leave_log(),

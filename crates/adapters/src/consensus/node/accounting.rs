@@ -108,6 +108,7 @@ impl LoopTime {
     }
 
     /// Moves on to `now`, and shows the loop's `presence`. The process was `paused` for a part of that time.
+    #[inline]
     pub fn check(&mut self, now: Instant, paused: Span, presence: &Presence) {
         let (gap, period) = (now - self.now, self.ticks.period.min(self.ticks.interval));
         let is_late =

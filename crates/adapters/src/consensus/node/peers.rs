@@ -167,6 +167,7 @@ impl Node {
 
 /// Counts the response to a vote, to an untimed request, or to one that was open while the loop was
 /// stalled. What remains of such a round trip says nothing about the link.
+#[cold]
 #[inline(never)]
 fn count_rare_response(
     replica: &Replica<u64>,
