@@ -2,7 +2,19 @@
 
 use crate::environment::{Environment, Id, Setup};
 use crate::truth::{Check, Membership};
+use std::time::Duration;
 use tachometer::Registry;
+use tachometer::facade::consensus::Requests;
+use tokio::sync::oneshot;
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Operation {
+    Write,
+    Read,
+}
+
+/// Receives whether an operation has succeeded. It closes if the node abandons the operation.
+pub type Outcome = oneshot::Receiver<bool>;
 
 /// A simulated cluster whose nodes use one Raft library.
 pub trait Cluster {
@@ -12,6 +24,14 @@ pub trait Cluster {
     fn environment<T>(&mut self, change: impl FnOnce(&mut Environment) -> T) -> T;
     /// Runs the nodes and their clients for one simulated second.
     fn run_second(&mut self);
+    /// Runs the nodes without their load until `end`, which must not skip a multiple of 100 ms.
+    fn step_to(&mut self, end: Duration);
+    /// Hands an operation of the application to a node.
+    fn submit(&mut self, id: Id, operation: Operation) -> Outcome;
+    /// Returns the handle with which the application on a node reports its requests.
+    fn requests(&self, id: Id) -> Requests;
+    /// Returns the node that `id` takes for the leader.
+    fn leader_known_to(&self, id: Id) -> Option<Id>;
     /// Compares the series of the node `check.id` with what really happened to that node, and
     /// starts its next interval.
     fn check(&mut self, check: &mut Check<'_>);

@@ -1,8 +1,8 @@
 //! The environment of the nodes: the clients' load, the network and the disks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tachometer::{Clock as _, ManualClock};
+use tachometer::{Clock as _, ManualClock, Registry};
 use test_support::random::Random;
 
 /// The ID of a node.
@@ -64,7 +64,7 @@ impl Load {
 }
 
 /// A problem of one node.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NodeFault {
     /// All messages to and from the node are lost.
     Isolated,
@@ -97,7 +97,9 @@ pub struct Environment {
     pub clock: ManualClock,
     pub random: Random,
     pub load: Load,
-    pub faults: BTreeMap<Id, NodeFault>,
+    pub faults: BTreeSet<(Id, NodeFault)>,
+    /// The registries of the nodes whose next start is in a new process, and so with a new probe.
+    pub new_processes: BTreeMap<Id, Registry>,
     /// The time of the last *disturbance*: an event, such as a lost message or a stopped node, that
     /// may leave a request without a response.
     disturbed_at: Option<Duration>,
@@ -109,7 +111,8 @@ impl Environment {
 
     pub fn new(setup: Setup, clock: &ManualClock) -> Environment {
         let (clock, random) = (clock.clone(), Random::new(setup.seed));
-        Environment { clock, random, load: setup.load, faults: BTreeMap::new(), disturbed_at: None }
+        let (faults, new_processes) = Default::default();
+        Environment { clock, random, load: setup.load, faults, new_processes, disturbed_at: None }
     }
 
     pub fn now(&self) -> Duration {
@@ -117,7 +120,7 @@ impl Environment {
     }
 
     pub fn has(&self, id: Id, fault: NodeFault) -> bool {
-        self.faults.get(&id) == Some(&fault)
+        self.faults.contains(&(id, fault))
     }
 
     /// Records a disturbance at the current time.
@@ -133,19 +136,19 @@ impl Environment {
     /// Draws the delay of a message. If the message is lost, this records a disturbance and returns
     /// `None`.
     pub fn transit(&mut self, from: Id, to: Id) -> Option<Duration> {
-        let is_lost = match self.faults.get(&from) {
-            Some(NodeFault::Lossy(per_thousand)) => self.random.below(1_000) < *per_thousand,
-            fault => fault == Some(&NodeFault::Isolated),
-        };
+        let is_lost = self.faults.iter().any(|&(id, fault)| {
+            id == from
+                && match fault {
+                    NodeFault::Lossy(per_thousand) => self.random.below(1_000) < per_thousand,
+                    _ => fault == NodeFault::Isolated,
+                }
+        });
         if is_lost || self.has(to, NodeFault::Isolated) || self.has(to, NodeFault::CannotReceive) {
             self.disturb();
             return None;
         }
-        let extra = match self.faults.get(&to) {
-            Some(NodeFault::SlowLink) => ms(40),
-            Some(NodeFault::DistantLink) => ms(210),
-            _ => Duration::ZERO,
-        };
+        let extra = ms(40) * self.has(to, NodeFault::SlowLink).into()
+            + ms(210) * self.has(to, NodeFault::DistantLink).into();
         Some(Self::MIN_DELAY + self.random_duration_below(ms(2)) + extra)
     }
 

@@ -11,6 +11,8 @@
 //! 2. an alert fires only during a fault that explains it ([`alerts`]);
 //! 3. each fault fires its alerts for the right node in time, and that they resolve ([`play`]).
 //!
+//! The runs of [`served`] have no episodes. They judge the pages by what the clients saw.
+//!
 //! `SIMULATION_SEEDS=0..1000` selects the random runs, and `SIMULATION_HOURS=24` lengthens the
 //! longest run. The simulation is a separate test binary, because giving one thread's timers a
 //! manual clock also disturbs the timers that are running on all other threads.
@@ -27,6 +29,7 @@ mod open;
 mod play;
 mod reads;
 mod run;
+mod served;
 mod stages;
 mod tally;
 mod tikv;
@@ -48,9 +51,9 @@ fn check<C: Cluster>(setup: Setup, episodes: &[Episode], alerts: &[&str]) {
     assert!(findings.is_empty(), "{setup:?}\n{episodes:?}\n{findings}");
 }
 
-/// Returns the seeds of the random runs: `SIMULATION_SEEDS`, or two seeds by default.
-fn seeds() -> Range<u64> {
-    let Ok(text) = std::env::var("SIMULATION_SEEDS") else { return 0..2 };
+/// Returns the seeds of the random runs: `SIMULATION_SEEDS`, or else `default`.
+fn seeds(default: Range<u64>) -> Range<u64> {
+    let Ok(text) = std::env::var("SIMULATION_SEEDS") else { return default };
     let range = text.split_once("..").and_then(|(a, b)| Some(a.parse().ok()?..b.parse().ok()?));
     range.filter(|range| !range.is_empty()).expect("SIMULATION_SEEDS is a range, such as 0..1000")
 }
@@ -64,7 +67,7 @@ fn long_run() -> Vec<Episode> {
     [Unobserved(3_600), SlowFollower].repeat(hours.parse().expect("SIMULATION_HOURS is a number"))
 }
 
-/// Runs a random scenario for each seed, on all CPU cores, and panics if any of them fails.
+/// Runs a random scenario for each seed, and panics if any of them fails.
 fn check_random_runs<C: Cluster>() {
     let fails = |seed: &u64| {
         let (setup, episodes) = episode::random(*seed);
@@ -74,15 +77,19 @@ fn check_random_runs<C: Cluster>() {
         }
         !findings.is_empty()
     };
-    let seeds = Mutex::new(seeds());
+    assert_eq!(failing_seeds(0..2, fails), [0; 0], "these seeds failed");
+}
+
+/// Tries the [`seeds`] on all CPU cores, and returns those that fail.
+fn failing_seeds(default: Range<u64>, fails: impl Fn(&u64) -> bool + Sync) -> Vec<u64> {
+    let seeds = Mutex::new(seeds(default));
     let work =
-        || std::iter::from_fn(|| seeds.lock().unwrap().next()).filter(fails).collect::<Vec<_>>();
-    let failed: Vec<u64> = thread::scope(|scope| {
+        || std::iter::from_fn(|| seeds.lock().unwrap().next()).filter(&fails).collect::<Vec<_>>();
+    thread::scope(|scope| {
         let cores = thread::available_parallelism().map_or(1, usize::from);
         let workers: Vec<_> = (0..cores).map(|_| scope.spawn(work)).collect();
         workers.into_iter().flat_map(|worker| worker.join().unwrap()).collect()
-    });
-    assert_eq!(failed, [0; 0], "these seeds failed");
+    })
 }
 
 /// Declares one test for each of the given Raft libraries, or for all. Each test calls `$run` with
@@ -133,6 +140,7 @@ fn every_alert_must_fire_in_some_run() {
         "RaftLeaderUnstable",
         "RaftLeaderPaused",
         "RaftLogsLost",
+        "RaftSplitBrain",
     ];
     let required = REQUIRED_ALERTS.iter().copied().chain(elsewhere);
     assert_eq!(BTreeSet::from_iter(alerts), BTreeSet::from_iter(required));
@@ -170,7 +178,7 @@ runs! {
         [LeaderIsolated];
     slow_disks_fire_the_commit_latency_alert:
         Setup { writes_in_background: true, ..DEFAULT_SETUP },
-        [SlowDisks] => "RaftCommitLatencyHigh", "RaftWritesSlow", "RaftDiskSlow";
+        [SlowDisks] => "RaftCommitLatencyHigh", "RaftWritesSlow", "RaftDiskSlow", "RaftClientsUnserved";
     a_leader_that_commits_but_answers_nobody_does_not_serve:
         Setup { seed: 778, voters: 1, load: Load::Heavy, writes_in_background: true, ..DEFAULT_SETUP },
         [Steady, Steady, SlowDisks, Steady];

@@ -252,7 +252,7 @@ impl<C: Cluster> Run<C> {
     }
 
     fn inject(&mut self, id: Id, node_fault: NodeFault) {
-        self.cluster.environment(|environment| environment.faults.insert(id, node_fault));
+        self.cluster.environment(|environment| environment.faults.insert((id, node_fault)));
     }
 
     fn inject_for(&mut self, id: Id, node_fault: NodeFault, seconds: u64) {

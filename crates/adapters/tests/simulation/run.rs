@@ -15,7 +15,7 @@ use tachometer::rules::AlertState::{Firing, Pending};
 use tachometer::{Clock as _, ManualClock, Registry};
 
 /// The time at which a run starts, since the Unix epoch.
-const EPOCH: Duration = Duration::from_secs(1_700_000_000);
+pub const EPOCH: Duration = Duration::from_secs(1_700_000_000);
 
 /// How long [`Run::wait_until`] waits. This is enough for the alerts of a fault to resolve, because
 /// no rule looks back more than a minute, apart from `RaftLeaderFlapping`.
@@ -54,6 +54,8 @@ pub fn simulate<C: Cluster>(setup: Setup, episodes: &[Episode], alerts: &[&str])
         // series about peers.
         for bundle in bundles().iter().filter(|_| setup.voters > 1) {
             let recorded = bundle.series().iter().filter(|series| series.expression().is_none());
+            // Only the applications of `served` report requests.
+            let recorded = recorded.filter(|series| !series.name().starts_with("request"));
             for series in recorded.filter(|series| !run.compared.contains(series.name())) {
                 run.findings.add("never compared", || series.name().to_owned());
             }

@@ -119,6 +119,9 @@ impl Check<'_> {
             self.histogram(name, "", tally.take(name));
         }
         self.matches_tally(tally, "leader_changes_total", &[""]);
+        // Only a change of the leader adds time, and at most the 20 s after which a log is idle.
+        let changes = self.increase("leader_changes_total", "");
+        self.grew("leaderless_seconds_total", "", 0.0, changes * 20e9);
         self.matches_tally(tally, "elections_total", &["won", "lost"]);
         self.matches_tally(tally, "config_changes_total", &["add_node", "remove_node"]);
         self.matches_tally(

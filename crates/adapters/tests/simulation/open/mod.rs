@@ -13,16 +13,18 @@ mod v0_9;
 pub use v0_9::V0_9;
 pub use v0_10::V0_10;
 
-use crate::cluster::Cluster;
-use crate::environment::{Environment, Id, Load, SECOND, Setup, ms};
+use crate::cluster::{Cluster, Operation, Outcome};
+use crate::environment::{Environment, Id, Load, NodeFault, SECOND, Setup, ms};
 use crate::truth::{Check, Membership};
 use node_truth::{NodeTruth, Status};
 use runtime::{sleep, spawn_on, timeout};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 use storage::Disk;
 use tachometer::Registry;
+use tachometer::facade::consensus::Requests;
 
 const HEARTBEAT_MS: u64 = 400;
 const ELECTION_TIMEOUT_MS: Range<u64> = 800..1_200;
@@ -49,6 +51,7 @@ pub trait Version: Copy + Send + Sync + 'static {
     /// Registers the metrics of node `id` in `scope`.
     fn register(scope: &Registry, id: Id) -> Self::Probe;
     fn unregister(probe: &Self::Probe);
+    fn requests(probe: &Self::Probe) -> Requests;
     fn start(handle: Handle<Self>, setup: Setup) -> impl Future<Output = Self::RaftNode> + Send;
     /// Returns `true` if the command succeeds.
     fn execute(node: Self::RaftNode, command: Command) -> impl Future<Output = bool> + Send;
@@ -56,6 +59,7 @@ pub trait Version: Copy + Send + Sync + 'static {
     fn write(node: Self::RaftNode) -> impl Future<Output = Option<u64>> + Send;
     /// Returns the term of the node if it is the leader.
     fn leading_term(node: &Self::RaftNode) -> Option<u64>;
+    fn known_leader(node: &Self::RaftNode) -> Option<Id>;
     fn status(node: &Self::RaftNode) -> Status;
     fn index(id: Self::LogId) -> u64;
     fn log_id(entry: &Self::Entry) -> Self::LogId;
@@ -217,6 +221,32 @@ impl<V: Version> Cluster for Nodes<V> {
         runtime::run_until(start + SECOND);
     }
 
+    fn step_to(&mut self, end: Duration) {
+        for id in 1..=self.setup.voters {
+            runtime::hold(id, self.environment(|it| it.has(id, NodeFault::StoppedLoop)));
+        }
+        runtime::run_until(end);
+    }
+
+    fn submit(&mut self, id: Id, operation: Operation) -> Outcome {
+        let node = self.world_handle.for_node(id).running();
+        spawn_on(id, async move {
+            match (node, operation) {
+                (Some(node), Operation::Write) => V::write(node).await.is_some(),
+                (Some(node), Operation::Read) => V::execute(node, Command::Read).await,
+                (None, _) => false,
+            }
+        })
+    }
+
+    fn requests(&self, id: Id) -> Requests {
+        V::requests(&self.world_handle.world().nodes[&id].probe)
+    }
+
+    fn leader_known_to(&self, id: Id) -> Option<Id> {
+        V::known_leader(self.world_handle.world().nodes[&id].running.as_ref()?)
+    }
+
     fn check(&mut self, check: &mut Check<'_>) {
         if let Some(node) = self.world_handle.world().nodes.get_mut(&check.id) {
             node.truth.check(node.running.as_ref().map(V::status), &node.disk, self.setup, check);
@@ -239,6 +269,9 @@ impl<V: Version> Cluster for Nodes<V> {
         });
         self.stop(id);
         let (handle, setup) = (self.world_handle.for_node(id), self.setup);
+        if let Some(registry) = self.environment(|it| it.new_processes.remove(&id)) {
+            handle.with(|node| node.probe = V::register(&registry, id));
+        }
         drop(spawn_on(id, async move {
             let running = V::start(handle.clone(), setup).await;
             handle.with(|node| node.running = Some(running));

@@ -34,6 +34,8 @@ struct Executor {
     woken: Queue,
     /// The wakers of sleeping tasks, by the deadline and sequence number of their [`Sleep`].
     timers: BTreeMap<(Duration, u64), Waker>,
+    /// The nodes whose tasks do not run, each with the tasks that have been woken meanwhile.
+    held: BTreeMap<Id, Vec<u64>>,
     /// The owner of the running task.
     owner: Id,
     /// The last number that was given to a task (as its ID) or to a timer.
@@ -62,8 +64,17 @@ impl Wake for TaskWaker {
 /// Installs a new executor on the calling thread.
 pub fn start(clock: &ManualClock, seed: u64) {
     let (clock, random) = (clock.clone(), StdRng::seed_from_u64(seed));
-    let (tasks, woken, timers) = Default::default();
-    EXECUTOR.set(Some(Executor { clock, random, tasks, woken, timers, owner: 0, sequence: 0 }));
+    let (tasks, woken, timers, held) = Default::default();
+    EXECUTOR.set(Some(Executor {
+        clock,
+        random,
+        tasks,
+        woken,
+        timers,
+        held,
+        owner: 0,
+        sequence: 0,
+    }));
 }
 
 /// Returns the time since the start of the run.
@@ -96,6 +107,17 @@ pub fn crash(node: Id) {
     drop(tasks);
 }
 
+/// Keeps the tasks of `node` from running, or lets them run again.
+pub fn hold(node: Id, is_held: bool) {
+    with_executor(|executor| {
+        if is_held {
+            executor.held.entry(node).or_default();
+        } else if let Some(tasks) = executor.held.remove(&node) {
+            executor.woken.lock().unwrap().extend(tasks);
+        }
+    });
+}
+
 /// Runs all tasks up to and including the time `end`.
 pub fn run_until(end: Duration) {
     let woken = with_executor(|executor| executor.woken.clone());
@@ -105,8 +127,13 @@ pub fn run_until(end: Duration) {
             let Some(mut task) = with_executor(|executor| executor.tasks.remove(&id)) else {
                 continue;
             };
-            with_executor(|executor| executor.owner = task.owner);
-            if task.future.as_mut().poll(&mut Context::from_waker(&task.waker)).is_pending() {
+            let is_held = with_executor(|executor| {
+                executor.owner = task.owner;
+                executor.held.get_mut(&task.owner).map(|tasks| tasks.push(id)).is_some()
+            });
+            if is_held
+                || task.future.as_mut().poll(&mut Context::from_waker(&task.waker)).is_pending()
+            {
                 with_executor(|executor| executor.tasks.insert(id, task));
             }
             continue;

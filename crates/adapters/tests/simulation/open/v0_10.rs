@@ -35,6 +35,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer::Registry;
 use tachometer::catalogue::raft::SnapshotTrigger;
+use tachometer::facade::consensus::Requests;
 use tachometer::facade::openraft_0_10::{Probe, ProbedRaft};
 
 type RaftNode = ProbedRaft<Types, Machine<V0_10>>;
@@ -61,6 +62,10 @@ impl Version for V0_10 {
 
     fn unregister(probe: &Self::Probe) {
         probe.unregister();
+    }
+
+    fn requests(probe: &Self::Probe) -> Requests {
+        probe.requests()
     }
 
     async fn start(handle: Handle<Self>, setup: Setup) -> Self::RaftNode {
@@ -128,6 +133,10 @@ impl Version for V0_10 {
         let metrics = receiver.borrow_watched();
         let leads = metrics.state.is_leader() && metrics.current_leader == Some(metrics.id);
         leads.then_some(metrics.current_term)
+    }
+
+    fn known_leader(node: &Self::RaftNode) -> Option<Id> {
+        node.metrics().borrow_watched().current_leader
     }
 
     fn status(node: &Self::RaftNode) -> Status {

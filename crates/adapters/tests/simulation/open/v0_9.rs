@@ -31,6 +31,7 @@ use std::ops::RangeBounds;
 use std::sync::Arc;
 use tachometer::Registry;
 use tachometer::catalogue::raft::SnapshotTrigger;
+use tachometer::facade::consensus::Requests;
 use tachometer::facade::openraft::{Plain, Probe, ProbedRaft};
 
 type RaftNode = ProbedRaft<Types, Plain>;
@@ -58,6 +59,10 @@ impl Version for V0_9 {
 
     fn unregister(probe: &Self::Probe) {
         probe.unregister();
+    }
+
+    fn requests(probe: &Self::Probe) -> Requests {
+        probe.requests()
     }
 
     async fn start(handle: Handle<Self>, setup: Setup) -> Self::RaftNode {
@@ -123,6 +128,10 @@ impl Version for V0_9 {
         let metrics = receiver.borrow();
         let leads = metrics.state.is_leader() && metrics.current_leader == Some(metrics.id);
         leads.then_some(metrics.current_term)
+    }
+
+    fn known_leader(node: &Self::RaftNode) -> Option<Id> {
+        node.metrics().borrow().current_leader
     }
 
     fn status(node: &Self::RaftNode) -> Status {

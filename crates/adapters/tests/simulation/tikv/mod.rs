@@ -4,8 +4,9 @@ mod node;
 mod record;
 mod requests;
 mod storage;
+mod waiting;
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Operation, Outcome};
 use crate::environment::{Environment, Id, Load, SECOND, Setup, ms};
 use crate::truth::{Check, Membership};
 use node::{Input, Node};
@@ -17,7 +18,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use storage::Disk;
 use tachometer::Registry;
+use tachometer::facade::consensus::Requests;
 use tachometer::facade::raft::{Probe, ProbedNode};
+use tokio::sync::oneshot;
 
 const TICK: Duration = ms(100);
 const ELECTION_TICKS: u64 = 10;
@@ -45,6 +48,11 @@ impl Setup {
     fn declares_ticks(&self) -> bool {
         self.seed % 2 == 1
     }
+
+    fn probe(&self, registry: &Registry) -> Probe {
+        let probe = Probe::register(registry).unwrap();
+        if self.declares_ticks() { probe.always_ticks() } else { probe }
+    }
 }
 
 pub struct Nodes {
@@ -66,10 +74,8 @@ pub struct Nodes {
 impl Nodes {
     /// Adds a stopped node, and registers its metrics.
     fn add(&mut self, id: Id, disk: Disk) {
-        let probe = Probe::register(&self.registry.scope([("replica", id.to_string())]).unwrap());
-        let probe =
-            if self.setup.declares_ticks() { probe.map(Probe::always_ticks) } else { probe };
-        self.nodes.insert(id, Node::new(id, self.setup, probe.unwrap(), disk));
+        let probe = self.setup.probe(&self.registry.scope([("replica", id.to_string())]).unwrap());
+        self.nodes.insert(id, Node::new(id, self.setup, probe, disk));
     }
 
     fn enqueue(&mut self, id: Id, input: Input) {
@@ -204,13 +210,31 @@ impl Cluster for Nodes {
                     self.enqueue_at_leader(Input::Read);
                 }
             }
-            self.run_until(start + tick);
-            if !self.is_idle {
-                for node in self.nodes.values_mut() {
-                    node.tick(&mut self.environment);
-                }
+            self.step_to(start + tick);
+        }
+    }
+
+    fn step_to(&mut self, end: Duration) {
+        self.run_until(end);
+        if !self.is_idle && end.as_nanos().is_multiple_of(TICK.as_nanos()) {
+            for node in self.nodes.values_mut() {
+                node.tick(&mut self.environment);
             }
         }
+    }
+
+    fn submit(&mut self, id: Id, operation: Operation) -> Outcome {
+        let (sender, outcome) = oneshot::channel();
+        self.enqueue(id, Input::Awaited(operation, sender));
+        outcome
+    }
+
+    fn requests(&self, id: Id) -> Requests {
+        self.nodes[&id].probe.requests()
+    }
+
+    fn leader_known_to(&self, id: Id) -> Option<Id> {
+        Some(self.nodes[&id].raw()?.raft.leader_id).filter(|leader| *leader != 0)
     }
 
     fn check(&mut self, check: &mut Check<'_>) {
@@ -230,7 +254,11 @@ impl Cluster for Nodes {
         if !self.nodes.contains_key(&id) {
             self.add(id, Disk::default());
         }
-        self.nodes.get_mut(&id).unwrap().start(&mut self.environment);
+        let node = self.nodes.get_mut(&id).unwrap();
+        if let Some(registry) = self.environment.new_processes.remove(&id) {
+            node.probe = self.setup.probe(&registry);
+        }
+        node.start(&mut self.environment);
     }
 
     fn stop(&mut self, id: Id) {

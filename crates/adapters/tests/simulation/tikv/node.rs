@@ -4,7 +4,9 @@
 use super::record::NodeTruth;
 use super::requests::{Envelope, is_response};
 use super::storage::{Disk, Store};
+use super::waiting::Waiting;
 use super::{ELECTION_TICKS, TICK};
+use crate::cluster::Operation;
 use crate::environment::{Environment, Id, NodeFault, Setup, ms};
 use crate::stages::Activity;
 use crate::truth::Check;
@@ -16,16 +18,18 @@ use std::rc::Rc;
 use std::time::Duration;
 use tachometer::catalogue::raft::SnapshotTrigger;
 use tachometer::facade::raft::{Probe, ProbedNode};
+use tokio::sync::oneshot::Sender;
 
 pub const PAYLOAD_BYTES: usize = 100;
 
 /// An event or request that a node handles.
-#[derive(Clone)]
 pub enum Input {
     Tick,
     Message(Box<Envelope>),
     Write,
     Read,
+    /// A write or a read whose outcome the application waits for.
+    Awaited(Operation, Sender<bool>),
     Reconfigure(ConfChangeV2),
     /// Transfers leadership to the given node.
     Transfer(Id),
@@ -76,6 +80,7 @@ pub struct Node {
     batches: VecDeque<Batch>,
     /// The number of reads so far, which gives each read a unique context.
     reads: u64,
+    waiting: Waiting,
     /// What really happened to the node, for comparison with its metrics.
     pub truth: NodeTruth,
     /// When the loop last ran, while it is stopped.
@@ -99,6 +104,7 @@ impl Node {
             writes,
             batches,
             reads: 0,
+            waiting: Waiting::default(),
             truth,
             stopped_at: None,
             ticked_at: None,
@@ -150,6 +156,7 @@ impl Node {
         self.inbox.clear();
         self.writes.clear();
         self.batches.clear();
+        self.waiting = Waiting::default();
         self.truth.stopped();
     }
 
@@ -222,6 +229,7 @@ impl Node {
         while !self.is_blocked() && self.raw.as_ref().unwrap().has_ready() {
             self.handle_ready(environment, outbox);
         }
+        self.waiting.answer(&self.raw.as_ref().unwrap().raft);
     }
 
     fn handle(&mut self, input: Input, environment: &mut Environment) {
@@ -254,6 +262,7 @@ impl Node {
                 raw.read_index(self.reads.to_le_bytes().into());
                 truth.read_requested(self.reads, now);
             }
+            Input::Awaited(operation, sender) => self.waiting.submit(raw, operation, sender),
             Input::Transfer(to) => raw.transfer_leader(to),
             Input::RequestSnapshot => drop(raw.request_snapshot()),
             Input::Unreachable(id) => {
@@ -279,6 +288,7 @@ impl Node {
     fn handle_ready(&mut self, environment: &mut Environment, outbox: &mut Vec<Envelope>) {
         let (raw, now) = (self.raw.as_mut().unwrap(), environment.now());
         let mut ready = raw.ready();
+        self.waiting.confirm(ready.read_states());
         self.truth.record_ready(&raw.raft, &ready, now);
         outbox.extend(self.truth.send(ready.take_messages(), now));
         let snapshot =
