@@ -53,13 +53,13 @@ pub(crate) fn node_labels() -> String {
 impl Served {
     /// Returns a query with one series for each group whose clients suffer.
     pub fn unserved(&self) -> String {
-        let mut signs = vec![self.leaderless(), self.paused()];
+        let mut signs = vec![self.leaderless(), self.crashing(), self.paused()];
         for (counter, histogram, matchers) in SERIES {
             signs.extend([self.failing(counter), self.late(counter, histogram, matchers)]);
         }
         // In the first seconds of its series, a group's single delay would be a large share.
         let long = self.windows[1];
-        let known = format!("last_over_time(raft_commit_index[{long}s] offset {}s)", long / 5);
+        let known = format!("last_over_time(raft_commit_index[{long}s] offset {}s)", long / 6);
         format!(
             "{} and ({} unless ({})) or {}",
             self.groups(&signs.join(" or ")),
@@ -132,6 +132,14 @@ impl Served {
             long = self.windows[1],
         ));
         format!("{lately} > {SHORT_SHARE} and {share} > {LONG_SHARE} and {refused}")
+    }
+
+    /// Most voters keep restarting between their commits, so none may remember what that costs.
+    fn crashing(&self) -> String {
+        let restarts = format!("resets(raft_entries_committed_total[{}s]) > 1", self.windows[1]);
+        let nodes = self.over_nodes("count", &restarts);
+        let voters = format!("max_over_time(raft_cluster_size[{}s])", self.windows[0]);
+        format!("{nodes} and 2 * {nodes} > {}", self.over_nodes("max", &voters))
     }
 
     /// Long pauses take too much of the time of a leader that has clients, or of another node to which
