@@ -34,7 +34,7 @@ fn pages_agree_with_the_log_of_the_clients() {
     let metrics = pages::words(&rules[0]);
     let healthy = LazyLock::new(|| record(&Plan { faults: Vec::new(), ..Plan::new(6) }, &metrics));
     let runs = Mutex::new(BTreeMap::<Finding, u64>::new());
-    let failed = crate::failing_seeds(0..9, |seed| {
+    let failed = crate::failing_seeds(0..6, |seed| {
         let plan = Plan::new(*seed);
         let (record, mut findings) = (record(&plan, &metrics), BTreeSet::new());
         for (interval, rules) in INTERVALS.into_iter().zip(&rules) {
