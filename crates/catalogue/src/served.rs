@@ -136,9 +136,11 @@ impl Served {
 
     /// Most voters keep restarting between their commits, so none may remember what that costs.
     fn crashing(&self) -> String {
-        let restarts = format!("resets(raft_entries_committed_total[{}s]) > 1", self.windows[1]);
-        let nodes = self.over_nodes("count", &restarts);
-        let voters = format!("max_over_time(raft_cluster_size[{}s])", self.windows[0]);
+        let [short, long] = self.windows;
+        let [lately, restarts] = [short.midpoint(long), short + long]
+            .map(|seconds| format!("resets(raft_entries_committed_total[{seconds}s])"));
+        let nodes = self.over_nodes("count", &format!("{lately} > 0 and {restarts} > 1"));
+        let voters = format!("max_over_time(raft_cluster_size[{short}s])");
         format!("{nodes} and 2 * {nodes} > {}", self.over_nodes("max", &voters))
     }
 
@@ -184,7 +186,12 @@ impl Served {
         let [short, long] = self.windows;
         let elections = |seconds: u64| {
             let counter = format!("raft_leader_changes_total[{seconds}s]");
-            self.over_nodes("max", &format!("changes({counter}) - resets({counter})"))
+            let mut changes = format!("changes({counter}) - resets({counter})");
+            if seconds > short {
+                // The election of a new group's first leader does not make the next one a repetition.
+                changes += &format!(" - (min_over_time({counter}) == bool 0)");
+            }
+            self.over_nodes("max", &changes)
         };
         let restarts = |seconds: u64| {
             format!(
@@ -194,7 +201,7 @@ impl Served {
         let has_led = format!("max_over_time(raft_isr_size[{short}s]) > 0");
         let has_run = format!("raft_running * ({} == bool 0)", restarts(2 * long));
         format!(
-            "({} > 0 or {}) and ({} == 1 or {} <= {} - {}) unless {}",
+            "({} > 0 or {}) and ({} <= 1 or {} <= {} - {}) unless {}",
             elections(short),
             self.groups(&format!("{} > 0 and {has_led}", restarts(short))),
             elections(long),
@@ -203,7 +210,8 @@ impl Served {
             self.over_nodes("sum", &has_run),
             // A clean restart of a process can reset both series.
             self.groups(&format!(
-                "resets(raft_running[{long}s]) > 1 or resets(raft_entries_committed_total[{long}s]) > 1"
+                "resets(raft_running[{0}s]) > 1 or resets(raft_entries_committed_total[{0}s]) > 1",
+                short + long,
             )),
         )
     }
