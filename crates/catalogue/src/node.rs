@@ -25,6 +25,12 @@ labels! {
     }
 }
 
+/// Leaves out the nodes that export percentages, as fog-compute's do. An idle CPU or an empty disk does
+/// not show that, but the memory does.
+fn as_fraction(metric: &str) -> String {
+    format!("{metric} <= 1 unless node_memory_usage > 1")
+}
+
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts.
 bundle! {
     /// Resource usage of nodes.
@@ -32,7 +38,8 @@ bundle! {
         /// Fraction of the node's CPU capacity in use, from 0 to 1.
         pub cpu_usage: Family<Gauge, 1> = "cpu_usage", keys(["node_id"])
             => asks("Which node is busy?"), titled("CPU"), combined(Combine::Max), headline(), shown_in(PanelUnit::Ratio),
-               alert(Alert::when_beyond("NodeCpuHigh", "node_cpu_usage", Bound::Above(0.9))
+               plots(as_fraction("node_cpu_usage"), ""),
+               alert(Alert::when_beyond("NodeCpuHigh", as_fraction("node_cpu_usage"), Bound::Above(0.9))
                    .hold(Duration::from_secs(60))
                    .component("host")
                    .summary("High CPU usage on {{ $labels.node_id }}")
@@ -41,7 +48,8 @@ bundle! {
         /// Fraction of the node's memory in use, from 0 to 1.
         pub memory_usage: Family<Gauge, 1> = "memory_usage", keys(["node_id"])
             => asks("Which node is running out of memory?"), titled("Memory"), combined(Combine::Max), headline(), shown_in(PanelUnit::Ratio),
-               alert(Alert::when_beyond("NodeMemoryHigh", "node_memory_usage", Bound::Above(0.9))
+               plots(as_fraction("node_memory_usage"), ""),
+               alert(Alert::when_beyond("NodeMemoryHigh", as_fraction("node_memory_usage"), Bound::Above(0.9))
                    .hold(Duration::from_secs(60))
                    .component("host")
                    .summary("High memory usage on {{ $labels.node_id }}")
@@ -50,13 +58,19 @@ bundle! {
         /// Fraction of the node's disk space in use, from 0 to 1.
         pub disk_usage: Family<Gauge, 1> = "disk_usage", keys(["node_id"])
             => asks("Which node's disk is filling up?"), titled("Disk"), combined(Combine::Max), headline(), shown_in(PanelUnit::Ratio),
-               alert(Alert::when_beyond("NodeDiskFull", "node_disk_usage", Bound::Above(0.85))
+               plots(as_fraction("node_disk_usage"), ""),
+               alert(Alert::when_beyond("NodeDiskFull", as_fraction("node_disk_usage"), Bound::Above(0.85))
                    .hold(Duration::from_secs(60))
                    .severity(Severity::Critical)
                    .component("storage")
                    .summary("The disk of {{ $labels.node_id }} is nearly full")
                    .description("{{ $value | humanizePercentage }} of the node's disk is in use.")
-                   .action("Find what uses the space, and free some."));
+                   .action("Find what uses the space, and free some.")),
+               alert(Alert::when("NodeUsageOutOfRange", "node_disk_usage > 1 or node_memory_usage > 1 or node_cpu_usage > 1")
+                   .component("metrics")
+                   .summary("The usage of {{ $labels.node_id }} has the wrong unit")
+                   .description("The node reports a usage of {{ $value }}, where a fraction from 0 to 1 is expected, so that usage is not checked.")
+                   .action("If it is a percentage, divide it by 100 before exporting it."));
         /// Bytes that the node received and sent.
         pub network_io: Family<Counter, 2> =
             "network_io_bytes_total", unit(Unit::Bytes), keys(["node_id", "direction"])

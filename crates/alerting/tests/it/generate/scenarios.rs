@@ -199,6 +199,7 @@ scenarios! {
     "NodeCpuHigh": {"node_cpu_usage{node_id=\"a\"}" "0.95x200"} / {"node_cpu_usage{node_id=\"a\"}" "0.5x200"};
     "NodeMemoryHigh": {"node_memory_usage{node_id=\"a\"}" "0.95x200"} / {"node_memory_usage{node_id=\"a\"}" "0.5x200"};
     "NodeDiskFull": {"node_disk_usage{node_id=\"a\"}" "0.95x200"} / {"node_disk_usage{node_id=\"a\"}" "0.5x200"};
+    "NodeUsageOutOfRange": {"node_disk_usage{node_id=\"a\"}" "20x200"} / {"node_disk_usage{node_id=\"a\"}" "1x200"};
     "DeploymentDown": {"deployment_replica_count{deployment_id=\"api\"}" "0x200"}
         / {"deployment_replica_count{deployment_id=\"api\"}" "3x200"};
     "DeploymentErrors":
