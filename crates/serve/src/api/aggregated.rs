@@ -2,7 +2,7 @@
 //! format 0.0.4.
 //!
 //! Each metric produces seven gauges: `…_avg`, `…_min`, `…_max`, `…_sum`, `…_p50`, `…_p95` and
-//! `…_p99`.
+//! `…_p99`. With `stat=label`, it produces one gauge of its own name, with the label `stat`.
 //!
 //! | Series | The statistics describe |
 //! |---|---|
@@ -48,6 +48,12 @@ pub(super) fn render(
         let reason = format!("{} is not a valid label name", excerpt(name));
         return Err(ApiError::parameter("by", reason));
     }
+
+    let as_label = match form.first("stat") {
+        None | Some("suffix") => false,
+        Some("label") => true,
+        Some(_) => return Err(ApiError::parameter("stat", "expected `suffix` or `label`")),
+    };
 
     let to_ms = time(form, "time")?.unwrap_or(now_ms);
     // `from_ms` is inclusive, so a window that excludes its start begins one millisecond later.
@@ -110,7 +116,7 @@ pub(super) fn render(
         Some(Row { name, labels, statistics: group.statistics()? })
     });
     for metric_rows in rows.collect::<Vec<_>>().chunk_by(|a, b| a.name == b.name) {
-        write_metric(&mut out, metric_rows, window_ms)?;
+        write_metric(&mut out, metric_rows, window_ms, as_label)?;
     }
     Ok(out)
 }
@@ -183,21 +189,38 @@ struct Row<'a> {
 
 /// Writes the gauges of one metric, and counts the text towards the request's memory limit. All
 /// `rows` must have the same metric name.
-fn write_metric(out: &mut String, rows: &[Row<'_>], window_ms: i64) -> Result<(), QueryError> {
+fn write_metric(
+    out: &mut String,
+    rows: &[Row<'_>],
+    window_ms: i64,
+    as_label: bool,
+) -> Result<(), QueryError> {
     let Some(&Row { name, .. }) = rows.first() else { return Ok(()) };
-    let label_texts: Vec<String> = rows.iter().map(|row| format_labels(row.labels)).collect();
+    let seconds = window_ms as f64 / 1000.0;
+    let label_texts = Vec::from_iter(rows.iter().map(|row| format_labels(row.labels, as_label)));
     let previous_bytes = out.capacity();
     // Writing to a string does not fail.
+    if as_label {
+        let _ = writeln!(out, "# HELP {name} Statistics of {name} over {seconds} s.");
+        let _ = writeln!(out, "# TYPE {name} gauge");
+    }
     for (index, statistic) in STATISTICS.iter().enumerate() {
         if rows.iter().all(|row| row.statistics[index].is_none()) {
             continue;
         }
-        let seconds = window_ms as f64 / 1000.0;
-        let _ = writeln!(out, "# HELP {name}_{statistic} {statistic} of {name} over {seconds} s.");
-        let _ = writeln!(out, "# TYPE {name}_{statistic} gauge");
+        if !as_label {
+            let _ =
+                writeln!(out, "# HELP {name}_{statistic} {statistic} of {name} over {seconds} s.");
+            let _ = writeln!(out, "# TYPE {name}_{statistic} gauge");
+        }
         for (row, labels) in rows.iter().zip(&label_texts) {
             let Some(value) = row.statistics[index] else { continue };
-            out.extend([name, "_", statistic, labels, " "]);
+            match (as_label, labels.is_empty()) {
+                (true, true) => out.extend([name, "{stat=\"", statistic, "\"} "]),
+                (true, false) => out.extend([name, "{", labels, ",stat=\"", statistic, "\"} "]),
+                (false, true) => out.extend([name, "_", statistic, " "]),
+                (false, false) => out.extend([name, "_", statistic, "{", labels, "} "]),
+            }
             number(out, value);
             out.push('\n');
             if out.len() > MAX_HTTP_ANSWER_BYTES {
@@ -208,9 +231,12 @@ fn write_metric(out: &mut String, rows: &[Row<'_>], window_ms: i64) -> Result<()
     charge(out.capacity() - previous_bytes)
 }
 
-/// Formats labels for the text format. An empty set has no braces.
-fn format_labels(labels: &Labels) -> String {
-    let pairs = labels.iter().map(|(name, value)| format!("{name}=\"{}\"", escape_label(value)));
-    let pairs = pairs.collect::<Vec<_>>().join(",");
-    if pairs.is_empty() { pairs } else { format!("{{{pairs}}}") }
+/// Formats labels for the text format, without braces. With `frees_stat`, a label `stat` is renamed as
+/// a scraper would rename it.
+fn format_labels(labels: &Labels, frees_stat: bool) -> String {
+    let pairs = labels.iter().map(|(name, value)| {
+        let is_taken = frees_stat && name.trim_start_matches("exported_") == "stat";
+        format!("{}{name}=\"{}\"", if is_taken { "exported_" } else { "" }, escape_label(value))
+    });
+    pairs.collect::<Vec<_>>().join(",")
 }
