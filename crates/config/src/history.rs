@@ -4,7 +4,7 @@ use super::check::Inputs;
 use super::connection::ConnectionKeys;
 use super::error::KeyError;
 use super::schema::{Table as _, set_if_some, settings};
-use super::{Secret, Span, TargetUrl};
+use super::{BackendFlags, Secret, Span, TargetUrl};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -14,7 +14,7 @@ use tachometer_history::{History, HistoryBuilder};
 #[cfg(feature = "backend")]
 use tachometer_serve::backend::Backend;
 use tachometer_support::limits::{
-    DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS,
+    DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS, MAX_HTTP_ANSWER_BYTES,
 };
 
 settings! {
@@ -129,18 +129,31 @@ impl HistoryConfig {
     /// Returns an error if a secret cannot be resolved or a setting is invalid.
     #[cfg(feature = "backend")]
     pub fn backend(&self) -> Result<Option<Backend>, Error> {
-        let backend = self.instantiate_backend(Inputs::Read);
+        self.backend_accepting(MAX_HTTP_ANSWER_BYTES)
+    }
+
+    /// Like [`HistoryConfig::backend`], for responses of up to `max_bytes`.
+    #[cfg(feature = "backend")]
+    #[doc(hidden)]
+    pub fn backend_accepting(&self, max_bytes: usize) -> Result<Option<Backend>, Error> {
+        let backend = self.instantiate_backend(Inputs::Read, max_bytes);
         backend.map_err(|error| error.into_setting_error("history"))
     }
 
     #[cfg(feature = "backend")]
-    fn instantiate_backend(&self, inputs: Inputs) -> Result<Option<Backend>, KeyError> {
+    fn instantiate_backend(
+        &self,
+        inputs: Inputs,
+        max_bytes: usize,
+    ) -> Result<Option<Backend>, KeyError> {
         let Some(url) = &self.backend else { return Ok(None) };
         let connection = self.connection().without_files_if_skipped(inputs);
-        let mut builder = connection.apply(Backend::builder(&*url.text), inputs, &["history"])?;
+        let url = BackendFlags::base_url(&url.text);
+        let url = url.map_err(|reason| KeyError::at(&["history", "backend"], reason))?;
+        let mut builder = connection.apply(Backend::builder(url), inputs, &["history"])?;
         set_if_some!(builder: time_limit(self.backend_time_limit.map(|span| span.0)));
         let invalid = |error| KeyError::from_error(&["history", "backend"], error);
-        builder.build().map(Some).map_err(invalid)
+        builder.max_bytes(max_bytes).build().map(Some).map_err(invalid)
     }
 
     /// Returns the backend's connection keys. Keys that have no field in `HistoryConfig` are stored
@@ -160,7 +173,7 @@ impl HistoryConfig {
         }
 
         #[cfg(feature = "backend")]
-        self.instantiate_backend(inputs)?;
+        self.instantiate_backend(inputs, MAX_HTTP_ANSWER_BYTES)?;
         if self.tiers.is_empty() {
             let reason = "expected at least one tier, such as { step = \"1s\", span = \"15m\" }";
             return Err(KeyError::at(&["history", "tiers"], reason));

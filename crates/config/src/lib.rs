@@ -68,6 +68,7 @@
     allow(unused)
 )]
 
+mod backend_flags;
 mod check;
 mod connection;
 mod describe;
@@ -99,6 +100,8 @@ mod tests;
 mod url;
 mod worst;
 
+#[doc(hidden)]
+pub use backend_flags::BackendFlags;
 pub use engine::{Barrier, EngineConfig, ProcessConfig};
 pub use error::ConfigError;
 pub use health::{HealthConfig, HealthLevel};

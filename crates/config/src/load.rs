@@ -5,13 +5,14 @@ use super::files::resolve_paths;
 use super::overrides::{apply_variables, attribute_error, overriding_variables};
 use super::schema::Setting as _;
 use super::shared::discard_shared;
-use super::{Config, ConfigError, Schema, SharedConfig};
+use super::{BackendFlags, Config, ConfigError, Schema, SharedConfig};
 use serde::Deserialize as _;
 use std::ffi::OsString;
 use std::path::Path;
 use tachometer_support::input::{read_at_most, text::decoded};
 use tachometer_support::limits::MAX_CONFIG_BYTES;
-use toml::de::{DeTable, Deserializer};
+use toml::Spanned;
+use toml::de::{DeTable, DeValue, Deserializer};
 
 /// A configuration that has been read and checked.
 struct LoadedConfig {
@@ -42,7 +43,8 @@ impl Config {
     /// Returns an error, with the line number, if `text` is not valid TOML or has an unknown key or
     /// an invalid value.
     pub fn parse_all(text: &str) -> Result<(Config, SharedConfig), ConfigError> {
-        parse(text, None, None, std::iter::empty()).map(|loaded| (loaded.config, loaded.shared))
+        parse(text, None, None, None, std::iter::empty())
+            .map(|loaded| (loaded.config, loaded.shared))
     }
 
     /// Loads the configuration file at `path` and applies overrides from the environment.
@@ -67,7 +69,7 @@ impl Config {
     /// Returns an error if the file cannot be read, is larger than
     /// [`MAX_CONFIG_BYTES`], or is invalid (see [`Config::parse_with`]).
     pub fn load_all(path: Option<&Path>) -> Result<(Config, SharedConfig), ConfigError> {
-        load(path, None, Inputs::Skip).map(|loaded| (loaded.config, loaded.shared))
+        load(path, None, None, Inputs::Skip).map(|loaded| (loaded.config, loaded.shared))
     }
 
     /// Loads and fully checks the configuration file at `path`, including overrides from the
@@ -80,7 +82,7 @@ impl Config {
     /// See [`Config::load_checked`].
     pub fn check_file(path: impl AsRef<Path>) -> Result<(Config, String), ConfigError> {
         let LoadedConfig { config, shared, variables } =
-            load(Some(path.as_ref()), None, Inputs::Read)?;
+            load(Some(path.as_ref()), None, None, Inputs::Read)?;
         let description = config.describe(&shared, &variables);
         #[cfg(all(feature = "history", feature = "rules"))]
         let description = description + &config.rule_warnings();
@@ -98,7 +100,7 @@ impl Config {
         path: Option<&Path>,
         address: Option<&str>,
     ) -> Result<(Config, SharedConfig), ConfigError> {
-        load(path, address, Inputs::Read).map(|loaded| (loaded.config, loaded.shared))
+        load(path, address, None, Inputs::Read).map(|loaded| (loaded.config, loaded.shared))
     }
 
     /// Parses `text` and applies overrides from `environment`. Returns the configuration and the
@@ -129,8 +131,31 @@ impl Config {
         environment: impl IntoIterator<Item = (K, V)>,
     ) -> Result<(Config, Vec<String>), ConfigError> {
         let environment = environment.into_iter().map(|(key, value)| (key.into(), value.into()));
-        let LoadedConfig { config, shared, variables } = parse(text, None, None, environment)?;
+        let LoadedConfig { config, shared, variables } =
+            parse(text, None, None, None, environment)?;
         Ok((discard_shared((config, shared)), variables))
+    }
+}
+
+impl BackendFlags {
+    /// Like [`Config::load_all`], with these values in place of their keys.
+    pub fn load(&self, path: Option<&Path>) -> Result<(Config, SharedConfig), ConfigError> {
+        load(path, None, Some(self), Inputs::Skip).map(|loaded| (loaded.config, loaded.shared))
+    }
+
+    /// Returns the defaults with these values, whatever the environment says.
+    pub fn alone(&self) -> Result<Config, ConfigError> {
+        parse("", None, None, Some(self), std::iter::empty()).map(|loaded| loaded.config)
+    }
+}
+
+/// Gives `[history]` the key `backend` if it lacks it, because the other keys of a backend need it.
+fn add_backend(document: &mut DeTable<'_>, url: &str) {
+    let empty = Spanned::new(0..0, DeValue::Table(DeTable::new()));
+    let section = document.entry(Spanned::new(0..0, "history".into())).or_insert(empty);
+    if let DeValue::Table(section) = section.get_mut() {
+        let url = Spanned::new(0..0, DeValue::String(url.to_owned().into()));
+        section.entry(Spanned::new(0..0, "backend".into())).or_insert(url);
     }
 }
 
@@ -140,12 +165,13 @@ impl Config {
 fn load(
     path: Option<&Path>,
     address: Option<&str>,
+    flags: Option<&BackendFlags>,
     inputs: Inputs,
 ) -> Result<LoadedConfig, ConfigError> {
     let in_file = |error| ConfigError { file: path.map(Path::to_owned), ..error };
     let text = path.map(read).transpose().map_err(in_file)?.unwrap_or_default();
     // An error without a position comes from an environment variable, not from the file.
-    let loaded = parse(&text, path.and_then(Path::parent), address, std::env::vars_os())
+    let loaded = parse(&text, path.and_then(Path::parent), address, flags, std::env::vars_os())
         .map_err(|error| if error.place.is_some() { in_file(error) } else { error })?;
     if inputs == Inputs::Read {
         let result = loaded.config.check_startup_requirements(&loaded.shared);
@@ -160,6 +186,7 @@ fn parse(
     text: &str,
     directory: Option<&Path>,
     address: Option<&str>,
+    flags: Option<&BackendFlags>,
     environment: impl Iterator<Item = (OsString, OsString)>,
 ) -> Result<LoadedConfig, ConfigError> {
     let to_config_error = |error: toml::de::Error| ConfigError::from_toml_error(text, &error);
@@ -168,6 +195,9 @@ fn parse(
 
     // Deserialize the unchanged document first, so that errors quote values as they were written.
     let mut document = DeTable::parse(text).map_err(to_config_error)?;
+    if let Some(url) = flags.and_then(|flags| flags.url.as_ref().or(flags.default_url.as_ref())) {
+        add_backend(document.get_mut(), url);
+    }
     let mut schema = deserialize(document.clone())?;
     if let Some(directory) = directory {
         resolve_paths(directory, Schema::SHAPE, document.get_mut());
@@ -191,6 +221,9 @@ fn parse(
     }
 
     let (mut config, shared) = schema.split();
+    if let Some(flags) = flags {
+        flags.clone().apply(&mut config.history);
+    }
     if !has_address && let Some(address) = address {
         address.clone_into(&mut config.listener.address);
     }

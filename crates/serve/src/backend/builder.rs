@@ -11,6 +11,10 @@ use tachometer_net::secret::Secret;
 use tachometer_net::settings::Settings;
 use tachometer_net::url::Url;
 use tachometer_support::limits::{DEFAULT_QUERY_TIME_LIMIT, MAX_HTTP_ANSWER_BYTES};
+use tachometer_support::sync::Mutex;
+
+/// The pages of a server whose names are also in use as path prefixes.
+const PAGES: [&str; 6] = ["/query", "/alerts", "/rules", "/targets", "/stores", "/metrics"];
 
 /// A builder for a [`Backend`]. Requires the `backend` feature.
 ///
@@ -82,15 +86,17 @@ impl BackendBuilder {
             return Err(Error::InvalidSetting { setting, reason });
         }
 
-        let (client, address) = self.build_client()?;
+        let (client, address, page) = self.build_client()?;
         let BackendBuilder { parameters, time_limit, max_bytes, .. } = self;
-        let server = Server { client, address, parameters, timeout: time_limit, max_bytes };
+        let (page, pause) = (Mutex::new(page), Mutex::default());
+        let server =
+            Server { client, address, parameters, timeout: time_limit, max_bytes, page, pause };
         Ok(Backend { server: Arc::new(server), metrics: None })
     }
 
     /// Validates the URL and creates the HTTP client. Also returns the backend's address, for use
-    /// in messages.
-    fn build_client(&self) -> Result<(Client, String), Error> {
+    /// in messages, and [`Server::page`].
+    fn build_client(&self) -> Result<(Client, String, &'static str), Error> {
         let invalid = |reason: &str| {
             // Do not quote the URL: a malformed one may contain a password.
             Err(Error::InvalidSetting { setting: "url", reason: reason.to_owned() })
@@ -99,7 +105,9 @@ impl BackendBuilder {
         if let Some(path) = text.strip_prefix("unix:") {
             return match path {
                 "" => invalid("expected the path of a socket after unix:"),
-                path => Ok((Client::at_socket(Path::new(path), "", &self.http)?, text.to_owned())),
+                path => {
+                    Ok((Client::at_socket(Path::new(path), "", &self.http)?, text.to_owned(), ""))
+                }
             };
         }
 
@@ -118,13 +126,16 @@ impl BackendBuilder {
             return invalid("remove /api/v1, which is appended automatically");
         }
 
+        let page = PAGES.into_iter().find(|page| url.path.ends_with(page)).unwrap_or_default();
+        url.path.truncate(url.path.len() - page.len());
+
         let mut http = self.http.clone();
         // The CA file applies only to `https://` URLs.
         if !url.is_https {
             http.ca_file = None;
         }
         let client = Client::new(&url, &http, Options::keep_alive())?;
-        Ok((client, text.trim_end_matches('/').to_owned()))
+        Ok((client, text.trim_end_matches('/').to_owned(), page))
     }
 }
 

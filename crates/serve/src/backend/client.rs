@@ -2,14 +2,20 @@
 
 use super::{Backend, BackendError, parse};
 use crate::dispatch::Endpoint;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 use tachometer_engine::diagnostics::escape;
 use tachometer_net::client::{Client, Failure, FailureKind, Method};
+use tachometer_net::delivery::parse_retry_after;
 use tachometer_net::url::encode_form;
 use tachometer_support::input::text::first_chars;
+use tachometer_support::sync::Mutex;
 
 /// The maximum number of characters of a response that an error message quotes.
 const EXCERPT_CHARS: usize = 200;
+
+/// The bounds of the wait that `Retry-After` can ask for.
+const MIN_PAUSE: Duration = Duration::from_millis(100);
+const MAX_PAUSE: Duration = Duration::from_secs(300);
 
 /// A server that implements the Prometheus API.
 pub(super) struct Server {
@@ -21,6 +27,11 @@ pub(super) struct Server {
     pub(super) timeout: Duration,
     /// The maximum size of a response.
     pub(super) max_bytes: usize,
+    /// The end of the URL's path, if it may be a page of the server instead of a prefix. It is dropped
+    /// once a query has succeeded only without it.
+    pub(super) page: Mutex<&'static str>,
+    /// Until when the server wants no requests to its API, and the status with which it said so.
+    pub(super) pause: Mutex<Option<(Instant, u16)>>,
 }
 
 /// A failed request to the backend.
@@ -46,6 +57,51 @@ impl Server {
         pairs: &[(&str, &str)],
         timeout: Duration,
     ) -> Result<(u16, Vec<u8>), BackendError> {
+        let (started, is_api) = (Instant::now(), path.starts_with("/api/"));
+        let mut page = *self.page.lock();
+        loop {
+            let pause = self.pause.lock().filter(|(end, _)| is_api && *end > Instant::now());
+            if let Some((end, status)) = pause {
+                if end - started >= timeout {
+                    let advice = "it is limiting the rate of requests, and its Retry-After exceeds the timeout";
+                    return Err(BackendError::Denied {
+                        address: self.address.clone(),
+                        status,
+                        advice,
+                    });
+                }
+                std::thread::sleep(end.saturating_duration_since(Instant::now()));
+            }
+            let (status, body, wait) =
+                self.send_once(method.clone(), &format!("{page}{path}"), pairs, started, timeout)?;
+            match (status, wait) {
+                (404, _) if !page.is_empty() => page = "",
+                (429 | 503, Some(wait)) if is_api => {
+                    let end = Instant::now() + wait.clamp(MIN_PAUSE, MAX_PAUSE);
+                    *self.pause.lock() = Some((end, status));
+                    if end - started >= timeout {
+                        return Ok((status, body));
+                    }
+                }
+                _ => {
+                    if status == 200 && path == "/api/v1/query" {
+                        *self.page.lock() = page;
+                    }
+                    return Ok((status, body));
+                }
+            }
+        }
+    }
+
+    /// Also returns the response's `Retry-After`. `timeout` counts from `started`.
+    fn send_once(
+        &self,
+        method: Method,
+        path: &str,
+        pairs: &[(&str, &str)],
+        started: Instant,
+        timeout: Duration,
+    ) -> Result<(u16, Vec<u8>, Option<Duration>), BackendError> {
         let to_backend_error = |Failure { kind, message: reason }| {
             let address = self.address.clone();
             match kind {
@@ -58,6 +114,7 @@ impl Server {
 
         let fixed_pairs = self.parameters.iter().map(|(name, value)| (&**name, &**value));
         let form = encode_form(fixed_pairs.chain(pairs.iter().copied()));
+        let timeout = timeout.saturating_sub(started.elapsed());
         let accept = ("accept", "application/json");
         let response = if method == Method::POST {
             let content_type = ("content-type", "application/x-www-form-urlencoded");
@@ -70,13 +127,19 @@ impl Server {
 
         let mut response = response.map_err(to_backend_error)?;
         let status = response.status();
+        let now = UNIX_EPOCH.elapsed().unwrap_or_default();
+        let wait = response.header("retry-after").and_then(|value| parse_retry_after(value, now));
         let mut body = response.body(self.max_bytes).map_err(to_backend_error)?;
         // An error response may repeat the credentials of the request, so remove them.
         if status != 200 {
             body = response.redactor().redact(&String::from_utf8_lossy(&body)).into_bytes();
         }
         // Strip a byte order mark. It is invalid in JSON, and the body may be forwarded to clients.
-        Ok((status, body.strip_prefix("\u{feff}".as_bytes()).map(<[u8]>::to_vec).unwrap_or(body)))
+        Ok((
+            status,
+            body.strip_prefix("\u{feff}".as_bytes()).map(<[u8]>::to_vec).unwrap_or(body),
+            wait,
+        ))
     }
 
     pub(super) fn malformed(&self, reason: impl Into<String>) -> BackendError {

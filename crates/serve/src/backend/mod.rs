@@ -74,7 +74,8 @@ pub fn parse_answer(text: &str) -> Result<Answer, String> {
 /// Each call sends a request and blocks the calling thread until the response arrives, for at most
 /// [`Backend::time_limit`]. Nothing runs in the background. Connections are reused between calls
 /// and shared between clones. A request is retried once if its reused connection turns out to be
-/// closed; there are no other retries.
+/// closed. After a status of 429 or 503 with `Retry-After`, requests to the API wait for that time and
+/// are sent again, or fail at once if that would exceed their timeout.
 ///
 /// ```
 /// use tachometer::{Backend, Engine, Listener, Registry};

@@ -43,6 +43,10 @@ pub(super) fn error(text: &str) -> Option<(String, String)> {
 pub(crate) fn alerts(text: &str) -> Result<String, String> {
     let read = |data: Json<'_>, _: &Allowance| {
         let alerts = field(data, "alerts")?;
+        // Thanos sends `null` while there are none.
+        if alerts.is_null() {
+            return Ok("[]".to_owned());
+        }
         list(alerts, "alerts").map(|_| alerts.to_string())
     };
     parse_success(text, read).map(|(alerts, _)| alerts)
@@ -77,7 +81,8 @@ fn parse_success<T>(
 
     // VictoriaMetrics sets this field if one of its nodes did not respond.
     if root.get("isPartial").and_then(Json::as_bool) == Some(true) {
-        partial_reason.get_or_insert_with(|| "the response sets isPartial".to_owned());
+        let reason = partial_reason.get_or_insert_with(|| "the response sets isPartial".to_owned());
+        warn(|| reason.clone());
     }
 
     match optional_field(root, "data") {
@@ -228,7 +233,9 @@ fn instant_sample(series: Json<'_>, allowance: &Allowance) -> Result<InstantSamp
 
 fn sample_range(series: Json<'_>, allowance: &Allowance) -> Result<SampleRange, String> {
     let labels = labels(series, allowance)?;
-    let floats = read_all(optional_list(series, "values")?, allowance, float_point)?;
+    let mut floats = read_all(optional_list(series, "values")?, allowance, float_point)?;
+    // VictoriaMetrics keeps a sample twice if a write is retried.
+    floats.dedup_by_key(|(time_ms, value)| (*time_ms, value.to_bits()));
     let histograms = optional_list(series, "histograms")?;
     let histograms = read_all(histograms, allowance, |pair| histogram_point(pair, allowance))?;
     // Evaluation requires samples to be in time order.

@@ -84,7 +84,9 @@ impl Source for Backend {
         let lookback = Some(settings.lookback)
             .filter(|lookback| *lookback != tachometer_query::DEFAULT_LOOKBACK);
         match self.run_query(query.text(), Some(times), settings.time_limit, lookback) {
-            Err(BackendError::Answered { kind, .. }) if kind == "bad_data" => None,
+            Err(BackendError::Answered { kind, reason, .. }) if is_unsupported(&kind, &reason) => {
+                None
+            }
             result => Some(self.reject_partial(result)),
         }
     }
@@ -137,6 +139,13 @@ impl Backend {
         let names = self.fetch(path, &form, self.time_limit(), |body| parse::names(&body));
         Ok(names.map_err(|failure| failure.error)?)
     }
+}
+
+/// Whether an error says that the server does not understand a query. VictoriaMetrics has one type for
+/// all errors.
+fn is_unsupported(kind: &str, reason: &str) -> bool {
+    let signs = ["unknown func", "unsupported function", "too long query"];
+    kind == "bad_data" || signs.iter().any(|sign| reason.contains(sign))
 }
 
 fn check_label_name(name: &str) -> Result<(), QueryError> {
