@@ -81,6 +81,13 @@ pub fn roster_rules(scraper: Scraper, interval: Duration) -> RuleFile {
     file.sampled_every(interval)
 }
 
+/// Declares that the recording rules of `file` need only two samples, so that no alert waits for their
+/// ranges to fill.
+pub fn unbiased(mut file: RuleFile) -> RuleFile {
+    file.groups.iter_mut().for_each(|group| group.is_unbiased = true);
+    file
+}
+
 /// Adds rules that record the [checked](crate::check_label_role) roles of labels. The rule engine and the
 /// diagnosis then follow them.
 pub fn record_roles(files: &mut Vec<RuleFile>, roles: &BTreeMap<String, String>) {

@@ -1,7 +1,7 @@
 //! [`Rules`]: groups of rules with their alerts and recorded series, evaluated on demand.
 
 use super::alert::{Alert, AlertState, Transition};
-use super::built_in::given_roles;
+use super::built_in::{expected_latency, given_roles};
 use super::confirmation::Evidence;
 use super::evaluate::{RuleContext, RuleOutput, Samples, duration_to_ms};
 use super::file::{Group, Rule, RuleFile};
@@ -370,6 +370,7 @@ impl Rules {
         }
 
         if evaluation.groups > 0 {
+            verdict.reader.expected_latency = expected_latency(groups).map(|it| it.as_secs_f64());
             let mut reading =
                 Reading { source, bind, budget: binding_budget, now_ms, settings: &settings.query };
             let states = groups.iter_mut().flat_map(|group| &mut group.rules);

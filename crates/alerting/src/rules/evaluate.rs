@@ -13,7 +13,8 @@ use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 use tachometer_query::bound::{Inputs, Outcome};
 use tachometer_query::{
-    Answer, InstantSample, Labels, METRIC_NAME, Query, Sample, Source, clone_labels,
+    Answer, InstantSample, Labels, METRIC_NAME, MatchOp, Matcher, Query, Sample, Source,
+    clone_labels,
 };
 use tachometer_support::limits::MAX_RULE_ALERTS;
 
@@ -21,6 +22,10 @@ use tachometer_support::limits::MAX_RULE_ALERTS;
 pub(crate) const ALERTS: &str = "ALERTS";
 /// The name of the series that holds the time at which each alert became active.
 pub(crate) const ALERTS_FOR_STATE: &str = "ALERTS_FOR_STATE";
+
+/// A remote source has a [latest](Source::latest) sample of this name while its results may lack series.
+/// Those can fire an alert, but not resolve one.
+pub const PARTIAL_RESULT: &str = "tachometer:partial_result";
 
 /// The start of the error message. Callers append "rule labels" or "alert labels".
 const DUPLICATE_LABELS_ERROR: &str =
@@ -77,6 +82,7 @@ impl RuleContext<'_> {
             return Ok(RuleOutput::default());
         }
         let (time_ms, settings) = (self.query_time_ms, &self.settings.query);
+        let was_partial = self.is_partial();
         let outcome = match binding_inputs {
             Some(inputs) => budget.with_bindings(&mut state.bindings, |bindings| {
                 bindings.evaluate(&rule.query, inputs, time_ms, settings)
@@ -86,7 +92,9 @@ impl RuleContext<'_> {
         let outcome = outcome.map_err(|error| error.to_string())?;
         if rule.is_alert {
             let results = into_samples(outcome.into_answer())?;
-            return self.update_alerts(rule, state, results, allowance);
+            let lacks_input = self.lacks_input || was_partial || self.is_partial();
+            return RuleContext { lacks_input, ..*self }
+                .update_alerts(rule, state, results, allowance);
         }
 
         let samples = match state.output_labels.samples_of_same_series(&outcome) {
@@ -105,6 +113,14 @@ impl RuleContext<'_> {
             return Err(format!("exceeded limit of {} with {} series", self.limit, samples.len()));
         }
         Ok(RuleOutput { samples, ..RuleOutput::default() })
+    }
+
+    fn is_partial(&self) -> bool {
+        let (source, time_ms) = (self.windows.source, self.query_time_ms);
+        let latest = |name: Matcher| source.latest(&[name], time_ms, time_ms);
+        source.evaluates()
+            && (Matcher::new(METRIC_NAME, MatchOp::Equal, PARTIAL_RESULT).and_then(latest))
+                .is_ok_and(|found| found.is_some_and(|samples| !samples.is_empty()))
     }
 
     /// Evaluates `query` at `time_ms`, without bindings.

@@ -54,6 +54,8 @@ pub struct Group {
     pub(crate) rules: Vec<Rule>,
     /// Whether the rules were built from a bundle's declaration.
     pub(crate) is_from_bundle: bool,
+    /// Whether its recorded series are right even while their ranges are not full.
+    pub(crate) is_unbiased: bool,
 }
 
 /// A recording rule or an alerting rule.
@@ -100,7 +102,16 @@ impl RuleFile {
 impl Group {
     pub(crate) fn new(name: String, rules: Vec<Rule>) -> Group {
         let (interval, query_offset, limit, labels, is_from_bundle) = Default::default();
-        Group { name, interval, query_offset, limit, labels, rules, is_from_bundle }
+        Group {
+            name,
+            interval,
+            query_offset,
+            limit,
+            labels,
+            rules,
+            is_from_bundle,
+            is_unbiased: false,
+        }
     }
 
     /// Returns the group's name, which is unique within its file.

@@ -1,5 +1,6 @@
 //! The state of running rules, for the crates that display it.
 
+pub use crate::rules::evaluate::PARTIAL_RESULT;
 #[cfg(feature = "history")]
 pub use crate::rules::manager::{
     EvaluationEvent, EvaluationSubscriber, Evaluator, self_monitoring_declarations,
@@ -10,6 +11,8 @@ pub use crate::rules::rule_state::{GroupState, RuleState};
 pub use crate::rules::stored_alerts::{StoredAlert, file_of_stored_alerts, stored_alerts};
 pub use crate::verdict::causes::Diagnosis;
 pub use crate::verdict::causes::write::explain_write;
+pub use crate::verdict::pace::is_of_diagnosis;
+pub use crate::verdict::served::MISSING_SERIES;
 pub use crate::verdict::survey::{Fault, Survey, survey};
 
 use super::{Rule, RuleFile, Rules};
@@ -38,4 +41,12 @@ pub fn evaluator(manager: &crate::rules::RuleManager) -> &std::sync::Arc<Evaluat
 /// Returns the names of the labels that separate clusters, according to the roster.
 pub fn cluster_labels(rules: &Rules) -> Vec<String> {
     rules.roles.clusters()
+}
+
+/// Whether the diagnosis, a built-in rule or a rule that pages failed in its last evaluation.
+pub fn is_blind(rules: &Rules) -> bool {
+    let pages = |rule: &Rule| rule.labels().any(|label| label == ("severity", "critical"));
+    let mut failing = rules.iter().filter(|(_, _, state)| state.status.last_error.is_some());
+    rules.verdict.error.is_some()
+        || failing.any(|(group, rule, _)| group.is_from_bundle || pages(rule))
 }

@@ -10,9 +10,10 @@
 //! bundle declares.
 
 pub(crate) mod causes;
+pub(crate) mod pace;
 pub(crate) mod reader;
 pub(crate) mod roster;
-mod served;
+pub(crate) mod served;
 pub(crate) mod survey;
 
 use reader::{Reader, Reading};

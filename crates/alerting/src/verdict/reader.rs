@@ -6,6 +6,7 @@
 
 use super::Samples;
 use super::causes::evidence::Evidence;
+use super::pace::Pace;
 use super::roster::memory;
 use super::roster::roles::Roles;
 use crate::binding::{BindingBudget, BindingSlot};
@@ -22,6 +23,9 @@ use tachometer_support::thresholds::{EXPECTED_LATENCY_SERIES, Latencies};
 /// A group stays selected for this many milliseconds after its last alert, so that an alert that
 /// comes and goes does not bind the queries again each time.
 const LINGER_MS: u64 = 300_000;
+
+/// How long the scrape interval, and a server's memory of absent replicas, are taken to be unchanged.
+const RECHECK_MS: u64 = 60_000;
 
 const IDENTITIES: &str = "raft_node_info == 1";
 
@@ -54,7 +58,7 @@ impl Reading<'_> {
     /// Runs a query that is too rare to stay bound to its series.
     pub fn run(&self, text: &str) -> Result<Samples, QueryError> {
         Ok(finite_floats(
-            Query::parse(text)?.instant(self.source, self.now_ms, self.settings)?.into(),
+            Pace::default().parse(text)?.instant(self.source, self.now_ms, self.settings)?.into(),
         ))
     }
 }
@@ -68,6 +72,12 @@ pub(crate) struct Reader {
     given: Roles,
     /// The identities of the replicas that should be there, and are not.
     absent: Vec<Labels>,
+    /// When they were searched for.
+    absent_ms: Option<i64>,
+    /// The latency that the rules expect. A remote source does not have the series that they record.
+    pub expected_latency: Option<f64>,
+    /// When the scrape interval was measured.
+    paced_ms: Option<i64>,
     /// When `roster` was computed.
     roster_ms: Option<i64>,
     /// Identifies the series from which `roster` was computed.
@@ -96,7 +106,15 @@ impl Reader {
         let identities = may_differ
             .then(|| Vec::from_iter(finite_floats(outcome).into_iter().map(|(labels, _)| labels)));
         let identities = identities.filter(|identities| *identities != self.roster.identities);
-        let absent = memory::absent(&mut |text| self.of_all.run(reading, text))?;
+        // The search reads a whole day, which is too costly for a server to repeat at each evaluation.
+        let is_known = reading.source.evaluates()
+            && identities.is_none()
+            && self.absent_ms.is_some_and(|ms| reading.now_ms.abs_diff(ms) < RECHECK_MS);
+        let mut absent = self.absent.clone();
+        if !is_known {
+            absent = memory::absent(&mut |text| self.of_all.run(reading, text))?;
+            self.absent_ms = Some(reading.now_ms);
+        }
         let is_due = self.roster_ms.is_none_or(|ms| {
             self.roster.needs_memberships && reading.now_ms.abs_diff(ms) >= super::REVIEW_MS
         });
@@ -122,11 +140,21 @@ impl Reader {
         let now_ms = reading.now_ms;
         self.last_read_ms = now_ms;
         self.read_roster(reading)?;
+        if self.paced_ms.is_none_or(|ms| now_ms.abs_diff(ms) >= RECHECK_MS)
+            && let Some(pace) = Pace::measure(&self.roster, &mut |text| reading.run(text))?
+        {
+            self.paced_ms = Some(now_ms);
+            self.of_all.follow(pace);
+            self.of_alerting.follow(pace);
+        }
         let recorded = self.of_all.run(reading, &format!("max({EXPECTED_LATENCY_SERIES} > 0)"))?;
-        let latency = expected_latency.or(recorded.first().map(|(_, seconds)| *seconds));
+        let latency = expected_latency
+            .or(self.expected_latency)
+            .or(recorded.first().map(|(_, seconds)| *seconds));
         let limits = latency.map_or(Latencies::DEFAULT, Latencies::expecting);
         let relays = Relays::new(&self.of_all.run(reading, RELAYS)?);
         let mut evidence = Evidence::new(self.roster.clone(), relays, limits);
+        evidence.pace = self.of_all.pace;
         evidence.read_targets(&self.absent, &mut |text| self.of_all.run(reading, text))?;
         if evidence.processes.is_empty() {
             return Ok(evidence);
@@ -178,15 +206,22 @@ struct Queries {
     by_text: HashMap<String, (Query, BindingSlot)>,
     /// A matcher that is added to every selector.
     restriction: Option<Matcher>,
+    pace: Pace,
 }
 
 impl Queries {
+    fn follow(&mut self, pace: Pace) {
+        if std::mem::replace(&mut self.pace, pace) != pace {
+            self.by_text.clear();
+        }
+    }
+
     fn restrict(&mut self, restriction: Option<Matcher>) {
         fn key(matcher: Option<&Matcher>) -> Option<(&str, &str)> {
             matcher.map(|matcher| (matcher.name(), matcher.value()))
         }
         if key(restriction.as_ref()) != key(self.restriction.as_ref()) {
-            *self = Queries { by_text: HashMap::new(), restriction };
+            *self = Queries { by_text: HashMap::new(), restriction, pace: self.pace };
         }
     }
 
@@ -200,7 +235,7 @@ impl Queries {
         let (query, slot) = match self.by_text.get_mut(text) {
             Some(known) => known,
             None => {
-                let parsed = (Query::parse(text)?, BindingSlot::default());
+                let parsed = (self.pace.parse(text)?, BindingSlot::default());
                 self.by_text.entry(text.to_owned()).or_insert(parsed)
             }
         };

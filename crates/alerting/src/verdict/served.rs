@@ -1,25 +1,40 @@
 //! Are a group's clients served, and what is missing to tell? The bundles share the
 //! [query](tachometer_catalogue::served) that decides it.
 
+use super::causes::evidence::Evidence;
 use super::roster::Roster;
 use super::{Run, Samples};
 use tachometer_catalogue::served::Served;
 use tachometer_query::QueryError;
 
-/// Returns the groups whose clients suffer, if they expect a response within `latency` seconds.
-pub(super) fn unserved(roster: &Roster, latency: f64, run: Run<'_>) -> Result<Samples, QueryError> {
-    for windows in [Served::default().windows, [60, 60], [240, 240]] {
-        let has_samples = format!("count(count_over_time(raft_node_info[{}s]) > 2)", windows[0]);
-        if !run(&has_samples)?.is_empty() {
-            return run(&Served { nodes: roster.roles.nodes(), latency, windows }.unserved());
-        }
-    }
-    Ok(Samples::new())
+/// The mapping of another system has one of these for each metric that a node lacks. The label `series`
+/// names it, and `check` says what needs it. The value is 1 if an outage could go unnoticed, or else 0.
+pub const MISSING_SERIES: &str = "raft:missing_series:info";
+
+/// Returns the groups whose clients suffer.
+pub(super) fn unserved(evidence: &Evidence, run: Run<'_>) -> Result<Samples, QueryError> {
+    // As in the alert, a window has at least four samples.
+    let windows = Served::default().windows.map(|it| it.max(4 * evidence.pace.interval as u64));
+    let (nodes, latency) = (evidence.roster.roles.nodes(), evidence.limits.request);
+    run(&Served { nodes, latency, windows }.unserved())
+}
+
+/// Returns a sentence for each of the [`MISSING_SERIES`] whose value is at least `least`.
+pub(super) fn missing(least: u8, run: Run<'_>) -> Result<Vec<String>, QueryError> {
+    let found = run(&format!("count by (series, check) ({MISSING_SERIES} >= {least})"))?;
+    let mut sentences = Vec::from_iter(found.iter().map(|(labels, count)| {
+        let [series, check] = ["series", "check"].map(|name| labels.get(name).unwrap_or_default());
+        let noun = if *count == 1.0 { "node" } else { "nodes" };
+        format!("{series} is missing for {count} {noun}, so {check} would not show. Let the scraper keep it.")
+    }));
+    sentences.sort();
+    Ok(sentences)
 }
 
 /// Returns what cannot be checked, each with the call, the series or the setting that would show it.
 pub(super) fn unchecked(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, QueryError> {
     let mut sentences = Vec::from_iter(roster.ambiguity.clone());
+    sentences.extend(missing(0, run)?);
     if roster.identities.is_empty() {
         return Ok(sentences);
     }

@@ -24,8 +24,8 @@ const TIME_TO_JOIN: f64 = 30.0;
 /// Queries that have a result if the series are complete enough, each with what is wrong otherwise.
 const PRECONDITIONS: [(&str, &str); 2] = [
     (
-        "count(count_over_time(raft_node_info[2m]) > 1)",
-        "There is only one sample from the two minutes before, so no rate can be computed.",
+        "count(count_over_time(raft_node_info[5m]) > 1)",
+        "There is only one sample from the five minutes before, so no rate can be computed.",
     ),
     (
         "count(raft_log_append_duration_seconds) or count(raft_log_append_duration_seconds_bucket)",
@@ -100,7 +100,8 @@ pub fn survey(
              remembered for {MEMORY_HOURS} hours after it has left the targets."
         ));
     }
-    let unserved = served::unserved(roster, evidence.limits.request, run)?;
+    doubts.extend(served::missing(1, run)?);
+    let unserved = served::unserved(evidence, run)?;
     let unserved = unserved.iter().filter_map(|(labels, _)| evidence.replica_of(labels));
     let unserved: HashMap<_, _> = unserved.map(|replica| (replica.group, replica)).collect();
     for group in (0..evidence.groups.len()).filter(|group| !evidence.is_removed(*group)) {
@@ -163,7 +164,7 @@ fn doubt(found: &GroupFindings<'_>) -> Option<String> {
         return Some(text.to_owned());
     }
     let age = members.map(|replica| found.evidence.age(replica)).fold(0.0, f64::max);
-    if age > OLDEST_SAMPLE {
+    if age > OLDEST_SAMPLE.max(2.0 * found.evidence.pace.interval) {
         return Some(format!("The newest samples of a node are {} old.", duration(age)));
     }
     if found.serving.is_some_and(|leader| (leader.followers.len() as f64) < leader.voters - 1.0) {

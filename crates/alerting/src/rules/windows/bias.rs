@@ -187,6 +187,7 @@ impl Bias {
 struct Recording<'a> {
     output: Labels,
     query: &'a Query,
+    is_unbiased: bool,
     lag_ms: i64,
 }
 
@@ -208,7 +209,12 @@ pub(crate) fn assign(groups: &mut [GroupState]) {
         analysis.by_name.entry(&rule.name).or_default().push(analysis.recordings.len());
         let lag_ms = duration_to_ms(group.interval.saturating_add(group.group.query_offset()));
         let output = rule.common_labels();
-        analysis.recordings.push(Recording { output, query: &rule.query, lag_ms });
+        analysis.recordings.push(Recording {
+            output,
+            query: &rule.query,
+            is_unbiased: group.group.is_unbiased,
+            lag_ms,
+        });
     }
     let alerting = rules_of(groups).filter(|(.., rule)| rule.is_alert);
     let found = Vec::from_iter(alerting.map(|(at, _, rule)| (at, analysis.windows(rule))));
@@ -267,6 +273,9 @@ impl Analysis<'_> {
                     window.recordings += 1;
                     window.lag_ms = window.lag_ms.saturating_add(lag_ms);
                 });
+                if self.recordings[index].is_unbiased {
+                    bias = Bias { all: bias.all, rewritten: bias.rewritten, ..Bias::default() };
+                }
                 bias.rewritten
                     .extend(self.recordings[index].output.iter().map(|(name, _)| name.to_owned()));
                 self.known.insert(index, bias);

@@ -2,6 +2,7 @@
 //! [`queries`](super::queries) fills it in. Durations are in seconds.
 
 use crate::verdict::Samples;
+use crate::verdict::pace::Pace;
 use crate::verdict::roster::relays::Relays;
 use crate::verdict::roster::{Roster, id_of, values};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -209,6 +210,8 @@ pub(crate) struct Process {
 #[derive(Debug)]
 pub(crate) struct Evidence {
     pub limits: Latencies,
+    /// Stretches the windows, so that a "minute" here can be several.
+    pub pace: Pace,
     /// The replicas of the groups that have alerts, and possibly others.
     pub replicas: Vec<Replica>,
     /// The indices of the replicas in each group.
@@ -301,6 +304,7 @@ impl Evidence {
         let (replicas, groups, processes, unidentified, by_labels) = Default::default();
         let mut evidence = Evidence {
             limits,
+            pace: Pace::default(),
             replicas,
             groups,
             processes,

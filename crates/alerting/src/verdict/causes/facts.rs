@@ -2,6 +2,7 @@
 
 use super::evidence::{Evidence, Operations, Process, Replica, Work, dominant};
 use super::finding::{Finding, duration, percent};
+use crate::verdict::pace::Pace;
 use std::collections::BTreeMap;
 
 /// The most replicas whose measurements are listed for one finding.
@@ -10,14 +11,16 @@ const MAX_REPLICAS: usize = 7;
 /// Returns one line for the faulty process, and one for each replica of `group`.
 pub(crate) fn facts(evidence: &Evidence, finding: &Finding, group: Option<usize>) -> Vec<String> {
     let process = finding.node.as_ref().and_then(|node| {
-        let facts =
-            of_process(evidence.processes.get(&(node.instance.clone(), finding.cluster.clone()))?);
+        let facts = of_process(
+            evidence.processes.get(&(node.instance.clone(), finding.cluster.clone()))?,
+            evidence.pace,
+        );
         (!facts.is_empty()).then(|| format!("process of node {}: {}", node.id, facts.join(", ")))
     });
     let replicas = group.into_iter().flat_map(|group| evidence.members(group));
     let count = replicas.clone().count();
     let lines = replicas.take(MAX_REPLICAS).map(|replica| {
-        let facts = of_replica(replica).join(", ");
+        let facts = of_replica(replica, evidence.pace).join(", ");
         let colon = if facts.is_empty() { "" } else { ": " };
         format!("node {}, {} ago{colon}{facts}", replica.id, duration(evidence.age(replica)))
     });
@@ -47,10 +50,10 @@ fn work(verb: &str, work: Work) -> Option<String> {
     })
 }
 
-fn of_process(process: &Process) -> Vec<String> {
+fn of_process(process: &Process, pace: Pace) -> Vec<String> {
     let facts = [
         process.failure.map(|_| "its last scrape failed".to_owned()),
-        fact(process.restarts, |count| format!("{count} restarts in 2 minutes")),
+        fact(process.restarts, |count| format!("{count} restarts in {}", pace.minutes(2))),
         fact(process.paused, |share| format!("paused for {} of the time", percent(share))),
         fact(process.cpu, |time| format!("runs {} per second", duration(time))),
         fact(process.cpu_wait, |time| format!("waits {} per second for a CPU", duration(time))),
@@ -59,7 +62,7 @@ fn of_process(process: &Process) -> Vec<String> {
     facts.into_iter().flatten().collect()
 }
 
-fn of_replica(replica: &Replica) -> Vec<String> {
+fn of_replica(replica: &Replica, pace: Pace) -> Vec<String> {
     let operations = |name: &str, operations: &Operations| {
         let slow = fact(operations.slow, |time| format!(" (p99 {})", duration(time)));
         fact(operations.median, |time| {
@@ -72,7 +75,9 @@ fn of_replica(replica: &Replica) -> Vec<String> {
         fact(replica.voters, |count| format!("membership of {count}"))
             .filter(|_| replica.is_serving),
         fact(replica.quorum_absent, |time| format!("no quorum for {}", duration(time))),
-        fact(replica.leader_changes, |count| format!("{count} leader changes in a minute")),
+        fact(replica.leader_changes, |count| {
+            format!("{count} leader changes in the last {}", pace.minutes(1))
+        }),
         replica.loop_silence.map(|time| format!("loop last ran {} before", duration(time))),
         operations("append", &replica.appends),
         fact(replica.appends.longest, |time| format!("longest append {}", duration(time))),

@@ -133,6 +133,7 @@ impl<'a> GroupFindings<'a> {
             let is_failing = replica.quorum_absent > TIME_TO_SHOW && !replica.reaches.is_empty();
             if is_failing { replica.elections } else { 0.0 }
         });
+        let minute = self.evidence.pace.minutes(1);
         // Each restart may have cost an election.
         let limit = LEADER_CHANGES + self.faulty.len() as f64;
         // A process that restarts has a finding of its own.
@@ -141,18 +142,18 @@ impl<'a> GroupFindings<'a> {
         let stops: f64 = voters.iter().filter(|it| has_kept_process(it)).map(|it| it.stops).sum();
         if changes > limit && 2.0 * stops >= changes {
             let text = format!(
-                "The group keeps losing its leader: its Raft nodes have stopped {stops} times in the last minute, while their processes ran on."
+                "The group keeps losing its leader: its Raft nodes have stopped {stops} times in the last {minute}, while their processes ran on."
             );
             return Some(Finding::without_node(voters[0], RESTARTS, text));
         }
         let problem = if changes > limit {
-            format!("its leader has changed {changes} times in the last minute")
+            format!("its leader has changed {changes} times in the last {minute}")
         } else if failures > limit
             && self.serving.is_none()
             && voters.len() as f64 >= voters[0].voters
         {
             format!(
-                "its nodes reach each other, but have begun {failures} elections each in the last minute without a winner"
+                "its nodes reach each other, but have begun {failures} elections each in the last {minute} without a winner"
             )
         } else {
             return None;
@@ -379,7 +380,7 @@ impl<'a> GroupFindings<'a> {
             replica.and_then(|replica| replica.loop_silence).filter(|it| *it > SILENCE);
         let verdict = match (self.link_problem(leader, id), loop_silence, running) {
             _ if replica.is_some_and(|replica| self.has_just_started(replica, leader)) => is_back(),
-            (None, ..) => lags(leader, follower),
+            (None, ..) => lags(leader, follower, &self.evidence.pace.minutes(1)),
             (Some(problem), None, Some(running)) => {
                 let predicate = format!(
                     "has a network problem: {}, but its leader, node {}, sees {problem}",
@@ -431,12 +432,12 @@ fn how_it_runs(replica: &Replica) -> String {
 }
 
 /// Returns the verdict on a follower that responds, but is behind.
-fn lags(leader: &Replica, follower: &Follower) -> Verdict {
+fn lags(leader: &Replica, follower: &Follower, minute: &str) -> Verdict {
     let reason = match (follower.needs_snapshot, leader.failed_snapshots) {
         (false, _) => "the evidence does not show why".to_owned(),
         (true, 0.0) => "needs a snapshot to catch up".to_owned(),
         (true, failed) => {
-            format!("needs a snapshot, but {failed} transfers have failed in the last minute")
+            format!("needs a snapshot, but {failed} transfers have failed in the last {minute}")
         }
     };
     (UNKNOWN, Undecided, format!("is {} behind its leader, and {reason}", duration(follower.lag)))

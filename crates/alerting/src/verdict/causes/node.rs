@@ -146,6 +146,9 @@ fn has_stopped(evidence: &Evidence, replica: &Replica) -> Option<Verdict> {
         0 => (DOWN, NOT_RUNNING),
         1 if !replica.is_stopped => (DISK, "refuses writes because its group has run out of space"),
         1 => (DISK, "has stopped because its disk failed or is full"),
+        2 if !replica.is_stopped => {
+            (STATE_MACHINE, "refuses writes because its group has found corrupt data")
+        }
         2 => (STATE_MACHINE, "has stopped after an error in its state machine"),
         _ => (UNKNOWN, "has stopped after a fatal error, whose cause only its log shows"),
     };
@@ -224,13 +227,13 @@ fn was_paused(evidence: &Evidence, process: &Process) -> Option<Verdict> {
     })
 }
 
-fn keeps_restarting(_: &Evidence, process: &Process) -> Option<Verdict> {
-    let restarts = process.restarts;
+fn keeps_restarting(evidence: &Evidence, process: &Process) -> Option<Verdict> {
+    let (restarts, minutes) = (process.restarts, evidence.pace.minutes(2));
     process.keeps_restarting().then(|| {
         (
             RESTARTS,
             Unreachable,
-            format!("keeps restarting: it has done so at least {restarts} times in 2 minutes"),
+            format!("keeps restarting: it has done so at least {restarts} times in {minutes}"),
         )
     })
 }
