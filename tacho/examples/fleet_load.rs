@@ -46,6 +46,7 @@ fn main() -> anyhow::Result<()> {
         expected_latency: None,
         label_roles: Vec::new(),
         backend: None,
+        credentials: Default::default(),
         event_store_prefix: "allsource_".to_owned(),
     };
     for process in 0..PROCESSES {

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use clap::Args;
+use clap::builder::ArgPredicate;
 use tachometer::Backend;
 use tachometer::backend::BackendError;
-use tachometer::config::Secret;
+use tachometer::config::{BackendFlags, Config, HistoryConfig, Secret, SharedConfig, Span};
 
 use crate::terminal::escape;
 
@@ -20,44 +21,111 @@ pub const DEFAULT_URL: &str = "http://127.0.0.1:9464";
 /// The maximum size of a response, in bytes.
 const MAX_RESPONSE_BYTES: usize = 256 << 20;
 
-#[derive(Clone, Debug, Args)]
-pub struct Access {
-    /// Request timeout.
-    #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "30s")]
-    #[arg(allow_hyphen_values = true)]
-    pub timeout: Duration,
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// The flags for the `backend_` keys of `[history]`.
+#[derive(Clone, Debug, Default, PartialEq, Args)]
+pub struct Credentials {
     /// PEM file with the CA certificates that verify an https:// server [default: the system's
     /// trust store].
     #[arg(long, value_name = "FILE")]
     pub ca_file: Option<PathBuf>,
 
-    /// File containing the bearer token [default: the TACHO_TOKEN environment variable].
-    #[arg(long, value_name = "FILE")]
+    /// File containing the server's bearer token [default: the TACHO_TOKEN environment variable].
+    #[arg(long, value_name = "FILE", conflicts_with = "user")]
     pub token_file: Option<PathBuf>,
+
+    /// User name for basic authentication with the server.
+    #[arg(long, value_name = "NAME")]
+    pub user: Option<String>,
+
+    /// File containing that user's password.
+    #[arg(long, value_name = "FILE")]
+    pub password_file: Option<PathBuf>,
+
+    /// PEM file with a client certificate for the server.
+    #[arg(long, value_name = "FILE")]
+    pub client_certificate: Option<PathBuf>,
+
+    /// PEM file with that certificate's private key.
+    #[arg(long, value_name = "FILE")]
+    pub client_key: Option<PathBuf>,
+
+    /// Header for each request to the server, such as `X-Scope-OrgID: orders`. Can be repeated.
+    #[arg(long = "header", value_name = "NAME:VALUE", value_parser = header)]
+    pub headers: Vec<(String, Secret)>,
+}
+
+impl Credentials {
+    pub(crate) fn flags(&self, url: Option<&str>) -> BackendFlags {
+        let mut flags = BackendFlags::default();
+        flags.url = url.map(str::to_owned);
+        flags.token = self.token_file.clone().map(Secret::file);
+        let token = Secret::env(TOKEN_VARIABLE).reveal().unwrap_or_default();
+        flags.default_token = Some(token.trim()).filter(|it| !it.is_empty()).map(Secret::text);
+        flags.user.clone_from(&self.user);
+        flags.password = self.password_file.clone().map(Secret::file);
+        flags.headers.clone_from(&self.headers);
+        flags.ca_file.clone_from(&self.ca_file);
+        flags.client_certificate.clone_from(&self.client_certificate);
+        flags.client_key.clone_from(&self.client_key);
+        flags
+    }
+}
+
+fn header(text: &str) -> Result<(String, Secret), String> {
+    let (name, value) = text.split_once(':').ok_or("expected NAME: VALUE")?;
+    Ok((name.trim().to_owned(), Secret::text(value.trim())))
+}
+
+#[derive(Clone, Debug, Args)]
+pub struct Access {
+    /// Request timeout.
+    #[arg(long, value_name = "DURATION", value_parser = duration, allow_hyphen_values = true)]
+    #[arg(default_value = "30s", default_value_if("config", ArgPredicate::IsPresent, None))]
+    pub timeout: Option<Duration>,
+
+    /// Configuration file whose `backend` keys under [history] name the server. A flag takes the
+    /// place of its key.
+    #[arg(long, value_name = "FILE")]
+    pub config: Option<PathBuf>,
+
+    #[command(flatten)]
+    pub credentials: Credentials,
 }
 
 impl Access {
-    /// Creates a client for the process at `url`.
+    /// Creates a client for the server at `url`, or else the configured one or [`DEFAULT_URL`].
     ///
     /// # Errors
     ///
-    /// Fails if the token or CA file cannot be read, or the URL is invalid.
-    pub fn backend(&self, url: &str) -> anyhow::Result<Backend> {
-        let mut builder =
-            Backend::builder(url).time_limit(self.timeout).max_bytes(MAX_RESPONSE_BYTES);
-        if let Some(path) = &self.ca_file {
-            builder = builder.ca_file(path);
-        }
-        let token = match &self.token_file {
-            Some(path) => Some(Secret::file(path).reveal().map_err(anyhow::Error::msg)?),
-            None => Secret::env(TOKEN_VARIABLE).reveal().ok(),
-        };
-        if let Some(token) = token.as_deref().map(str::trim).filter(|token| !token.is_empty()) {
-            builder = builder.bearer_token(token);
-        }
-        builder.build().with_context(|| format!("cannot query {url}"))
+    /// Fails if a file cannot be read, or a setting is invalid.
+    pub fn backend(&self, url: Option<&str>) -> anyhow::Result<Backend> {
+        client(&self.load(url)?.0)
     }
+
+    /// Returns the settings of the flags and the file, which always have a backend and its timeout.
+    pub(crate) fn load(&self, url: Option<&str>) -> anyhow::Result<(HistoryConfig, SharedConfig)> {
+        let mut flags = self.credentials.flags(url);
+        flags.default_url = Some(DEFAULT_URL.to_owned());
+        // Without a file, the `TACHOMETER_` variables are those of the process that is queried.
+        let (Config { mut history, .. }, shared) = match &self.config {
+            Some(path) => flags.load(Some(path))?,
+            None => (flags.alone().context(FLAGS_AS_KEYS)?, SharedConfig::default()),
+        };
+        let timeout = self.timeout.map(Span).or(history.backend_time_limit);
+        history.backend_time_limit = timeout.or(Some(Span(DEFAULT_TIMEOUT)));
+        Ok((history, shared))
+    }
+}
+
+const FLAGS_AS_KEYS: &str = "invalid flags (a flag such as --user stands for the key backend_user)";
+
+/// Creates a client for the backend of `history`.
+pub(crate) fn client(history: &HistoryConfig) -> anyhow::Result<Backend> {
+    let url = history.backend.as_ref().context("no server is configured")?;
+    let backend = history.backend_accepting(MAX_RESPONSE_BYTES);
+    backend.with_context(|| format!("cannot query {url}"))?.context("no server is configured")
 }
 
 /// Explains a failed request to `url`, and suggests a fix.
@@ -87,7 +155,8 @@ pub fn explain_error(url: &str, error: &BackendError) -> anyhow::Error {
 /// Returns the error for a process that requires credentials.
 pub fn credentials_error(url: &str) -> anyhow::Error {
     anyhow!(
-        "{url} requires credentials\nProvide a bearer token with --token-file or the variable {TOKEN_VARIABLE}."
+        "{url} requires credentials\nProvide a bearer token with --token-file or the variable {TOKEN_VARIABLE}, \
+         a password with --user and --password-file, or a tenant with --header 'X-Scope-OrgID: NAME'."
     )
 }
 
@@ -109,17 +178,10 @@ pub fn with_scheme(address: &str) -> Result<String, String> {
 
 /// Parses a flag's value as the URL of a process.
 pub fn url(text: &str) -> Result<String, String> {
-    if text.contains('@') {
-        return Err(
-            "remove the user and password from the URL; pass a token with --token-file or, \
-                    for `tacho fleet`, as [history] backend_token in its --config"
-                .to_owned(),
-        );
+    if text.parse::<u64>().is_ok() {
+        return with_scheme(text);
     }
-    // A bare word is more likely a mistake than a host name, so it gets no scheme and is rejected
-    // below.
-    let is_word = text.bytes().all(|byte| byte.is_ascii_alphabetic());
-    let url = if is_word { text.to_owned() } else { with_scheme(text)? };
+    let url = BackendFlags::base_url(text)?;
     match Backend::new(&*url) {
         Err(tachometer::Error::InvalidSetting { reason, .. }) => Err(reason),
         // Other errors concern the machine rather than the URL, so the first request reports them.

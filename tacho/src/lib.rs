@@ -25,6 +25,7 @@ pub mod generate;
 mod limits;
 pub mod listen;
 mod mapping;
+mod mirror;
 pub mod monitor;
 pub mod open;
 mod output;

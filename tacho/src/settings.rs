@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use tachometer::config::{
-    AlertConfig, Config, HistoryConfig, SharedConfig, Span, service_variables,
+    AlertConfig, BackendFlags, Config, HistoryConfig, SharedConfig, Span, service_variables,
 };
 use tachometer::rules::RuleFile;
 use tachometer::{Monitor, MonitorBuilder, Registry};
@@ -22,6 +22,14 @@ pub type RuleLoader = fn() -> anyhow::Result<Vec<RuleFile>>;
 /// Also applies the sections that affect the whole process, such as `[budget]`. They are applied
 /// here because runs without metrics need them too, and those runs start no monitor.
 pub fn load(file: Option<&Path>) -> anyhow::Result<(Config, SharedConfig)> {
+    load_with(file, &BackendFlags::default())
+}
+
+/// Like [`load`], with `flags` in place of their keys.
+pub(crate) fn load_with(
+    file: Option<&Path>,
+    flags: &BackendFlags,
+) -> anyhow::Result<(Config, SharedConfig)> {
     // For a service named `tachometer`, Kubernetes sets variables that look like settings.
     let services = service_variables();
     if !services.is_empty() {
@@ -30,11 +38,11 @@ pub fn load(file: Option<&Path>) -> anyhow::Result<(Config, SharedConfig)> {
             services.join(", ")
         ));
     }
-    let (config, shared) = Config::load_all(file)?;
+    let (config, shared) = flags.load(file)?;
     if let Err(error) = shared.apply() {
         // The full check reports the same problem with its key. It adds the line if it reads the
         // file again, which is impossible for a pipe.
-        if file.is_none_or(Path::is_file) {
+        if file.is_none_or(Path::is_file) && flags.url.is_none() {
             Config::load_checked(file, None)?;
         }
         config.check_for_startup(&shared)?;

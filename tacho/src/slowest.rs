@@ -6,6 +6,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
+use clap::builder::ArgPredicate;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -23,12 +24,13 @@ pub struct SlowestArgs {
 
     /// URL of the process or of `tacho open`: http:// or https://, including any path prefix before
     /// /api/v1, or `unix:` followed by a socket path.
-    #[arg(long, default_value = DEFAULT_URL, value_parser = url)]
-    pub url: String,
+    #[arg(long, value_parser = url)]
+    #[arg(default_value = DEFAULT_URL, default_value_if("config", ArgPredicate::IsPresent, None))]
+    pub url: Option<String>,
 
-    /// End of the time range, as Unix seconds or a timestamp such as 2026-11-21T17:00:00Z [default:
+    /// End of the time range, as Unix seconds or milliseconds, 2026-11-21T18:00+01:00 or now-15m [default:
     /// the time of the latest data].
-    #[arg(long, value_name = "TIME", value_parser = query::parse_time, allow_negative_numbers = true)]
+    #[arg(long, value_name = "TIME", value_parser = crate::time::parse_time, allow_negative_numbers = true)]
     pub at: Option<i64>,
 
     /// Length of the time range.
@@ -72,8 +74,8 @@ pub(crate) struct Stage {
 ///
 /// Fails with advice if the process does not respond or rejects the request.
 pub fn run(args: &SlowestArgs) -> anyhow::Result<String> {
-    let url = &args.url;
-    let backend = args.access.backend(url)?;
+    let backend = args.access.backend(args.url.as_deref())?;
+    let url = backend.address();
     let explain = |error| access::explain_error(url, &error);
     let end_ms = args.at.map_or_else(|| query::fetch_data_end_ms(&backend), Ok).map_err(explain)?;
     let end_seconds = end_ms as f64 / 1_000.0;

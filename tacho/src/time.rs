@@ -1,6 +1,8 @@
-//! Conversions to the Unix times and milliseconds that queries use.
+//! Parses times, and converts to the Unix times and milliseconds that queries use.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use tachometer_query::calendar::parse_rfc3339;
 
 /// Returns the time since the Unix epoch.
 pub fn unix_now() -> Duration {
@@ -15,4 +17,92 @@ pub fn now_ms() -> i64 {
 /// Converts a duration to milliseconds, saturating at `i64::MAX`.
 pub fn to_ms(duration: Duration) -> i64 {
     i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
+}
+
+/// Parses a flag's value as a time, and returns Unix milliseconds.
+pub(crate) fn parse_time(text: &str) -> Result<i64, String> {
+    let hint =
+        "use Unix seconds or milliseconds, now-15m, or a time such as 2026-11-21T18:00+01:00";
+    let text = text.trim();
+    if let Some(rest) = text.strip_prefix("now") {
+        return match rest.trim_start().strip_prefix('-') {
+            Some(ago) => Ok(now_ms() - to_ms(crate::text::duration(ago.trim_start())?)),
+            None => rest.is_empty().then(now_ms).ok_or_else(|| hint.to_owned()),
+        };
+    }
+    if let Ok(number) = text.parse::<f64>() {
+        return match number.abs() {
+            ..1e11 => Ok((number * 1e3).round() as i64),
+            1e11..1e12 => Err(format!("this could be seconds or milliseconds; {hint}")),
+            1e12..1e14 => Ok(number.round() as i64),
+            _ => Err(hint.to_owned()),
+        };
+    }
+    if crate::text::duration(text).is_ok() {
+        return Err(format!("this is a duration; for that long ago, write now-{text}"));
+    }
+
+    let upper = text.to_ascii_uppercase();
+    let (date, rest) = upper
+        .split_once(['T', ' '])
+        .ok_or_else(|| format!("a time needs both a date and a time of day; {hint}"))?;
+    let (clock, zone) = rest.split_at(rest.find(['Z', 'U', '+', '-', ' ']).unwrap_or(rest.len()));
+    let seconds = if clock.len() == "18:00".len() { ":00" } else { "" };
+    let offset = match zone.trim_start() {
+        "" | "Z" | "UTC" => "Z".to_owned(),
+        name if !name.starts_with(['+', '-']) => {
+            return Err(format!(
+                "a time zone needs its offset, because names are ambiguous; {hint}"
+            ));
+        }
+        offset => match offset.split_at_checked("+01".len()).ok_or(hint)? {
+            (hours, "") => format!("{hours}:00"),
+            (hours, minutes) => format!("{hours}:{}", minutes.trim_start_matches(':')),
+        },
+    };
+    let time_ms = parse_rfc3339(&format!("{date}T{clock}{seconds}{offset}")).ok_or(hint)?;
+    if zone.is_empty() {
+        crate::terminal::log_line(format_args!("{text} has no offset, so it is read as UTC"));
+    }
+    Ok(time_ms)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_usual_forms_of_a_time_agree() {
+        for text in [
+            "1700000040",
+            "1700000040000",
+            "2023-11-14T22:14:00.000Z",
+            "2023-11-14T22:14Z",
+            "2023-11-14 22:14:00",
+            "2023-11-14 22:14 UTC",
+            "2023-11-14T23:14+01",
+            "2023-11-15T03:44:00+05:30",
+            "2023-11-14 14:14:00 -0800",
+        ] {
+            assert_eq!(parse_time(text), Ok(1_700_000_040_000), "{text}");
+        }
+        let (before, parsed) = (now_ms(), parse_time("now-1h30m").unwrap());
+        assert!((before..=now_ms()).contains(&(parsed + 5_400_000)));
+    }
+
+    #[test]
+    fn an_ambiguous_time_is_explained() {
+        for (text, reason) in [
+            ("170000004000", "could be seconds or milliseconds"),
+            ("20m", "now-20m"),
+            ("17:00", "both a date"),
+            ("2023-11-14", "both a date"),
+            ("2023-11-14 22:14 IST", "needs its offset"),
+            ("2023-02-30T22:14Z", "use Unix"),
+            ("now/d", "use Unix"),
+            ("NaN", "use Unix"),
+        ] {
+            assert!(parse_time(text).unwrap_err().contains(reason), "{text}");
+        }
+    }
 }

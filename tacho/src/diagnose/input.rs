@@ -1,14 +1,17 @@
 //! Opens the data that `tacho diagnose` reads, and checks that it covers the requested time.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{anyhow, ensure};
+use tachometer::Backend;
 use tachometer::query::{QueryError, Source};
 
 use super::DiagnoseArgs;
 use super::report::format_time;
-use crate::access::{self, DEFAULT_URL};
+use crate::access;
+use crate::mirror::Mirror;
 use crate::open::Contents;
 use crate::query::fetch_data_end_ms;
 use crate::terminal::{self, escape};
@@ -23,29 +26,33 @@ pub(super) struct Input {
     /// The URL or the directories, for messages.
     pub(super) name: String,
     pub(super) source: Arc<dyn Source>,
+    /// The same source, if it is a server.
+    pub(super) mirror: Option<Arc<Mirror>>,
     /// The time to diagnose, in Unix milliseconds.
     pub(super) time_ms: i64,
     /// What is known to be missing from the data at that time.
     pub(super) doubts: Vec<String>,
 }
 
-impl Input {
-    pub(super) fn open(args: &DiagnoseArgs) -> anyhow::Result<Input> {
-        match &args.directories[..] {
-            [] => {
-                let url = args.prometheus.as_deref().or(args.url.as_deref());
-                Input::of_server(args, url.unwrap_or(DEFAULT_URL))
-            }
-            // `tacho top` takes its URL without a flag.
-            [text] if text.contains("://") || text.starts_with("unix:") => {
-                Input::of_server(args, &access::url(text).map_err(anyhow::Error::msg)?)
-            }
-            _ => Input::of_directories(args),
+/// Returns the URL on the command line. As for `tacho top`, it needs no flag.
+pub(super) fn url(args: &DiagnoseArgs) -> anyhow::Result<Option<String>> {
+    let has_port = |text: &str| {
+        let host = text.split(['/', '=']).next().unwrap_or_default();
+        host.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok())
+            && !text[host.len()..].starts_with('=')
+            && !Path::new(text).exists()
+    };
+    match &args.directories[..] {
+        [text] if text.contains("://") || text.starts_with("unix:") || has_port(text) => {
+            access::url(text).map(Some).map_err(anyhow::Error::msg)
         }
+        _ => Ok(args.prometheus.clone().or(args.url.clone())),
     }
+}
 
-    fn of_server(args: &DiagnoseArgs, url: &str) -> anyhow::Result<Input> {
-        let backend = args.access.backend(url)?;
+impl Input {
+    pub(super) fn of_server(args: &DiagnoseArgs, backend: Backend) -> anyhow::Result<Input> {
+        let url = backend.address();
         let end_ms =
             fetch_data_end_ms(&backend).map_err(|error| access::explain_error(url, &error))?;
         ensure!(
@@ -54,10 +61,17 @@ impl Input {
              Prometheus server or a tachometer listener."
         );
         let time_ms = choose_time(args.at, url, end_ms)?;
-        Ok(Input { name: url.to_owned(), source: Arc::new(backend), time_ms, doubts: Vec::new() })
+        let (name, mirror) = (url.to_owned(), Arc::new(Mirror::new(backend)));
+        Ok(Input {
+            name,
+            source: mirror.clone(),
+            mirror: Some(mirror),
+            time_ms,
+            doubts: Vec::new(),
+        })
     }
 
-    fn of_directories(args: &DiagnoseArgs) -> anyhow::Result<Input> {
+    pub(super) fn of_directories(args: &DiagnoseArgs) -> anyhow::Result<Input> {
         let name = args.directories.join(", ");
         let Contents { message, early_ends, from, to, source, .. } =
             Contents::load(&args.directories)?;
@@ -72,7 +86,7 @@ impl Input {
         let doubts = ended.map(|end| {
             format!("the data of {} ends earlier, at {}", end.name, format_time(to_ms(end.time)))
         });
-        Ok(Input { name, source, time_ms, doubts: doubts.collect() })
+        Ok(Input { name, source, mirror: None, time_ms, doubts: doubts.collect() })
     }
 
     /// Converts the failure of one of the diagnosis's queries to a message for the user.

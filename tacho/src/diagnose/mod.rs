@@ -6,18 +6,19 @@
 
 mod input;
 mod report;
+mod rounds;
 
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use tachometer::query::Settings;
+use tachometer::query::{Settings, Source};
 use tachometer_alerting::rules::status::survey;
 
-use crate::access::{Access, duration, url};
+use crate::access::{Access, url};
 use crate::mapping::Mapped;
-use crate::query::parse_time;
 use crate::terminal;
+use crate::time::parse_time;
 use input::Input;
 use report::{Report, Status};
 
@@ -36,14 +37,15 @@ pub struct DiagnoseArgs {
     #[arg(long, value_parser = url)]
     pub url: Option<String>,
 
-    /// Time to diagnose, as Unix seconds or a timestamp such as 2026-11-21T17:00:00Z [default: the
+    /// Time to diagnose, as Unix seconds or milliseconds, 2026-11-21T18:00+01:00 or now-15m [default: the
     /// server's current time, or the end of the history].
     #[arg(long, value_name = "TIME", value_parser = parse_time, allow_negative_numbers = true)]
     pub at: Option<i64>,
 
     /// Latency that clients expect of a write. The limits for slow disks, applies and round trips
-    /// follow from it [default: the one that the rules record, or 250ms].
-    #[arg(long, value_name = "DURATION", value_parser = duration, allow_hyphen_values = true)]
+    /// follow from it [default: the configured one, the one that the rules record, or 250ms].
+    #[arg(long, value_name = "DURATION", value_parser = crate::alerts::expected_latency)]
+    #[arg(allow_hyphen_values = true)]
     pub expected_latency: Option<Duration>,
     /// Whether a label separates clusters or the nodes of one, such as `site=cluster` or `region=node`.
     /// Can be repeated.
@@ -84,20 +86,44 @@ pub fn run(args: &DiagnoseArgs) -> ExitCode {
 /// Fills in `report`, as far as it gets.
 fn diagnose(args: &DiagnoseArgs, report: &mut Report) -> anyhow::Result<()> {
     report.time_ms = args.at;
-    let input = Input::open(args)?;
+    let url = input::url(args)?;
+    let (history, shared) = args.access.load(url.as_deref())?;
+    let input = if url.is_some() || args.directories.is_empty() {
+        Input::of_server(args, crate::access::client(&history)?)?
+    } else {
+        Input::of_directories(args)?
+    };
     report.time_ms = Some(input.time_ms);
     let source = Mapped::new(input.source.clone());
-    let settings = Settings { time_limit: args.access.timeout, ..Settings::default() };
-    let found = survey(&source, input.time_ms, &settings, args.expected_latency, &args.label_roles)
-        .map_err(|error| input.explain(&error))?;
+    let mut settings = Settings::default();
+    settings.time_limit = history.backend_time_limit.map_or(settings.time_limit, |span| span.0);
+    let latency = args.expected_latency.or(shared.expected_latency.map(|span| span.0));
+    let roles = Vec::from_iter(shared.label_roles.into_iter().chain(args.label_roles.clone()));
+    let read = |source: &dyn Source| survey(source, input.time_ms, &settings, latency, &roles);
+    let found = match &input.mirror {
+        Some(mirror) => mirror.refresh(input.time_ms).map_err(Into::into).and_then(|()| {
+            if mirror.has_copy() {
+                read(&source)
+            } else {
+                rounds::in_rounds(&source, input.time_ms, &settings, read)
+            }
+        }),
+        None => read(&source),
+    };
+    let found = found.map_err(|error| input.explain(&error))?;
 
     (report.replicas, report.groups) = (found.replicas, found.groups);
     (report.faults, report.doubts) = (found.faults, found.doubts);
     report.unchecked = found.unchecked;
+    report.unchecked.retain(|gap| !report.doubts.contains(gap));
+    if let Some(mirror) = &input.mirror {
+        report.doubts.extend(mirror.partial().map(|text| terminal::escape(&text).to_string()));
+        report.unchecked.extend(mirror.exceeded_limit());
+    }
     if report.replicas == 0 && report.faults.is_empty() {
         report.doubts.push(format!(
-            "{} has no series of a Raft node (raft_node_info) at that time\nCheck that it \
-             collects the metrics of nodes that use a Raft adapter, and that its data reaches \
+            "{} has no series of a Raft node (raft_node_info, or etcd_server_id) at that time\nCheck that it \
+             collects the metrics of the nodes and keeps that series, and that its data reaches \
              back far enough for --at.",
             input.name
         ));

@@ -54,7 +54,10 @@ pub struct FleetArgs {
     #[arg(long, value_name = "URL", value_parser = access::url)]
     pub backend: Option<String>,
 
+    #[command(flatten, next_help_heading = "Access to the backend")]
+    pub credentials: access::Credentials,
+
     /// Prefix of the event store's metric names.
-    #[arg(long, value_name = "PREFIX", default_value = "allsource_")]
+    #[arg(long, value_name = "PREFIX", default_value = "allsource_", help_heading = None::<&str>)]
     pub event_store_prefix: String,
 }

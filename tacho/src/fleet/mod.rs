@@ -38,7 +38,7 @@ use std::time::Duration;
 use anyhow::Context;
 use parking_lot::Mutex;
 use tachometer::catalogue::fleet::FleetMetrics;
-use tachometer::config::{Config, EngineConfig, SharedConfig, Span, TargetUrl};
+use tachometer::config::{BackendFlags, Config, EngineConfig, SharedConfig, Span};
 use tachometer::declare::Bundle;
 use tachometer::query::Source;
 use tachometer::rules::{RuleFile, RuleManager};
@@ -59,7 +59,7 @@ use watcher::{Watcher, WatcherHandle};
 /// Scrapes the targets until the process is interrupted.
 pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
     let fleet = Fleet::start(args)?;
-    let targets = match (fleet.sources().names().len(), &args.backend) {
+    let targets = match (fleet.sources().names().len(), &fleet.monitor.config().history.backend) {
         (0, Some(_)) => "reading the backend".to_owned(),
         (1, _) => "1 target".to_owned(),
         (count, _) => format!("{count} targets"),
@@ -106,6 +106,7 @@ struct Shared {
 struct WatcherContext {
     environment: Environment,
     config_file: Option<PathBuf>,
+    backend_flags: BackendFlags,
     /// The contents of the configuration file when it was last read, even if they were invalid.
     config_text: Option<Vec<u8>>,
     /// The process-wide sections of the last configuration that could be loaded.
@@ -169,7 +170,7 @@ impl Fleet {
                 builder = builder.rules(backend::rules()?);
             }
             let interval = monitor_config.engine.interval.0;
-            builder = builder.rules_over(backend.source.clone());
+            builder = builder.rules_over(backend.source.clone()).observer(backend.clone());
             builder = builder.health(move |health| backend.add_checks(health, interval));
         }
         // A backend has the fleet's own series only if it scrapes the fleet.
@@ -216,6 +217,7 @@ impl Fleet {
         let context = WatcherContext {
             environment,
             config_file: args.config.clone(),
+            backend_flags: args.credentials.flags(args.backend.as_deref()),
             config_text,
             process_sections,
             command_line_targets: args.targets.clone(),
@@ -261,16 +263,23 @@ impl Fleet {
 
 /// Loads the configuration and applies the command line's overrides.
 fn load_config(args: &FleetArgs) -> anyhow::Result<(Config, SharedConfig)> {
-    let (mut config, shared) = settings::load(args.config.as_deref())?;
+    let flags = args.credentials.flags(args.backend.as_deref());
+    let (mut config, shared) = settings::load_with(args.config.as_deref(), &flags)?;
     if config.engine.interval == EngineConfig::default().interval {
         // Take one snapshot per scrape interval, because each snapshot also evaluates the rules. No
         // scraped data is lost: a source requests an extra snapshot if its last result is not in a
         // snapshot yet.
         config.engine.interval = Span(args.interval);
     }
-    if let Some(url) = &args.backend {
+    anyhow::ensure!(
+        config.history.backend.is_some() || args.credentials == Default::default(),
+        "these credentials are for a backend; pass --backend URL, or give those of a target under \
+         [sources.NAME]"
+    );
+    // With targets and only the key, the rules still read the fleet's own history.
+    let has_targets = !(args.targets.is_empty() && config.sources.is_empty());
+    if args.backend.is_some() || config.history.backend.is_some() && !has_targets {
         config.history.enabled = false;
-        config.history.backend = Some(TargetUrl::new(url.clone()));
     }
     Ok((config, shared))
 }

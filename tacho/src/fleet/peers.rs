@@ -8,6 +8,7 @@
 //! equally fast.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use tacho_bench::median;
 use tachometer::query::{Answer, Query, QueryError, Settings, Source};
@@ -71,16 +72,19 @@ struct Measurement {
     value: f64,
 }
 
-/// Ranks all peers that have data in `source`, slowest first.
+/// Ranks all peers that have data in `source`, slowest first. They are scraped every `interval`.
 pub fn rank(
     source: &dyn Source,
     now_ms: i64,
+    interval: Duration,
     settings: &Settings,
 ) -> Result<Vec<Slowness>, QueryError> {
     let mut ranks = Vec::new();
     for measure in &MEASURES {
         // The queries are constants, and a test checks that they parse.
-        let result = Query::parse(measure.query)?.instant(source, now_ms, settings)?;
+        let window = format!("[{}s]", (4 * interval.as_secs()).max(60));
+        let result = Query::parse(&measure.query.replace("[1m]", &window))?
+            .instant(source, now_ms, settings)?;
         let Answer::Vector(samples) = result else { continue };
         let mut groups: BTreeMap<String, Vec<Measurement>> = BTreeMap::new();
         for sample in samples {
@@ -131,7 +135,7 @@ mod tests {
                     source = source.with(&labels, &[(70_000, 70.0), (100_000, 100.0)]);
                 }
             }
-            let ranks = rank(&source, 100_000, &Settings::default()).unwrap();
+            let ranks = rank(&source, 100_000, Duration::ZERO, &Settings::default()).unwrap();
             assert_eq!((&*ranks[0].peer, ranks[0].measure, ranks[0].ratio), ("2", measure, 4.0));
         }
     }

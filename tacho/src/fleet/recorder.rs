@@ -171,7 +171,12 @@ impl FleetRecorder {
     }
 
     /// Finds the event stores among the targets, and records their health.
-    pub fn record_nodes(&mut self, snapshot: &Snapshot, status: &[SourceStatus]) -> Vec<Node> {
+    pub fn record_nodes(
+        &mut self,
+        snapshot: &Snapshot,
+        status: &[SourceStatus],
+        paging: &std::collections::BTreeSet<String>,
+    ) -> Vec<Node> {
         // The number of stored events, by instance.
         let mut events: BTreeMap<String, f64> = BTreeMap::new();
         for series in
@@ -198,7 +203,8 @@ impl FleetRecorder {
             if let Some(stored_events) = stored_events {
                 handles.events.set(*stored_events);
             }
-            nodes.push(Node { name: target.name.clone(), healthy: target.up });
+            let healthy = target.up && !paging.contains(&target.name) && !paging.contains("");
+            nodes.push(Node { name: target.name.clone(), healthy });
         }
         nodes
     }

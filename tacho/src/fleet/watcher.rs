@@ -14,9 +14,9 @@ use std::time::Duration;
 use anyhow::Context;
 use tachometer::Snapshot;
 use tachometer::catalogue;
+use tachometer::catalogue::event_store::EventStoreMetrics;
 use tachometer::catalogue::fleet::Reload;
 use tachometer::catalogue::raft::RaftMetrics;
-use tachometer::config::Config;
 use tachometer::declare::Bundle;
 use tachometer::limits::MAX_CONFIG_BYTES;
 use tachometer::query::Settings;
@@ -41,6 +41,9 @@ pub(super) const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 const EAGER_SNAPSHOT_WINDOW: Duration = Duration::from_secs(5);
 /// The interval between peer rankings, which are expensive because they run queries.
 const RANK_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The scrape interval of a backend until it has been measured. This is Prometheus's default.
+const UNMEASURED_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A handle to the watcher thread.
 #[derive(Debug)]
@@ -156,7 +159,7 @@ impl Watcher {
             self.up = up;
             self.up_changed_at = Some(self.elapsed());
         }
-        let nodes = self.context.recorder.record_nodes(snapshot, &status);
+        let nodes = self.context.recorder.record_nodes(snapshot, &status, &self.paging_stores());
         *self.shared.nodes.lock() = nodes;
 
         if snapshot.generation() != self.generation {
@@ -176,10 +179,29 @@ impl Watcher {
         if self.peers_ranked_at.is_none_or(|time| self.elapsed() - time >= RANK_INTERVAL) {
             self.peers_ranked_at = Some(self.elapsed());
             // Ignore errors. A failing backend is reported to the clients that query it.
-            let ranks =
-                peers::rank(&*self.shared.query_source, self.now_ms(), &self.query_settings);
+            let ranks = peers::rank(
+                &*self.shared.query_source,
+                self.now_ms(),
+                self.rules_interval,
+                &self.query_settings,
+            );
             self.context.recorder.record_peers(&ranks.unwrap_or_default());
         }
+    }
+
+    /// Returns the `instance` of each critical alert of the event stores. It is empty for one about all.
+    fn paging_stores(&self) -> BTreeSet<String> {
+        let rules = self.context.monitor.rules().filter(|_| !self.shared.nodes.lock().is_empty());
+        let read = |rules: &Rules| {
+            let bundle = EventStoreMetrics::declaration();
+            let pages = rules.alerts().filter(|(_, name, alert)| {
+                alert.state == AlertState::Firing
+                    && alert.labels.get("severity") == Some("critical")
+                    && bundle.alerts().any(|declared| declared.name == *name)
+            });
+            pages.map(|(.., it)| it.labels.get("instance").unwrap_or_default().to_owned()).collect()
+        };
+        rules.map(|rules| rules.read(read)).unwrap_or_default()
     }
 
     /// Returns whether to take an extra snapshot, so that the rules are evaluated now instead of at
@@ -238,7 +260,7 @@ impl Watcher {
     /// Loads `file` and applies its targets. All other sections are applied only at startup.
     fn apply_config(&mut self, file: &Path) -> anyhow::Result<()> {
         let context = &mut self.context;
-        let (config, sections) = Config::load_all(Some(file))?;
+        let (config, sections) = context.backend_flags.load(Some(file))?;
         if sections != context.process_sections {
             context.process_sections = sections;
             terminal::log_line(format_args!(
@@ -291,8 +313,7 @@ impl Watcher {
         }
         let intervals = active_targets.values().filter_map(|target| Some(target.interval?.0));
         let interval = match remote {
-            // Keep the interval while no node has recent samples.
-            Some(remote) => remote.interval.unwrap_or(self.rules_interval),
+            Some(remote) => remote.interval.unwrap_or(UNMEASURED_INTERVAL),
             None => intervals.fold(recorder.relayed_interval(), Duration::max),
         };
         self.is_relayed |= remote.is_some() || !recorder.relayed_interval().is_zero();

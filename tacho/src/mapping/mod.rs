@@ -19,6 +19,7 @@ use tachometer_query::{
     Content, Distribution, InstantSample, METRIC_NAME, STALE, SampleRange, Times, forward_source,
 };
 
+pub(crate) use rewrite::escape;
 use rewrite::{Rewriter, step_ms};
 
 /// For how many milliseconds around its time a search for mapped members stays valid.
@@ -30,12 +31,19 @@ static FILE: LazyLock<RuleFile> = LazyLock::new(|| {
 static REWRITER: LazyLock<Rewriter> =
     LazyLock::new(|| Rewriter::new(rules()).expect("the mapping can be expanded"));
 
+/// The metrics of etcd itself that the rules read, and the steps that they record.
+pub(crate) static METRICS: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
+    let matchers = rules().flat_map(|rule| rule.query().selectors()).flat_map(|(it, _)| it);
+    let names = matchers.filter_map(Matcher::metric).filter(|name| name.starts_with("etcd"));
+    names.map(str::to_owned).collect()
+});
+
 fn rules() -> impl Iterator<Item = &'static Rule> {
     FILE.groups().iter().flat_map(Group::rules)
 }
 
 /// Returns the metric that shows that a target needs the mapping.
-fn marker() -> &'static str {
+pub(crate) fn marker() -> &'static str {
     let selectors = rules().flat_map(|rule| rule.query().selectors());
     let mut names = selectors.flat_map(|(matchers, _)| matchers).filter_map(Matcher::metric);
     names.next().expect("the mapping reads a metric")
@@ -52,7 +60,7 @@ pub(crate) fn add_names<'a, N: Ord + Borrow<str> + From<&'a str>>(names: &mut BT
 
 /// Returns the recording rules. They must be evaluated before the rules that read their results.
 pub(crate) fn rule_file() -> RuleFile {
-    FILE.clone()
+    tachometer_alerting::rules::built_in::unbiased(FILE.clone())
 }
 
 /// Returns the current samples of `metrics` that the rules have recorded in `source`. A failure is
@@ -83,16 +91,20 @@ impl Mapped {
     /// Whether the source has had a mapped member in the day before `time_ms`. A member that has
     /// died counts, because only its past series identify it.
     fn is_needed(&self, time_ms: i64, settings: &Settings) -> Result<bool, QueryError> {
-        let last_search = *self.last_search.lock();
-        if let Some((searched_ms, is_found)) = last_search
+        let mut last_search = self.last_search.lock();
+        if let Some((searched_ms, is_found)) = *last_search
             && (is_found || searched_ms.abs_diff(time_ms) <= SEARCH_VALID_MS)
         {
             return Ok(is_found);
         }
-        let query = Query::parse(&format!("count(last_over_time({}[1d]))", marker()))?;
+        let is_repeated = last_search.is_some_and(|(ms, _)| ms.abs_diff(time_ms) < 300_000);
+        let range = if is_repeated { "10m" } else { "1d" };
+        // The second metric finds the members whose marker a scraper drops.
+        let members = format!("last_over_time({}[{range}]) or etcd_server_has_leader", marker());
+        let query = Query::parse(&format!("count({members})"))?;
         let answer = query.instant(&*self.source, time_ms, settings)?;
         let is_found = matches!(answer, Answer::Vector(samples) if !samples.is_empty());
-        *self.last_search.lock() = Some((time_ms, is_found));
+        *last_search = Some((time_ms, is_found));
         Ok(is_found)
     }
 
@@ -169,6 +181,39 @@ impl Source for Mapped {
         Ok(all)
     }
 
+    fn latest(
+        &self,
+        matchers: &[Matcher],
+        from_ms: i64,
+        to_ms: i64,
+    ) -> Result<Option<Vec<InstantSample>>, QueryError> {
+        if REWRITER.rule(matchers).is_none() {
+            return self.source.latest(matchers, from_ms, to_ms);
+        }
+        let mut selector = Selector::default();
+        selector.matchers = matchers.into();
+        let read = |text: String| {
+            self.evaluate_rewritten(
+                &Query::parse(&text)?,
+                Times::Instant(to_ms),
+                &Settings::default(),
+            )
+        };
+        let (Some(Answer::Vector(mut samples)), Some(Answer::Vector(times))) =
+            (read(selector.to_string())?, read(format!("timestamp({selector})"))?)
+        else {
+            return Ok(None);
+        };
+        let times =
+            BTreeMap::from_iter(times.into_iter().map(|it| (it.labels, it.value.as_float())));
+        samples.retain_mut(|sample| {
+            let seconds = times.get(&sample.labels.without_name()).copied().flatten();
+            sample.time_ms = seconds.map_or(to_ms, |seconds| (seconds * 1e3).round() as i64);
+            sample.time_ms >= from_ms
+        });
+        Ok(Some(samples))
+    }
+
     fn label_values(
         &self,
         name: &str,
@@ -195,8 +240,11 @@ impl Source for Mapped {
         times: Times,
         settings: &Settings,
     ) -> Option<Result<Answer, QueryError>> {
-        let answer = self.evaluate_rewritten(query, times, settings).transpose();
-        answer.or_else(|| self.source.evaluate(query, times, settings))
+        match self.evaluate_rewritten(query, times, settings).transpose() {
+            // The expansion is too long for one query, so the caller reads one selector at a time.
+            Some(Err(_)) if REWRITER.rewrite(query).is_err() => None,
+            answer => answer.or_else(|| self.source.evaluate(query, times, settings)),
+        }
     }
 
     fn evaluates(&self) -> bool {

@@ -106,6 +106,8 @@ impl Rewriter {
         let argument = match (&*values, range_ms) {
             (Node::Selector(original), Some(range_ms)) => Node::Matrix(original.clone(), range_ms),
             (_, Some(range_ms)) => {
+                // The branches of a rule can leave different names on what is one series.
+                let values = named(&values.to_string(), name);
                 parse(&format!("({values})[{range_ms}ms:{}ms]", step_ms(range_ms))).ok()?
             }
             (_, None) => values.clone(),
@@ -181,7 +183,7 @@ fn filtered(expression: String, matchers: &[Matcher]) -> String {
 }
 
 /// Returns a regular expression that matches only `text`.
-fn escape(text: &str) -> String {
+pub(crate) fn escape(text: &str) -> String {
     let is_special = |character| r"\.+*?()|[]{}^$".contains(character);
     text.chars().flat_map(|one| is_special(one).then_some('\\').into_iter().chain([one])).collect()
 }

@@ -6,6 +6,8 @@ use test_support::promql::memory::MemorySource;
 use super::*;
 
 mod paging;
+mod recordings;
+mod windows;
 
 const START_MS: i64 = 1_700_000_000_000;
 /// The seconds after the start at which the leader `a` removes `d`, at which `c` stops responding,
@@ -92,7 +94,7 @@ fn mapped_series_follow_the_cluster() {
         ("raft_quorum_absent_seconds", LEADERLESS + 14, &[0.0, 1.0]),
         ("raft_quorum_absent_seconds", LEADERLESS + 15, &[0.0, 16.0]),
         ("raft_node_state{instance='b'}", SILENT, &[1.0, 3.0, 3.0]),
-        ("raft_node_state{node='d'}", END, &[]),
+        ("raft_node_state{node='d'}", END + 30, &[]),
         ("raft_leader_changes_total", SILENT, &[0.0, 0.0]),
         // A series that is only renamed keeps its samples.
         ("time() - timestamp(raft_node_info)", SILENT + 14, &[14.0, 14.0]),
@@ -114,6 +116,8 @@ fn expanded_rules_give_the_results_of_recorded_rules() {
     let mut queries = Vec::from_iter(rules().map(|rule| rule.name().to_owned()));
     queries.extend(
         [
+            // The expansion of this exceeds the limits of a query.
+            &["raft_serving"; 12].join(" + "),
             "raft_node_info{node='a'}",
             "raft_node_info{node!='.', instance=~'a|x', job=''}",
             "raft_node_state{node!~'[ab]'} offset 20s",

@@ -9,8 +9,10 @@ mod request;
 use std::time::Duration;
 
 use clap::Args;
+use clap::builder::ArgPredicate;
 
 use crate::access::{Access, DEFAULT_URL, duration, url};
+use crate::time::parse_time;
 pub use excerpt::annotate_file_errors;
 pub(crate) use request::fetch_data_end_ms;
 pub use request::run;
@@ -23,10 +25,11 @@ pub struct QueryArgs {
 
     /// URL of the process: http:// or https://, including any path prefix before /api/v1, or
     /// `unix:` followed by a socket path. A Prometheus server also works.
-    #[arg(long, default_value = DEFAULT_URL, value_parser = url)]
-    pub url: String,
+    #[arg(long, value_parser = url)]
+    #[arg(default_value = DEFAULT_URL, default_value_if("config", ArgPredicate::IsPresent, None))]
+    pub url: Option<String>,
 
-    /// Evaluation time, as Unix seconds or a timestamp such as 2026-11-21T17:00:00Z [default: the
+    /// Evaluation time, as Unix seconds or milliseconds, 2026-11-21T18:00+01:00 or now-15m [default: the
     /// time of the latest data].
     #[arg(long, value_name = "TIME", value_parser = parse_time, allow_negative_numbers = true)]
     pub at: Option<i64>,
@@ -46,19 +49,4 @@ pub struct QueryArgs {
     /// Print the response's `data` field as JSON, in the format of the Prometheus API.
     #[arg(long)]
     pub json: bool,
-}
-
-/// Parses Unix seconds or an RFC 3339 timestamp, and returns Unix milliseconds.
-pub(crate) fn parse_time(text: &str) -> Result<i64, String> {
-    let ms = match text.parse::<f64>() {
-        Ok(seconds) if seconds.is_finite() && seconds.abs() < 1e12 => {
-            Some((seconds * 1000.0).round() as i64)
-        }
-        Ok(_) => None,
-        Err(_) => humantime::parse_rfc3339_weak(text).ok().and_then(|at| {
-            let since_epoch = at.duration_since(std::time::UNIX_EPOCH).ok()?;
-            i64::try_from(since_epoch.as_millis()).ok()
-        }),
-    };
-    ms.ok_or_else(|| "use seconds since 1970, or a time such as 2026-11-21T17:00:00Z".to_owned())
 }

@@ -34,8 +34,8 @@ pub fn run(args: &QueryArgs) -> anyhow::Result<String> {
 }
 
 fn execute(args: &QueryArgs) -> anyhow::Result<String> {
-    let backend = args.access.backend(&args.url)?;
-    let explain_error = |error: BackendError| explain(args, &error);
+    let backend = args.access.backend(args.url.as_deref())?;
+    let explain_error = |error: BackendError| explain(args, backend.address(), &error);
     let (result, evaluated_at) = match args.range {
         // Without `--at`, the queried process uses its current time. If it serves a saved history,
         // it uses the time at which that history ends.
@@ -90,11 +90,11 @@ fn query_timestamps(
 }
 
 /// Converts `error` to a message for the user, which quotes the expression if it was rejected.
-fn explain(args: &QueryArgs, error: &BackendError) -> anyhow::Error {
+fn explain(args: &QueryArgs, url: &str, error: &BackendError) -> anyhow::Error {
     match error {
         BackendError::Answered { kind, reason, .. } if kind == "bad_data" => {
             anyhow!("{}", excerpt::annotate_expression(&args.expression, &terminal::escape(reason)))
         }
-        _ => access::explain_error(&args.url, error),
+        _ => access::explain_error(url, error),
     }
 }

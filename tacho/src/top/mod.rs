@@ -23,6 +23,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use clap::Args;
+use clap::builder::ArgPredicate;
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use ratatui::crossterm::SynchronizedUpdate as _;
@@ -46,8 +47,9 @@ const PLAIN_SIZE: (u16, u16) = (120, 48);
 pub struct TopArgs {
     /// URL of the process: http:// or https://, including any path prefix before /api/v1, or
     /// `unix:` followed by a socket path.
-    #[arg(value_name = "URL", default_value = DEFAULT_URL, value_parser = url)]
-    pub url: String,
+    #[arg(value_name = "URL", value_parser = url)]
+    #[arg(default_value = DEFAULT_URL, default_value_if("config", ArgPredicate::IsPresent, None))]
+    pub url: Option<String>,
 
     /// Time range of the charts, such as `5m`.
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "5m")]
@@ -67,7 +69,8 @@ pub struct TopArgs {
 ///
 /// Fails if the process does not respond to the first poll, or the terminal cannot be used.
 pub fn run(args: &TopArgs) -> anyhow::Result<()> {
-    let mut poller = Poller::new(args.access.backend(&args.url)?, &args.url);
+    let backend = args.access.backend(args.url.as_deref())?;
+    let mut poller = Poller::new(backend.clone(), backend.address());
     let mut state = State::new(args.range);
     // Poll before entering the alternate screen, so that a wrong address gives a plain error.
     let first_view = poller.poll(&state.selection())?;

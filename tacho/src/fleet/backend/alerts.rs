@@ -65,6 +65,8 @@ fn fetch(backend: &Backend) -> Result<Vec<Value>, String> {
             let mut response: Value = serde_json::from_str(&body).unwrap_or_default();
             match response.pointer_mut("/data/alerts").map(Value::take) {
                 Some(Value::Array(alerts)) => Ok(alerts),
+                // Thanos sends this while there are none.
+                Some(Value::Null) => Ok(Vec::new()),
                 _ => Err("the response has no list of alerts".to_owned()),
             }
         }

@@ -7,6 +7,7 @@ use tachometer::catalogue;
 use tachometer::query::{
     Answer, Labels, METRIC_NAME, MatchOp, Matcher, Query, QueryError, Settings, Source,
 };
+use tachometer_alerting::rules::status::MISSING_SERIES;
 
 use crate::time::to_ms;
 
@@ -28,6 +29,8 @@ pub(in crate::fleet) struct Contents {
     pub(in crate::fleet) interval: Option<Duration>,
     /// Whether one of the application's bundles has recent samples.
     pub(super) has_recent_series: bool,
+    /// The metrics that a node lacks, and without which an outage could go unnoticed.
+    pub(super) missing: Vec<String>,
 }
 
 impl Contents {
@@ -38,6 +41,11 @@ impl Contents {
     pub(super) fn read(source: &dyn Source, now_ms: i64) -> Result<Contents, QueryError> {
         let names = source.label_values(METRIC_NAME, &[], now_ms - to_ms(LISTED_SPAN), now_ms)?;
         let mut contents = Contents { names: names.into_iter().collect(), ..Contents::default() };
+        let missing = Query::parse(&format!("group by (series) ({MISSING_SERIES} == 1)"))?;
+        if let Answer::Vector(samples) = missing.instant(source, now_ms, &Settings::default())? {
+            let names = samples.iter().filter_map(|sample| sample.labels.get("series"));
+            contents.missing = names.map(str::to_owned).collect();
+        }
         for bundle in catalogue::declarations() {
             let scraped = bundle.series().iter().filter(|series| series.expression().is_none());
             let name = scraped
@@ -54,7 +62,11 @@ impl Contents {
             let Answer::Vector(samples) = answer else { continue };
             for sample in samples.iter().take(MEASURED_JOBS) {
                 let labels = sample.labels.with(METRIC_NAME, name);
-                contents.interval = contents.interval.max(interval_of(source, &labels, now_ms)?);
+                match interval_of(source, &labels, now_ms) {
+                    // A partial result must not keep the rules from being loaded.
+                    Err(QueryError::Unavailable { .. }) => {}
+                    interval => contents.interval = contents.interval.max(interval?),
+                }
                 contents.has_recent_series = true;
             }
         }

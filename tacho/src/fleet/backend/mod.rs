@@ -1,6 +1,6 @@
 //! A fleet's *backend*: a Prometheus-compatible server that takes the place of its history.
 //!
-//! The fleet's rules are evaluated by that server, through `source`. Two health checks watch it. One
+//! The fleet's rules read that server through `source`. Two health checks watch it. One
 //! finds out whether it responds and which series it has (`contents`), and the other reports its
 //! own `alerts`.
 
@@ -16,20 +16,23 @@ use tachometer::Backend;
 use tachometer::config::{HistoryConfig, Span};
 use tachometer::health::{CheckOutcome, HealthBuilder};
 use tachometer::query::Source;
-use tachometer::rules::RuleFile;
+use tachometer::rules::{AlertState, Evaluation, RuleFile, RuleObserver, Rules};
+use tachometer_alerting::rules::status::is_blind;
 
 use crate::mapping::Mapped;
+use crate::mirror::Mirror;
 use crate::query::fetch_data_end_ms;
 use crate::time::{now_ms, to_ms};
 pub(super) use contents::Contents;
-use source::{BACKEND_UP, GuardedSource};
+use source::{BACKEND_BLIND, BACKEND_UP, GuardedSource};
 
 /// The health component of the backend.
 const COMPONENT: &str = "backend";
 /// The timeout of a request, unless `backend_time_limit` is configured.
 const DEFAULT_TIME_LIMIT: Duration = Duration::from_secs(10);
-/// The interval at which the backend is asked for its time, to see whether it responds.
+/// The bounds of the interval at which the backend's samples are fetched, three times per scrape.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+const LONGEST_PROBE_INTERVAL: Duration = Duration::from_secs(5);
 /// The intervals at which the backend's series are listed, while some are missing and afterwards.
 const EAGER_LISTING_INTERVAL: Duration = Duration::from_secs(3);
 const LISTING_INTERVAL: Duration = Duration::from_secs(30);
@@ -44,22 +47,28 @@ pub(super) struct Watched {
     /// What the rules and the diagnosis read.
     pub(super) source: Arc<dyn Source>,
     contents: Mutex<Arc<Contents>>,
+    /// Why the last listing failed.
+    listing_error: Mutex<Option<String>>,
 }
 
 impl Watched {
     /// Returns the configured backend, if it takes the place of the history.
     pub(super) fn configured(history: &HistoryConfig) -> anyhow::Result<Option<Arc<Watched>>> {
-        if history.enabled {
+        if history.enabled || history.backend.is_none() {
             return Ok(None);
         }
         let backend_time_limit = history.backend_time_limit.or(Some(Span(DEFAULT_TIME_LIMIT)));
-        let Some(client) = HistoryConfig { backend_time_limit, ..history.clone() }.backend()?
-        else {
-            return Ok(None);
-        };
-        let guarded = Arc::new(GuardedSource::new(client.clone()));
+        let client =
+            crate::access::client(&HistoryConfig { backend_time_limit, ..history.clone() })?;
+        let guarded = Arc::new(GuardedSource::new(Mirror::new(client.clone())));
         let source: Arc<dyn Source> = Arc::new(Mapped::new(guarded.clone()));
-        Ok(Some(Arc::new(Watched { client, guarded, source, contents: Mutex::default() })))
+        Ok(Some(Arc::new(Watched {
+            client,
+            guarded,
+            source,
+            contents: Mutex::default(),
+            listing_error: Mutex::default(),
+        })))
     }
 
     /// Returns the backend's URL, without any secrets.
@@ -82,13 +91,19 @@ impl Watched {
         let time_limit = self.client.time_limit().saturating_mul(6);
         let client = self.client.clone();
         let mut listing = None;
-        let mut is_first_call = true;
+        let mut last: Option<(Instant, CheckOutcome)> = None;
         let check = move || {
-            // A check that has not returned yet does not count, so the first call does not wait.
-            if std::mem::take(&mut is_first_call) {
-                return CheckOutcome::warning(format!("{} has not been read yet", self.address()));
-            }
-            self.check(&mut listing)
+            let third = self.contents().interval.unwrap_or_default() / 3;
+            // Half a tick allows for the jitter of the calls.
+            let wait = third.min(LONGEST_PROBE_INTERVAL).saturating_sub(PROBE_INTERVAL / 2);
+            let started = Instant::now();
+            let outcome = match &last {
+                // A check that has not returned yet does not count, so the first call does not wait.
+                None => CheckOutcome::warning(format!("{} has not been read yet", self.address())),
+                Some((time, outcome)) if time.elapsed() < wait => return outcome.clone(),
+                Some(_) => self.check(&mut listing),
+            };
+            last.insert((started, outcome)).1.clone()
         };
         let health = health.check(COMPONENT, "queries", PROBE_INTERVAL, time_limit, check);
         health.check(COMPONENT, "alerts", interval, time_limit, move || alerts::check(&client))
@@ -101,6 +116,12 @@ impl Watched {
         let sent_ms = now_ms();
         let time = fetch_data_end_ms(&self.client);
         let round_trip = sent_ms..=now_ms();
+        let mirror = &self.guarded.mirror;
+        let was_within_limit = mirror.exceeded_limit().is_none();
+        let time = time.and_then(|time_ms| mirror.refresh(now_ms()).map(|()| time_ms));
+        if let Some(notice) = mirror.exceeded_limit().filter(|_| was_within_limit) {
+            crate::terminal::log_line(notice);
+        }
         self.guarded.set_failure(time.as_ref().err().map(ToString::to_string));
         let time_ms = match time {
             Ok(time_ms) => time_ms,
@@ -109,23 +130,26 @@ impl Watched {
             }
         };
 
-        let is_complete = self.contents().interval.is_some();
+        let is_complete = self.contents().interval.is_some() && self.blindness().is_none();
         let interval = if is_complete { LISTING_INTERVAL } else { EAGER_LISTING_INTERVAL };
         if listed_at.is_none_or(|time| time.elapsed() >= interval) {
-            match Contents::read(&*self.source, now_ms()) {
-                Ok(contents) => *self.contents.lock() = Arc::new(contents),
-                Err(error) => {
-                    let what = format!("the series of {address} cannot be listed: {error}");
-                    return CheckOutcome::warning(what);
-                }
-            }
+            let listed = Contents::read(&*self.source, now_ms()).map(|mut contents| {
+                // Keep the interval while no node has recent samples.
+                contents.interval = contents.interval.or(self.contents().interval);
+                *self.contents.lock() = Arc::new(contents);
+            });
+            *self.listing_error.lock() = listed
+                .err()
+                .map(|error| format!("the series of {address} cannot be listed: {error}"));
             *listed_at = Some(Instant::now());
         }
 
         let difference_ms = time_ms
             .saturating_sub(*round_trip.end())
             .max(round_trip.start().saturating_sub(time_ms));
-        if !self.contents().has_recent_series {
+        if let Some(reason) = self.blindness() {
+            CheckOutcome::warning(reason)
+        } else if !self.contents().has_recent_series {
             CheckOutcome::warning(format!(
                 "{address} has no recent series of Raft or of another bundle; check that it scrapes \
                  the nodes"
@@ -140,9 +164,26 @@ impl Watched {
             CheckOutcome::healthy()
         }
     }
+
+    /// Returns why an outage could go unnoticed, although the backend responds.
+    fn blindness(&self) -> Option<String> {
+        let missing = Some(self.contents().missing.join(", ")).filter(|names| !names.is_empty());
+        let missing = missing.map(|names| format!("{} lacks {names} for a node", self.address()));
+        self.guarded.mirror.partial().or(self.listing_error.lock().clone()).or(missing)
+    }
 }
 
-/// Returns the rule that pages while the backend does not respond. No other alert can fire then.
+impl RuleObserver for Watched {
+    fn evaluated(&self, _: i64, _: &Evaluation, rules: &Rules) {
+        // One page is enough. A backend that fails only now and then does not fire the other one.
+        let is_down = rules
+            .alerts()
+            .any(|(_, name, it)| name == "FleetBackendDown" && it.state == AlertState::Firing);
+        self.guarded.set_blind(!is_down && (is_blind(rules) || self.blindness().is_some()));
+    }
+}
+
+/// Returns the rules that page while other alerts may fail to.
 pub(super) fn rules() -> anyhow::Result<RuleFile> {
     let text = format!(
         "
@@ -157,6 +198,14 @@ groups:
       summary: The fleet's backend does not respond
       description: No rule can be evaluated, so alerts neither fire nor resolve.
       action: Check the server, and the fleet's URL and credentials for it. /health has the error.
+  - alert: FleetBlind
+    expr: {BACKEND_BLIND} == 1
+    for: 40s
+    labels: {{severity: critical, component: {COMPONENT}}}
+    annotations:
+      summary: The fleet cannot see its clusters fully
+      description: Results are partial, series are missing or queries fail, so an outage may not page.
+      action: Read the reason in /health, and check the server's stores, limits and relabelling.
 "
     );
     Ok(RuleFile::parse("fleet_backend.yml", &text)?)

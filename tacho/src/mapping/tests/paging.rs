@@ -48,7 +48,8 @@ fn scraped(script: Script) -> MemorySource {
         let mut add = |name: &str, own: &[(&str, &str)], value: &dyn Fn(i64) -> i64| {
             let sample = |second| (START_MS + second * 1_000, value(second) as f64);
             let samples: Vec<_> = (0..=LAST).step_by(SCRAPE as usize).map(sample).collect();
-            let labels = [&[("__name__", name), ("instance", id), ("pod", id)], own].concat();
+            let labels =
+                [&[("__name__", name), ("instance", id), ("pod", id), ("az", id)], own].concat();
             source = std::mem::take(&mut source).with(&labels, &samples);
         };
         let is_follower = i64::from(id == "b");
@@ -118,7 +119,7 @@ fn a_leader_pages_for_as_long_as_it_does_not_serve() {
         ("beyond the quota", Script { refusals: |_| 0, size: beyond_quota, ..ALARM }, "disk"),
         ("clients give up", Script { refusals: one_refusal, size: nearly_full, ..ALARM }, "disk"),
         ("one put ends it", Script { puts: |at| at.min(100) + at / 400, ..ALARM }, "disk"),
-        ("corruption", Script { code: "DataLoss", ..ALARM }, "unknown"),
+        ("corruption", Script { code: "DataLoss", ..ALARM }, "state_machine"),
         ("a stuck loop", Script { heartbeats: |at| 300 * (ALARM.puts)(at), ..HEALTHY }, "unknown"),
     ] {
         let expected = ([false, true, true, false], BTreeSet::from([cause.to_owned()]));
@@ -146,7 +147,7 @@ fn a_leader_that_serves_does_not_page() {
     for (what, script) in [
         ("idle", Script { puts: |_| 0, size: |_| 99, ..HEALTHY }),
         ("no quota", Script { quota: -1, ..HEALTHY }),
-        ("some requests are shed", Script { refusals: |at| at, ..HEALTHY }),
+        ("shedding is no alarm", Script { refusals: |at| at, ..HEALTHY }),
         ("a follower is far behind", Script { backlog: 5_001, ..ALARM }),
         ("a heartbeat per second", Script { heartbeats: |at| 30 * at, ..HEALTHY }),
     ] {

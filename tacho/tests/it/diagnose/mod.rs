@@ -1,6 +1,8 @@
 //! Tests `tacho diagnose` against servers with known series, broken servers and history directories.
 
 pub mod mock;
+pub mod proxy;
+mod servers;
 
 use std::path::Path;
 use std::time::Duration;
@@ -81,17 +83,15 @@ fn a_time_outside_the_data_is_not_healthy() {
     assert_unknown(&format!("--prometheus {}", empty.url), "no series of a Raft node");
 }
 
-/// Starts a server that answers the first query of each run, which asks for its time, and sends
-/// `status` and `body` for all others. Without a body, it does not respond to those.
-fn failing_server(status: u16, body: Option<&'static str>) -> FakeServer {
-    let time =
-        r#"{"status":"success","data":{"resultType":"scalar","result":[1700000000,"1700000000"]}}"#;
-    FakeServer::with_handler("127.0.0.1:0", move |number, stream| {
-        match if number % 2 == 0 { (200, Some(time)) } else { (status, body) } {
-            (status, Some(body)) => {
-                send_text(stream, &format!("HTTP/1.0 {status} X\r\n\r\n{body}"))
+/// Starts a server that tells its time, and sends `status` and `body` for all other queries. Without
+/// a body, it does not respond to those.
+fn failing_server(status: u16, body: Option<&'static str>) -> proxy::Proxy {
+    proxy::Proxy::start(Server::at(START, MemorySource::default()), move |request, response| {
+        if !request.contains("query=time") {
+            *response = format!("HTTP/1.0 {status} X\r\n\r\n{}", body.unwrap_or_default());
+            if body.is_none() {
+                hang();
             }
-            (_, None) => hang(),
         }
     })
 }

@@ -18,34 +18,38 @@ use super::fixtures::{Listening as _, args, get_json, get_text, number, wait_for
 use crate::diagnose::mock::{Outage, Server, scraped};
 use crate::diagnose::{diagnose, faults};
 
-fn now() -> i64 {
+pub(super) fn now() -> i64 {
     unix_time().as_secs() as i64
 }
 
 /// Returns the series of a cluster, for ten minutes before and after now, in which the `killed`
 /// nodes died two minutes ago.
-fn cluster(interval: usize, killed: &[usize]) -> MemorySource {
+pub(super) fn cluster(interval: usize, killed: &[usize]) -> MemorySource {
     let now = now();
     let outage = Outage { nodes: killed.to_vec(), during: now - 120..now + 600, is_killed: true };
     scraped(now - 600..now + 600, interval, &outage)
 }
 
 /// Starts a fleet without targets.
-fn reading(url: &str, customize: impl FnOnce(&mut FleetArgs)) -> Fleet {
+pub(super) fn reading(url: &str, customize: impl FnOnce(&mut FleetArgs)) -> Fleet {
     let mut args = FleetArgs { backend: Some(url.to_owned()), ..args(&[]) };
     customize(&mut args);
     Fleet::start(&args).expect("the fleet starts")
 }
 
 /// Waits until the response to `path` satisfies `is_expected`, and returns it.
-fn wait_for_json(fleet: &Fleet, path: &str, is_expected: impl Fn(&Value) -> bool) -> Value {
+pub(super) fn wait_for_json(
+    fleet: &Fleet,
+    path: &str,
+    is_expected: impl Fn(&Value) -> bool,
+) -> Value {
     wait(|| {
         let (_, json) = get_json(fleet, path);
         if is_expected(&json) { Ok(json) } else { Err(format!("{path}: {json}")) }
     })
 }
 
-fn wait_for_health(fleet: &Fleet, status: &str, text: &str) {
+pub(super) fn wait_for_health(fleet: &Fleet, status: &str, text: &str) {
     wait_for_json(fleet, "/health", |report| {
         report["status"] == status && report.to_string().contains(text)
     });
@@ -53,7 +57,7 @@ fn wait_for_health(fleet: &Fleet, status: &str, text: &str) {
 
 /// Waits until nothing is wrong with the cluster or the backend. On a busy machine, the fleet may
 /// still report that its rules are late.
-fn wait_until_healthy(fleet: &Fleet) {
+pub(super) fn wait_until_healthy(fleet: &Fleet) {
     wait_for_json(fleet, "/health", |report| {
         let components = report["components"].as_array().expect("components");
         let mut others = components.iter().filter(|component| component["name"] != "metrics");
@@ -211,7 +215,7 @@ fn a_built_in_alert_of_the_backend_keeps_its_severity() {
 }
 
 /// Starts a target whose response is `text()`, and returns its address.
-fn target(text: impl Fn() -> String + Clone + Send + 'static) -> String {
+pub(super) fn target(text: impl Fn() -> String + Clone + Send + 'static) -> String {
     let address = super::server(move |mut stream| {
         let _ = stream.read(&mut [0; 4_096]);
         let _ = write!(stream, "HTTP/1.0 200 OK\r\nContent-Type: text/plain\r\n\r\n{}", text());

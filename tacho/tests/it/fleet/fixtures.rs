@@ -50,6 +50,7 @@ pub fn args(targets: &[String]) -> FleetArgs {
         expected_latency: None,
         label_roles: Vec::new(),
         backend: None,
+        credentials: Default::default(),
         event_store_prefix: "allsource_".to_owned(),
     }
 }

@@ -2,6 +2,7 @@
 //! engines and misbehaving servers, and the tests query it over HTTP.
 
 mod backend;
+mod blind;
 mod diagnosis;
 mod etcd;
 mod etcd_cluster;
@@ -21,7 +22,7 @@ use fixtures::{Node, args, get_json, number, wait_for_number};
 use tacho::fleet::Fleet;
 
 /// Starts a server that handles each connection with `respond` on a new thread.
-fn server(respond: impl Fn(TcpStream) + Clone + Send + 'static) -> SocketAddr {
+pub fn server(respond: impl Fn(TcpStream) + Clone + Send + 'static) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("an address");
     thread::spawn(move || {

@@ -1,0 +1,109 @@
+//! Checks the pages and the gaps on the recordings of real etcd clusters in `tests/backends`.
+
+use std::time::Duration;
+
+use serde_json::Value;
+use tachometer::rules::AlertState;
+use tachometer::{catalogue, generate};
+use tachometer_alerting::rules::built_in::{Scraper, roster_rules};
+use tachometer_alerting::rules::status::survey;
+
+use super::*;
+
+/// The seconds at which each fault begins, and at which its recording ends.
+const BEGAN: i64 = 187;
+pub(super) const LAST: i64 = 420;
+
+/// Returns a scrape every `interval` seconds, without the series that start with `dropped`.
+pub(super) fn load(fault: &str, interval: usize, dropped: Option<&str>) -> MemorySource {
+    let path = format!("{}/../tests/backends/etcd/{fault}.json.gz", env!("CARGO_MANIFEST_DIR"));
+    let file = flate2::read::GzDecoder::new(std::fs::File::open(&path).expect(&path));
+    let recording: Value = serde_json::from_str(&std::io::read_to_string(file).unwrap()).unwrap();
+    let mut source = MemorySource::default();
+    for (member, scrapes) in recording["scrapes"].as_object().unwrap() {
+        let scrapes = scrapes.as_array().unwrap();
+        let keys = scrapes.iter().filter_map(Value::as_object).flat_map(|it| it.keys());
+        let keys = keys.filter(|key| dropped.is_none_or(|prefix| !key.starts_with(prefix)));
+        for key in BTreeSet::from_iter(keys.map(String::as_str).chain(["up"])) {
+            let values = scrapes.iter().map(|scrape| match key {
+                "up" => f64::from(scrape.is_object()),
+                _ => scrape[key].as_str().map_or(STALE, |text| text.parse().unwrap()),
+            });
+            let samples = (START_MS..).step_by(15_000).zip(values).step_by(interval / 15);
+            let query = Query::parse(key).unwrap();
+            let labels = query.matchers().unwrap().iter().map(|it| (it.name(), it.value()));
+            let labels = Vec::from_iter(labels.chain([("job", "etcd"), ("instance", member)]));
+            source = source.with(&labels, &Vec::from_iter(samples));
+        }
+    }
+    source
+}
+
+/// Returns the rules of a fleet for the bundles whose prefix starts with `prefix`.
+pub(super) fn built_in(prefix: &str, interval: usize) -> Vec<RuleFile> {
+    let bundles =
+        catalogue::declarations().into_iter().filter(|it| it.prefix().starts_with(prefix));
+    let files = generate::rules(&Vec::from_iter(bundles.map(|it| it.where_present()))).unwrap();
+    let interval = Duration::from_secs(interval as u64);
+    let files = files.into_iter().map(|file| file.sampled_every(interval));
+    files.chain([roster_rules(Scraper::Prometheus, interval)]).collect()
+}
+
+/// Returns the seconds from the fault to the first page, with an evaluation every `step` seconds.
+fn first_page(fault: &str, interval: usize, step: usize) -> Option<i64> {
+    let source = Mapped::new(Arc::new(load(fault, interval, None)));
+    let mut rules = Rules::new(built_in("raft_", interval), RuleSettings::default());
+    let page = (180..=LAST).step_by(step).find(|second| {
+        rules.evaluate(START_MS + second * 1_000, &source);
+        for (rule, status) in
+            rules.status().flat_map(|(_, group, all)| group.rules().iter().zip(all))
+        {
+            assert_eq!(status.last_error, None, "{} during {fault}", rule.name());
+        }
+        let mut firing = rules.alerts().filter(|(.., alert)| alert.state == AlertState::Firing);
+        firing.any(|(.., alert)| alert.labels.get("severity") == Some("critical"))
+    });
+    page.map(|second| second - BEGAN)
+}
+
+/// The manual has these times.
+#[test]
+#[ignore = "takes 20 s"]
+fn outages_page_at_every_scrape_interval() {
+    let expected = [
+        ("dead-majority", [38, 68, 143]),
+        ("hung-database-of-one", [53, 68, 143]),
+        ("hung-databases-of-five", [53, 68, 143]),
+        ("hung-log-of-one", [38, 68, 143]),
+        ("quota", [38, 68, 143]),
+        ("corruption", [38, 68, 143]),
+    ];
+    let times = |fault| [15, 30, 60].map(|it| first_page(fault, it, 15).unwrap_or(i64::MAX));
+    assert_eq!(expected.map(|(fault, _)| (fault, times(fault))), expected);
+}
+
+#[test]
+#[ignore = "takes 5 s"]
+fn a_fault_that_clients_do_not_notice_does_not_page() {
+    for fault in ["replaced", "dead-follower", "crash-loop", "hung-database-of-follower"] {
+        assert_eq!(first_page(fault, 30, 60), None, "{fault}");
+    }
+}
+
+#[test]
+fn a_missing_series_is_named() {
+    for (fault, dropped, is_doubt) in [
+        ("quota", "grpc_server_handled_total", true),
+        ("corruption", "grpc_server_handled_total", true),
+        ("idle", "grpc_server_handled_total", false),
+        ("idle", "etcd_server_id", true),
+        ("idle", "etcd_server_proposals_applied_total", true),
+        ("healthy", "etcd_network_peer_round_trip_time_seconds", false),
+    ] {
+        let source = Mapped::new(Arc::new(load(fault, 60, Some(dropped))));
+        let found =
+            survey(&source, START_MS + LAST * 1_000, &Settings::default(), None, &[]).unwrap();
+        let names = |list: &[String]| list.iter().any(|sentence| sentence.starts_with(dropped));
+        assert_eq!((names(&found.doubts), names(&found.unchecked)), (is_doubt, true), "{found:?}");
+    }
+}
