@@ -171,6 +171,10 @@ impl Fleet {
             }
             let interval = monitor_config.engine.interval.0;
             builder = builder.rules_over(backend.source.clone()).observer(backend.clone());
+            // A monitor with an observer does not add this default itself.
+            if monitor_config.notify.is_empty() {
+                builder = builder.notify("log", tachometer::notify::Log::new());
+            }
             builder = builder.health(move |health| backend.add_checks(health, interval));
         }
         // A backend has the fleet's own series only if it scrapes the fleet.

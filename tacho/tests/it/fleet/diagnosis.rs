@@ -62,7 +62,10 @@ pub(super) fn wait_until_healthy(fleet: &Fleet) {
         let components = report["components"].as_array().expect("components");
         let mut others = components.iter().filter(|component| component["name"] != "metrics");
         all(&report["components"], "/name").contains(&"consensus".to_owned())
-            && others.all(|component| component["state"] == "healthy")
+            && others.all(|it| {
+                // These nodes lack the series of some components, such as the host.
+                it["state"] == "healthy" || it["state"] == "unknown" && it["name"] != "consensus"
+            })
             && report["diagnoses"] == json!([])
     });
 }
