@@ -97,6 +97,7 @@ impl AppendTimer {
 
 /// An append in progress. Dropping it ends the append without recording its duration.
 #[derive(Debug)]
+#[must_use = "an append is recorded only when this is finished"]
 pub struct Appending(Option<Flush>);
 
 #[derive(Debug)]

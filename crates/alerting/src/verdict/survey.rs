@@ -25,8 +25,8 @@ const TIME_TO_JOIN: f64 = 30.0;
 /// Queries that have a result if the series are complete enough, each with what is wrong otherwise.
 const PRECONDITIONS: [(&str, &str); 2] = [
     (
-        "count(count_over_time(raft_node_info[2m]) > 1)",
-        "There is only one sample from the two minutes before, so no rate can be computed.",
+        "count(count_over_time(raft_node_info[5m]) > 1)",
+        "There is only one sample from the five minutes before, so no rate can be computed.",
     ),
     (
         "count(raft_log_append_duration_seconds) or count(raft_log_append_duration_seconds_bucket)",
@@ -101,7 +101,8 @@ pub fn survey(
              remembered for {MEMORY_HOURS} hours after it has left the targets."
         ));
     }
-    let unserved = served::unserved(roster, evidence.limits.request, run)?;
+    doubts.extend(served::missing(1, run)?);
+    let unserved = served::unserved(evidence, run)?;
     let unserved = unserved.iter().filter_map(|(labels, _)| evidence.replica_of(labels));
     let unserved: HashMap<_, _> = unserved.map(|replica| (replica.group, replica)).collect();
     for group in (0..evidence.groups.len()).filter(|group| !evidence.is_removed(*group)) {
@@ -171,6 +172,7 @@ fn doubt(found: &GroupFindings<'_>) -> Option<String> {
                     removed, or have lost their logs.";
         return Some(text.to_owned());
     }
+
     if let Some(doubt) = old_samples(found.evidence, members.copied()) {
         return Some(doubt);
     }
@@ -187,7 +189,7 @@ fn old_samples<'a>(
     nodes: impl Iterator<Item = &'a Replica>,
 ) -> Option<String> {
     let age = nodes.map(|replica| evidence.age(replica)).fold(0.0, f64::max);
-    (age > OLDEST_SAMPLE)
+    (age > OLDEST_SAMPLE.max(2.0 * evidence.pace.interval))
         .then(|| format!("The newest samples of a node are {} old.", duration(age)))
 }
 
