@@ -66,17 +66,39 @@ class Member:
         if self.delayed:
             # The delay begins when the directory is renamed.
             file, seconds = self.delayed
-            command = ["strace", "-D", "-f", "--seccomp-bpf", "-qq", "-P", f"{self.data}.faulty/member/{file}"]
-            command += ["-e", "trace=fdatasync", "-e", f"inject=fdatasync:delay_enter={int(seconds * 1e6)}"]
+            command = [
+                "strace",
+                "-D",
+                "-f",
+                "--seccomp-bpf",
+                "-qq",
+                "-P",
+                f"{self.data}.faulty/member/{file}",
+            ]
+            command += [
+                "-e",
+                "trace=fdatasync",
+                "-e",
+                f"inject=fdatasync:delay_enter={int(seconds * 1e6)}",
+            ]
         url = "http://127.0.0.1:{}".format
         command += [
-            "etcd", f"--name={self.name}", f"--data-dir={self.data}", f"--initial-cluster-token={token}",
-            "--initial-cluster=" + ",".join(f"{it.name}={url(it.advertised)}" for it in members),
-            f"--listen-peer-urls={url(self.peer)}", f"--initial-advertise-peer-urls={url(self.advertised)}",
-            f"--listen-client-urls={url(self.client)}", f"--advertise-client-urls={url(self.client)}",
-            "--election-timeout=3000", "--quota-backend-bytes=4000000",
+            "etcd",
+            f"--name={self.name}",
+            f"--data-dir={self.data}",
+            f"--initial-cluster-token={token}",
+            "--initial-cluster="
+            + ",".join(f"{it.name}={url(it.advertised)}" for it in members),
+            f"--listen-peer-urls={url(self.peer)}",
+            f"--initial-advertise-peer-urls={url(self.advertised)}",
+            f"--listen-client-urls={url(self.client)}",
+            f"--advertise-client-urls={url(self.client)}",
+            "--election-timeout=3000",
+            "--quota-backend-bytes=4000000",
         ]
-        self.process = subprocess.Popen(command, stderr=subprocess.DEVNULL, env={**os.environ, "GOMAXPROCS": "1"})
+        self.process = subprocess.Popen(
+            command, stderr=subprocess.DEVNULL, env={**os.environ, "GOMAXPROCS": "1"}
+        )
 
     async def kill(self):
         self.process.kill()
@@ -87,7 +109,9 @@ class Member:
         try:
             reader, writer = await asyncio.open_connection("127.0.0.1", self.client)
             try:
-                writer.write(f"{method} {path} HTTP/1.0\r\nContent-Length: {len(data)}\r\n\r\n{data}".encode())
+                writer.write(
+                    f"{method} {path} HTTP/1.0\r\nContent-Length: {len(data)}\r\n\r\n{data}".encode()
+                )
                 return (await asyncio.wait_for(reader.read(), 5)).decode()
             finally:
                 writer.close()
@@ -96,7 +120,9 @@ class Member:
 
     async def put(self, size=3):
         value = base64.b64encode(bytes(size)).decode()
-        return "revision" in await self.request("/v3/kv/put", {"key": "YQ==", "value": value})
+        return "revision" in await self.request(
+            "/v3/kv/put", {"key": "YQ==", "value": value}
+        )
 
     async def scrape(self):
         lines = (await self.request("/metrics")).splitlines()
@@ -110,7 +136,9 @@ class Member:
             later(self.link_delay, sink.close)
 
         try:
-            far_reader, far_writer = await asyncio.open_connection("127.0.0.1", self.peer)
+            far_reader, far_writer = await asyncio.open_connection(
+                "127.0.0.1", self.peer
+            )
             await asyncio.gather(copy(reader, far_writer), copy(far_reader, writer))
         except OSError:
             writer.close()
@@ -125,7 +153,10 @@ async def inject(fault, member, members):
         while await member.put(200_000):
             await asyncio.sleep(0.2)
     elif fault == "corruption":
-        await member.request("/v3/maintenance/alarm", {"action": "ACTIVATE", "memberID": 1, "alarm": "CORRUPT"})
+        await member.request(
+            "/v3/maintenance/alarm",
+            {"action": "ACTIVATE", "memberID": 1, "alarm": "CORRUPT"},
+        )
     else:
         await member.kill()
     if fault == "replaced":
@@ -141,9 +172,18 @@ async def inject(fault, member, members):
 async def observe(fault, members):
     while not await members[0].put():
         await asyncio.sleep(1)
-    (leader,) = [it for it in members if (await it.scrape() or {}).get("etcd_server_is_leader") == "1"]
+    (leader,) = [
+        it
+        for it in members
+        if (await it.scrape() or {}).get("etcd_server_is_leader") == "1"
+    ]
     followers = [it for it in members if it is not leader]
-    victims = {"none": [], "all": members, "follower": followers[:1], "followers": followers}[FAULTS[fault][1]]
+    victims = {
+        "none": [],
+        "all": members,
+        "follower": followers[:1],
+        "followers": followers,
+    }[FAULTS[fault][1]]
     start, writes, scrapes, tasks = time.time(), [], {it.name: [] for it in members}, []
 
     async def write(second):
@@ -160,17 +200,27 @@ async def observe(fault, members):
             tasks += [asyncio.create_task(inject(fault, it, members)) for it in victims]
         if fault != "idle":
             tasks.append(asyncio.create_task(write(second)))
-    scrapes = {name: await asyncio.gather(*pending) for name, pending in scrapes.items()}
+    scrapes = {
+        name: await asyncio.gather(*pending) for name, pending in scrapes.items()
+    }
     for task in tasks:
         task.cancel()
-    return {"start": start, "began": BEGAN, "victims": [it.name for it in victims], "writes": writes, "scrapes": scrapes}
+    return {
+        "start": start,
+        "began": BEGAN,
+        "victims": [it.name for it in victims],
+        "writes": writes,
+        "scrapes": scrapes,
+    }
 
 
 async def record(fault, directory):
     size, _, delayed = FAULTS[fault]
     # In memory, the clusters do not slow each other's disks.
     with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
-        members = [Member(f"m{number}", Path(folder), delayed) for number in range(1, size + 1)]
+        members = [
+            Member(f"m{number}", Path(folder), delayed) for number in range(1, size + 1)
+        ]
         for member in members if fault == "slow-links" else []:
             relay = await asyncio.start_server(member.relay, "127.0.0.1", 0)
             member.advertised = relay.sockets[0].getsockname()[1]
@@ -178,13 +228,19 @@ async def record(fault, directory):
             for member in members:
                 member.start(members)
             recording = await observe(fault, members)
-            (directory / f"{fault}.json.gz").write_bytes(gzip.compress(json.dumps(recording).encode(), mtime=0))
+            (directory / f"{fault}.json.gz").write_bytes(
+                gzip.compress(json.dumps(recording).encode(), mtime=0)
+            )
         finally:
-            await asyncio.gather(*(member.kill() for member in members if member.process))
+            await asyncio.gather(
+                *(member.kill() for member in members if member.process)
+            )
 
 
 async def main(directory, *faults):
-    await asyncio.gather(*(record(fault, Path(directory)) for fault in faults or FAULTS))
+    await asyncio.gather(
+        *(record(fault, Path(directory)) for fault in faults or FAULTS)
+    )
 
 
 asyncio.run(main(*sys.argv[1:]))

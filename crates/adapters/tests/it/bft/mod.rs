@@ -118,7 +118,8 @@ fn each_fault_has_its_sentence() {
     use Fault::*;
     let halt = "s: validators v2 and v3, with 40 % of the power, do not vote.";
     // The visible nodes, the faulty ones, whether that pages, the cause, and a part of the sentence.
-    let cases: [(usize, &[usize], Fault, bool, &str, &str); 13] = [
+    type Case<'a> = (usize, &'a [usize], Fault, bool, &'a str, &'a str);
+    let cases: [Case<'_>; 13] = [
         (1, &[2, 3], Gone, true, "absent", halt),
         (2, &[2, 3], NoVotes, true, "absent", halt),
         (4, &[2, 3], Gone, true, "absent", halt),

@@ -50,7 +50,7 @@ fn writes_that_time_out_in_a_queue_page() {
                 lab.replicate(&mut node, index, [1, 1, 1]);
                 lab.beat(&mut node, &[2, 3]);
             }
-            lab.assert_fired(&["RaftWritesFailing"]);
+            lab.assert_fired(&["RaftClientsUnserved", "RaftWritesFailing"]);
             assert!(lab.diagnoses.is_empty(), "{:?}", lab.diagnoses);
         });
     });
@@ -129,7 +129,7 @@ fn slow_and_failing_reads_page() {
                         read.succeeded();
                     }
                 }
-                lab.assert_fired(&[alert]);
+                lab.assert_fired(&["RaftClientsUnserved", alert]);
                 let snapshot = lab.engine.refresh();
                 let seconds = ["quorum", "apply"].map(|stage| {
                     snapshot
