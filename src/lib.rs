@@ -325,3 +325,7 @@ struct Consensus;
 #[cfg(all(doctest, feature = "start", feature = "consensus"))]
 #[doc = include_str!("../docs/bft.md")]
 struct Bft;
+
+#[cfg(all(doctest, feature = "consensus"))]
+#[doc = include_str!("../docs/raft.md")]
+struct Raft;

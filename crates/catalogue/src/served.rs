@@ -88,8 +88,10 @@ impl Served {
         let [lately, failed] = self.windows.map(|seconds| {
             let rest = match counter {
                 REQUESTS => format!("or delta(raft_requests_overdue[{seconds}s])"),
-                // An adapter cannot tell a follower's errors from its redirects.
-                _ => format!("and ignoring (result) min_over_time(raft_isr_size[{seconds}s])"),
+                // An adapter cannot tell the errors of a follower or a replaced leader from redirects.
+                _ => format!(
+                    "unless ignoring (result) (raft_serving != 1 and ignoring ({}) raft_serving == 1) \
+                     and ignoring (result) min_over_time(raft_isr_size[{seconds}s])", self.nodes),
             };
             let errors = format!("increase({counter}{{result=\"error\"}}[{seconds}s])");
             self.over_nodes("sum", &format!("{errors} > 0 {rest} > 0"))

@@ -30,8 +30,9 @@ fn on_first_screen(browser: &Browser, selector: &str) -> Option<String> {
 
 /// Waits until the first entry of the legend of `panel` contains all of `parts`.
 fn wait_for_first_entry(browser: &Browser, panel: &str, parts: &[&str]) {
-    browser.run(&format!("document.querySelector('{panel}').scrollIntoView()"));
     browser.wait(&format!("{parts:?} first in {panel}"), |browser| {
+        // Panels above it can still grow, and only a visible one is drawn.
+        browser.run(&format!("document.querySelector('{panel}').scrollIntoView()"));
         let first = browser.text(&format!("{panel} .legend li"))?;
         parts.iter().all(|part| first.contains(part)).then_some(())
     });

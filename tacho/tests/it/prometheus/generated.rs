@@ -132,15 +132,20 @@ fn only_a_cluster_that_has_no_targets_is_forgotten() {
 #[test]
 #[ignore = "needs promtool"]
 fn a_dead_node_is_a_warning_with_its_instance() {
-    let case = Case::default()
-        .node("job='raft',instance='n1'", "group='a'", &[Up(100)])
-        .node("job='raft',instance='n2'", "group='a'", &[Up(20), Down(80)])
-        .series("raft_commit_index{job='raft',instance='n2',group='b'}", "7x19 stale")
-        .series("up{job='raft',instance='proxy'}", "1x19 0x80")
-        .fires("5m30s", NODE_DOWN, &["{job='raft',instance='n2'}"])
-        .fires("24m", NODE_DOWN, &["{job='raft',instance='n2'}"])
+    let case = || {
+        Case::default()
+            .node("job='raft',instance='n1'", "group='a'", &[Up(100)])
+            .node("job='raft',instance='n2'", "group='a'", &[Up(20), Down(80)])
+            .series("raft_commit_index{job='raft',instance='n2',group='b'}", "7x19 stale")
+            .series("up{job='raft',instance='proxy'}", "1x19 0x80")
+            .fires("5m30s", NODE_DOWN, &["{job='raft',instance='n2'}"])
+            .fires("24m", NODE_DOWN, &["{job='raft',instance='n2'}"])
+    };
+    let replicated = case()
+        .series("raft_commit_index{job='raft',instance='n1',group='b'}", "7x99")
         .never_fires("24m", CRITICAL);
-    check("", "", "15s", [case]);
+    let last_replica = case().fires("24m", CRITICAL, &["{job='raft',group='b'}"]);
+    check("", "", "15s", [replicated, last_replica]);
 }
 
 #[test]

@@ -129,7 +129,8 @@ fn slow_and_failing_reads_page() {
                         read.succeeded();
                     }
                 }
-                lab.assert_fired(&["RaftClientsUnserved", alert]);
+                // The shorter run ends before the group has been judged.
+                lab.assert_fired(&["RaftClientsUnserved", alert][usize::from(!succeeds)..]);
                 let snapshot = lab.engine.refresh();
                 let seconds = ["quorum", "apply"].map(|stage| {
                     snapshot

@@ -75,12 +75,13 @@ pub(crate) fn rules(scraper: Scraper) -> String {
             let earlier = format!("last_over_time({KNOWN}[1h])");
             let seconds = MEMORY_HOURS * 3_600;
             let is_kept = format!("({earlier} > time() - {seconds} or {earlier} and {target} up)");
-            (earlier, is_kept, "raft_commit_index")
+            (earlier, is_kept, format!("on ({node}) raft_commit_index"))
         }
         Scraper::Fleet => (
             format!("last_over_time({KNOWN}[10m])"),
             "on (instance) fleet_target_up".to_owned(),
-            "(process_start_time_seconds or on (instance) raft_commit_index)",
+            "on (instance) (process_start_time_seconds or on (instance) raft_commit_index)"
+                .to_owned(),
         ),
     };
 
@@ -94,7 +95,7 @@ pub(crate) fn rules(scraper: Scraper) -> String {
     // the group, it also goes for the nodes that are down.
     let unregistered = format!(
         "(group by ({node}, {groups}) (present_over_time(raft_commit_index[20s])) unless {seen} \
-         and {target} {sign_of_life} unless {target} changes(process_start_time_seconds[20s]) > 0)"
+         and {sign_of_life} unless {target} changes(process_start_time_seconds[20s]) > 0)"
     );
     let removed = format!(
         "{unregistered} or {earlier} and on ({group}) ({unregistered} unless on ({group}) {seen})"
