@@ -32,6 +32,7 @@ pub(crate) fn parse_time(text: &str) -> Result<i64, String> {
     }
     if let Ok(number) = text.parse::<f64>() {
         return match number.abs() {
+            2e7..2.1e7 => Err(format!("this could be seconds or a date; {hint}")),
             ..1e11 => Ok((number * 1e3).round() as i64),
             1e11..1e12 => Err(format!("this could be seconds or milliseconds; {hint}")),
             1e12..1e14 => Ok(number.round() as i64),
@@ -95,6 +96,7 @@ mod tests {
         for (text, reason) in [
             ("170000004000", "could be seconds or milliseconds"),
             ("20m", "now-20m"),
+            ("20261231", "seconds or a date"),
             ("17:00", "both a date"),
             ("2023-11-14", "both a date"),
             ("2023-11-14 22:14 IST", "needs its offset"),

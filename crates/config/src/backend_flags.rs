@@ -33,6 +33,17 @@ impl BackendFlags {
             url.text = text;
         }
         let keys = &mut *url.connection;
+        // A flag also replaces the keys of the other ways to authenticate.
+        let is_credential = |name: &String| name.eq_ignore_ascii_case("authorization");
+        let is_complete =
+            self.token.is_some() || self.headers.iter().any(|(name, _)| is_credential(name));
+        if is_complete {
+            (keys.user, keys.password) = (None, None);
+        }
+        if is_complete || self.user.is_some() {
+            *backend_token = None;
+            backend_headers.retain(|name, _| !is_credential(name));
+        }
         *backend_token = self.token.or(backend_token.take());
         keys.user = self.user.or(keys.user.take());
         keys.password = self.password.or(keys.password.take());
@@ -43,7 +54,7 @@ impl BackendFlags {
             backend_headers.retain(|other, _| !other.eq_ignore_ascii_case(&name));
             backend_headers.insert(name, value);
         }
-        let has_header = backend_headers.keys().any(|it| it.eq_ignore_ascii_case("authorization"));
+        let has_header = backend_headers.keys().any(is_credential);
         if keys.user.is_none() && !has_header {
             *backend_token = backend_token.take().or(self.default_token);
         }
@@ -72,7 +83,19 @@ impl BackendFlags {
         }
         let path = format!("/{}/", path.trim_end_matches('/'));
         // A proxy's prefix can contain `/api/v1` too, as that of Kubernetes does.
-        let pages = ["/graph/", "/vmui/", "/api/v1/", "/api/v1/query/", "/api/v1/query_range/"];
+        let pages = [
+            "/classic/graph/",
+            "/classic/alerts/",
+            "/classic/rules/",
+            "/classic/targets/",
+            "/service-discovery/",
+            "/tsdb-status/",
+            "/graph/",
+            "/vmui/",
+            "/api/v1/",
+            "/api/v1/query/",
+            "/api/v1/query_range/",
+        ];
         let prefix = pages.iter().find_map(|page| path.strip_suffix(page)).unwrap_or(&path);
         let prefix = prefix.trim_end_matches('/');
         // A VictoriaMetrics cluster has its API beside its user interface.

@@ -76,6 +76,8 @@ impl Server {
                 self.send_once(method.clone(), &format!("{page}{path}"), pairs, started, timeout)?;
             match (status, wait) {
                 (404, _) if !page.is_empty() => page = "",
+                // VictoriaMetrics answers so. A bad query gets JSON.
+                (400, _) if !page.is_empty() && !body.starts_with(b"{") => page = "",
                 (429 | 503, Some(wait)) if is_api => {
                     let end = Instant::now() + wait.clamp(MIN_PAUSE, MAX_PAUSE);
                     *self.pause.lock() = Some((end, status));

@@ -9,6 +9,7 @@ mod contents;
 mod source;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -28,6 +29,8 @@ use source::{BACKEND_BLIND, BACKEND_UP, GuardedSource};
 
 /// The health component of the backend.
 const COMPONENT: &str = "backend";
+/// The name of the file with the rules about the backend.
+const RULE_FILE: &str = "fleet_backend.yml";
 /// The timeout of a request, unless `backend_time_limit` is configured.
 const DEFAULT_TIME_LIMIT: Duration = Duration::from_secs(10);
 /// The bounds of the interval at which the backend's samples are fetched, three times per scrape.
@@ -49,6 +52,8 @@ pub(super) struct Watched {
     contents: Mutex<Arc<Contents>>,
     /// Why the last listing failed.
     listing_error: Mutex<Option<String>>,
+    /// Whether a listing has succeeded, and the last such found no recent series.
+    is_empty: AtomicBool,
 }
 
 impl Watched {
@@ -68,6 +73,7 @@ impl Watched {
             source,
             contents: Mutex::default(),
             listing_error: Mutex::default(),
+            is_empty: AtomicBool::new(false),
         })))
     }
 
@@ -136,6 +142,7 @@ impl Watched {
             let listed = Contents::read(&*self.source, now_ms()).map(|mut contents| {
                 // Keep the interval while no node has recent samples.
                 contents.interval = contents.interval.or(self.contents().interval);
+                self.is_empty.store(!contents.has_recent_series, Relaxed);
                 *self.contents.lock() = Arc::new(contents);
             });
             *self.listing_error.lock() = listed
@@ -179,7 +186,13 @@ impl RuleObserver for Watched {
         let is_down = rules
             .alerts()
             .any(|(_, name, it)| name == "FleetBackendDown" && it.state == AlertState::Firing);
-        self.guarded.set_blind(!is_down && (is_blind(rules) || self.blindness().is_some()));
+        // The operator's own alerts need no series of a bundle.
+        let others = rules.status().filter(|(file, ..)| *file != RULE_FILE);
+        let watches_nothing = self.is_empty.load(Relaxed)
+            && !others.flat_map(|(_, group, _)| group.rules()).any(|rule| rule.is_alert());
+        self.guarded.set_blind(
+            !is_down && (is_blind(rules) || watches_nothing || self.blindness().is_some()),
+        );
     }
 }
 
@@ -208,5 +221,5 @@ groups:
       action: Read the reason in /health, and check the server's stores, limits and relabelling.
 "
     );
-    Ok(RuleFile::parse("fleet_backend.yml", &text)?)
+    Ok(RuleFile::parse(RULE_FILE, &text)?)
 }

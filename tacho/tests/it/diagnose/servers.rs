@@ -18,8 +18,15 @@ fn server(killed: &[usize]) -> Server {
 fn a_url_works_as_it_is_pasted() {
     let server = server(&[]);
     let address = &server.url["http://".len()..];
-    for path in ["", "/graph?g0.expr=up{a=\"b\"}", "/query", "/alerts?a=", "/vmui/#/?a", "/api/v1/"]
-    {
+    for path in [
+        "",
+        "/graph?g0.expr=up{a=\"b\"}",
+        "/query",
+        "/alerts?a=",
+        "/classic/graph",
+        "/vmui/#/?a",
+        "/api/v1/",
+    ] {
         assert_healthy(&format!("{address}{path}"), NOW);
     }
     for (pasted, expected) in [
@@ -46,6 +53,7 @@ fn flags_and_keys_combine_in_every_command() {
     let some = format!("--url {address} --user u --header X-Scope-OrgID:a");
     for (keys, flags) in [
         (&*all, ""),
+        ("backend_token = 't'", &*format!("{some} --password-file password")),
         ("backend_password = 'p'\nbackend_headers.x-scope-orgid = 'b'", &*some),
         ("", &*format!("{some} --password-file password")),
     ] {

@@ -157,6 +157,11 @@ fn a_backend_that_shows_nothing_is_not_healthy() {
     for (backend, reason) in [(empty, "no recent series"), (behind, "the clocks of")] {
         let fleet = reading(&backend.url, |_| {});
         wait_for_health(&fleet, "warning", reason);
+        if reason == "no recent series" {
+            wait_for_json(&fleet, "/api/v1/alerts", |response| {
+                all(&response["data"]["alerts"], "/labels/alertname") == ["FleetBlind"]
+            });
+        }
         fleet.stop();
     }
 }
