@@ -204,6 +204,7 @@ export class Panel {
       this.isCoarse = points !== undefined;
       this.error = null;
       this.draw(shown.isLive ? this.clockOf().now : shown.to);
+      if (isLarge) this.awaitTick();
     } catch (error) {
       if (controller.signal.aborted) return;
       this.fail(error);
@@ -225,12 +226,23 @@ export class Panel {
     this.isDue = state.to === null;
   }
 
+  get reloadInterval() { return this.spec.histogram ? Math.min(Math.max(this.loaded.step, RELOAD), 3 * RELOAD) : RELOAD; }
+
+  /** A large panel skips most ticks. If they stop, it still has to show the last one. */
+  awaitTick() {
+    clearTimeout(this.timer);
+    this.timer = setTimeout(() => {
+      const isBehind = this.isLarge && state.to === null && this.loaded.to < this.clockOf().now;
+      if (isBehind && this.isShown && !this.isLoading && !document.hidden) this.load({ isUpdate: true });
+    }, 1000 * this.reloadInterval);
+  }
+
   /** Takes what a tick says. */
   tick(time, values, heatmaps) {
     if (!this.frame || this.isDue || this.isLarge === null || state.to !== null) return;
     if (this.isLarge) {
-      const interval = this.spec.histogram ? Math.min(Math.max(this.loaded.step, RELOAD), 3 * RELOAD) : RELOAD;
-      if (!this.isLoading && time - this.loaded.to >= interval) this.load({ isUpdate: true });
+      if (!this.isLoading && time - this.loaded.to >= this.reloadInterval) this.load({ isUpdate: true });
+      else this.awaitTick();
       return;
     }
     const hasGrown = !this.spec.isUnranked && this.targets().some(({ text }) => values.get(text)?.result?.length > MANY);
@@ -463,6 +475,7 @@ export class Panel {
   redraw() { if (this.frame) this.draw(this.clockOf().now); }
 
   destroy() {
+    clearTimeout(this.timer);
     this.controller?.abort();
     this.chart.destroy();
   }

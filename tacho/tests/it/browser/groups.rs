@@ -57,10 +57,14 @@ fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds(
     let row = browser.wait("a pending row", |browser| on_first_screen(browser, &pending));
     assert!(row.contains("pending") && row.contains("334 groups"), "{row}");
 
-    // The clock does not advance after this, so the dashboard has nothing newer to show.
-    for _ in 0..4 {
+    for _ in 0..3 {
         broker.run(3);
     }
+    wait_for_first_entry(&browser, LAG, &[Broker::WORST_GROUP, "12 s"]);
+    // The clock does not advance after this step, which is too short to reload a large panel.
+    broker.run(3);
+    wait_for_first_entry(&browser, LAG, &[Broker::WORST_GROUP, "15 s"]);
+    browser.run("scrollTo(0, 0)");
     assert_eq!(broker.seconds_since_stop(), 15);
     let firing = format!("{NODE}[data-kind=firing][data-alert=RaftFollowerLag] .line");
     let row = browser.wait("a firing row", |browser| on_first_screen(browser, &firing));
