@@ -1,6 +1,7 @@
 //! Reports lost data to the engine, which logs it and shows it in health reports.
 
 use crate::log;
+use crate::store::priority::Purpose;
 use crate::store::timeline::millis;
 use crate::store::{MIN_RETENTION_MS, Store};
 use tachometer_engine::diagnostics::{Condition, Level, Part, log_message};
@@ -66,8 +67,8 @@ impl Truncations {
 pub(crate) struct Status {
     /// The number of series that do not fit in memory.
     refused: usize,
-    /// Whether some of the refused series are read by rules.
-    refuses_rule_inputs: bool,
+    /// The most important purpose of those series.
+    refused_purpose: Purpose,
     /// The number of times that the memory limit has shortened the retention.
     truncations: u64,
     max_bytes: usize,
@@ -93,7 +94,7 @@ impl Status {
             has_default_tiers: tiers.eq(default_tiers),
             retention_ms: store.retained_times().map_or(0, |(oldest, newest)| newest - oldest),
             refused: store.refused_count(),
-            refuses_rule_inputs: store.refuses_rule_inputs(),
+            refused_purpose: store.refused_purpose(),
             truncations: store.stats().truncations,
             max_bytes: store.max_bytes(),
             now_ms: store.timeline().last().unwrap_or_default(),
@@ -126,10 +127,19 @@ impl Conditions {
         last.has_refused |= refused > 0;
         let advice = "raise the history's max_bytes or the memory budget";
         set_condition(&self.refused, refused > 0, || {
-            let effect = if status.refuses_rule_inputs {
-                "queries do not see them, and alerts that depend on them cannot fire"
-            } else {
-                "queries do not see them, but series that rules read have priority"
+            let effect = match status.refused_purpose {
+                Purpose::Queries => {
+                    "queries do not see them, but series that rules read have priority"
+                }
+                Purpose::Explanations => {
+                    "queries and the diagnosis do not see them, but series that rules read have priority"
+                }
+                Purpose::Rules => {
+                    "queries do not see them, and alerts that depend on them cannot fire, but those of critical alerts have priority"
+                }
+                Purpose::Pages => {
+                    "queries do not see them, and alerts that depend on them cannot fire"
+                }
             };
             format!(
                 "the history cannot fit {refused} series into its {max_bytes} bytes: {effect}; {advice}"

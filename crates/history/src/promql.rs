@@ -23,6 +23,7 @@ mod scrapes;
 mod selection;
 pub(crate) mod series_cache;
 mod sliding;
+mod steps;
 pub(crate) mod window_cache;
 mod window_reader;
 mod zeros;

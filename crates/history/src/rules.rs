@@ -2,7 +2,7 @@
 
 pub use crate::promql::recorded::Record;
 pub use crate::promql::rule_inputs::RuleSelectors;
-pub use crate::store::priority::PriorityGuard;
+pub use crate::store::priority::{PriorityGuard, Purpose};
 
 use crate::History;
 use std::sync::Arc;
@@ -32,6 +32,11 @@ pub fn retention_ms(history: &History) -> i64 {
 /// first and retains them longest. This applies from the next snapshot until the guard is dropped.
 pub fn prioritize(history: &History, selectors: RuleSelectors) -> PriorityGuard {
     history.shared.owner.lock().store_mut().priorities_mut().add(selectors)
+}
+
+/// Returns whether the memory limit is too low even for what is read for [`Purpose::Pages`].
+pub fn starves_pages(history: &History) -> bool {
+    history.shared.owner.lock().starves_pages()
 }
 
 /// Stores the output of the recording rules that were evaluated for the latest snapshot.

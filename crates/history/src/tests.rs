@@ -7,7 +7,7 @@ use crate::log::{Directory, LogSettings, LogThread, Queue};
 use crate::owner::StoreOwner;
 use crate::reading::{Rows, SeriesData};
 use crate::store::Store;
-use crate::store::priority::Demand;
+use crate::store::priority::{Demand, Need, Purpose};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::naming::Labels;
@@ -456,12 +456,12 @@ fn loading_closes_a_block_filled_by_the_final_pending_changes() {
 struct ReadsAll;
 
 impl Demand for ReadsAll {
-    fn lookback_ms(&self, _: &Definition, _: &Labels) -> u32 {
-        300_000
+    fn need(&self, _: &Definition, _: &Labels) -> Need {
+        self.needs()[0]
     }
 
-    fn longest_lookback_ms(&self, _: i64) -> i64 {
-        300_000
+    fn needs(&self) -> Vec<Need> {
+        vec![Need { purpose: Purpose::Rules, lookback_ms: 300_000 }]
     }
 
     fn selects_name(&self, _: &str) -> bool {

@@ -92,7 +92,25 @@ impl SharedLabel {
 
     /// Returns `labels` extended by `added`. An added label replaces a label of the same name.
     pub fn add_to(labels: &Labels, added: &[SharedLabel]) -> Labels {
-        SharedLabel::into_set([labels.pairs(), added].concat())
+        let mut all: smallvec::SmallVec<[&SharedLabel; 16]> = labels.pairs().iter().collect();
+        for label in added {
+            match all.binary_search_by(|other| other.name().cmp(label.name())) {
+                Ok(position) => all[position] = label,
+                Err(position) => all.insert(position, label),
+            }
+        }
+        all.retain(|label| !label.value().is_empty());
+        Labels::from_sorted(all.iter().copied().cloned().collect())
+    }
+
+    /// Returns the `labels` whose names `keep` accepts.
+    pub fn subset(labels: &Labels, keep: impl Fn(&str) -> bool) -> Labels {
+        labels.filtered(keep)
+    }
+
+    /// Returns a hash of the `labels` other than `name`, which is the same throughout the process.
+    pub fn hash_without(labels: &Labels, name: &str) -> u64 {
+        labels.filtered_hash(|other| other != name)
     }
 
     fn ptr_eq(&self, other: &SharedLabel) -> bool {

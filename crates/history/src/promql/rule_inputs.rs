@@ -3,7 +3,7 @@
 //! A selector's lookback is how far into the past it reads. The lookback of a series is the longest
 //! one among the selectors that match that series.
 
-use crate::store::priority::Demand;
+use crate::store::priority::{Demand, Need, Purpose};
 use std::collections::HashMap;
 use tachometer_engine::Definition;
 use tachometer_engine::columns::is_histogram;
@@ -22,8 +22,8 @@ pub struct RuleSelectors {
 #[derive(Debug)]
 struct Selector {
     matchers: Vec<Matcher>,
-    /// The lookback in milliseconds, at least 1.
-    lookback_ms: u32,
+    /// Its lookback is at least 1.
+    need: Need,
     /// Whether this selector for `x` was derived from one for `x_bucket`, `x_sum` or `x_count`. It
     /// then applies only if `x` is a histogram.
     is_classic: bool,
@@ -31,9 +31,13 @@ struct Selector {
 
 impl RuleSelectors {
     /// Adds a selector that looks back `lookback_ms` milliseconds.
-    pub fn add(&mut self, matchers: &[Matcher], lookback_ms: i64) {
+    pub fn add(&mut self, matchers: &[Matcher], lookback_ms: i64, purpose: Purpose) {
         let lookback_ms = u32::try_from(lookback_ms.max(1)).unwrap_or(u32::MAX);
-        let selector = |matchers, is_classic| Selector { matchers, lookback_ms, is_classic };
+        let selector = |matchers, is_classic| Selector {
+            matchers,
+            need: Need { purpose, lookback_ms },
+            is_classic,
+        };
         let Some(name) = matchers.iter().find_map(Matcher::metric) else {
             return self.unnamed.push(selector(matchers.to_vec(), false));
         };
@@ -48,19 +52,17 @@ impl RuleSelectors {
 }
 
 impl Demand for RuleSelectors {
-    fn lookback_ms(&self, definition: &Definition, labels: &Labels) -> u32 {
+    fn need(&self, definition: &Definition, labels: &Labels) -> Need {
         let named = self.by_name.get(&definition.name).into_iter().flatten();
         let selecting = named.chain(&self.unnamed).filter(|selector| {
             (!selector.is_classic || is_histogram(definition.kind))
                 && is_selected(definition, labels, &selector.matchers)
         });
-        selecting.map(|selector| selector.lookback_ms).max().unwrap_or(0)
+        selecting.map(|selector| selector.need).fold(Need::default(), Need::and)
     }
 
-    fn longest_lookback_ms(&self, max_ms: i64) -> i64 {
-        let all = self.by_name.values().flatten().chain(&self.unnamed);
-        let within = all.map(|selector| i64::from(selector.lookback_ms)).filter(|ms| *ms <= max_ms);
-        within.max().unwrap_or(0)
+    fn needs(&self) -> Vec<Need> {
+        self.by_name.values().flatten().chain(&self.unnamed).map(|selector| selector.need).collect()
     }
 
     fn selects_name(&self, name: &str) -> bool {

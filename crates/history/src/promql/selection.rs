@@ -6,6 +6,7 @@ use super::entries::{SelectedEntry, prefetch_columns};
 use super::query_series::QuerySeries;
 use super::rule_inputs::is_selected;
 use super::sliding::SlidingWindow;
+use super::steps::{IdleSteps, is_idle_from};
 use super::window_reader::{
     self, WindowReader, for_each_ends, for_each_latest, is_float, scraped_series,
 };
@@ -18,7 +19,7 @@ use tachometer_engine::columns::prefetch;
 use tachometer_query::bound::{
     Bind, FloatSamples, HistogramIncrease, ReadResult, Selection, SeriesTable, insert_all,
 };
-use tachometer_query::{Ends, Labels, Matcher};
+use tachometer_query::{Ends, Labels, Matcher, Series as _};
 
 impl Bind for History {
     fn bind(&self, matchers: &Arc<[Matcher]>) -> Box<dyn Selection> {
@@ -46,6 +47,7 @@ struct SelectedSeries {
     windows: Vec<Option<Box<SlidingWindow>>>,
     /// The size of `windows` in bytes, as of the last read.
     window_bytes: usize,
+    idle_steps: IdleSteps,
 }
 
 impl SelectedSeries {
@@ -82,6 +84,7 @@ impl SelectedSeries {
         // Removed entries are marked with the ID `REFUSED`, and dropped below.
         let mut has_removed = false;
         for entry in self.entries.iter_mut().filter(|entry| changes.contains(entry.id)) {
+            self.idle_steps.forget(entry);
             match changes.retained(entry.id) {
                 Some(series) => *entry = SelectedEntry::new(series, entry.index),
                 None => {
@@ -143,28 +146,40 @@ impl SelectedSeries {
         let rows = Rows::of_one_tier(&store, from_ms, to_ms);
         let mut window = WindowReader::of(&store, &rows);
         // See `increases`.
-        window.extent.as_ref()?;
-
-        let times = window.times();
+        let numbers = window.extent.as_ref()?.rows.clone();
+        self.idle_steps.begin_read(&store, &numbers);
+        let (times, mut steps, mut samples) = (window.times(), Vec::new(), Vec::new());
         let (mut previous_index, mut has_data) = (None, false);
         let cache = history.shared.owner.series_cache().windows(&store);
         for batch in self.entries.chunks(window_reader::PREFETCH_BATCH) {
-            window.prefetch(batch);
+            window.prefetch(batch, |entry| self.idle_steps.has(&store, entry));
+
             for entry in batch {
                 if !is_float(&store, entry) || scraped_series(&store, entry).is_some() {
                     return None;
                 }
-                if window.is_unchanged(entry) {
+                steps.clear();
+                if window.recent_steps(entry, &mut steps)
+                    || self.idle_steps.get(&store, entry, &mut steps)
+                {
                     has_data = true;
-                    let value = entry.exported(store.series().value(entry.id));
-                    each(entry.index, FloatSamples::Unchanged(&times, value));
+                    each(entry.index, FloatSamples::Steps(&times, &steps));
                 } else {
                     let series = store.get(entry.id)?;
-                    has_data = has_data || window.find_ranges_to_end(series);
+                    let is_in_last_row = window.find_ranges_to_end(series);
+                    has_data |= is_in_last_row;
                     let Some(data) = SeriesData::read(&store, series, &rows) else { continue };
                     let labels = self.series_table[entry.index].clone();
                     let queried = QuerySeries::new(series, labels, data, None, &cache);
                     each(entry.index, FloatSamples::Series(&queried));
+                    if let ([range], None) = (&window.ranges[..], window.zeros)
+                        && is_in_last_row
+                        && is_idle_from(&store, entry, numbers.end)
+                    {
+                        samples.clear();
+                        queried.floats(range.first.time, to_ms, &mut samples);
+                        self.idle_steps.insert(entry, &samples);
+                    }
                 }
                 // Fall back if the window has a series under both its old and its new definition.
                 if previous_index.replace(entry.index) == Some(entry.index) {
@@ -307,7 +322,10 @@ impl Selection for BoundSelection {
     }
 
     fn bytes(&self) -> usize {
-        let SelectedSeries { entries, series_table, window_bytes, .. } = &self.series;
-        entries.capacity() * size_of::<SelectedEntry>() + series_table.bytes() + window_bytes
+        let SelectedSeries { entries, series_table, window_bytes, idle_steps, .. } = &self.series;
+        entries.capacity() * size_of::<SelectedEntry>()
+            + series_table.bytes()
+            + window_bytes
+            + idle_steps.bytes()
     }
 }

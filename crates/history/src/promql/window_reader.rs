@@ -180,8 +180,25 @@ impl<'a> WindowReader<'a> {
     /// `in_layout`) never qualify, because their current value is not in a row yet.
     #[inline]
     pub(super) fn is_unchanged(&self, entry: &SelectedEntry) -> bool {
-        let is_idle_before = |row| self.store.tiers()[0].staged.is_idle_before(entry.id, row);
-        entry.in_layout && self.complete_from.is_some_and(is_idle_before)
+        let (tier, Some(extent)) = (&self.store.tiers()[0], &self.extent) else { return false };
+        // A series without columns has none that the memory limit could have dropped.
+        entry.in_layout
+            && tier.staged.is_idle_before(entry.id, extent.rows.start)
+            && (self.complete_from.is_some() || tier.storage.columns(entry.id).is_none())
+    }
+
+    /// Writes the index and the value of a series' rows to `out`, leaving out those that are known to
+    /// repeat a value. Returns `false` if its columns must be read instead.
+    #[inline]
+    pub(super) fn recent_steps(&self, entry: &SelectedEntry, out: &mut Vec<(usize, u64)>) -> bool {
+        let exported = |bits| entry.exported(bits).to_bits();
+        if self.is_unchanged(entry) {
+            out.push((0, exported(self.store.series().value(entry.id))));
+        } else if let Some((extent, slot)) = self.extent.as_ref().zip(self.slot(entry)) {
+            let value = |row| exported(self.store.tiers()[0].staged.value(slot, row));
+            out.extend(extent.rows.clone().map(value).enumerate());
+        }
+        !out.is_empty()
     }
 
     /// Returns the times of the window's rows.
@@ -196,14 +213,15 @@ impl<'a> WindowReader<'a> {
         self.store.tiers()[0].staged.slot_from(entry.id, self.complete_from?)
     }
 
-    /// Prefetches the columns of the series in `batch` that have changed.
-    pub(super) fn prefetch(&self, batch: &[SelectedEntry]) {
-        self.prefetch_unless(batch, |entry| self.is_unchanged(entry));
-    }
-
-    /// Prefetches the current values of the series in `batch`, and the columns of those that are
-    /// not skipped.
-    fn prefetch_unless(&self, batch: &[SelectedEntry], skips: impl Fn(&SelectedEntry) -> bool) {
+    /// Prefetches the columns that must be read for `batch`, apart from those of an entry that `is_known`.
+    pub(super) fn prefetch(
+        &self,
+        batch: &[SelectedEntry],
+        is_known: impl Fn(&SelectedEntry) -> bool,
+    ) {
+        let skips = |entry: &SelectedEntry| {
+            self.is_unchanged(entry) || self.slot(entry).is_some() || is_known(entry)
+        };
         let Some(extent) = &self.extent else { return };
         let (mut changed, mut len) = ([0; PREFETCH_BATCH], 0);
         for entry in batch {
@@ -229,9 +247,7 @@ impl<'a> WindowReader<'a> {
         let extent = self.extent.clone();
         let mut previous_index = None;
         for batch in entries.chunks(PREFETCH_BATCH) {
-            self.prefetch_unless(batch, |entry| {
-                self.is_unchanged(entry) || self.slot(entry).is_some()
-            });
+            self.prefetch(batch, |_| false);
             for entry in batch {
                 // Fall back for histograms, for scraped series, and for a series that has samples
                 // under both an old and a new definition (two entries with the same index).

@@ -8,7 +8,7 @@ use crate::store::columns::Columns;
 use crate::store::index::Index;
 use crate::store::labels::unshared_bytes;
 use crate::store::policy::{self, Eviction, Rank};
-use crate::store::priority::is_alert;
+use crate::store::priority::{Purpose, is_alert};
 use crate::store::series::{Key, Series};
 use crate::store::storage::SeriesStorage;
 use crate::store::table::{GROWTH_DIVISOR, SeriesTable};
@@ -29,8 +29,8 @@ pub(super) struct Admission {
     /// The number of series in the engine's layout (its list of series) that are not stored for
     /// lack of capacity.
     pub(super) refused: usize,
-    /// Whether rules read any of the refused series.
-    pub(super) refuses_rule_inputs: bool,
+    /// The most important purpose of a refused series.
+    pub(super) refused_purpose: Purpose,
     /// An upper bound on the memory of the series that have ended since
     /// [`Store::evict_excess_ended`] last counted them.
     newly_ended_bytes: usize,
@@ -116,9 +116,9 @@ impl Store {
         self.admission.refused + self.recordings.refused
     }
 
-    /// Whether rules read any of the refused series.
-    pub(crate) fn refuses_rule_inputs(&self) -> bool {
-        self.admission.refuses_rule_inputs
+    /// The most important purpose of a refused series.
+    pub(crate) fn refused_purpose(&self) -> Purpose {
+        self.admission.refused_purpose
     }
 
     /// Returns whether the refused series of the layout should be tried again, because rules have
@@ -129,7 +129,8 @@ impl Store {
         if rules_changed {
             for series in self.series.iter_mut() {
                 let Key { definition, labels, .. } = &series.key;
-                series.lookback_ms = self.priorities.lookback_ms(definition, labels);
+                let need = self.priorities.need(definition, labels);
+                (series.lookback_ms, series.purpose) = (need.lookback_ms, need.purpose);
             }
         }
         if self.refused_count() == 0 {
@@ -181,9 +182,9 @@ impl Store {
 
     /// Adds a series and returns its ID.
     pub(super) fn insert(&mut self, key: Key, identity: Identity, origin: Origin) -> u32 {
-        let lookback_ms = self.priorities.lookback_ms(&key.definition, &key.labels);
+        let need = self.priorities.need(&key.definition, &key.labels);
         let capacity = self.series.capacity();
-        let id = self.series.insert(key, identity, lookback_ms);
+        let id = self.series.insert(key, identity, need);
         if self.series.capacity() > capacity {
             self.grow_tiers();
         }
@@ -264,7 +265,7 @@ impl Store {
             && let Some(Reverse((rank, id))) = victims.pop()
         {
             match rank {
-                Rank::LiveUnread(_) | Rank::LiveRead(_) => evicted_live += 1,
+                Rank::LiveUnread(_) | Rank::LiveRead(..) => evicted_live += 1,
                 Rank::EndedRead { .. } => self.stats.truncations += 1,
                 Rank::EndedUnread { .. } => {}
             }
@@ -295,19 +296,16 @@ impl Store {
         self.evict(target, Eviction::Ended);
 
         // A live series without columns has never changed. Evicting it makes no space for rows,
-        // because its table entry remains, so it is spared. `Eviction::All` is the exception: such
-        // a series must then go before the live series that rules read.
+        // because its table entry remains, so it is spared. It must still go before any live series
+        // that rules read.
         let is_candidate = |store: &Store, series: &Series| {
-            max_eviction == Eviction::All
+            max_eviction > Eviction::NOT_READ
                 || !series.is_live
                 || store.tiers.iter().any(|tier| tier.storage.columns(series.id).is_some())
         };
-        let is_removable = |series: &Series| match max_eviction {
-            Eviction::Ended => false,
-            Eviction::NotReadByRules => series.lookback_ms == 0 && is_candidate(self, series),
-            Eviction::All => true,
+        let is_removable = |series: &Series| {
+            Eviction::UpTo(series.purpose) <= max_eviction && is_candidate(self, series)
         };
-
         if self.fixed_bytes() == bytes_before
             && bytes_before > target
             && self.iter().any(is_removable)

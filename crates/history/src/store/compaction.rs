@@ -49,9 +49,13 @@ impl Renumbering {
 impl Store {
     /// Shrinks the tables if many of their entries are unused. No row may be in progress.
     pub(super) fn compact_if_sparse(&mut self) {
-        if self.series.vacant_count() <= MAX_VACANT.max(self.series.id_count() / 4) {
-            return;
+        if self.series.vacant_count() > MAX_VACANT.max(self.series.id_count() / 4) {
+            self.compact();
         }
+    }
+
+    /// Shrinks the tables. No row may be in progress.
+    pub(super) fn compact(&mut self) {
         self.restart_sweeps();
 
         let renumbering = self.series.compact();

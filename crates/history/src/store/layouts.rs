@@ -3,6 +3,7 @@
 
 use crate::column::Origin;
 use crate::store::policy::Eviction;
+use crate::store::priority::Purpose;
 use crate::store::series::{Key, Series};
 use crate::store::{REFUSED, Store};
 use std::cmp::Ordering;
@@ -324,17 +325,20 @@ impl Store {
         origin_of: impl Fn(&SeriesLayout, Option<u32>) -> Origin,
     ) {
         let cost = self.constant_series_bytes();
-        for is_read_by_rules in [true, false] {
-            let is_candidate =
-                |&&(entry @ (definition, layout_series), _): &&(LayoutEntry<'_>, _)| {
-                    self.feed.ids.get(entry) == REFUSED
-                        && (self.priorities.lookback_ms(definition, &layout_series.labels) > 0)
-                            == is_read_by_rules
-                };
-            let limit = self.series_limit(is_read_by_rules);
-            let candidates: Vec<_> = added.iter().filter(is_candidate).take(limit / cost).collect();
-            let eviction =
-                if is_read_by_rules { Eviction::NotReadByRules } else { Eviction::Ended };
+        let purpose_of = |&(entry @ (definition, series), _): &(LayoutEntry<'_>, _)| {
+            let is_candidate = self.feed.ids.get(entry) == REFUSED;
+            is_candidate.then(|| self.priorities.need(definition, &series.labels).purpose)
+        };
+        let purposes = Vec::from_iter(added.iter().map(purpose_of));
+        for (purpose, eviction) in [
+            (Purpose::Pages, Eviction::UpTo(Purpose::Rules)),
+            (Purpose::Rules, Eviction::UpTo(Purpose::Explanations)),
+            (Purpose::Explanations, Eviction::NOT_READ),
+            (Purpose::Queries, Eviction::Ended),
+        ] {
+            let limit = self.series_limit(purpose > Purpose::Queries);
+            let candidates = added.iter().zip(&purposes).filter(|(_, own)| **own == Some(purpose));
+            let candidates = Vec::from_iter(candidates.map(|(added, _)| added).take(limit / cost));
             if !candidates.is_empty() {
                 self.evict(limit.saturating_sub(candidates.len() * cost), eviction);
             }
@@ -363,12 +367,11 @@ impl Store {
     pub(super) fn recount_refused(&mut self) {
         let refused =
             || entries(&self.feed.layout).filter(|entry| self.feed.ids.get(*entry) == REFUSED);
-        let refuses_rule_inputs = self.longest_rule_lookback_ms().is_some()
-            && refused().any(|(definition, layout_series)| {
-                self.priorities.lookback_ms(definition, &layout_series.labels) > 0
-            });
+        let purposes = refused()
+            .map(|(definition, series)| self.priorities.need(definition, &series.labels).purpose);
+        let purpose = if self.priorities.is_empty() { None } else { purposes.max() };
         self.admission.refused = refused().count();
-        self.admission.refuses_rule_inputs = refuses_rule_inputs;
+        self.admission.refused_purpose = purpose.unwrap_or_default();
     }
 
     /// Returns, by identity, whether each of these series was nonzero when it ended.

@@ -208,7 +208,7 @@ impl<'a> Loader<'a> {
     /// Drops rows and series if the store exceeds its limit. Returns `true` if it removed series.
     pub(crate) fn make_space(&mut self, now: i64) -> bool {
         let len_before = self.0.series.len();
-        self.0.make_space(now) && self.0.series.len() < len_before
+        self.0.make_space(now, false) && self.0.series.len() < len_before
     }
 
     /// Ends all series. Each row of the finest tier counts as a snapshot. `last_snapshots` has the

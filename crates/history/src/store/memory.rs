@@ -9,9 +9,11 @@
 //! 2. If there are rules, drop what no rule reads: ended series, the open blocks of the
 //!    coarser tiers, each series' older blocks, and finally live series. A coarser tier that was
 //!    emptied [pauses](Store::skips_row).
-//! 3. Drop the remaining closed blocks, and then all rows. The store restarts with the next
+//! 3. If rules page, drop the blocks before the short windows of those, and then the series that they
+//!    do not read.
+//! 4. Drop the remaining closed blocks, and then all rows. The store restarts with the next
 //!    snapshot.
-//! 4. Evict series.
+//! 5. Evict series.
 
 use crate::column::Origin;
 use crate::column::chunk::{Chunk, DenseCompression};
@@ -19,12 +21,17 @@ use crate::limits::{
     EXPIRY_SNAPSHOTS, MAX_COMPRESSION_SNAPSHOTS, MIN_COMPRESSION_SNAPSHOTS, MIN_COMPRESSION_WORK,
 };
 use crate::store::policy::{AFTER_EVICTION_STEP, Eviction};
+use crate::store::priority::Purpose;
 use crate::store::series::Series;
 use crate::store::tier::{Pause, Tier};
 use crate::store::{MIN_RETENTION_MS, Store};
 use std::collections::VecDeque;
 use std::ops::Range;
 use tachometer_engine::columns::{BucketDelta, BucketDeltas};
+
+/// For how long a loss of rows that pages read is reported. A store that is too small loses the next
+/// ones sooner.
+const PAGE_LOSS_MS: i64 = 300_000;
 
 /// The memory limit, and the state of the work that keeps the store within it.
 #[derive(Debug, Default)]
@@ -34,6 +41,8 @@ pub(super) struct Memory {
     pub(super) compression_jobs: VecDeque<CompressionJob>,
     /// See [`Store::trimmed_before_ms`].
     trimmed_before_ms: Option<i64>,
+    /// The stored time at which rows that pages read were last dropped.
+    page_rows_lost_ms: Option<i64>,
 }
 
 impl Memory {
@@ -56,6 +65,13 @@ impl Store {
     /// stored time on, that tier is complete for every series.
     pub(crate) fn trimmed_before_ms(&self) -> Option<i64> {
         self.memory.trimmed_before_ms
+    }
+
+    /// Whether the store lacks series or recent rows that pages read.
+    pub(crate) fn starves_pages(&self) -> bool {
+        let times = self.memory.page_rows_lost_ms.zip(self.timeline.last());
+        self.refused_purpose() == Purpose::Pages
+            || times.is_some_and(|(lost, now)| now - lost < PAGE_LOSS_MS)
     }
 
     /// The memory that counts against the limit, in bytes.
@@ -108,19 +124,19 @@ impl Store {
     /// that takes memory.
     pub(crate) fn enforce_memory_limit(&mut self) {
         let now = self.timeline.last().max(self.timeline.last_loaded_ms).unwrap_or_default();
-        if !self.make_space(now) || self.bytes() <= self.memory.max_bytes {
+        if !self.make_space(now, true) || self.bytes() <= self.memory.max_bytes {
             return;
         }
         self.timeline.forget_gaps_before(now);
         self.release_buffers();
 
-        // Step 4 in the module documentation. Evicting series cannot help if the rest of the store
+        // Step 5 in the module documentation. Evicting series cannot help if the rest of the store
         // (`overhead`) alone exceeds the limit.
         let overhead =
             |store: &Store| store.bytes() - store.fixed_bytes() - store.series.definition_bytes;
         while self.bytes() > self.memory.max_bytes
             && overhead(self) < self.memory.max_bytes
-            && self.evict_toward(self.next_eviction_target(), Eviction::All)
+            && self.evict_toward(self.next_eviction_target(), Eviction::ALL)
         {
             self.series.recount_definition_bytes();
         }
@@ -130,17 +146,39 @@ impl Store {
     /// and then drops rows. Returns `false` if the store fits without losing any data.
     ///
     /// While a store is being loaded, this is used instead of [`Store::enforce_memory_limit`].
-    pub(super) fn make_space(&mut self, now: i64) -> bool {
+    /// The series must then keep their IDs, so `may_renumber` is `false`.
+    pub(super) fn make_space(&mut self, now: i64, may_renumber: bool) -> bool {
         if self.try_fit_losslessly() {
             return false;
         }
+        let page_window_ms = self.priorities.page_window_ms().filter(|_| may_renumber);
         while let Some(target) = self.eviction_target() {
-            if !self.evict_toward(target, Eviction::All) {
+            // The entries of evicted series would otherwise displace more and more of the others.
+            if page_window_ms.is_some() && self.series.vacant_count() > 0 {
+                self.compact();
+            } else if !self.evict_toward(target, Eviction::ALL) {
                 break;
             }
         }
-        self.drop_rows(now);
+        self.drop_rows(now, page_window_ms);
         true
+    }
+
+    /// Takes one part of step 3 in the [module documentation](self). Returns `false` if none is left.
+    fn make_space_for_pages(&mut self, now: i64, window_ms: i64) -> bool {
+        if self.tiers[0].oldest_block_end().is_some_and(|last| last < now - window_ms) {
+            self.drop_block(0, now);
+            return true;
+        }
+        self.evict_toward(self.next_eviction_target(), Eviction::UpTo(Purpose::Rules));
+        let has_space = self.series.vacant_count() > 0;
+        if has_space {
+            self.compact();
+        } else if window_ms > 1 {
+            // A rule without a range needs no rows.
+            self.memory.page_rows_lost_ms = Some(now);
+        }
+        has_space
     }
 
     /// If the store exceeds its memory limit, frees the memory that can be freed without losing
@@ -174,8 +212,8 @@ impl Store {
         }
     }
 
-    /// Performs steps 1 to 3 in the [module documentation](self).
-    fn drop_rows(&mut self, now: i64) {
+    /// Performs steps 1 to 4 in the [module documentation](self).
+    fn drop_rows(&mut self, now: i64, page_window_ms: Option<i64>) {
         // The earliest time that rules read, or `None` if there are no rules.
         let lookback_ms = self.longest_rule_lookback_ms();
         let read_from = lookback_ms.map(|lookback_ms| now - lookback_ms.max(MIN_RETENTION_MS));
@@ -200,7 +238,8 @@ impl Store {
                 self.remove_expired_series();
             } else if has_rules
                 && (self.drop_chunks_not_read_by_rules(now)
-                    || self.evict_toward(self.next_eviction_target(), Eviction::NotReadByRules))
+                    || self.evict_toward(self.next_eviction_target(), Eviction::NOT_READ)
+                    || page_window_ms.is_some_and(|ms| self.make_space_for_pages(now, ms)))
             {
                 continue;
             } else if self.tiers[0].oldest_block_end().is_some() {

@@ -2,6 +2,7 @@
 //!
 //! The memory of a series here excludes its rows.
 
+use crate::store::priority::Purpose;
 use crate::store::series::Series;
 use std::cmp::Reverse;
 
@@ -51,10 +52,13 @@ pub(super) const RELAXING_STEP: Share = Share(1, 8);
 pub(super) enum Eviction {
     /// Series that ended so long ago that no rule reads them.
     Ended,
-    /// Live series that no rule reads, and then ended series that rules still read.
-    NotReadByRules,
-    /// Any series.
-    All,
+    /// Live series that are read for this purpose at most, and ended series that rules still read.
+    UpTo(Purpose),
+}
+
+impl Eviction {
+    pub(super) const NOT_READ: Eviction = Eviction::UpTo(Purpose::Queries);
+    pub(super) const ALL: Eviction = Eviction::UpTo(Purpose::Pages);
 }
 
 /// A series' place in the order of eviction. Lower ranks are evicted first.
@@ -63,7 +67,7 @@ pub(super) enum Rank {
     EndedUnread { last_seen: u64 },
     LiveUnread(LiveRank),
     EndedRead { last_seen: u64 },
-    LiveRead(LiveRank),
+    LiveRead(Purpose, LiveRank),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -80,7 +84,11 @@ impl Rank {
         let Series { last_seen, lookback_ms, serial, .. } = *series;
         if series.is_live {
             let rank = LiveRank { is_scalar: !series.key.is_histogram(), serial: Reverse(serial) };
-            if lookback_ms > 0 { Rank::LiveRead(rank) } else { Rank::LiveUnread(rank) }
+            if lookback_ms > 0 {
+                Rank::LiveRead(series.purpose, rank)
+            } else {
+                Rank::LiveUnread(rank)
+            }
         } else if now.saturating_sub(last_seen) * step_ms < u64::from(lookback_ms) {
             Rank::EndedRead { last_seen }
         } else {
@@ -92,8 +100,8 @@ impl Rank {
     pub(super) fn eviction(self) -> Eviction {
         match self {
             Rank::EndedUnread { .. } => Eviction::Ended,
-            Rank::LiveUnread(_) | Rank::EndedRead { .. } => Eviction::NotReadByRules,
-            Rank::LiveRead(_) => Eviction::All,
+            Rank::LiveUnread(_) | Rank::EndedRead { .. } => Eviction::NOT_READ,
+            Rank::LiveRead(purpose, _) => Eviction::UpTo(purpose),
         }
     }
 }

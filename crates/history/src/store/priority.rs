@@ -1,8 +1,7 @@
 //! The priority of each series. The store admits the series with priority first, and retains them
 //! longest.
 //!
-//! A series' priority is its lookback: how far into the past it must stay readable, in milliseconds.
-//! A series with a lookback of 0 has no priority.
+//! A series' [`Need`] says what it is read for, and how far into the past it must stay readable.
 
 use std::fmt::Debug;
 use std::sync::{Arc, Weak};
@@ -10,13 +9,46 @@ use tachometer_engine::Definition;
 use tachometer_engine::external::SCRAPE_TIME;
 use tachometer_engine::naming::Labels;
 
+/// The longest window of a page that comes before all other history, in milliseconds.
+const PAGE_WINDOW_MS: i64 = 120_000;
+
+/// What a series is read for, from the least to the most important.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Purpose {
+    /// Only occasional queries read it.
+    #[default]
+    Queries,
+    /// It explains alerts.
+    Explanations,
+    /// Rules read it, but none that pages.
+    Rules,
+    /// A critical alert depends on it.
+    Pages,
+}
+
+/// What the regular readers need of a series.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Need {
+    pub(crate) purpose: Purpose,
+    /// How far back they read it, or 0 if they do not.
+    pub(crate) lookback_ms: u32,
+}
+
+impl Need {
+    pub(crate) fn and(self, other: Need) -> Need {
+        Need {
+            purpose: self.purpose.max(other.purpose),
+            lookback_ms: self.lookback_ms.max(other.lookback_ms),
+        }
+    }
+}
+
 /// The series that one regular reader needs, such as a set of rules.
 pub(crate) trait Demand: Debug + Send + Sync {
-    /// Returns how far back the reader reads a series, or 0 if it does not read it.
-    fn lookback_ms(&self, definition: &Definition, labels: &Labels) -> u32;
+    fn need(&self, definition: &Definition, labels: &Labels) -> Need;
 
-    /// Returns the reader's longest lookback that is at most `max_ms`, or 0 if none is that short.
-    fn longest_lookback_ms(&self, max_ms: i64) -> i64;
+    /// Returns the need of each of the reader's selectors.
+    fn needs(&self) -> Vec<Need>;
 
     /// Whether the reader asks for the metric `name` by its name.
     fn selects_name(&self, name: &str) -> bool;
@@ -73,22 +105,38 @@ impl Priorities {
         self.demands.iter().any(|(demand, _)| demand.selects_name(name))
     }
 
-    /// Returns the longest lookback of any reader of a series. Self-monitoring metrics and alerts
-    /// get at least 1, and thus priority, because they explain missing data and incidents.
-    pub(super) fn lookback_ms(&self, definition: &Definition, labels: &Labels) -> u32 {
-        if definition.name == SCRAPE_TIME {
-            // This series holds scrape times. Any series that is read may take its timestamps from
-            // those times, so this series gets the longest lookback of all.
-            return self.longest_lookback_ms(i64::MAX).map_or(1, |longest| longest.max(1) as u32);
-        }
-        let minimum = u32::from(definition.name.starts_with("tachometer_") || is_alert(definition));
-        let all = self.demands.iter().map(|(demand, _)| demand.lookback_ms(definition, labels));
-        all.fold(minimum, u32::max)
+    /// Returns what all readers need of a series. Self-monitoring metrics and alerts always have
+    /// priority, because they explain missing data and incidents.
+    pub(super) fn need(&self, definition: &Definition, labels: &Labels) -> Need {
+        let at_least = |purpose| Need { purpose, lookback_ms: 1 };
+        let minimum = match definition.name.as_str() {
+            // Any series that is read may take its timestamps from these scrape times.
+            SCRAPE_TIME => self.needs().fold(at_least(Purpose::Rules), Need::and),
+            name if name.starts_with("tachometer_") => at_least(Purpose::Rules),
+            _ if is_alert(definition) => at_least(Purpose::Explanations),
+            _ => Need::default(),
+        };
+        self.demands
+            .iter()
+            .map(|(demand, _)| demand.need(definition, labels))
+            .fold(minimum, Need::and)
+    }
+
+    fn needs(&self) -> impl Iterator<Item = Need> {
+        self.demands.iter().flat_map(|(demand, _)| demand.needs())
     }
 
     /// Returns the longest lookback that is at most `max_ms`, or 0 if none is that short. Returns
     /// `None` if there are no demands.
     pub(super) fn longest_lookback_ms(&self, max_ms: i64) -> Option<i64> {
-        self.demands.iter().map(|(demand, _)| demand.longest_lookback_ms(max_ms)).max()
+        let within =
+            self.needs().map(|need| i64::from(need.lookback_ms)).filter(|ms| *ms <= max_ms);
+        (!self.is_empty()).then(|| within.max().unwrap_or(0))
+    }
+
+    /// Returns how far back the rows that pages read come before all others, if any rule pages.
+    pub(super) fn page_window_ms(&self) -> Option<i64> {
+        let of_pages = self.needs().filter(|need| need.purpose == Purpose::Pages);
+        of_pages.map(|need| PAGE_WINDOW_MS.min(need.lookback_ms.into())).max()
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::column::{ALLOCATION_OVERHEAD, ARC_OVERHEAD};
 use crate::float_histogram;
+use crate::store::priority::Purpose;
 use crate::store::staged::State;
 use crate::store::storage::ValueType;
 use crate::store::tier::Tier;
@@ -101,6 +102,7 @@ pub(crate) struct Series {
     pub(crate) serial: u64,
     /// The series' [priority](super::priority): how far back rules read it, in milliseconds, or 0.
     pub(crate) lookback_ms: u32,
+    pub(crate) purpose: Purpose,
     /// Whether only the history keeps the labels allocated. This is the case if the engine does not
     /// have the series.
     pub(crate) owns_labels: bool,

@@ -3,6 +3,7 @@
 use crate::store::compaction::Renumbering;
 use crate::store::index::Index;
 use crate::store::labels::OwnedLabels;
+use crate::store::priority::Need;
 use crate::store::series::{ClockId, Key, Series};
 use crate::store::storage::ValueType;
 use std::collections::{HashMap, HashSet};
@@ -144,7 +145,7 @@ impl SeriesTable {
     }
 
     /// Adds a series that is not live yet, and returns its ID.
-    pub(super) fn insert(&mut self, key: Key, identity: Identity, lookback_ms: u32) -> u32 {
+    pub(super) fn insert(&mut self, key: Key, identity: Identity, need: Need) -> u32 {
         let id = self.free_ids.pop().unwrap_or_else(|| {
             if self.all.len() == self.all.capacity() {
                 self.all.reserve_exact(1 + self.all.len() / GROWTH_DIVISOR);
@@ -159,7 +160,8 @@ impl SeriesTable {
         let series = Series {
             id,
             serial: self.last_serial,
-            lookback_ms,
+            lookback_ms: need.lookback_ms,
+            purpose: need.purpose,
             value_type: ValueType::of(key.definition.kind),
             key,
             identity,

@@ -67,11 +67,20 @@ impl fmt::Debug for Inputs<'_> {
 ///
 /// A `Bindings` value must always be used with the same query and the same source of series.
 #[derive(Default)]
-pub struct Bindings(NodeState);
+pub struct Bindings {
+    root: NodeState,
+    is_lazy: bool,
+}
 
 tachometer_engine::debug! { Bindings {} }
 
 impl Bindings {
+    /// Sets whether a right operand is skipped whenever the left one leaves no result, although its
+    /// errors then go unreported. This makes a cheap first test enough for a healthy system.
+    pub fn set_lazy(&mut self, is_lazy: bool) {
+        self.is_lazy = is_lazy;
+    }
+
     /// Evaluates `query` at `time_ms`, with the same result as [`Query::instant`].
     pub fn instant(
         &mut self,
@@ -103,8 +112,8 @@ impl Bindings {
             let _scope = query.enter(&context);
             let steps = Steps { start_ms: time_ms, step_ms: 1, count: 1 };
             let stateless = Evaluator::new(inputs.source, &context, steps, None);
-            let mut evaluator = BoundEvaluator { stateless, inputs };
-            if let Some(vector) = evaluator.try_bound(&mut self.0, &query.root)? {
+            let mut evaluator = BoundEvaluator { stateless, inputs, is_lazy: self.is_lazy };
+            if let Some(vector) = evaluator.try_bound(&mut self.root, &query.root)? {
                 return Ok(Outcome::bound(vector, time_ms));
             }
         }
@@ -113,12 +122,12 @@ impl Bindings {
 
     /// Estimates the memory that is kept between evaluations.
     pub fn bytes(&self) -> usize {
-        self.0.bytes()
+        self.root.bytes()
     }
 
     /// Frees the bindings. The next `MAX_BACKOFF` evaluations use the stateless evaluator.
     pub fn release(&mut self) {
-        self.0 = NodeState { backoff_left: MAX_BACKOFF, ..NodeState::default() };
+        self.root = NodeState { backoff_left: MAX_BACKOFF, ..NodeState::default() };
     }
 }
 
@@ -185,6 +194,8 @@ struct BoundEvaluator<'a> {
     /// The stateless evaluator, which also enforces the limits of the request.
     stateless: Evaluator<'a>,
     inputs: Inputs<'a>,
+    /// See [`Bindings::set_lazy`].
+    is_lazy: bool,
 }
 
 impl BoundEvaluator<'_> {

@@ -78,6 +78,12 @@ impl BoundEvaluator<'_> {
             };
             let sums = groups.accumulate(&vector.samples, Sum::default, add);
             sums.into_iter().map(|(group, sum)| (group, sum.total())).collect()
+        } else if let Some(fold) = fold_of(expr.op) {
+            groups.accumulate(
+                &vector.samples,
+                || f64::NAN,
+                |total, value| *total = fold(*total, value),
+            )
         } else {
             let add = |accumulator: &mut Accumulator, value| {
                 accumulator.add(&Sample::Float(value));
@@ -110,7 +116,8 @@ impl BoundEvaluator<'_> {
             let scalar = self.scalar(&expr.rhs)?;
             return self.with_scalar(state, expr, lhs, |value| (value, scalar));
         }
-        if lhs.samples.is_empty() && expr.skips_rhs_if_empty() {
+        let may_skip = || (self.is_lazy && expr.op != Op::Or) || expr.skips_rhs_if_empty();
+        if lhs.samples.is_empty() && may_skip() {
             return Ok(Some(lhs));
         }
         let rhs = self.operand(state.operand(1), &expr.rhs, HistogramNeeds::All)?;
@@ -145,6 +152,12 @@ impl BoundEvaluator<'_> {
     ) -> NodeResult {
         // A comparison keeps the vector's sample, whichever side the vector is on.
         let is_filter = expr.is_filter();
+        // Most rules begin with one of these, on all series of a metric.
+        match expr.op {
+            Op::Greater if is_filter => return Ok(Some(keep_if(vector, operands, |a, b| a > b))),
+            Op::Equal if is_filter => return Ok(Some(keep_if(vector, operands, |a, b| a == b))),
+            _ => {}
+        }
         filter_map(&mut vector.samples, |value| {
             let (lhs, rhs) = operands(value);
             apply_to_floats(expr, lhs, rhs).map(|result| if is_filter { value } else { result })
@@ -232,6 +245,32 @@ impl BoundEvaluator<'_> {
             results.drop_name(request, vector)
         }
     }
+}
+
+/// Returns the step of an aggregation whose state is one float, which starts as NaN.
+fn fold_of(op: AggregateOp) -> Option<fn(f64, f64) -> f64> {
+    Some(match op {
+        AggregateOp::Min => {
+            |least, value| if value < least || least.is_nan() { value } else { least }
+        }
+        AggregateOp::Max => |most, value| if value > most || most.is_nan() { value } else { most },
+        AggregateOp::Count => |count, _| count.max(0.0) + 1.0,
+        AggregateOp::Group => |_, _| 1.0,
+        _ => return None,
+    })
+}
+
+/// Keeps the samples for whose `operands` a comparison `holds`.
+fn keep_if(
+    mut vector: Vector,
+    operands: impl Fn(f64) -> (f64, f64),
+    holds: impl Fn(f64, f64) -> bool,
+) -> Vector {
+    filter_map(&mut vector.samples, |value| {
+        let (lhs, rhs) = operands(value);
+        holds(lhs, rhs).then_some(value)
+    });
+    vector
 }
 
 /// Replaces each value, and removes the samples for which `map` returns `None`.

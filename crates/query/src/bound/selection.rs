@@ -74,9 +74,10 @@ pub struct ReadResult {
 
 /// The samples of one float series in a window.
 pub enum FloatSamples<'a> {
-    /// The series has the same value in all samples. Their times are the same for all such series
-    /// of one read.
-    Unchanged(&'a [i64], f64),
+    /// The times of the window, which are the same for all series of one read, and the steps of the
+    /// series. Each has the index of a time, and the bits of the value from then on. There are no
+    /// samples before the first step.
+    Steps(&'a [i64], &'a [(usize, u64)]),
     /// The evaluator must call [`Series::floats`].
     Series(&'a dyn Series),
 }
@@ -84,7 +85,7 @@ pub enum FloatSamples<'a> {
 impl fmt::Debug for FloatSamples<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            FloatSamples::Unchanged(_, value) => value.fmt(f),
+            FloatSamples::Steps(_, steps) => steps.fmt(f),
             FloatSamples::Series(series) => series.labels().fmt(f),
         }
     }
@@ -156,6 +157,9 @@ impl BucketIncreases<'_> {
         // by one, to get the same rounding. The sum never decreases, so one comparison per block is
         // enough.
         for block in self.buckets[index + 1..=last].chunks_exact(BUCKETS_PER_BLOCK) {
+            // When latency jumps, most blocks are in the gap between the old and the new values.
+            let is_empty = block.iter().fold(0, |bits, count| bits | count) == 0;
+            let block = if is_empty { &[] } else { block };
             let sum = block.iter().fold(cumulative, |sum, count| sum + f64::from(*count) * factor);
             if sum >= target_rank {
                 break;

@@ -8,7 +8,7 @@ use super::{
     BoundEvaluator, BucketIncreases, FloatSamples, HistogramIncrease, NodeResult, NodeState,
     ReadResult, Selection, Vector,
 };
-use crate::ast::{Node, Selector, Type};
+use crate::ast::{AggregateOp, Node, Selector, Type};
 use crate::current::set_counts_from_zero;
 use crate::distribution::Distribution;
 use crate::functions::Body;
@@ -133,8 +133,8 @@ impl BoundEvaluator<'_> {
         self.function_of_samples(state, function, parameters, matrix)
     }
 
-    /// Evaluates a range function that reads every sample. Among the series that did not change in
-    /// the window, it runs only once for consecutive series that have the same value.
+    /// Evaluates a range function that reads every sample. It runs only once for consecutive series
+    /// that have the same steps.
     fn function_of_samples(
         &mut self,
         state: &mut NodeState,
@@ -153,19 +153,24 @@ impl BoundEvaluator<'_> {
         };
 
         let (mut floats, mut read_count) = (Vec::new(), 0);
-        // The bits of the last unchanged series' value, and the result for that series.
-        let mut last_unchanged = None;
+        let (mut last_steps, mut last_result) = (Vec::new(), None);
         let read = selection.floats(span.oldest_ms(), span.to_ms, &mut |index, read| {
             floats.clear();
             let result = match read {
-                FloatSamples::Unchanged(times, value) => {
-                    read_count += times.len();
-                    last_unchanged.take_if(|(bits, _)| *bits != value.to_bits());
-                    let compute = || {
-                        floats.extend(times.iter().map(|&time| (time, value)));
-                        (value.to_bits(), evaluate(&mut floats))
-                    };
-                    last_unchanged.get_or_insert_with(compute).1
+                FloatSamples::Steps(times, steps) => {
+                    read_count += steps.first().map_or(0, |(start, _)| times.len() - start);
+                    if last_steps != steps {
+                        let ends =
+                            steps.iter().skip(1).map(|(start, _)| *start).chain([times.len()]);
+                        for (&(start, bits), end) in steps.iter().zip(ends) {
+                            floats.extend(
+                                times[start..end].iter().map(|&time| (time, f64::from_bits(bits))),
+                            );
+                        }
+                        steps.clone_into(&mut last_steps);
+                        last_result = evaluate(&mut floats);
+                    }
+                    last_result
                 }
                 FloatSamples::Series(series) => {
                     series.floats(span.oldest_ms(), span.to_ms, &mut floats);
@@ -222,7 +227,9 @@ impl BoundEvaluator<'_> {
         self.build_result(state, read, samples, read_count, function.keeps_name)
     }
 
-    /// Evaluates `histogram_quantile` of the `rate` or `increase` of native histograms.
+    /// Evaluates `histogram_quantile` of the `rate` or `increase` of native histograms, or of their sums
+    /// if no sum has observations of two histograms. That is the case if a rule adds up the nodes of each
+    /// group, and the process is one of them.
     pub(super) fn histogram_quantile(
         &mut self,
         state: &mut NodeState,
@@ -230,6 +237,35 @@ impl BoundEvaluator<'_> {
         inner: &Node,
     ) -> NodeResult {
         let &Node::Number(q @ 0.0..=1.0) = q.unwrap_parens() else { return Ok(None) };
+        let mut is_plain = true;
+        let sum = match inner.unwrap_parens() {
+            Node::Aggregate(sum) if sum.op == AggregateOp::Sum => sum,
+            _ => return self.quantile_of_each(state, q, inner, &mut is_plain),
+        };
+        let vector = self.quantile_of_each(state.operand(0), q, &sum.inner, &mut is_plain)?;
+        let Some(vector) = vector else { return Ok(None) };
+        let groups = &mut state.results;
+        groups
+            .update(&self.stateless.request, &[&vector], |name| sum.grouping.is_key_label(name))?;
+        // An empty histogram has no quantile. It leaves a sum as it is, unless it has other bounds.
+        let add = |(terms, quantile): &mut (u32, f64), value: f64| {
+            *terms += u32::from(!value.is_nan() || !is_plain);
+            *quantile = quantile.max(value);
+        };
+        let sums = groups.accumulate(&vector.samples, || (0, f64::NAN), add).into_iter();
+        let samples: Option<_> =
+            sums.map(|(id, (terms, value))| (terms < 2).then_some((id, value))).collect();
+        Ok(samples.map(|samples| groups.vector(samples)))
+    }
+
+    /// Clears `is_plain` if a histogram with observations may have other than HDR buckets.
+    fn quantile_of_each(
+        &mut self,
+        state: &mut NodeState,
+        q: f64,
+        inner: &Node,
+        is_plain: &mut bool,
+    ) -> NodeResult {
         let Node::Call(_, function, args) = inner.unwrap_parens() else { return Ok(None) };
         let (Body::Range(function), [matrix]) = (function.body, &args[..]) else { return Ok(None) };
         let mut samples = Vec::with_capacity(state.expected_samples);
@@ -255,6 +291,7 @@ impl BoundEvaluator<'_> {
             }
         };
         let read = selection.increases(span.oldest_ms(), span.to_ms, &mut |index, increase| {
+            *is_plain &= !matches!(increase, HistogramIncrease::Series(_));
             samples.extend(quantile(increase).map(|value| (index, value)));
         });
         self.build_result(state, read, samples, /* read_count */ 0, function.keeps_name)
