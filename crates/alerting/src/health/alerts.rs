@@ -222,6 +222,12 @@ fn diagnoses(rules: &Rules, now_ms: i64) -> Vec<DiagnosisReport> {
             && Diagnosis::of(&alert.annotations).is_some()
             && !rules.is_silenced(alert, now_ms)
     });
+    // Of many alerts in a row that are alike, one is enough to rank their diagnosis.
+    let mut last = None;
+    let firing = firing.filter(|alert| {
+        let key = Some((Diagnosis::of(&alert.annotations), alert.labels.get("severity")));
+        std::mem::replace(&mut last, key) != key
+    });
     let alerts: Vec<_> = firing
         .map(|alert| RowAlert {
             labels: &alert.labels,

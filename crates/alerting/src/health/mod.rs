@@ -106,6 +106,10 @@ impl RuleObserver for Health {
     fn evaluated(&self, now_ms: i64, _: &Evaluation, rules: &Rules) {
         self.shared.record_evaluation(now_ms, rules);
     }
+
+    fn evaluation_began(&self) {
+        self.shared.begin_evaluation();
+    }
 }
 
 impl fmt::Debug for Health {

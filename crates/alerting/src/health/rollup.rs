@@ -17,6 +17,9 @@ use std::time::Duration;
 use tachometer_engine::diagnostics::Degradation;
 use tachometer_support::limits::MAX_HEALTH_ISSUES;
 
+/// Rules whose evaluation has taken longer are stuck, rather than behind.
+const LONGEST_EVALUATION: Duration = Duration::from_secs(60);
+
 /// The latest results of rules and checks, and the report that was last prepared from them.
 #[derive(Debug, Default)]
 pub(super) struct RollUp {
@@ -26,6 +29,8 @@ pub(super) struct RollUp {
     pub(super) rule_summary: Option<RuleSummary>,
     /// The expected interval between rule evaluations, if the application declared one.
     pub(super) rules_interval: Option<Duration>,
+    /// The start of the evaluation in progress, on the monotonic clock.
+    pub(super) evaluating_since: Option<Duration>,
     /// The state of each component and the time at which that state began, in Unix milliseconds.
     /// The entry with the empty name holds the overall status.
     state_since: BTreeMap<String, (HealthState, i64)>,
@@ -63,6 +68,8 @@ pub(super) struct ReportInputs {
     /// The reason the node is still starting, if it is.
     pub(super) startup_reason: Option<String>,
     pub(super) are_rules_late: bool,
+    /// Whether the rules are overdue only because an evaluation takes long.
+    pub(super) are_rules_behind: bool,
     degradations: Vec<Degradation>,
 }
 
@@ -131,6 +138,7 @@ impl RollUp {
         if !is_unchanged {
             self.invalidate();
         }
+        self.evaluating_since = None;
         self.rule_summary.replace(summary)
     }
 
@@ -150,9 +158,17 @@ impl RollUp {
         let interval =
             self.rules_interval.unwrap_or(engine.interval).max(engine.min_rules_interval);
         let is_overdue = |summary: &RuleSummary| is_late(summary.age(engine), interval);
+        let evaluating =
+            self.evaluating_since.map(|since| engine.now.elapsed.saturating_sub(since));
+        let are_rules_behind = !engine.is_stale()
+            && evaluating.is_some_and(|span| {
+                span < LONGEST_EVALUATION
+                    && self.rule_summary.as_ref().map_or(span > interval, is_overdue)
+            });
         let inputs = ReportInputs {
+            are_rules_behind,
             engine_state: engine.status.state(),
-            startup_reason: self.startup_reason(engine),
+            startup_reason: self.startup_reason(engine, are_rules_behind),
             // An engine that is late or has stopped also delays the rules. In that case, report
             // only the engine.
             are_rules_late: !engine.is_stale()
@@ -170,14 +186,14 @@ impl RollUp {
 
     /// Returns why the node is still starting: the engine, the rules or a check has no result yet.
     /// An engine that is late or has stopped does not count as starting.
-    fn startup_reason(&self, engine: &EngineState) -> Option<String> {
+    fn startup_reason(&self, engine: &EngineState, are_rules_behind: bool) -> Option<String> {
         if engine.is_stale() {
             return None;
         }
         if engine.generation.is_none() {
             return Some("the first snapshot has not been taken yet".to_owned());
         }
-        if self.rules_interval.is_some() && self.rule_summary.is_none() {
+        if self.rules_interval.is_some() && self.rule_summary.is_none() && !are_rules_behind {
             return Some("rules have not been evaluated yet".to_owned());
         }
         let check = self.checks.iter().find(|check| check.report.state.is_none())?;
@@ -224,7 +240,14 @@ impl RollUp {
         }
 
         let counts = self.rule_summary.as_ref().map(|summary| summary.counts);
-        if inputs.are_rules_late
+        if inputs.are_rules_behind {
+            let since_ms = counts.map_or(changed_at_ms, |counts| counts.evaluated_at_ms);
+            issues.push(Issue::new(
+                "an evaluation of the rules takes long, so alerts are late",
+                HealthState::Warning,
+                since_ms,
+            ));
+        } else if inputs.are_rules_late
             && let Some(counts) = counts
         {
             let what = format!(

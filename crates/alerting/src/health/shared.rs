@@ -101,6 +101,14 @@ impl Shared {
         }
     }
 
+    #[cfg(feature = "rules")]
+    pub(super) fn begin_evaluation(&self) {
+        if !self.engine.is_inherited() {
+            let now = self.engine.now().elapsed;
+            self.rollup.lock().evaluating_since = Some(now);
+        }
+    }
+
     /// Records the result of the rule evaluation at `now_ms`.
     #[cfg(feature = "rules")]
     pub(super) fn record_evaluation(&self, now_ms: i64, rules: &crate::rules::Rules) {
@@ -148,7 +156,9 @@ fn describe_unhealthy(prepared: &PreparedReport) -> Option<String> {
         Some(format!("{name} {problem}"))
     });
     let mut line = unhealthy.collect::<Vec<_>>().join(", ");
-    if prepared.inputs.are_rules_late {
+    if prepared.inputs.are_rules_behind {
+        line.push_str("; rules are behind");
+    } else if prepared.inputs.are_rules_late {
         line.push_str("; rules are no longer evaluated");
     }
     (!line.is_empty()).then_some(line)

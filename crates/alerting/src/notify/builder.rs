@@ -224,7 +224,10 @@ impl Notifier {
 
         let subscriptions = &mut self.tracker.get_mut().subscriptions;
         subscriptions.needs_pending |= settings.sends_pending;
-        let notices = NotificationKind::Notices { includes_pending: settings.sends_pending };
+        let notices = NotificationKind::Notices {
+            includes_pending: settings.sends_pending,
+            is_log: matches!(handler.kind, Kind::Log(_)),
+        };
         match handler.kind {
             Kind::Log(mut log) => {
                 start(notices, "log", Box::new(move |entries, _| log.deliver(entries)))?;

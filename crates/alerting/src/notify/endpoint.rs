@@ -5,7 +5,7 @@ use super::notification::Notification;
 use super::queue::Queue;
 use super::settings::DeliverySettings;
 use super::tracker::DueNotifications;
-use super::webhook;
+use super::{log, webhook};
 use crate::rules::AlertState;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -29,8 +29,8 @@ pub(super) enum NotificationKind {
     /// `key` identifies the webhook across restarts.
     Groups { max_alerts: usize, key: Arc<str> },
     /// State changes of single alerts. Alerts that have not fired are included only if
-    /// `includes_pending` is set.
-    Notices { includes_pending: bool },
+    /// `includes_pending` is set. A log gets one notice for many alerts with one cause.
+    Notices { includes_pending: bool, is_log: bool },
 }
 
 #[derive(Debug)]
@@ -85,8 +85,9 @@ impl Endpoint {
                     entries.extend(messages.map(Arc::new).map(Notification::Group));
                 }
             }
-            NotificationKind::Notices { includes_pending } => {
-                for notice in &due.notices {
+            NotificationKind::Notices { includes_pending, is_log } => {
+                let condensed = is_log.then(|| log::one_for_each_cause(&due.notices));
+                for notice in condensed.as_ref().unwrap_or(&due.notices) {
                     let has_fired = notice.from == AlertState::Firing
                         || matches!(notice.to, AlertState::Firing | AlertState::Resolved);
                     if has_fired || includes_pending {

@@ -4,6 +4,7 @@ use super::notification::{Notice, Notification};
 use super::settings::DeliverySettings;
 use crate::rules::AlertState;
 use crate::rules::status::Diagnosis;
+use std::collections::HashMap;
 use std::fmt::Write as _;
 use std::io::{self, ErrorKind, Write};
 use std::sync::Arc;
@@ -13,6 +14,9 @@ use tachometer_query::calendar::rfc3339_millis;
 use tachometer_query::number::number_text;
 use tachometer_support::limits::MAX_NOTIFY_LINE_BYTES;
 
+/// The most alerts of one rule and one cause that get a line each, if they change together.
+const MAX_SIMILAR_LINES: usize = 8;
+
 /// A handler that writes a logfmt line for each alert that fires or resolves, to standard error or
 /// another writer.
 ///
@@ -20,7 +24,9 @@ use tachometer_support::limits::MAX_NOTIFY_LINE_BYTES;
 /// time=2026-11-21T16:47:01.000Z alert=NoLeader state=firing from=pending group=raft since=2026-11-21T16:46:51.000Z value=0 labels.group=orders annotations.summary="orders has had no leader for 10 s"
 /// ```
 ///
-/// If the alert has the diagnosis of a Raft cluster, the field `diagnosis` follows the time.
+/// If the alert has the diagnosis of a Raft cluster, the field `diagnosis` follows the time. If more
+/// than eight alerts of a rule change together for one cause, the first stands for all of them, and
+/// `annotations.similar_alerts` counts the others.
 ///
 /// Control characters in labels and annotations are escaped, so each entry is exactly one line.
 /// Lines are written on the handler's own thread, so a writer that blocks delays nothing else. A
@@ -110,6 +116,26 @@ impl Log {
         }
         Outcome::Delivered
     }
+}
+
+/// Replaces the notices of many alerts that change for one cause with the first of them.
+pub(super) fn one_for_each_cause(notices: &[Arc<Notice>]) -> Vec<Arc<Notice>> {
+    let keys = notices.iter().map(|notice| {
+        Some((&notice.rule, notice.from, notice.to, Diagnosis::of(&notice.alert.annotations)?))
+    });
+    let mut counts = HashMap::new();
+    keys.clone().flatten().for_each(|key| *counts.entry(key).or_insert(0) += 1);
+    let condense =
+        |(notice, key): (&Arc<Notice>, Option<_>)| match key.and_then(|key| counts.get_mut(&key)) {
+            None | Some(1..=MAX_SIMILAR_LINES) => Some(notice.clone()),
+            Some(count) => {
+                let others = std::mem::take(count).checked_sub(1)?.to_string();
+                let mut first = Notice::clone(notice);
+                first.alert.annotations = first.alert.annotations.with("similar_alerts", &others);
+                Some(Arc::new(first))
+            }
+        };
+    notices.iter().zip(keys).filter_map(condense).collect()
 }
 
 /// Formats a notice as a line, including the newline. If the line would be too long, its last

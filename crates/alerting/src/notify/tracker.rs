@@ -82,6 +82,14 @@ struct TrackedAlert {
 impl TrackedAlert {
     /// Takes over the diagnosis of `alert`, and returns whether its fault or its cause is new.
     fn follow_diagnosis(&mut self, alert: &Alert) -> bool {
+        if let Some(reported) = &mut self.reported
+            && let [Some(old), Some(new)] =
+                [&reported.alert, alert].map(|it| Diagnosis::of(&it.annotations))
+            && old.fault() == new.fault()
+        {
+            reported.alert.annotations = alert.annotations.clone();
+            return false;
+        }
         // An alert stays with its fault if the evidence fades so far that nothing is named.
         let replaces = |new: &Diagnosis<'_>| {
             self.diagnosed.is_none() || new.node.is_some() || new.cause != "unknown"
@@ -220,9 +228,9 @@ impl Tracker {
 
 /// Returns the firing and resolved alerts by their labels. Of those with the same labels, the first
 /// firing one is chosen, or else the one that resolved last.
-fn leading_alerts(rules: &Rules) -> HashMap<&Labels, &Alert> {
+fn leading_alerts(rules: &Rules) -> HashMap<&Labels, &Alert, foldhash::fast::RandomState> {
     let end_ms = |alert: &Alert| alert.resolved_at_ms.unwrap_or(i64::MAX);
-    let mut leading = HashMap::new();
+    let mut leading = HashMap::default();
     for (.., alert) in rules.alerts() {
         if matches!(alert.state, AlertState::Firing | AlertState::Resolved) {
             let lead: &mut &Alert = leading.entry(&alert.labels).or_insert(alert);

@@ -17,7 +17,7 @@
 use super::evaluate::duration_to_ms;
 use super::file::Rule;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use tachometer_query::{InstantSample, Labels};
 use tachometer_support::limits::{MAX_RULE_ALERTS, RESOLVED_RETENTION};
 
@@ -113,10 +113,13 @@ impl Alert {
 /// State changes, each with the previous state and the updated alert.
 pub(crate) type StateChanges = Vec<(AlertState, Alert)>;
 
+/// The samples that an expression has returned, by the labels of their alerts.
+pub(crate) type Results = HashMap<Labels, InstantSample, foldhash::fast::RandomState>;
+
 /// Updates a rule's alerts from the current result of its expression.
 ///
-/// `results` maps the labels of each alert to its sample, from which `annotate` builds its
-/// annotations. An active alert that is missing from `results` ends only if `has_cleared` returns
+/// `annotate` updates the annotations of an alert from its sample, and is told whether the alert's state
+/// changes. An active alert that is missing from `results` ends only if `has_cleared` returns
 /// `true` for it. A pending alert fires only if `is_confirmed` does.
 ///
 /// Returns the state changes, and the number of new alerts that were omitted because `max_alerts`
@@ -124,13 +127,13 @@ pub(crate) type StateChanges = Vec<(AlertState, Alert)>;
 #[expect(clippy::too_many_arguments, reason = "the closures are the steps that need a query")]
 pub(crate) fn advance(
     alerts: &mut BTreeMap<Labels, Alert>,
-    results: BTreeMap<Labels, InstantSample>,
+    mut results: Results,
     now_ms: i64,
     rule: &Rule,
     max_alerts: usize,
     has_cleared: impl Fn(&Alert) -> bool,
     is_confirmed: impl Fn(&Alert) -> bool,
-    mut annotate: impl FnMut(&InstantSample) -> Labels,
+    mut annotate: impl FnMut(&mut Alert, &InstantSample, bool),
 ) -> (StateChanges, usize) {
     let mut changes = Vec::new();
     let (for_ms, keep_firing_ms) = (duration_to_ms(rule.hold), duration_to_ms(rule.keep_firing));
@@ -161,29 +164,19 @@ pub(crate) fn advance(
         }
     });
 
-    let mut active_count = alerts.values().filter(|alert| alert.is_active()).count();
-    let mut omitted = 0;
-    for (labels, sample) in results {
-        if !alerts.get(&labels).is_some_and(Alert::is_active) {
-            // A resolved alert starts again as a new one.
-            alerts.remove(&labels);
-            if active_count >= max_alerts {
-                omitted += 1;
-                continue;
-            }
-            active_count += 1;
-        }
-        let new_alert = |labels: &Labels| Alert::new(labels.clone(), AlertState::Inactive, now_ms);
-        let alert = alerts.entry(labels).or_insert_with_key(new_alert);
-        alert.annotations = annotate(&sample);
+    let ended_count = changes.len();
+    let mut update = |alert: &mut Alert, sample: InstantSample| {
+        let elapsed_ms = now_ms.saturating_sub(alert.active_at_ms);
+        let fires =
+            alert.state != AlertState::Firing && elapsed_ms >= for_ms && is_confirmed(alert);
+        annotate(alert, &sample, fires || alert.state == AlertState::Inactive);
         alert.value = sample.value.as_float().unwrap_or(0.0);
         alert.keep_firing_since_ms = None;
         if alert.state == AlertState::Inactive {
             alert.state = AlertState::Pending;
             changes.push((AlertState::Inactive, alert.clone()));
         }
-        let elapsed_ms = now_ms.saturating_sub(alert.active_at_ms);
-        if alert.state == AlertState::Pending && elapsed_ms >= for_ms && is_confirmed(alert) {
+        if fires {
             alert.state = AlertState::Firing;
             alert.fired_at_ms = Some(now_ms);
             changes.push((AlertState::Pending, alert.clone()));
@@ -196,7 +189,27 @@ pub(crate) fn advance(
             alert.fired_at_ms = None;
             changes.push((AlertState::Firing, alert.clone()));
         }
+    };
+
+    let mut room = max_alerts;
+    for alert in alerts.values_mut().filter(|alert| alert.is_active()) {
+        room = room.saturating_sub(1);
+        if let Some(sample) = results.remove(&alert.labels) {
+            update(alert, sample);
+        }
     }
+    let mut new = Vec::from_iter(results);
+    new.sort_unstable_by(|a, b| a.0.cmp(&b.0));
+    let omitted = new.len().saturating_sub(room);
+    for (position, (labels, sample)) in new.into_iter().enumerate() {
+        // A resolved alert starts again as a new one.
+        alerts.remove(&labels);
+        if position < room {
+            let alert = Alert::new(labels.clone(), AlertState::Inactive, now_ms);
+            update(alerts.entry(labels).or_insert(alert), sample);
+        }
+    }
+    changes[ended_count..].sort_by(|a, b| a.1.labels.cmp(&b.1.labels));
     prune_resolved(alerts);
     (changes, omitted)
 }

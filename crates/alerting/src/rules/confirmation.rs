@@ -19,7 +19,7 @@ use super::rule_state::GroupState;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_query::syntax::{Inspect, Node};
-use tachometer_query::{Labels, Matcher, Query};
+use tachometer_query::{Labels, Matcher, Query, SharedLabel};
 
 /// The functions whose result changes when samples stop arriving.
 const ABSENCE_FUNCTIONS: [&str; 5] =
@@ -99,24 +99,28 @@ fn calls_absence_function(node: &Node) -> bool {
 }
 
 /// The time of the newest sample for each label set. The sets have only the labels that occur in
-/// alerts, and are grouped by their label names.
+/// alerts, and are grouped by their label names, under the first set that has them.
 #[derive(Default)]
-struct NewestSamples(HashMap<Vec<String>, HashMap<Labels, i64>>);
+struct NewestSamples(Vec<(Labels, HashMap<Labels, i64>)>);
 
 impl NewestSamples {
     fn add(&mut self, labels: &Labels, time_ms: i64) {
-        let names = labels.iter().map(|(name, _)| name.to_owned()).collect();
-        let entry = self.0.entry(names).or_default().entry(labels.clone()).or_insert(time_ms);
+        let has_names =
+            |first: &Labels| first.iter().map(|it| it.0).eq(labels.iter().map(|it| it.0));
+        let position = self.0.iter().position(|(first, _)| has_names(first)).unwrap_or_else(|| {
+            self.0.push((labels.clone(), HashMap::new()));
+            self.0.len() - 1
+        });
+        let entry = self.0[position].1.entry(labels.clone()).or_insert(time_ms);
         *entry = time_ms.max(*entry);
     }
 
-    /// Whether `alert` has series here, but none with a sample after `time_ms`.
-    fn end_by(&self, alert: &Alert, time_ms: i64) -> bool {
-        let times = self.0.iter().filter_map(|(names, times)| {
-            let labels = names.iter().map(|name| (name, alert.labels.get(name).unwrap_or("")));
-            times.get(&Labels::new(labels))
+    /// Returns the time of the newest sample among the series of `alert`.
+    fn of(&self, alert: &Alert) -> Option<i64> {
+        let times = self.0.iter().filter_map(|(first, times)| {
+            times.get(&SharedLabel::subset(&alert.labels, |name| first.get(name).is_some()))
         });
-        times.max().is_some_and(|newest_ms| *newest_ms <= time_ms)
+        times.max().copied()
     }
 }
 
@@ -129,19 +133,24 @@ impl RuleContext<'_> {
         };
         let Some(evidence) = self.evidence.filter(needs_evidence) else { return HashSet::new() };
         let [all, observed] = self.newest_samples(&rule.query, due, evidence);
-        let query_offset_ms = self.now_ms.saturating_sub(self.query_time_ms);
+
         let must_wait = |alert: &Alert| {
-            let first_query_ms = alert.active_at_ms.saturating_sub(query_offset_ms);
+            let is_old = |time_ms| time_ms <= self.first_query_ms(alert);
             evidence.snapshot_ms.saturating_sub(alert.active_at_ms) < duration_to_ms(rule.hold)
-                || all.end_by(alert, first_query_ms)
-                || observed.end_by(alert, first_query_ms)
+                || all.of(alert).is_some_and(is_old)
+                || observed.of(alert).is_some_and(is_old)
         };
         let unconfirmed = due.iter().filter(|alert| !all.0.is_empty() && must_wait(alert));
         unconfirmed.map(|alert| alert.labels.clone()).collect()
     }
 
+    fn first_query_ms(&self, alert: &Alert) -> i64 {
+        alert.active_at_ms.saturating_sub(self.now_ms.saturating_sub(self.query_time_ms))
+    }
+
     /// Finds the newest samples of the series that `query` reads, directly or through recording
-    /// rules. Returns those of all series, and those of the series that are not recorded.
+    /// rules. Returns those of all series, and those of the series that are not recorded. The search ends
+    /// once those confirm all `alerts`.
     fn newest_samples(
         &self,
         query: &Query,
@@ -165,7 +174,7 @@ impl RuleContext<'_> {
                     times = self.latest_times(matchers, to_ms.saturating_sub(1));
                 }
                 for (series, time_ms) in times {
-                    let labels = Labels::new(series.iter().filter(|(key, _)| names.contains(key)));
+                    let labels = SharedLabel::subset(&series, |name| names.contains(name));
                     all.add(&labels, time_ms);
                     match recorded_metrics.get_mut(series.metric().unwrap_or_default()) {
                         // Read each expression once, at the time at which it recorded this sample.
@@ -174,6 +183,10 @@ impl RuleContext<'_> {
                         }
                         None => observed.add(&labels, time_ms),
                     }
+                }
+                if alerts.iter().all(|alert| observed.of(alert) > Some(self.first_query_ms(alert)))
+                {
+                    return [all, observed];
                 }
             }
         }

@@ -11,6 +11,7 @@ use super::orphans::Orphans;
 use super::output::replace_series;
 use super::presence::reads_any;
 use super::recorded::{Layers, Overlay, Recorded};
+use super::refresh::Refresh;
 use super::replace::{EndingSeries, RemovedSeries};
 use super::rule_state::{GroupState, RuleState};
 use super::silence::{Silence, Silences};
@@ -156,6 +157,10 @@ pub trait RuleObserver: Send + Sync {
         let _ = timeout;
     }
 
+    /// Called when a rule manager begins an evaluation.
+    #[doc(hidden)]
+    fn evaluation_began(&self) {}
+
     /// Returns, after [`finish`](Self::finish), whether a notification was lost.
     #[doc(hidden)]
     fn has_lost_notifications(&self) -> bool {
@@ -183,6 +188,8 @@ pub struct Rules {
     /// The roles of labels that the built-in rules in `groups` have.
     pub(crate) roles: Roles,
     uptime: Uptime,
+    /// Whether texts and diagnoses are brought up to date only if an alert changes its state.
+    pub(crate) defers_explanations: bool,
     /// The total number of rule evaluations, including those of removed rules.
     pub(crate) evaluations: u64,
     /// The time of the last evaluation, as passed to [`Rules::advance_to`].
@@ -213,6 +220,7 @@ impl Rules {
             verdict,
             roles,
             uptime: Uptime::default(),
+            defers_explanations: false,
             evaluations: 0,
             last_time_ms: None,
             registry: None,
@@ -313,6 +321,11 @@ impl Rules {
             let group = &*group_state.group;
             let query_time_ms = now_ms.saturating_sub(duration_to_ms(group.query_offset()));
             let limit = group.limit;
+            let refresh = match group.is_from_bundle {
+                _ if self.defers_explanations => Refresh::Later,
+                true => Refresh::AsNeeded,
+                false => Refresh::Always,
+            };
             for (rule, state) in group.rules.iter().zip(&mut group_state.rules) {
                 // Forget the rule's previous failure. It is added again below if it recurs.
                 if !failing_outputs.is_empty() {
@@ -335,6 +348,8 @@ impl Rules {
                     limit,
                     lacks_input,
                     evidence: evidence.as_ref(),
+                    is_from_bundle: group.is_from_bundle,
+                    refresh,
                     windows: WindowCheck { end_ms: query_time_ms, ..windows },
                 };
                 let started = elapsed();
@@ -369,7 +384,8 @@ impl Rules {
             group_state.last_evaluation = Some((now_ms, elapsed().saturating_sub(group_started)));
         }
 
-        if evaluation.groups > 0 {
+        if evaluation.groups > 0 && !(self.defers_explanations && evaluation.transitions.is_empty())
+        {
             verdict.reader.expected_latency = expected_latency(groups).map(|it| it.as_secs_f64());
             let mut reading =
                 Reading { source, bind, budget: binding_budget, now_ms, settings: &settings.query };
@@ -395,11 +411,7 @@ impl Rules {
         self.verdict.review(&mut Reading { source, bind, budget, now_ms, settings });
         if self.roles != self.verdict.reader.roster.roles {
             self.roles = self.verdict.reader.roster.roles.clone();
-            let files = self.groups.iter().map(|GroupState { file, group, written, .. }| {
-                let groups = vec![Group::clone(written.as_ref().unwrap_or(group))];
-                RuleFile { name: file.clone(), groups, expanded_bytes: 0 }
-            });
-            self.replace(Vec::from_iter(files));
+            self.replace(self.files());
         }
     }
 

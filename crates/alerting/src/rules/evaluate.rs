@@ -1,20 +1,21 @@
 //! Evaluates one rule: its query, the series it records, its alerts.
 
-use super::alert::{self, Alert, AlertState, StateChanges};
+use super::alert::{self, Alert, AlertState, Results, StateChanges};
 use super::confirmation::Evidence;
 use super::engine::RuleSettings;
 use super::file::Rule;
+use super::refresh::Refresh;
 use super::rule_state::RuleState;
 use super::template::{Template, TemplateInputs};
 use super::text_budget::TextAllowance;
 use super::windows::{Interruption, WindowCheck};
 use crate::binding::BindingBudget;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 use std::time::Duration;
 use tachometer_query::bound::{Inputs, Outcome};
 use tachometer_query::{
-    Answer, InstantSample, Labels, METRIC_NAME, MatchOp, Matcher, Query, Sample, Source,
-    clone_labels,
+    Answer, InstantSample, Labels, METRIC_NAME, MatchOp, Matcher, Query, Sample, SharedLabel,
+    Source, clone_labels,
 };
 use tachometer_support::limits::MAX_RULE_ALERTS;
 
@@ -43,6 +44,9 @@ pub(crate) struct RuleContext<'a> {
     pub(crate) limit: u64,
     /// Whether input data is missing, in which case no alert may resolve.
     pub(crate) lacks_input: bool,
+    /// Whether the rule comes from a bundle, which need not report the errors that Prometheus would.
+    pub(crate) is_from_bundle: bool,
+    pub(crate) refresh: Refresh,
     /// What confirms pending alerts. With `None`, time alone fires them, as in Prometheus.
     pub(crate) evidence: Option<&'a Evidence>,
     /// Checks the windows that end at `query_time_ms`.
@@ -85,6 +89,7 @@ impl RuleContext<'_> {
         let was_partial = self.is_partial();
         let outcome = match binding_inputs {
             Some(inputs) => budget.with_bindings(&mut state.bindings, |bindings| {
+                bindings.set_lazy(self.is_from_bundle);
                 bindings.evaluate(&rule.query, inputs, time_ms, settings)
             }),
             None => rule.query.instant(self.source, time_ms, settings).map(Outcome::from),
@@ -141,16 +146,20 @@ impl RuleContext<'_> {
         results: Vec<InstantSample>,
         allowance: &mut TextAllowance,
     ) -> Result<RuleOutput, String> {
-        let mut current_alerts = BTreeMap::new();
+        if results.is_empty() && state.alerts.is_empty() && state.undecided.is_empty() {
+            return Ok(RuleOutput::default());
+        }
+        let (count, name) = (results.len(), name_label(rule));
+        let mut current_alerts = Results::with_capacity_and_hasher(count, Default::default());
         for sample in results {
-            let labels = self.alert_labels(rule, &sample, allowance)?;
+            let labels = self.labels_with_name(rule, &name, &sample, allowance)?;
             if current_alerts.insert(labels, sample).is_some() {
                 return Err(DUPLICATE_LABELS_ERROR.to_owned() + "alert labels");
             }
         }
 
         let undecided = self.undecided(state, &current_alerts);
-        let unproven = self.unproven(state, &current_alerts);
+        let unproven = self.unproven(rule, state, &current_alerts);
         let alerts = &mut state.alerts;
         let has_cleared = |alert: &Alert| !self.lacks_input && !undecided.contains(&alert.labels);
         let is_due = |alert: &&Alert| {
@@ -163,12 +172,22 @@ impl RuleContext<'_> {
         };
         let max_alerts = self.max_alerts();
         let mut problem = None;
-        let annotate = |sample: &InstantSample| {
+        let mut turn = state.status.evaluations;
+        let annotate = |alert: &mut Alert, sample: &InstantSample, changes_state: bool| {
+            turn += 1;
+            let values = [alert.value, sample.value.as_float().unwrap_or(0.0)];
+            if !(changes_state
+                || alert.annotations.is_empty()
+                || self.refresh.is_due(count, turn, values))
+            {
+                return allowance.keep(&alert.annotations);
+            }
             let expand = |template: &Template| self.expand(template, rule, sample);
-            allowance.annotations(&rule.annotations, expand).unwrap_or_else(|error| {
-                problem = Some(error);
-                Labels::empty()
-            })
+            alert.annotations =
+                allowance.annotations(&rule.annotations, expand).unwrap_or_else(|error| {
+                    problem = Some(error);
+                    Labels::empty()
+                });
         };
         let (changes, omitted) = alert::advance(
             alerts,
@@ -181,30 +200,13 @@ impl RuleContext<'_> {
             annotate,
         );
 
-        let mut samples = Vec::new();
-        for alert in alerts.values().filter(|alert| alert.is_active()) {
-            let active_at_secs = alert.active_at_ms.div_euclid(1_000) as f64;
-            // As in Prometheus, if a label expanded to an empty string, `ALERTS` and
-            // `ALERTS_FOR_STATE` use the label's template text as its value.
-            let mut base = alert.labels.clone();
-            for (name, template) in &rule.labels {
-                if base.get(name).is_none() {
-                    base = base.with(name, template.text());
-                }
-            }
-            let labels = base.with(METRIC_NAME, ALERTS);
-            samples.push((labels.with("alertstate", alert.state.as_str()), Sample::Float(1.0)));
-            samples.push((base.with(METRIC_NAME, ALERTS_FOR_STATE), Sample::Float(active_at_secs)));
-        }
+        let samples =
+            state.alert_series.samples(rule, alerts.values().filter(|alert| alert.is_active()));
         Ok(RuleOutput { samples, changes, omitted, problem })
     }
 
     /// Returns the labels of the alerts that must not end, although they are not among `current`.
-    fn undecided(
-        &self,
-        state: &mut RuleState,
-        current: &BTreeMap<Labels, InstantSample>,
-    ) -> HashSet<Labels> {
+    fn undecided(&self, state: &mut RuleState, current: &Results) -> HashSet<Labels> {
         let is_missing = |alert: &&Alert| alert.is_active() && !current.contains_key(&alert.labels);
         let missing = state.alerts.values().filter(is_missing);
         let alerts = Vec::from_iter(missing.chain(state.undecided.values()));
@@ -215,14 +217,25 @@ impl RuleContext<'_> {
 
     /// Returns the labels of the alerts among `current` that must not start firing. Their `for`
     /// does not begin until their windows are full.
-    fn unproven(
-        &self,
-        state: &mut RuleState,
-        current: &BTreeMap<Labels, InstantSample>,
-    ) -> HashSet<Labels> {
-        let is_firing =
-            |labels| state.alerts.get(labels).is_some_and(|one| one.state == AlertState::Firing);
-        let others = || current.iter().filter(|(labels, _)| !is_firing(*labels));
+    fn unproven(&self, rule: &Rule, state: &mut RuleState, current: &Results) -> HashSet<Labels> {
+        // An alert that is older than the last evaluation, also that of an earlier process, has been
+        // proven before.
+        let is_new = |began_ms| {
+            Some(began_ms) == state.status.last_ms
+                || state
+                    .restored_ms
+                    .is_some_and(|time_ms| self.windows.is_just_before(began_ms, time_ms))
+        };
+        let needs_proof = |alert: &Alert| match alert.state {
+            AlertState::Pending => {
+                is_new(alert.active_at_ms)
+                    || self.now_ms.saturating_sub(alert.active_at_ms) >= duration_to_ms(rule.hold)
+            }
+            state => state != AlertState::Firing,
+        };
+        let others = || {
+            current.iter().filter(|(labels, _)| state.alerts.get(*labels).is_none_or(needs_proof))
+        };
         let results = others().map(|(_, sample)| sample.labels.without_name());
         let results = self.windows.unproven(&state.windows, results);
         if results.is_empty() {
@@ -231,14 +244,7 @@ impl RuleContext<'_> {
         let unproven = others().filter(|(_, one)| results.contains(&one.labels.without_name()));
         let unproven: HashSet<_> = unproven.map(|(labels, _)| labels.clone()).collect();
         for alert in state.alerts.values_mut().filter(|alert| alert.state == AlertState::Pending) {
-            // An alert that is older than the last evaluation, also that of an earlier process, has
-            // been proven before.
-            let began_ms = alert.active_at_ms;
-            let is_new = Some(began_ms) == state.status.last_ms
-                || state
-                    .restored_ms
-                    .is_some_and(|time_ms| self.windows.is_just_before(began_ms, time_ms));
-            if is_new && unproven.contains(&alert.labels) {
+            if is_new(alert.active_at_ms) && unproven.contains(&alert.labels) {
                 alert.active_at_ms = self.now_ms;
             }
         }
@@ -268,12 +274,20 @@ impl RuleContext<'_> {
         sample: &InstantSample,
         allowance: &mut TextAllowance,
     ) -> Result<Labels, String> {
-        let mut labels = sample.labels.without_name();
-        let expand = |template: &Template| self.expand(template, rule, sample);
-        for (name, value) in allowance.labels(&rule.labels, expand)? {
-            labels = labels.with(name, &value);
-        }
-        Ok(labels.with("alertname", &rule.name))
+        self.labels_with_name(rule, &name_label(rule), sample, allowance)
+    }
+
+    fn labels_with_name(
+        &self,
+        rule: &Rule,
+        name: &SharedLabel,
+        sample: &InstantSample,
+        allowance: &mut TextAllowance,
+    ) -> Result<Labels, String> {
+        let mut added =
+            allowance.labels(&rule.labels, |template| self.expand(template, rule, sample))?;
+        added.push(name.clone());
+        Ok(SharedLabel::add_to(&sample.labels.without_name(), &added))
     }
 
     /// Expands a label or annotation template for one result of `rule`.
@@ -299,6 +313,10 @@ impl RuleContext<'_> {
             query: &query,
         })
     }
+}
+
+fn name_label(rule: &Rule) -> SharedLabel {
+    SharedLabel::new("alertname".into(), rule.name.as_str().into())
 }
 
 fn into_samples(answer: Answer) -> Result<Vec<InstantSample>, String> {

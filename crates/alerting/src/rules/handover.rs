@@ -118,6 +118,8 @@ fn preview(
             limit: 0,
             lacks_input: false,
             evidence: None,
+            is_from_bundle: false,
+            refresh: super::refresh::Refresh::Always,
             windows: WindowCheck { end_ms: query_time_ms, ..windows },
         };
         let states = || positions.iter().map(|&(group, index)| &groups[group].rules[index]);

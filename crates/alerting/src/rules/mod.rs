@@ -25,6 +25,7 @@ mod parse;
 mod presence;
 pub mod recipes;
 mod recorded;
+mod refresh;
 mod replace;
 mod rows;
 mod rule_state;

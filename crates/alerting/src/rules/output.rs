@@ -1,6 +1,8 @@
 //! Caches the label sets of the series that a rule records. They usually equal those of the
 //! previous evaluation, and then need not be rebuilt.
 
+use super::alert::{Alert, AlertState};
+use super::evaluate::{ALERTS, ALERTS_FOR_STATE};
 use super::file::Rule;
 use foldhash::fast::RandomState;
 use std::collections::{HashMap, HashSet};
@@ -62,6 +64,49 @@ impl OutputLabels {
         }
         self.key = key;
         Some(&self.recorded)
+    }
+}
+
+/// The labels and the state of each active alert in the last evaluation, and its two series.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct AlertSeries(Arc<[(Labels, AlertState, [Labels; 2])]>);
+
+impl AlertSeries {
+    /// Returns the samples of `ALERTS` and `ALERTS_FOR_STATE` for the `active` alerts of `rule`, which are
+    /// sorted by their labels.
+    pub(crate) fn samples<'a>(
+        &mut self,
+        rule: &Rule,
+        active: impl Iterator<Item = &'a Alert> + Clone,
+    ) -> Vec<(Labels, Sample)> {
+        let known = self.0.iter().map(|(labels, state, _)| (labels, *state));
+        if !known.eq(active.clone().map(|alert| (&alert.labels, alert.state))) {
+            let label = |name: &str, value: &str| SharedLabel::new(name.into(), value.into());
+            let [pending, firing] = [AlertState::Pending, AlertState::Firing]
+                .map(|state| [label(METRIC_NAME, ALERTS), label("alertstate", state.as_str())]);
+            let for_state = [label(METRIC_NAME, ALERTS_FOR_STATE)];
+            let mut known = self.0.iter().peekable();
+            let entry = |alert: &Alert| {
+                while let Some(entry) = known.next_if(|entry| entry.0 <= alert.labels) {
+                    if (&entry.0, entry.1) == (&alert.labels, alert.state) {
+                        return entry.clone();
+                    }
+                }
+                // As in Prometheus, a label that expanded to an empty string has its template's text here.
+                let missing = rule.labels().filter(|(name, _)| alert.labels.get(name).is_none());
+                let base =
+                    missing.fold(alert.labels.clone(), |base, (name, text)| base.with(name, text));
+                let of_state = if alert.state == AlertState::Firing { &firing } else { &pending };
+                let series =
+                    [&of_state[..], &for_state].map(|added| SharedLabel::add_to(&base, added));
+                (alert.labels.clone(), alert.state, series)
+            };
+            self.0 = active.clone().map(entry).collect();
+        }
+        let values = active.flat_map(|alert| [1.0, alert.active_at_ms.div_euclid(1_000) as f64]);
+        clone_labels(self.0.iter().flat_map(|entry| &entry.2))
+            .zip(values.map(Sample::Float))
+            .collect()
     }
 }
 

@@ -6,7 +6,7 @@
 
 use super::engine::Rules;
 use super::evaluate::duration_to_ms;
-use super::file::{Rule, RuleFile};
+use super::file::{Group, Rule, RuleFile};
 use super::handover::Tenure;
 use super::orphans::{Origin, Orphan, Position};
 use super::rule_state::{GroupState, RuleState};
@@ -130,6 +130,14 @@ fn recording_key(rule: &Rule) -> (Labels, String) {
 }
 
 impl Rules {
+    /// Returns the rules as they were written, with one file for each group.
+    pub(crate) fn files(&self) -> Vec<RuleFile> {
+        Vec::from_iter(self.groups.iter().map(|GroupState { file, group, written, .. }| {
+            let groups = vec![Group::clone(written.as_ref().unwrap_or(group))];
+            RuleFile { name: file.clone(), groups, expanded_bytes: 0 }
+        }))
+    }
+
     /// Replaces all rules with those in `files`.
     ///
     /// An alert continues if any of the new rules has its name and can produce its labels, even if

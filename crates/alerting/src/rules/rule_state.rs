@@ -6,7 +6,7 @@ use super::engine::{RuleSettings, RuleStatus};
 use super::file::{Group, RuleFile};
 use super::handover::Tenure;
 use super::missing_metrics::MetricCheck;
-use super::output::OutputLabels;
+use super::output::{AlertSeries, OutputLabels};
 use super::windows::Windows;
 use crate::binding::BindingSlot;
 use crate::verdict::roster::roles::Roles;
@@ -42,6 +42,8 @@ pub struct RuleState {
     pub(crate) last_series: Arc<[Labels]>,
     /// The cached output series of a recording rule.
     pub(crate) output_labels: OutputLabels,
+    /// The cached output series of an alerting rule.
+    pub(crate) alert_series: AlertSeries,
     /// Caches which series the rule's expression selects, and how they are grouped.
     pub(crate) bindings: BindingSlot,
     /// The evaluation statistics, including the error of the last evaluation.

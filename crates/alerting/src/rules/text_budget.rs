@@ -4,7 +4,7 @@
 use super::alert::Alert;
 use super::rule_state::{GroupState, RuleState};
 use super::template::Template;
-use tachometer_query::Labels;
+use tachometer_query::{Labels, SharedLabel};
 
 /// The maximum size of the text in the alerts of one rule.
 const MAX_RULE_BYTES: usize = 64 << 20;
@@ -50,11 +50,11 @@ pub(crate) struct TextAllowance(usize);
 
 impl TextAllowance {
     /// Expands the labels that a rule adds to one alert.
-    pub(crate) fn labels<'a>(
+    pub(crate) fn labels(
         &mut self,
-        templates: &'a [(String, Template)],
+        templates: &[(String, Template)],
         expand: impl Fn(&Template) -> String,
-    ) -> Result<Vec<(&'a str, String)>, String> {
+    ) -> Result<Vec<SharedLabel>, String> {
         self.expand_all(templates, FREE_LABEL_BYTES, expand)
             .ok_or_else(|| exceeded("labels", "the alerts are not updated"))
     }
@@ -65,8 +65,13 @@ impl TextAllowance {
         templates: impl IntoIterator<Item = &'a (String, Template)>,
         expand: impl Fn(&Template) -> String,
     ) -> Result<Labels, String> {
-        let annotations = self.expand_all(templates, 0, expand).map(Labels::new);
+        let annotations = self.expand_all(templates, 0, expand).map(SharedLabel::into_set);
         annotations.ok_or_else(|| exceeded("annotations", "some alerts have none"))
+    }
+
+    /// Accounts for annotations that are not expanded again.
+    pub(crate) fn keep(&mut self, annotations: &Labels) {
+        self.0 = self.0.saturating_sub(annotations.bytes());
     }
 
     /// Returns `None`, and uses up the allowance, if the texts exceed it by more than `free_bytes`.
@@ -75,15 +80,16 @@ impl TextAllowance {
         templates: impl IntoIterator<Item = &'a (String, Template)>,
         free_bytes: usize,
         expand: impl Fn(&Template) -> String,
-    ) -> Option<Vec<(&'a str, String)>> {
+    ) -> Option<Vec<SharedLabel>> {
         let available_bytes = std::mem::take(&mut self.0);
         let mut remaining_bytes = available_bytes + free_bytes;
         let mut texts = Vec::new();
         for (name, template) in templates {
             remaining_bytes = remaining_bytes.checked_sub(size_of::<String>() + name.len())?;
-            let text = expand(template);
-            remaining_bytes = remaining_bytes.checked_sub(text.len())?;
-            texts.push((name.as_str(), text));
+            let expanded = || SharedLabel::new(name.as_str().into(), expand(template).into());
+            let text = template.constant(name).unwrap_or_else(expanded);
+            remaining_bytes = remaining_bytes.checked_sub(text.value().len())?;
+            texts.push(text);
         }
         self.0 = remaining_bytes.min(available_bytes);
         Some(texts)

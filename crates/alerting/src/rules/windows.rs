@@ -23,7 +23,9 @@ use super::presence::latest_times;
 use super::rule_state::RuleState;
 use bias::{Branch, Window};
 use std::collections::{BTreeSet, HashMap, HashSet};
-use tachometer_query::{Answer, Content, Labels, Matcher, Series, Settings, Source, is_stale};
+use tachometer_query::{
+    Answer, Content, Labels, Matcher, Series, Settings, SharedLabel, Source, is_stale,
+};
 use tachometer_support::limits::RULE_OUTAGE_TOLERANCE;
 
 /// A window that is longer than [`RULE_OUTAGE_TOLERANCE`] may lack this fraction of its samples.
@@ -289,7 +291,7 @@ impl LabelSets {
     fn new(series: HashSet<Labels>, names: &BTreeSet<&str>) -> LabelSets {
         let mut by_names = HashMap::<_, HashSet<_>>::new();
         for labels in series {
-            let labels = Labels::new(labels.iter().filter(|(name, _)| names.contains(name)));
+            let labels = SharedLabel::subset(&labels, |name| names.contains(name));
             let names = labels.iter().map(|(name, _)| name.to_owned()).collect();
             by_names.entry(names).or_default().insert(labels);
         }
@@ -299,8 +301,7 @@ impl LabelSets {
     /// Whether one of the series belongs to the alert with these labels.
     fn has(&self, alert: &Labels) -> bool {
         self.0.iter().any(|(names, series)| {
-            let labels = names.iter().map(|name| (name, alert.get(name).unwrap_or_default()));
-            series.contains(&Labels::new(labels))
+            series.contains(&SharedLabel::subset(alert, |name| names.iter().any(|own| own == name)))
         })
     }
 }

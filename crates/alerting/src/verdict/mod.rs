@@ -10,6 +10,7 @@
 //! bundle declares.
 
 pub(crate) mod causes;
+mod examples;
 pub(crate) mod pace;
 pub(crate) mod reader;
 pub(crate) mod roster;

@@ -6,6 +6,7 @@
 
 use super::Samples;
 use super::causes::evidence::Evidence;
+use super::examples::{self, Place};
 use super::pace::Pace;
 use super::roster::memory;
 use super::roster::roles::Roles;
@@ -28,6 +29,7 @@ const LINGER_MS: u64 = 300_000;
 const RECHECK_MS: u64 = 60_000;
 
 const IDENTITIES: &str = "raft_node_info == 1";
+const RUNNING: &str = "raft_node_info == 1 unless ignoring (node, exported_node) raft_running == 0";
 
 /// Returns the queries that a diagnosis runs on a process's own history.
 #[cfg(feature = "history")]
@@ -130,16 +132,23 @@ impl Reader {
         Ok(self.roster.clone())
     }
 
+    /// Chooses examples among the `alerts` of many groups. The [roster](Self::read_roster) must be up to date.
+    pub(super) fn places(&self, alerts: &[&Labels]) -> Option<Vec<Place>> {
+        let (name, _) = self.roster.dividing_label.as_ref()?;
+        examples::places(alerts, name, |group| self.alerting.contains_key(group))
+    }
+
     /// Reads the evidence for the alerts with these labels, or for all groups if there are none.
+    /// The roster must be up to date. `are_examples` is set if the alerts stand for many others.
     pub(crate) fn read<'a>(
         &mut self,
         reading: &mut Reading<'_>,
         alerts: impl Iterator<Item = &'a Labels>,
+        are_examples: bool,
         expected_latency: Option<f64>,
     ) -> Result<Evidence, QueryError> {
         let now_ms = reading.now_ms;
         self.last_read_ms = now_ms;
-        self.read_roster(reading)?;
         if self.paced_ms.is_none_or(|ms| now_ms.abs_diff(ms) >= RECHECK_MS)
             && let Some(pace) = Pace::measure(&self.roster, &mut |text| reading.run(text))?
         {
@@ -169,8 +178,8 @@ impl Reader {
             self.alerting.retain(|_, seen_ms| now_ms.abs_diff(*seen_ms) <= LINGER_MS);
             // Any group can show that a process that is not scraped still takes part. A source that
             // evaluates queries itself must get them as they are.
-            let needs_all = evidence.processes.values().any(|process| process.failure.is_some())
-                || reading.source.evaluates();
+            let has_failure = evidence.processes.values().any(|process| process.failure.is_some());
+            let needs_all = (has_failure && !are_examples) || reading.source.evaluates();
             if !needs_all && !self.alerting.is_empty() && 2 * self.alerting.len() <= *value_count {
                 selected = Some(any_of(name, self.alerting.keys().cloned().collect()));
             }
@@ -181,7 +190,9 @@ impl Reader {
         if !evidence.replicas.is_empty() {
             evidence.read_replicas(&mut |text| self.of_alerting.run(reading, text))?;
             evidence.read_batches(&mut |text| self.of_alerting.run(reading, text))?;
-            evidence.find_partial_stops();
+            if evidence.replicas.iter().any(|replica| replica.is_stopped) {
+                evidence.find_partial_stops(&self.of_all.run(reading, RUNNING)?);
+            }
         }
         Ok(evidence)
     }
@@ -246,6 +257,7 @@ impl Queries {
             Some(bind) => reading.budget.with_bindings(slot, |bindings| {
                 let inputs =
                     Inputs { source, bind: &Restricted(bind, restriction), on_read: &|_| {} };
+                bindings.set_lazy(true);
                 bindings.evaluate(query, inputs, now_ms, settings)
             }),
             None => query.instant(source, now_ms, settings).map(Outcome::from),

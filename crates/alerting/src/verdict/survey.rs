@@ -89,7 +89,8 @@ pub fn survey(
     let given = label_roles.iter().map(|(name, role)| (&**name, &**role));
     reader.configure(Roles::default().with(recorded.chain(given)));
     let latency = expected_latency.map(|latency| latency.as_secs_f64());
-    let evidence = &reader.read(&mut reading, std::iter::empty(), latency)?;
+    reader.read_roster(&mut reading)?;
+    let evidence = &reader.read(&mut reading, std::iter::empty(), false, latency)?;
 
     let (mut findings, mut doubts) = (Vec::new(), BTreeSet::new());
     let (roster, run) = (&*evidence.roster, &mut |text: &str| reading.run(text));

@@ -2,28 +2,29 @@
 
 use super::clock::EvaluationClock;
 use super::conditions::Conditions;
+use super::inputs::{self, is_at_least_critical};
 use super::mailbox::{Mailbox, Message};
 use super::metrics::Manager as ManagerMetrics;
 use super::state_file::{LoadResult, StateFile};
+use super::thrift::Thrift;
 use crate::rules::evaluate::duration_to_ms;
 use crate::rules::max_age::beyond_retention;
 use crate::rules::recorded::Recorded;
 use crate::rules::rule_state::GroupState;
 use crate::rules::{AlertState, Evaluation, RuleObserver, Rules};
-use crate::verdict::causes::is_diagnosed;
-use crate::verdict::reader::all_queries;
 use arc_swap::ArcSwap;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
+use tachometer_engine::resources::CpuUsage;
 use tachometer_engine::runtime::{
     ActiveAlerts, EngineHandle, EngineStatus, Subscriber, Urgency, spawn_error,
 };
 use tachometer_engine::{Counter, Error, Snapshot};
 use tachometer_history::History;
 use tachometer_history::rules::{
-    PriorityGuard, RuleSelectors, latest_snapshot_ms, prioritize, record, retention_ms,
+    PriorityGuard, latest_snapshot_ms, prioritize, record, retention_ms, starves_pages,
 };
 use tachometer_query::Source;
 use tachometer_query::syntax::Inspect;
@@ -134,11 +135,6 @@ impl Subscriber for Evaluator {
     }
 }
 
-/// Returns `true` for the severities that make a component's health critical or failing.
-fn is_at_least_critical(severity: &str) -> bool {
-    crate::severity::parse(severity) >= Some(tachometer_engine::declare::Severity::Critical)
-}
-
 impl ActiveAlerts for Evaluator {
     fn visit(&self, label: &str, visit: &mut dyn FnMut(&str, Urgency)) {
         let groups = self.view();
@@ -207,23 +203,15 @@ impl Evaluator {
         }
         self.conditions.on_rules_loaded(rules);
 
-        let mut rule_selectors = RuleSelectors::default();
         let mut selectors = Vec::new();
         for (group, rule, _) in rules.iter() {
             for (matchers, max_age_ms) in rule.query.selectors() {
                 let max_age_ms = max_age_ms.saturating_add(duration_to_ms(group.query_offset()));
-                rule_selectors.add(matchers, max_age_ms);
+
                 selectors.push((matchers, max_age_ms));
             }
         }
-        if rules.iter().any(|(_, rule, _)| rule.is_alert && is_diagnosed(&rule.name)) {
-            for query in all_queries().unwrap_or_default() {
-                for (matchers, max_age_ms) in query.selectors() {
-                    rule_selectors.add(matchers, max_age_ms);
-                }
-            }
-        }
-        let priority = prioritize(history, rule_selectors);
+        let priority = prioritize(history, inputs::selectors(rules));
         *self.priority.lock() = Some(priority);
         self.recorded.write().mark_stored_in_history(&selectors);
     }
@@ -232,10 +220,13 @@ impl Evaluator {
     fn run(&self) {
         let mut clock = EvaluationClock::default();
         let mut snapshot_ms = i64::MIN;
+        let mut thrift = Thrift::default();
         loop {
             match self.mailbox.receive() {
                 Message::Snapshot(generation, now_ms) => {
                     snapshot_ms = now_ms;
+                    let is_throttled = !CpuUsage::now().rules_step.is_zero();
+                    self.rules.lock().defers_explanations = thrift.defers(now_ms, is_throttled);
                     self.evaluate(Some(generation), clock.with_snapshot(now_ms), snapshot_ms);
                 }
                 Message::Overdue => {
@@ -265,7 +256,11 @@ impl Evaluator {
         // Counts this evaluation against the CPU budget until the guard is dropped.
         let _budget_guard = self.mailbox.throttle.begin();
         let mut rules = self.rules.lock();
+        self.observers.iter().for_each(|observer| observer.evaluation_began());
         rules.advance_to(now_ms);
+        if let Some(history) = &self.history {
+            inputs::page_if(starves_pages(history), &mut rules);
+        }
         let evaluations_before = rules.evaluations;
         // If the engine is about to stop, there may be no later evaluation, so every group is due.
         let call_interval =

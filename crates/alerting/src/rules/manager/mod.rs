@@ -9,9 +9,11 @@ mod builder;
 mod clock;
 mod conditions;
 mod evaluator;
+mod inputs;
 mod mailbox;
 mod metrics;
 mod state_file;
+mod thrift;
 
 pub use builder::RuleManagerBuilder;
 pub use evaluator::{EvaluationEvent, EvaluationSubscriber, Evaluator};

@@ -17,8 +17,8 @@ mod tree;
 mod value;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use tachometer_query::{InstantSample, Labels, Sample};
+use std::sync::{Arc, OnceLock};
+use tachometer_query::{InstantSample, Labels, Sample, SharedLabel};
 use tachometer_support::input::text::truncate;
 use tachometer_support::limits::MAX_TEMPLATE_BYTES;
 use tree::Item;
@@ -30,6 +30,8 @@ pub(crate) struct Template {
     items: Arc<[Item]>,
     /// The templates declared with `define` and `block`.
     definitions: Arc<BTreeMap<String, Vec<Item>>>,
+    /// See [`Template::constant`].
+    constant: OnceLock<SharedLabel>,
 }
 
 /// The inputs for expanding a template.
@@ -53,18 +55,36 @@ pub(crate) struct TemplateInputs<'a> {
 impl Template {
     pub(crate) fn parse(text: &str) -> Result<Template, String> {
         let (items, definitions) = parse::parse(text)?;
-        Ok(Template { text: text.into(), items: items.into(), definitions: Arc::new(definitions) })
+        Ok(Template {
+            text: text.into(),
+            items: items.into(),
+            definitions: Arc::new(definitions),
+            constant: OnceLock::new(),
+        })
     }
 
     /// Creates a template that expands to `text` unchanged.
     pub(crate) fn plain(text: &str) -> Template {
         let items = Arc::from([Item::Text(text.to_owned())]);
-        Template { text: text.into(), items, definitions: Arc::default() }
+        Template {
+            text: text.into(),
+            items,
+            definitions: Arc::default(),
+            constant: OnceLock::new(),
+        }
     }
 
     /// Returns the source text.
     pub(crate) fn text(&self) -> &str {
         &self.text
+    }
+
+    /// If the template is plain text, returns it as the label `name`, which all alerts then share.
+    pub(crate) fn constant(&self, name: &str) -> Option<SharedLabel> {
+        let [Item::Text(text)] = &*self.items else { return None };
+        let label =
+            self.constant.get_or_init(|| SharedLabel::new(name.into(), text.as_str().into()));
+        (label.name() == name && text.len() < MAX_TEMPLATE_BYTES).then(|| label.clone())
     }
 
     /// Expands the template. As in Prometheus, if that fails, the result is the error message.

@@ -389,18 +389,16 @@ impl Evidence {
         process
     }
 
-    /// Sets [`Replica::runs_elsewhere`]. A replica that was not read has no alert, and is taken to run.
-    pub fn find_partial_stops(&mut self) {
-        if !self.replicas.iter().any(|replica| replica.is_stopped) {
-            return;
-        }
+    /// Sets [`Replica::runs_elsewhere`] from the `identities` of all replicas that run.
+    pub fn find_partial_stops(&mut self, identities: &Samples) {
         let mut running = HashSet::new();
-        for labels in &self.roster.identities {
-            if self.replica_of(labels).is_none_or(|replica| !replica.is_stopped) {
-                let instance = self.relays.process(labels).unwrap_or_default();
-                let cluster: Vec<String> = self.roster.cluster_of(labels);
-                running.insert(self.roster.node_key(&cluster, id_of(labels), instance));
-            }
+        for (labels, _) in identities {
+            let instance = self.relays.process(labels).unwrap_or_default();
+            running.insert(self.roster.node_key(
+                &self.roster.cluster_of(labels),
+                id_of(labels),
+                instance,
+            ));
         }
         for replica in self.replicas.iter_mut().filter(|replica| replica.is_stopped) {
             let key = self.roster.node_key(&replica.cluster, &replica.id, &replica.instance);

@@ -38,7 +38,7 @@ use group::GroupFindings;
 use std::collections::{BTreeMap, HashMap};
 use symptom::Symptom;
 use tachometer_catalogue::meaning::{Topic, topic};
-use tachometer_query::{Labels, QueryError};
+use tachometer_query::{Labels, QueryError, SharedLabel};
 
 /// The annotations that hold a diagnosis: its sentence, its cause, the Raft ID and the process.
 const TEXT: &str = "diagnosis";
@@ -72,6 +72,12 @@ impl<'a> Diagnosis<'a> {
             cause: annotations.get(CAUSE)?,
             text: annotations.get(TEXT)?,
         })
+    }
+
+    /// Returns what stays the same while the figures in the sentence change.
+    #[cfg(feature = "notify")]
+    pub(crate) fn fault(&self) -> [Option<&'a str>; 3] {
+        [self.node, self.instance, Some(self.cause)]
     }
 
     /// Returns what to do about the cause, unless it is unknown.
@@ -134,23 +140,53 @@ pub(super) fn annotate(
     reader: &mut Reader,
     reading: &mut Reading<'_>,
 ) -> Result<(), QueryError> {
-    alerts.retain(|(alert, _)| is_diagnosed(name_of(alert)) || process_of(alert).is_some());
+    // The alerts of one rule are adjacent.
+    let mut last_rule = ("", false);
+    alerts.retain(|(alert, _)| {
+        if last_rule.0 != name_of(alert) {
+            last_rule = (name_of(alert), is_diagnosed(name_of(alert)));
+        }
+        last_rule.1 || process_of(alert).is_some()
+    });
     if alerts.is_empty() {
         reader.release_if_unused(reading.now_ms);
         return Ok(());
     }
     let labels: Vec<_> = alerts.iter().map(|(labels, _)| *labels).collect();
     // Without complete evidence, a diagnosis could blame a healthy node, so none is given.
-    let evidence = reader.read(reading, labels.iter().copied(), None);
-    let findings = evidence.map(|evidence| diagnose(&evidence, &labels));
-    for (alert, texts) in alerts {
-        match findings.as_ref().map(|findings| findings.get(alert)) {
-            Ok(Some(finding)) => *texts = annotations(alert, texts, finding),
-            Err(error) if is_of_nodes(alert) => *texts = with_error(texts, error),
-            _ => {}
+    let read = reader.read_roster(reading).and_then(|_| {
+        let places = reader.places(&labels);
+        let is_example = |index: &usize| places.as_ref().is_none_or(|all| all[*index].is_example);
+        let examples =
+            Vec::from_iter((0..labels.len()).filter(is_example).map(|index| labels[index]));
+        let evidence = reader.read(reading, examples.iter().copied(), places.is_some(), None)?;
+        Ok((diagnose(&evidence, &examples), places.unwrap_or_default()))
+    });
+    let (findings, places) = read.inspect_err(|error| {
+        for (_, texts) in alerts.iter_mut().filter(|(alert, _)| is_of_nodes(alert)) {
+            **texts = with_error(texts, error);
+        }
+    })?;
+
+    let explanation = |alert| findings.get(alert).map(|finding| Explanation::new(alert, finding));
+    let mut of_kinds = HashMap::with_hasher(foldhash::fast::RandomState::default());
+    for (alert, place) in labels.iter().zip(&places).filter(|(_, place)| place.is_example) {
+        let own = explanation(alert);
+        let common = of_kinds.entry(place.kind).or_insert_with(|| own.clone());
+        if common.as_ref().map(Explanation::text) != own.as_ref().map(Explanation::text) {
+            *common = Some(Explanation::none());
         }
     }
-    findings.map(drop)
+    for (index, (alert, texts)) in alerts.into_iter().enumerate() {
+        let explanation = match places.get(index).filter(|place| !place.is_example) {
+            Some(place) => &of_kinds[&place.kind],
+            None => &explanation(alert),
+        };
+        if let Some(explanation) = explanation {
+            explanation.add_to(texts);
+        }
+    }
+    Ok(())
 }
 
 /// Adds to a description why there is no diagnosis. One with the cause `unknown` would make unrelated
@@ -164,36 +200,71 @@ fn with_error(annotations: &Labels, error: &QueryError) -> Labels {
 
 /// An alert keeps its description for as long as its rule is not evaluated again.
 fn without_error(description: &str) -> &str {
+    // This search is many times faster than the one for the position.
+    if !description.contains(FAILED) {
+        return description;
+    }
     description.split_once(FAILED).map_or(description, |(own, _)| own)
 }
 
-/// Returns the annotations of `alert` with those of `finding`, and without what contradicts it.
-fn annotations(alert: &Labels, texts: &Labels, finding: &Finding) -> Labels {
-    let mut all: BTreeMap<_, _> = texts.iter().collect();
-    if is_diagnosed(name_of(alert)) {
-        all.entry("description").and_modify(|text| *text = without_error(text));
-        all.extend(finding.cause.advice.map(|advice| ("action", advice)));
-        let parts = all.get("description").and_then(|text| text.split_once(SLOWEST_STAGE));
-        if let Some((description, stage)) = parts {
-            let implied = [("log_write.", DISK), ("apply.", STATE_MACHINE)];
-            if implied.iter().any(|(name, cause)| stage == *name && finding.cause != *cause) {
-                all.insert("description", description);
-            }
+/// A finding as the annotations of an alert, which many alerts can share.
+#[derive(Clone)]
+struct Explanation {
+    /// The sentence is first. An empty value removes an annotation.
+    annotations: Vec<SharedLabel>,
+    /// The cause, if the alert's description is that of a bundle, and may have to be corrected.
+    cause: Option<FaultCause>,
+}
+
+impl Explanation {
+    fn new(alert: &Labels, finding: &Finding) -> Explanation {
+        let (node, instance) =
+            finding.node.as_ref().map_or(("", ""), |node| (&node.id, &node.instance));
+        let cause = is_diagnosed(name_of(alert)).then_some(finding.cause);
+        Explanation::of([&finding.text, finding.cause.name, node, instance], cause)
+    }
+
+    /// Takes an earlier diagnosis back.
+    fn none() -> Explanation {
+        Explanation::of([""; 4], None)
+    }
+
+    fn of(texts: [&str; 4], cause: Option<FaultCause>) -> Explanation {
+        let advice = cause.and_then(|cause| Some(("action", cause.advice?)));
+        let pairs = [TEXT, CAUSE, NODE, INSTANCE].into_iter().zip(texts).chain(advice);
+        Explanation {
+            annotations: pairs
+                .map(|(name, text)| SharedLabel::new(name.into(), text.into()))
+                .collect(),
+            cause,
         }
     }
-    let (node, instance) =
-        finding.node.as_ref().map_or(("", ""), |node| (&node.id, &node.instance));
-    all.extend([
-        (TEXT, &*finding.text),
-        (CAUSE, finding.cause.name),
-        (NODE, node),
-        (INSTANCE, instance),
-    ]);
-    Labels::new(all.into_iter().filter(|(_, text)| !text.is_empty()))
+
+    fn text(&self) -> &str {
+        self.annotations[0].value()
+    }
+
+    /// Adds the annotations to `texts`, and removes what contradicts them.
+    fn add_to(&self, texts: &mut Labels) {
+        if let Some((cause, whole)) = self.cause.zip(texts.get("description")) {
+            let own = without_error(whole);
+            let implied = [("log_write.", DISK), ("apply.", STATE_MACHINE)].into_iter();
+            let mut contradicted = implied.filter(|(_, implied)| *implied != cause);
+            let rest = contradicted
+                .find_map(|(stage, _)| own.strip_suffix(stage)?.strip_suffix(SLOWEST_STAGE));
+            if let Some(shorter) = rest.or((own.len() < whole.len()).then_some(own)) {
+                *texts = texts.with("description", shorter);
+            }
+        }
+        if texts.get(TEXT) != Some(self.text()) {
+            *texts = SharedLabel::add_to(texts, &self.annotations);
+        }
+    }
 }
 
 /// Returns the finding that explains each alert, by the alert's labels. All alerts that concern the
-/// same node get the same finding, even if they come from different groups.
+/// same node get the same finding, even if they come from different groups, unless it has two
+/// faults of its storage.
 fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding> {
     let (mut groups, mut chains) = (BTreeMap::new(), BTreeMap::new());
     let mut explained = Vec::new();
@@ -227,11 +298,20 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
     let of_groups = of_groups.chain(chains.values().flatten().flat_map(ChainFindings::all));
     let all = of_groups.chain(explained.iter().map(|(_, finding)| finding)).chain(&own);
     let shown = finding::merge(evidence, all);
+    let mut second = HashMap::new();
     let merged = explained.iter().map(|(alert, finding)| {
         // An alert about a peer can outlast the evidence in its own group, but not that in others.
         let of_peer = peer_of(evidence, alert).filter(|_| finding.strength == Strength::Undecided);
         let of_peer = of_peer.and_then(|peer| shown.get(&Subject::Node(peer.key)));
-        (Labels::clone(alert), of_peer.unwrap_or(&shown[&finding.subject()]).clone())
+        let mut merged = of_peer.unwrap_or(&shown[&finding.subject()]);
+        // A node's disk does not explain the state machine of another group, nor the reverse.
+        let is_of_storage = |it: &Finding| {
+            it.strength >= Strength::Slow && [DISK, STATE_MACHINE].contains(&it.cause)
+        };
+        if merged.cause != finding.cause && is_of_storage(merged) && is_of_storage(finding) {
+            merged = *second.entry(finding.subject()).or_insert(finding);
+        }
+        (Labels::clone(alert), merged.clone())
     });
     merged.collect()
 }

@@ -1,0 +1,84 @@
+//! Tells the history what the rules read, and pages if it cannot keep what pages need.
+
+use crate::rules::evaluate::duration_to_ms;
+use crate::rules::presence::reads_any;
+use crate::rules::{Rule, RuleFile, Rules};
+use crate::verdict::causes::is_diagnosed;
+use crate::verdict::reader::all_queries;
+use std::collections::HashSet;
+use tachometer_engine::declare::Severity;
+use tachometer_history::rules::{Purpose, RuleSelectors};
+use tachometer_query::syntax::Inspect;
+
+const FILE: &str = "tachometer_history.yml";
+/// Reads no series, so it works however little the history holds.
+const TOO_SMALL: &str = "
+groups:
+- name: tachometer_history
+  rules:
+  - alert: HistoryTooSmall
+    expr: vector(1)
+    labels: {severity: critical, component: metrics}
+    annotations:
+      summary: Critical alerts may not fire, because the history is too small; raise history.max_bytes
+      description: The series that critical alerts read do not fit into the history's memory, even without any others.
+      action: Raise history.max_bytes, and budget.memory if that is set.
+";
+
+/// Returns `true` for the severities that make a component's health critical or failing.
+pub(super) fn is_at_least_critical(severity: &str) -> bool {
+    crate::severity::parse(severity) >= Some(Severity::Critical)
+}
+
+fn may_page(rule: &Rule) -> bool {
+    let severity = rule.labels().find(|(name, _)| *name == "severity");
+    rule.is_alert
+        && severity.is_some_and(|(_, text)| is_at_least_critical(text) || text.contains("{{"))
+}
+
+/// Returns the selectors of `rules` and of their diagnosis.
+pub(super) fn selectors(rules: &Rules) -> RuleSelectors {
+    let all = rules.iter().map(|(group, rule, _)| (group, rule));
+    let (mut paging, others): (Vec<_>, Vec<_>) = all.partition(|(_, rule)| may_page(rule));
+    // A page also depends on the rules whose output it reads.
+    let mut others =
+        Vec::from_iter(others.into_iter().map(|it| (it, HashSet::from([it.1.common_labels()]))));
+    let mut next = 0;
+    while let Some(&(_, reader)) = paging.get(next) {
+        let read = others.extract_if(.., |(_, output)| reads_any(&reader.query, output));
+        paging.extend(read.map(|(rule, _)| rule));
+        next += 1;
+    }
+
+    let mut selectors = RuleSelectors::default();
+    let others = others.into_iter().map(|(rule, _)| (rule, Purpose::Rules));
+    for ((group, rule), purpose) in
+        paging.into_iter().map(|rule| (rule, Purpose::Pages)).chain(others)
+    {
+        for (matchers, age_ms) in rule.query.selectors() {
+            selectors.add(
+                matchers,
+                age_ms.saturating_add(duration_to_ms(group.query_offset())),
+                purpose,
+            );
+        }
+    }
+    if rules.iter().any(|(_, rule, _)| rule.is_alert && is_diagnosed(&rule.name)) {
+        for query in all_queries().unwrap_or_default() {
+            for (matchers, age_ms) in query.selectors() {
+                selectors.add(matchers, age_ms, Purpose::Explanations);
+            }
+        }
+    }
+    selectors
+}
+
+/// Makes `rules` have the alert `HistoryTooSmall` for as long as the history `is_too_small`.
+pub(super) fn page_if(is_too_small: bool, rules: &mut Rules) {
+    if is_too_small != rules.groups.iter().any(|group| group.file == FILE) {
+        let others = rules.files().into_iter().filter(|file| file.name != FILE);
+        let own =
+            is_too_small.then(|| RuleFile::parse(FILE, TOO_SMALL).expect("the rule is valid"));
+        rules.replace(others.chain(own));
+    }
+}
