@@ -3,9 +3,11 @@
 //! `cargo bench --bench groups` measures everything. Arguments select one
 //! measurement:
 //!
-//! - `watch GROUPS SECONDS [BUSY [heartbeats]]`: the memory and CPU time of monitoring. After the
-//!   first second, only `BUSY` groups have work. The others send no messages, or only heartbeats.
-//! - `churn GROUPS SECONDS`: like `watch`, but the oldest group is replaced every two seconds.
+//! - `watch GROUPS [BUSY] [idle] [peer|quorum|slow|hung] [churn] [real]`: the CPU time and the memory of
+//!   monitoring, in health and with that fault in all groups. Only `BUSY` groups have writes. The others
+//!   tick, unless they are `idle`. `churn` replaces a group every two seconds, and `real` uses the
+//!   system's clock.
+//! - `memory GROUPS`: the memory of a busy group without a history or rules.
 //! - `dashboard GROUPS SECONDS`: the CPU time of monitoring for one more minute, while Chromium
 //!   shows the dashboard.
 //! - `scrape GROUPS`: the size of `/metrics` in full, summed over all groups, and limited to the
@@ -17,14 +19,15 @@
 //! rules all run inside `Engine::refresh`. The CPU time of that call therefore corresponds to the
 //! CPU time of the monitoring threads in a real process.
 //!
-//! Each group has the series and the callbacks of a Raft adapter. In a busy group, this process
-//! replicates to two followers and commits ten entries per second. One group in a hundred reports
-//! that it has no leader, which fires two alerts.
+//! Each group has a real probe. A busy one replicates to two followers and commits ten entries per
+//! second. For `dashboard`, `scrape` and `open`, one group in a hundred has no quorum.
 
-#[path = "groups/replica.rs"]
-mod replica;
+#[path = "groups/host.rs"]
+mod host;
+#[path = "groups/watch.rs"]
+mod watch;
 
-use replica::Group;
+use host::{Fault, Host, Load};
 use std::error::Error;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -32,7 +35,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics, RaftOperationMetrics};
 use tachometer::query::{Answer, Query, Settings};
-use tachometer::rules::{AlertState, RuleFile, RuleManager};
+use tachometer::rules::{AlertState, RuleFile, RuleManager, Rules};
 use tachometer::{Engine, EngineBuilder, Health, History, Listener, ManualClock, Registry, Worst};
 use test_support::loopback::wait_until;
 use test_support::process::{cpu_time, signal};
@@ -40,11 +43,10 @@ use test_support::process::{cpu_time, signal};
 type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
 
 const START_UNIX_TIME: Duration = Duration::from_secs(1_800_000_000);
-/// One group in this many has no leader.
-const LEADERLESS_EVERY: usize = 100;
-/// `RaftNoLeader` and `RaftNoQuorum`.
-const ALERTS_PER_LEADERLESS_GROUP: usize = 2;
-const SECONDS_PER_REPLACEMENT: u64 = 2;
+/// One group in this many has no quorum.
+const FAULTY_EVERY: usize = 100;
+const USAGE: &str = "usage: groups [watch GROUPS [BUSY] [idle] [peer|quorum|slow|hung] [churn] [real] \
+                     | dashboard|open GROUPS SECONDS | memory|scrape|worst GROUPS]";
 const SCRAPE_INTERVAL: Duration = Duration::from_secs(15);
 const MIB: f64 = (1 << 20) as f64;
 
@@ -52,32 +54,21 @@ fn main() -> Result {
     let args: Vec<String> = std::env::args().skip(1).filter(|arg| arg != "--bench").collect();
     match &args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         [] => {
-            let measurements: [&[&str]; 7] = [
-                &["watch", "1000", "1200"],
-                &["watch", "10000", "400"],
-                &["watch", "10000", "400", "100"],
-                &["churn", "1000", "400"],
+            let measurements: [&[&str]; 9] = [
+                &["watch", "1", "real"],
+                &["watch", "1000", "slow"],
+                &["watch", "10000", "100", "peer"],
+                &["watch", "10000", "100", "idle", "quorum"],
+                &["watch", "1000", "churn"],
+                &["memory", "1000"],
                 &["dashboard", "1000", "400"],
                 &["scrape", "1000"],
                 &["open", "1000", "660"],
             ];
             measurements.into_iter().try_for_each(run_in_fresh_process)
         }
-        ["watch", groups, seconds] => {
-            measure_monitoring(groups.parse()?, seconds.parse()?, |_, _| Ok(()))
-        }
-        ["watch", groups, seconds, busy, idle @ ..] if matches!(idle, [] | ["heartbeats"]) => {
-            let (busy, has_heartbeats) = (busy.parse()?, !idle.is_empty());
-            measure_monitoring(groups.parse()?, seconds.parse()?, |node, second| {
-                if second > 1 {
-                    (node.busy_count, node.has_idle_heartbeats) = (busy, has_heartbeats);
-                }
-                Ok(())
-            })
-        }
-        ["churn", groups, seconds] => {
-            measure_monitoring(groups.parse()?, seconds.parse()?, replace_group)
-        }
+        ["watch", groups, words @ ..] => watch::measure(groups.parse()?, words),
+        ["memory", groups] => watch::measure_memory(groups.parse()?),
         ["dashboard", groups, seconds] => measure_dashboard(groups.parse()?, seconds.parse()?),
         ["scrape", groups] => measure_scrape_size(groups.parse()?)
             .and_then(|()| run_in_fresh_process(&["worst", groups])),
@@ -96,9 +87,7 @@ fn main() -> Result {
             write_history(groups.parse()?, seconds.parse()?, Path::new(path))
         }
         ["read", groups, path] => measure_open(groups.parse()?, Path::new(path)),
-        _ => Err("usage: groups [watch GROUPS SECONDS [BUSY [heartbeats]] \
-                  | churn|dashboard|open GROUPS SECONDS | scrape|worst GROUPS]"
-            .into()),
+        _ => Err(USAGE.into()),
     }
 }
 
@@ -107,28 +96,11 @@ fn run_in_fresh_process(args: &[&str]) -> Result {
     if status.success() { Ok(()) } else { Err(format!("{args:?} ended with {status}").into()) }
 }
 
-/// Reads a size from /proc/self/status, in bytes.
-fn status_bytes(field: &str) -> Result<f64> {
-    let status = std::fs::read_to_string("/proc/self/status")?;
-    let value = status.lines().find_map(|line| line.strip_prefix(field)?.strip_suffix("kB"));
-    Ok(value.ok_or("no such field")?.trim().parse::<f64>()? * 1024.0)
-}
-
-fn group_scope(registry: &Registry, number: usize) -> Result<Registry> {
-    Ok(registry.scope([("group", format!("orders/{number}"))])?)
-}
-
-/// A simulated process that holds one replica of each group.
+/// A host of busy groups, and its engine.
 struct Node {
-    groups: Vec<Group>,
-    /// The number of groups that have work. They are spread evenly among the others.
-    busy_count: usize,
-    has_idle_heartbeats: bool,
-    registry: Registry,
+    host: Host,
     clock: ManualClock,
     engine: Engine,
-    /// The state of a xorshift generator.
-    random: u64,
 }
 
 impl Node {
@@ -139,48 +111,26 @@ impl Node {
     fn start_with(group_count: usize, engine: EngineBuilder) -> Result<Node> {
         let registry = Registry::new();
         let clock = ManualClock::at(START_UNIX_TIME);
-        let mut groups = Vec::new();
-        for group in 0..group_count {
-            let has_leader = !group.is_multiple_of(LEADERLESS_EVERY);
-            groups.push(Group::register(
-                &group_scope(&registry, group)?,
-                has_leader,
-                START_UNIX_TIME,
-            )?);
-        }
+        let mut host = Host::start(
+            &registry,
+            Some(clock.clone()),
+            std::iter::repeat_n(Load::Busy, group_count),
+        )?;
+        host.groups
+            .iter_mut()
+            .step_by(FAULTY_EVERY)
+            .for_each(|group| group.fault = Some(Fault::Quorum));
         let engine = engine.registry(&registry).own_metrics(true).manual(&clock);
-        let engine = engine.label("service", "broker").label("node", "1").start()?;
-        let (busy_count, random) = (group_count, 88_172_645_463_325_252);
-        Ok(Node { groups, busy_count, has_idle_heartbeats: false, registry, clock, engine, random })
+        let engine = engine.label("service", "broker").start()?;
+        Ok(Node { host, clock, engine })
     }
 
     /// Records one second of work, and returns the CPU time of the snapshot after it.
-    fn run_one_second(&mut self, second: u64) -> Duration {
-        self.record_one_second(second);
+    fn run_one_second(&mut self) -> Duration {
+        self.host.run_one_second();
         let before = cpu_time();
-        self.engine.refresh();
+        self.host.timed(|| self.engine.refresh());
         cpu_time() - before
-    }
-
-    /// Records one second of work, and advances the clock.
-    fn record_one_second(&mut self, second: u64) {
-        let random = &mut self.random;
-        // Returns a value between `min` and four times `min`.
-        let mut random_value = |min: u64| {
-            *random ^= *random << 13;
-            *random ^= *random >> 7;
-            *random ^= *random << 17;
-            min + *random % (3 * min)
-        };
-        for (number, group) in (1..).zip(&self.groups) {
-            if number * self.busy_count % self.groups.len() < self.busy_count {
-                group.commit_for_one_second(second, &mut random_value);
-            } else if self.has_idle_heartbeats {
-                group.send_heartbeats_for_one_second(&mut random_value);
-            }
-        }
-        replica::set_time(START_UNIX_TIME + Duration::from_secs(second));
-        self.clock.advance(Duration::from_secs(1));
     }
 }
 
@@ -194,86 +144,25 @@ fn raft_rules() -> Result<RuleFile> {
     Ok(RuleFile::of_bundles("raft.yml", &bundles)?)
 }
 
-/// Fails unless every evaluation succeeded and only the alerts of the leaderless groups are firing.
+fn check_rules(rules: &Rules) -> Result {
+    let failed = rules.status().flat_map(|(_, _, rules)| rules).find(|status| status.failures > 0);
+    failed.map_or(Ok(()), |status| Err(format!("a rule failed: {status:?}").into()))
+}
+
+/// Fails unless every evaluation succeeded and the groups without a quorum page.
 fn check_alerts(manager: &RuleManager, groups: usize) -> Result {
     manager.read(|rules| {
-        let mut statuses = rules.status().flat_map(|(_, _, rules)| rules);
-        if let Some(status) = statuses.find(|status| status.failures > 0) {
-            return Err(format!("a rule failed: {status:?}").into());
-        }
-        let firing = rules.count(AlertState::Firing);
-        let expected = ALERTS_PER_LEADERLESS_GROUP * groups.div_ceil(LEADERLESS_EVERY);
+        check_rules(rules)?;
+        let firing = rules.alerts().filter(|(_, name, alert)| {
+            *name == "RaftNoQuorum" && alert.state == AlertState::Firing
+        });
+        let (firing, expected) = (firing.count(), groups.div_ceil(FAULTY_EVERY));
         if firing == expected {
             Ok(())
         } else {
             Err(format!("{firing} alerts, not {expected}").into())
         }
     })
-}
-
-/// Replaces the oldest group once every `SECONDS_PER_REPLACEMENT`. The leaderless groups stay, so
-/// that their alerts keep firing.
-fn replace_group(node: &mut Node, second: u64) -> Result {
-    let count = node.groups.len();
-    let oldest = (second / SECONDS_PER_REPLACEMENT) as usize;
-    if !second.is_multiple_of(SECONDS_PER_REPLACEMENT)
-        || (oldest % count).is_multiple_of(LEADERLESS_EVERY)
-    {
-        return Ok(());
-    }
-    let (scope, now) =
-        (group_scope(&node.registry, oldest + count)?, node.engine.snapshot().unix_time());
-    node.groups[oldest % count] = Group::register(&scope, true, now)?;
-    group_scope(&node.registry, oldest)?.unregister();
-    Ok(())
-}
-
-/// Simulates `seconds` of work, and prints the memory and CPU time of monitoring. Calls
-/// `before_second` before each second.
-fn measure_monitoring(
-    groups: usize,
-    seconds: u64,
-    before_second: impl Fn(&mut Node, u64) -> Result,
-) -> Result {
-    let initial_resident = status_bytes("VmRSS:")?;
-    let mut node = Node::start(groups)?;
-    let history = History::builder().start(&node.engine)?;
-    let manager = RuleManager::builder().file(raft_rules()?).start(&node.engine, &history)?;
-    let mut times = Vec::new();
-    let mut history_bytes = 0;
-    for second in 1..=seconds {
-        before_second(&mut node, second)?;
-        times.push(node.run_one_second(second));
-        history_bytes = history.bytes().max(history_bytes);
-    }
-    check_alerts(&manager, groups)?;
-    let snapshot = node.engine.snapshot();
-    let peak_bytes = status_bytes("VmHWM:")? - initial_resident;
-    let second_half = &times[times.len() / 2..];
-    let core_share = second_half.iter().sum::<Duration>().as_secs_f64() / second_half.len() as f64;
-    // Dividing by 1e7 converts nanoseconds per second to percent.
-    let percent_of_run =
-        |name| -> Result<f64> { Ok(snapshot.histogram(name)?.sum() as f64 / 1e7 / seconds as f64) };
-    let (from, to) = history.kept().ok_or("the history is empty")?;
-    println!(
-        "{groups} groups, {} of them busy, for {seconds} s: {} series",
-        node.busy_count,
-        snapshot.len()
-    );
-    println!("  stored: {} series, all of them for {} s", history.series(), (to - from).as_secs());
-    println!(
-        "  peak resident memory: {:.0} MiB, of which the history {:.0} MiB and the rest {:.1} KB per group",
-        peak_bytes / MIB,
-        history_bytes as f64 / MIB,
-        (peak_bytes - history_bytes as f64) / 1e3 / groups as f64
-    );
-    println!("  CPU time in the second half: {:.1} % of a core", 100.0 * core_share);
-    println!(
-        "  elapsed time over the whole run: history {:.1} %, rules {:.1} %",
-        percent_of_run("tachometer_history_append_seconds")?,
-        percent_of_run("tachometer_rule_evaluation_duration_seconds")?
-    );
-    Ok(())
 }
 
 /// Simulates `seconds` of work, then continues in real time while Chromium shows the dashboard, and
@@ -290,8 +179,8 @@ fn measure_dashboard(groups: usize, seconds: u64) -> Result {
     let listener =
         Listener::builder().query(manager.source(), settings).rules(&manager).health(&health);
     let listener = listener.bind(&node.engine, "127.0.0.1:0")?;
-    for second in 1..=seconds {
-        node.run_one_second(second);
+    for _ in 0..seconds {
+        node.run_one_second();
     }
 
     let profile = std::env::temp_dir().join(format!("tachometer-groups-{}", std::process::id()));
@@ -310,7 +199,7 @@ fn measure_dashboard(groups: usize, seconds: u64) -> Result {
     let mut serving_time = Duration::ZERO;
     for second in 1..=LOADING_SECONDS + MEASURED_SECONDS {
         let start = Instant::now();
-        let snapshot_time = node.run_one_second(seconds + second);
+        let snapshot_time = node.run_one_second();
         let before = cpu_time();
         std::thread::sleep(Duration::from_secs(1).saturating_sub(start.elapsed()));
         if second > LOADING_SECONDS {
@@ -344,12 +233,12 @@ fn measure_dashboard(groups: usize, seconds: u64) -> Result {
 /// Prints the size of `/metrics` with all series, and with the Raft series summed over groups.
 fn measure_scrape_size(groups: usize) -> Result {
     let mut node = Node::start(groups)?;
-    for second in 1..=60 {
-        node.run_one_second(second);
+    for _ in 0..60 {
+        node.run_one_second();
     }
     let summed = Listener::builder().sum_over("group", ["raft_*"]);
     for (name, builder) in [("all series", Listener::builder()), ("with sum_over", summed)] {
-        let response = builder.responder(&node.engine)?.respond("GET", "/metrics", []);
+        let response = builder.responder(&node.engine)?.respond("GET", "/metrics?refresh=0", []);
         let status = response.status();
         let megabytes = response.body().len() as f64 / 1e6;
         println!("/metrics for {groups} groups, {name}: status {status}, {megabytes:.1} MB");
@@ -370,14 +259,14 @@ fn measure_worst_groups_size(groups: usize) -> Result {
     let responder = Listener::builder().responder(&node.engine)?;
     for second in 1..=5 * SCRAPE_INTERVAL.as_secs() {
         let slow_group_count = if second > 2 * SCRAPE_INTERVAL.as_secs() { COUNT } else { 0 };
-        for group in node.groups.iter().rev().take(slow_group_count) {
-            group.raft.commit_latency.record(100_000_000);
+        for group in node.host.groups.iter_mut().rev().take(slow_group_count) {
+            group.fault = Some(Fault::Slow);
         }
-        node.record_one_second(second);
+        node.host.run_one_second();
         if second % SCRAPE_INTERVAL.as_secs() != 0 {
             continue;
         }
-        node.engine.refresh();
+        node.host.timed(|| node.engine.refresh());
         let kilobytes = |format: &str, encoding: &str| {
             let headers = [("accept", format.as_bytes()), ("accept-encoding", encoding.as_bytes())];
             let response = responder.respond("GET", "/metrics?refresh=0", headers);
@@ -402,8 +291,8 @@ fn write_history(groups: usize, seconds: u64, directory: &Path) -> Result {
     let mut node = Node::start(groups)?;
     let history = History::builder().directory(directory).start(&node.engine)?;
     let _manager = RuleManager::builder().file(raft_rules()?).start(&node.engine, &history)?;
-    for second in 1..=seconds {
-        node.run_one_second(second);
+    for _ in 0..seconds {
+        node.run_one_second();
         history.flush(Duration::from_secs(60))?;
     }
     let bytes = history.persistence().map_or(0, |log| log.bytes);
@@ -417,10 +306,11 @@ fn measure_open(groups: usize, directory: &Path) -> Result {
     let history = History::builder().directory(directory).max_bytes(1 << 30).open()?;
     let opened = cpu_time();
     let (from, to) = history.kept().ok_or("the history is empty")?;
-    let firing =
-        Query::parse(r#"ALERTS{alertstate="firing"} and ignoring (alertstate) ALERTS_FOR_STATE"#)?;
+    let firing = Query::parse(
+        r#"ALERTS{alertname="RaftNoQuorum", alertstate="firing"} and ignoring (alertstate) ALERTS_FOR_STATE"#,
+    )?;
     let stored = firing.instant(&history, to.as_millis() as i64, &Settings::default())?;
-    let expected = ALERTS_PER_LEADERLESS_GROUP * groups.div_ceil(LEADERLESS_EVERY);
+    let expected = groups.div_ceil(FAULTY_EVERY);
     if !matches!(&stored, Answer::Vector(alerts) if alerts.len() == expected) {
         return Err(format!("expected {expected} stored alerts, found {stored:?}").into());
     }
