@@ -34,9 +34,9 @@ pub fn prioritize(history: &History, selectors: RuleSelectors) -> PriorityGuard 
     history.shared.owner.lock().store_mut().priorities_mut().add(selectors)
 }
 
-/// Returns whether the memory limit is too low even for what is read for [`Purpose::Pages`].
-pub fn starves_pages(history: &History) -> bool {
-    history.shared.owner.lock().starves_pages()
+/// Returns the most important purpose for which the memory limit is too low, or else the least.
+pub fn starved_purpose(history: &History) -> Purpose {
+    history.shared.owner.lock().starved_purpose()
 }
 
 /// Stores the output of the recording rules that were evaluated for the latest snapshot.

@@ -78,6 +78,8 @@ pub(crate) struct Reader {
     absent_ms: Option<i64>,
     /// The latency that the rules expect. A remote source does not have the series that they record.
     pub expected_latency: Option<f64>,
+    /// Whether the history has no room for some series that the diagnosis reads.
+    pub lacks_series: bool,
     /// When the scrape interval was measured.
     paced_ms: Option<i64>,
     /// When `roster` was computed.

@@ -67,11 +67,12 @@ impl Store {
         self.memory.trimmed_before_ms
     }
 
-    /// Whether the store lacks series or recent rows that pages read.
-    pub(crate) fn starves_pages(&self) -> bool {
-        let times = self.memory.page_rows_lost_ms.zip(self.timeline.last());
-        self.refused_purpose() == Purpose::Pages
-            || times.is_some_and(|(lost, now)| now - lost < PAGE_LOSS_MS)
+    /// The most important purpose for which the store lacks series or, in the case of pages, recent rows.
+    pub(crate) fn starved_purpose(&self) -> Purpose {
+        match self.memory.page_rows_lost_ms.zip(self.timeline.last()) {
+            Some((lost, now)) if now - lost < PAGE_LOSS_MS => Purpose::Pages,
+            _ => self.refused_purpose(),
+        }
     }
 
     /// The memory that counts against the limit, in bytes.
@@ -152,11 +153,10 @@ impl Store {
             return false;
         }
         let page_window_ms = self.priorities.page_window_ms().filter(|_| may_renumber);
+        // If rules page, the series that they read must outlast the coarser tiers, whose columns count here.
+        let eviction = if page_window_ms.is_some() { Eviction::NOT_READ } else { Eviction::ALL };
         while let Some(target) = self.eviction_target() {
-            // The entries of evicted series would otherwise displace more and more of the others.
-            if page_window_ms.is_some() && self.series.vacant_count() > 0 {
-                self.compact();
-            } else if !self.evict_toward(target, Eviction::ALL) {
+            if !self.evict_toward(target, eviction) {
                 break;
             }
         }

@@ -24,7 +24,7 @@ use tachometer_engine::runtime::{
 use tachometer_engine::{Counter, Error, Snapshot};
 use tachometer_history::History;
 use tachometer_history::rules::{
-    PriorityGuard, latest_snapshot_ms, prioritize, record, retention_ms, starves_pages,
+    PriorityGuard, latest_snapshot_ms, prioritize, record, retention_ms, starved_purpose,
 };
 use tachometer_query::Source;
 use tachometer_query::syntax::Inspect;
@@ -259,7 +259,7 @@ impl Evaluator {
         self.observers.iter().for_each(|observer| observer.evaluation_began());
         rules.advance_to(now_ms);
         if let Some(history) = &self.history {
-            inputs::page_if(starves_pages(history), &mut rules);
+            inputs::follow_shortage(starved_purpose(history), &mut rules);
         }
         let evaluations_before = rules.evaluations;
         // If the engine is about to stop, there may be no later evaluation, so every group is due.

@@ -30,7 +30,7 @@ pub(crate) mod write;
 
 use super::reader::{Reader, Reading};
 use super::roster;
-use cause::{DISK, FaultCause, STATE_MACHINE};
+use cause::{DISK, FaultCause, STATE_MACHINE, UNKNOWN};
 use chain::ChainFindings;
 use evidence::{Evidence, Process};
 use finding::{Finding, Node, Strength, Subject};
@@ -49,6 +49,7 @@ const INSTANCE: &str = "diagnosis_instance";
 const SLOWEST_STAGE: &str = " The slowest writes spent the most time in ";
 /// Precedes the error of a query at the end of a description.
 const FAILED: &str = " The diagnosis failed: ";
+const LACKS_SERIES: &str = " The history has no room for some evidence; raise history.max_bytes.";
 
 /// The diagnosis of an alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -162,12 +163,15 @@ pub(super) fn annotate(
         let evidence = reader.read(reading, examples.iter().copied(), places.is_some(), None)?;
         Ok((diagnose(&evidence, &examples), places.unwrap_or_default()))
     });
-    let (findings, places) = read.inspect_err(|error| {
+    let (mut findings, places) = read.inspect_err(|error| {
         for (_, texts) in alerts.iter_mut().filter(|(alert, _)| is_of_nodes(alert)) {
             **texts = with_error(texts, error);
         }
     })?;
 
+    for finding in findings.values_mut().filter(|it| reader.lacks_series && it.cause == UNKNOWN) {
+        finding.text += LACKS_SERIES;
+    }
     let explanation = |alert| findings.get(alert).map(|finding| Explanation::new(alert, finding));
     let mut of_kinds = HashMap::with_hasher(foldhash::fast::RandomState::default());
     for (alert, place) in labels.iter().zip(&places).filter(|(_, place)| place.is_example) {

@@ -2,7 +2,8 @@
 
 use super::fixture::{Fixture, START, component_of, issue_texts, state_of};
 use std::time::Duration;
-use tachometer::health::HealthState::{Failing, Healthy};
+use tachometer::health::HealthState::{Failing, Healthy, Warning};
+use tachometer::rules::RuleObserver as _;
 use tachometer::{Engine, Health, Registry};
 
 const UP_RULES: &str =
@@ -56,6 +57,29 @@ fn rules_that_are_no_longer_evaluated_are_failing() {
     );
     assert_eq!(report.why.as_deref(), Some("metrics is failing; rules are no longer evaluated"));
     assert_eq!(fixture.step().status, Healthy);
+}
+
+#[test]
+fn rules_that_are_behind_warn_until_an_evaluation_has_taken_a_minute() {
+    for is_first in [true, false] {
+        let health = Health::builder().rules_every(Duration::from_secs(1));
+        let mut fixture = Fixture::with_builder(UP_RULES, health).series("up", &[1.0; 90]);
+        if !is_first {
+            fixture.step_until(2);
+        }
+        fixture.health.evaluation_began();
+        for second in 1..=60 {
+            advance(&fixture, 1);
+            fixture.engine.refresh();
+            let report = fixture.health.report();
+            match second {
+                5..60 => assert_eq!((report.status, report.ok), (Warning, true), "at {second}"),
+                60 => assert_eq!((report.status, report.ok), (Failing, false)),
+                _ => {}
+            }
+        }
+        assert_eq!(fixture.step().status, Healthy);
+    }
 }
 
 #[test]

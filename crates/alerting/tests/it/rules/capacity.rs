@@ -284,3 +284,74 @@ fn rules_that_fall_behind_are_reported() {
     wait_until("late rules are reported", || reports(&engine, "alerts are late"));
     stuck.0.wait();
 }
+
+fn firing_names(manager: &RuleManager) -> Vec<String> {
+    manager.read(|rules| {
+        let firing = rules.alerts().filter(|(.., alert)| alert.state == AlertState::Firing);
+        firing.map(|(_, name, _)| name.to_owned()).collect()
+    })
+}
+
+/// The page reads histograms with a late name through a recording rule. Warnings read far more than fits.
+#[test]
+fn what_pages_read_outlasts_what_other_rules_read() {
+    for (seed, noisy, constant) in [(1, 1_500, 0), (2, 400, 3_000), (3, 5_000, 5_000)] {
+        let max_bytes = 512 << 10;
+        let fixture = Fixture::new(max_bytes);
+        let (noise, _constant) =
+            (fixture.gauges("a_noise", noisy), fixture.gauges("b_constant", constant));
+        let manager = fixture.rules(
+            "{alert: Noisy, expr: 'a_noise offset 4m < 0 or b_constant > 1'}, \
+ {record: 'z:p99', expr: 'histogram_quantile(0.99, rate(z_wait[20s]))'}, \
+ {alert: Slow, expr: 'z:p99 > 5000', for: 10s, labels: {severity: critical}}",
+        );
+        fixture.run(2);
+        let wait = |at: usize| {
+            fixture.registry.metric("z_wait", "Test.").label("at", at.to_string()).histogram()
+        };
+        let waits = Vec::from_iter((0..20).map(|at| wait(at).unwrap()));
+        let mut random = Random::new(seed);
+        for second in 0..330 {
+            noise.iter().for_each(|gauge| gauge.set(f64::from_bits(random.next() >> 2)));
+            waits.iter().for_each(|wait| {
+                wait.record(random.below(1_000) + if second < 300 { 0 } else { 9_000 })
+            });
+            fixture.run(1);
+            assert!(fixture.history.bytes() <= max_bytes);
+            assert_eq!(
+                firing_names(&manager),
+                vec!["Slow"; if second < 310 { 0 } else { 20 }],
+                "{seed}: {second}"
+            );
+        }
+        assert!(reports(&fixture.engine, "cannot fit"));
+    }
+}
+
+#[test]
+fn a_history_that_is_too_small_for_pages_pages() {
+    // Either the series do not fit, or their rows do not.
+    for count in [5_000, 250] {
+        let fixture = Fixture::new(256 << 10);
+        let levels = fixture.gauges("level", count);
+        let rule = "{alert: Low, expr: 'level offset 2m < 0', labels: {severity: critical}}";
+        let manager = fixture.rules(rule);
+        let mut random = Random::new(1);
+        for _ in 0..150 {
+            levels.iter().for_each(|gauge| gauge.set(f64::from_bits(random.next() >> 2)));
+            fixture.run(1);
+        }
+        let page = || manager.read(|rules| rules.alerts().map(|(.., alert)| alert.clone()).next());
+        let first = page().unwrap();
+        assert_eq!(firing_names(&manager), ["HistoryTooSmall"]);
+        assert_eq!(first.labels.get("severity"), Some("critical"));
+        assert!(first.annotations.get("summary").unwrap().contains("raise history.max_bytes"));
+
+        manager.replace([file(rule)]);
+        fixture.run(1);
+        assert_eq!(page(), Some(first), "a reload does not interrupt it");
+        manager.replace([file(&rule.replace("critical", "warning"))]);
+        fixture.run(301);
+        assert_eq!(firing_count(&manager), 0);
+    }
+}

@@ -16,6 +16,8 @@ use tachometer::{Gauge, History, Registry, Unit};
 use tachometer_query::bound::{Bindings, Inputs, SeriesKey};
 use test_support::random::Random;
 
+mod crowd;
+
 const FUNCTIONS: [&str; 22] = [
     "avg_over_time(S)",
     "changes(S)",
@@ -43,7 +45,8 @@ const FUNCTIONS: [&str; 22] = [
 
 #[test]
 fn functions_of_series_that_go_idle_and_wake_match_the_general_evaluator() {
-    const RANGES: [&str; 4] = ["[1s]", "[6s]", "[20s]", "[10s] offset 15s"];
+    const RANGES: [&str; 6] =
+        ["[1s]", "[6s]", "[20s]", "[10s] offset 15s", "[100s]", "[90s] offset 9s"];
     for seed in 0..2 {
         let mut fixture = Fixture::new(seed);
         let settings = Settings { left_open: seed == 0, ..Settings::default() };
