@@ -12,7 +12,11 @@ const MAX_BINDING_BYTES: usize = 256 << 20;
 /// Holds the bindings of one rule between its evaluations. The mutex is only there to make the slot
 /// `Sync`.
 #[derive(Debug, Default)]
-pub(crate) struct BindingSlot(Mutex<Option<Box<Bindings>>>);
+pub(crate) struct BindingSlot {
+    bindings: Mutex<Option<Box<Bindings>>>,
+    /// Their size. Measuring it takes a third as long as evaluating a rule over few series.
+    bytes: usize,
+}
 
 /// A clone is empty, because copies of a rule's state are only read and never evaluated.
 impl Clone for BindingSlot {
@@ -34,7 +38,7 @@ impl BindingBudget {
     /// Recomputes the total size of the bindings, because rules may have been replaced since the
     /// last call.
     pub(crate) fn recount<'a>(&mut self, slots: impl Iterator<Item = &'a BindingSlot>) {
-        self.bytes = slots.filter_map(|slot| Some(slot.0.lock().as_ref()?.bytes())).sum();
+        self.bytes = slots.map(|slot| slot.bytes).sum();
         self.allowance.set_used(self.bytes);
     }
 
@@ -45,8 +49,8 @@ impl BindingBudget {
         evaluate: impl FnOnce(&mut Bindings) -> R,
     ) -> R {
         // Take the bindings out of the slot, so that a panic cannot leave them there half-updated.
-        let mut bindings = slot.0.get_mut().take().unwrap_or_default();
-        let other_bytes = self.bytes.saturating_sub(bindings.bytes());
+        let mut bindings = slot.bindings.get_mut().take().unwrap_or_default();
+        let other_bytes = self.bytes.saturating_sub(std::mem::take(&mut slot.bytes));
         let result = evaluate(&mut bindings);
         self.bytes = other_bytes + bindings.bytes();
         if self.bytes > other_bytes
@@ -55,7 +59,8 @@ impl BindingBudget {
             bindings.release();
             self.bytes = other_bytes;
         }
-        *slot.0.get_mut() = Some(bindings);
+        slot.bytes = self.bytes - other_bytes;
+        *slot.bindings.get_mut() = Some(bindings);
         result
     }
 }
