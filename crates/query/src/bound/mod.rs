@@ -112,7 +112,8 @@ impl Bindings {
             let _scope = query.enter(&context);
             let steps = Steps { start_ms: time_ms, step_ms: 1, count: 1 };
             let stateless = Evaluator::new(inputs.source, &context, steps, None);
-            let mut evaluator = BoundEvaluator { stateless, inputs, is_lazy: self.is_lazy };
+            let mut evaluator =
+                BoundEvaluator { stateless, inputs, is_lazy: self.is_lazy, has_data: false };
             if let Some(vector) = evaluator.try_bound(&mut self.root, &query.root)? {
                 return Ok(Outcome::bound(vector, time_ms));
             }
@@ -196,6 +197,8 @@ struct BoundEvaluator<'a> {
     inputs: Inputs<'a>,
     /// See [`Bindings::set_lazy`].
     is_lazy: bool,
+    /// Whether a selector has had data. Until then, skipping one could make the query seem to have none.
+    has_data: bool,
 }
 
 impl BoundEvaluator<'_> {

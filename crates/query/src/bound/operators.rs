@@ -116,7 +116,8 @@ impl BoundEvaluator<'_> {
             let scalar = self.scalar(&expr.rhs)?;
             return self.with_scalar(state, expr, lhs, |value| (value, scalar));
         }
-        let may_skip = || (self.is_lazy && expr.op != Op::Or) || expr.skips_rhs_if_empty();
+        let may_skip =
+            || (self.is_lazy && self.has_data && expr.op != Op::Or) || expr.skips_rhs_if_empty();
         if lhs.samples.is_empty() && may_skip() {
             return Ok(Some(lhs));
         }

@@ -75,6 +75,7 @@ impl BoundEvaluator<'_> {
     ) -> NodeResult {
         let Some(ReadResult { series_table, has_data }) = read else { return Ok(None) };
         (self.inputs.on_read)(has_data);
+        self.has_data |= has_data;
         self.stateless.count_samples(read_count)?;
         state.expected_samples = samples.len();
         let vector = Vector::new(series_table, samples);
