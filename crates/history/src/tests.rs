@@ -461,7 +461,7 @@ impl Demand for ReadsAll {
     }
 
     fn needs(&self) -> Vec<Need> {
-        vec![Need { purpose: Purpose::Rules, lookback_ms: 300_000 }]
+        vec![Need::new(Purpose::Rules, 300_000)]
     }
 
     fn selects_name(&self, _: &str) -> bool {

@@ -121,7 +121,8 @@ impl Log {
 /// Replaces the notices of many alerts that change for one cause with the first of them.
 pub(super) fn one_for_each_cause(notices: &[Arc<Notice>]) -> Vec<Arc<Notice>> {
     let keys = notices.iter().map(|notice| {
-        Some((&notice.rule, notice.from, notice.to, Diagnosis::of(&notice.alert.annotations)?))
+        let rule = (&notice.group, &notice.rule, notice.alert.labels.get("severity"));
+        Some((rule, notice.from, notice.to, Diagnosis::of(&notice.alert.annotations)?))
     });
     let mut counts = HashMap::new();
     keys.clone().flatten().for_each(|key| *counts.entry(key).or_insert(0) += 1);

@@ -169,8 +169,9 @@ pub(crate) fn advance(
         let elapsed_ms = now_ms.saturating_sub(alert.active_at_ms);
         let fires =
             alert.state != AlertState::Firing && elapsed_ms >= for_ms && is_confirmed(alert);
-        annotate(alert, &sample, fires || alert.state == AlertState::Inactive);
         alert.value = sample.value.as_float().unwrap_or(0.0);
+        annotate(alert, &sample, fires || alert.state == AlertState::Inactive);
+
         alert.keep_firing_since_ms = None;
         if alert.state == AlertState::Inactive {
             alert.state = AlertState::Pending;

@@ -299,6 +299,7 @@ impl Rules {
         let windows = WindowCheck { source: &overlay, settings: &settings.query, uptime, end_ms };
         hand_over(groups, windows, settings);
         let mut ending = EndingSeries::new(std::mem::take(&mut self.removed_series), groups);
+        let mut has_new_texts = false;
         let mut text_budget = TextBudget::new(groups);
 
         let elapsed = || settings.query.clock.elapsed();
@@ -322,10 +323,12 @@ impl Rules {
             let query_time_ms = now_ms.saturating_sub(duration_to_ms(group.query_offset()));
             let limit = group.limit;
             let refresh = match group.is_from_bundle {
-                _ if self.defers_explanations => Refresh::Later,
+                // A group with a longer interval could miss every evaluation that catches up.
+                _ if self.defers_explanations && interval <= call_interval => Refresh::Later,
                 true => Refresh::AsNeeded,
                 false => Refresh::Always,
             };
+            has_new_texts |= refresh != Refresh::Later;
             for (rule, state) in group.rules.iter().zip(&mut group_state.rules) {
                 // Forget the rule's previous failure. It is added again below if it recurs.
                 if !failing_outputs.is_empty() {
@@ -384,8 +387,7 @@ impl Rules {
             group_state.last_evaluation = Some((now_ms, elapsed().saturating_sub(group_started)));
         }
 
-        if evaluation.groups > 0 && !(self.defers_explanations && evaluation.transitions.is_empty())
-        {
+        if has_new_texts || (evaluation.groups > 0 && !evaluation.transitions.is_empty()) {
             verdict.reader.expected_latency = expected_latency(groups).map(|it| it.as_secs_f64());
             let mut reading =
                 Reading { source, bind, budget: binding_budget, now_ms, settings: &settings.query };

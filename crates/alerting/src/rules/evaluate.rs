@@ -172,14 +172,15 @@ impl RuleContext<'_> {
         };
         let max_alerts = self.max_alerts();
         let mut problem = None;
-        let mut turn = state.status.evaluations;
+        let texts = &mut state.kept_texts;
+        texts.begin(self.refresh, &current_alerts);
         let annotate = |alert: &mut Alert, sample: &InstantSample, changes_state: bool| {
-            turn += 1;
-            let values = [alert.value, sample.value.as_float().unwrap_or(0.0)];
-            if !(changes_state
-                || alert.annotations.is_empty()
-                || self.refresh.is_due(count, turn, values))
-            {
+            let kept = match self.refresh {
+                Refresh::Later => Some(&alert.annotations),
+                _ => texts.get(alert, self.now_ms),
+            };
+            if let Some(kept) = kept.filter(|kept| !changes_state && !kept.is_empty()) {
+                alert.annotations = kept.clone();
                 return allowance.keep(&alert.annotations);
             }
             let expand = |template: &Template| self.expand(template, rule, sample);
@@ -188,6 +189,7 @@ impl RuleContext<'_> {
                     problem = Some(error);
                     Labels::empty()
                 });
+            texts.insert(alert, self.now_ms);
         };
         let (changes, omitted) = alert::advance(
             alerts,

@@ -197,9 +197,10 @@ impl Rules {
                 }
 
                 if let Some((group, new_index)) = successor {
-                    // Reset the state that depends on the expression, which may have changed.
-                    let (metrics, bindings) = Default::default();
-                    self.groups[group].rules[new_index] = RuleState { metrics, bindings, ..state };
+                    // Reset the state that depends on the expression and the texts, which may have changed.
+                    let (metrics, bindings, kept_texts) = Default::default();
+                    self.groups[group].rules[new_index] =
+                        RuleState { metrics, bindings, kept_texts, ..state };
                     kept.push(group);
                 }
             }

@@ -7,6 +7,7 @@ use super::file::{Group, RuleFile};
 use super::handover::Tenure;
 use super::missing_metrics::MetricCheck;
 use super::output::{AlertSeries, OutputLabels};
+use super::refresh::KeptTexts;
 use super::windows::Windows;
 use crate::binding::BindingSlot;
 use crate::verdict::roster::roles::Roles;
@@ -44,6 +45,7 @@ pub struct RuleState {
     pub(crate) output_labels: OutputLabels,
     /// The cached output series of an alerting rule.
     pub(crate) alert_series: AlertSeries,
+    pub(crate) kept_texts: KeptTexts,
     /// Caches which series the rule's expression selects, and how they are grouped.
     pub(crate) bindings: BindingSlot,
     /// The evaluation statistics, including the error of the last evaluation.

@@ -35,7 +35,7 @@ impl RuleSelectors {
         let lookback_ms = u32::try_from(lookback_ms.max(1)).unwrap_or(u32::MAX);
         let selector = |matchers, is_classic| Selector {
             matchers,
-            need: Need { purpose, lookback_ms },
+            need: Need::new(purpose, lookback_ms),
             is_classic,
         };
         let Some(name) = matchers.iter().find_map(Matcher::metric) else {

@@ -265,8 +265,8 @@ impl Store {
             && let Some(Reverse((rank, id))) = victims.pop()
         {
             match rank {
-                Rank::LiveUnread(_) | Rank::LiveRead(..) => evicted_live += 1,
-                Rank::EndedRead { .. } => self.stats.truncations += 1,
+                Rank::LiveUnread(_) | Rank::LiveRead(..) | Rank::LivePaging(_) => evicted_live += 1,
+                Rank::EndedRead { .. } | Rank::EndedPaging { .. } => self.stats.truncations += 1,
                 Rank::EndedUnread { .. } => {}
             }
             self.stats.evicted_chunks += self.remove(id);
@@ -304,7 +304,9 @@ impl Store {
                 || store.tiers.iter().any(|tier| tier.storage.columns(series.id).is_some())
         };
         let is_removable = |series: &Series| {
-            Eviction::UpTo(series.purpose) <= max_eviction && is_candidate(self, series)
+            let is_outranked = Eviction::UpTo(series.purpose) <= max_eviction
+                || (!series.is_live && max_eviction > Eviction::NOT_READ);
+            is_outranked && is_candidate(self, series)
         };
         if self.fixed_bytes() == bytes_before
             && bytes_before > target

@@ -9,7 +9,7 @@
 //! 2. If there are rules, drop what no rule reads: ended series, the open blocks of the
 //!    coarser tiers, each series' older blocks, and finally live series. A coarser tier that was
 //!    emptied [pauses](Store::skips_row).
-//! 3. If rules page, drop the blocks before the short windows of those, and then the series that they
+//! 3. If rules page, drop the older chunks that only others read, and then the series that they
 //!    do not read.
 //! 4. Drop the remaining closed blocks, and then all rows. The store restarts with the next
 //!    snapshot.
@@ -170,6 +170,9 @@ impl Store {
             self.drop_block(0, now);
             return true;
         }
+        if self.drop_chunks_not_read(now, true) {
+            return true;
+        }
         self.evict_toward(self.next_eviction_target(), Eviction::UpTo(Purpose::Rules));
         let has_space = self.series.vacant_count() > 0;
         if has_space {
@@ -237,7 +240,7 @@ impl Store {
                 self.tiers[tier].pause = Some(Pause { until_ms, has_skipped_rows: false });
                 self.remove_expired_series();
             } else if has_rules
-                && (self.drop_chunks_not_read_by_rules(now)
+                && (self.drop_chunks_not_read(now, false)
                     || self.evict_toward(self.next_eviction_target(), Eviction::NOT_READ)
                     || page_window_ms.is_some_and(|ms| self.make_space_for_pages(now, ms)))
             {
@@ -314,12 +317,19 @@ impl Store {
     }
 
     /// For each series, drops the chunks of the finest tier that are older than anything that rules
-    /// read from that series. Returns `true` if any chunk was dropped.
-    fn drop_chunks_not_read_by_rules(&mut self, now: i64) -> bool {
+    /// read from that series, or with `only_pages`, that pages read. Returns `true` if any chunk was dropped.
+    fn drop_chunks_not_read(&mut self, now: i64, only_pages: bool) -> bool {
         let tier = &mut self.tiers[0];
         let mut dropped = 0;
         for series in self.series.iter() {
-            let (block, _) = tier.block_from(now - MIN_RETENTION_MS.max(series.lookback_ms.into()));
+            if tier.storage.columns(series.id).is_none() {
+                continue;
+            }
+            let lookback_ms = match only_pages && i64::from(series.lookback_ms) > MIN_RETENTION_MS {
+                true => self.priorities.need(&series.key.definition, &series.key.labels).page_ms,
+                false => series.lookback_ms,
+            };
+            let (block, _) = tier.block_from(now - MIN_RETENTION_MS.max(lookback_ms.into()));
             tier.edit_columns(series.id, |columns, _| dropped += columns.drop_before(block));
         }
         if dropped > 0 {

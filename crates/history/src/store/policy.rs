@@ -68,6 +68,8 @@ pub(super) enum Rank {
     LiveUnread(LiveRank),
     EndedRead { last_seen: u64 },
     LiveRead(Purpose, LiveRank),
+    EndedPaging { last_seen: u64 },
+    LivePaging(LiveRank),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -84,13 +86,16 @@ impl Rank {
         let Series { last_seen, lookback_ms, serial, .. } = *series;
         if series.is_live {
             let rank = LiveRank { is_scalar: !series.key.is_histogram(), serial: Reverse(serial) };
-            if lookback_ms > 0 {
-                Rank::LiveRead(series.purpose, rank)
-            } else {
-                Rank::LiveUnread(rank)
+            match series.purpose {
+                Purpose::Queries => Rank::LiveUnread(rank),
+                Purpose::Pages => Rank::LivePaging(rank),
+                purpose => Rank::LiveRead(purpose, rank),
             }
         } else if now.saturating_sub(last_seen) * step_ms < u64::from(lookback_ms) {
-            Rank::EndedRead { last_seen }
+            match series.purpose {
+                Purpose::Pages => Rank::EndedPaging { last_seen },
+                _ => Rank::EndedRead { last_seen },
+            }
         } else {
             Rank::EndedUnread { last_seen }
         }
@@ -102,6 +107,9 @@ impl Rank {
             Rank::EndedUnread { .. } => Eviction::Ended,
             Rank::LiveUnread(_) | Rank::EndedRead { .. } => Eviction::NOT_READ,
             Rank::LiveRead(purpose, _) => Eviction::UpTo(purpose),
+            // It gives way only to what pages need more, such as its successor.
+            Rank::EndedPaging { .. } => Eviction::UpTo(Purpose::Rules),
+            Rank::LivePaging(_) => Eviction::ALL,
         }
     }
 }

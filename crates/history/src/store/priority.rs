@@ -9,9 +9,6 @@ use tachometer_engine::Definition;
 use tachometer_engine::external::SCRAPE_TIME;
 use tachometer_engine::naming::Labels;
 
-/// The longest window of a page that comes before all other history, in milliseconds.
-const PAGE_WINDOW_MS: i64 = 120_000;
-
 /// What a series is read for, from the least to the most important.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Purpose {
@@ -32,13 +29,24 @@ pub(crate) struct Need {
     pub(crate) purpose: Purpose,
     /// How far back they read it, or 0 if they do not.
     pub(crate) lookback_ms: u32,
+    /// How far back pages read it.
+    pub(super) page_ms: u32,
 }
 
 impl Need {
+    pub(crate) fn new(purpose: Purpose, lookback_ms: u32) -> Need {
+        Need {
+            purpose,
+            lookback_ms,
+            page_ms: if purpose == Purpose::Pages { lookback_ms } else { 0 },
+        }
+    }
+
     pub(crate) fn and(self, other: Need) -> Need {
         Need {
             purpose: self.purpose.max(other.purpose),
             lookback_ms: self.lookback_ms.max(other.lookback_ms),
+            page_ms: self.page_ms.max(other.page_ms),
         }
     }
 }
@@ -108,7 +116,7 @@ impl Priorities {
     /// Returns what all readers need of a series. Self-monitoring metrics and alerts always have
     /// priority, because they explain missing data and incidents.
     pub(super) fn need(&self, definition: &Definition, labels: &Labels) -> Need {
-        let at_least = |purpose| Need { purpose, lookback_ms: 1 };
+        let at_least = |purpose| Need::new(purpose, 1);
         let minimum = match definition.name.as_str() {
             // Any series that is read may take its timestamps from these scrape times.
             SCRAPE_TIME => self.needs().fold(at_least(Purpose::Rules), Need::and),
@@ -134,9 +142,8 @@ impl Priorities {
         (!self.is_empty()).then(|| within.max().unwrap_or(0))
     }
 
-    /// Returns how far back the rows that pages read come before all others, if any rule pages.
+    /// Returns how far back pages read, if any rule pages.
     pub(super) fn page_window_ms(&self) -> Option<i64> {
-        let of_pages = self.needs().filter(|need| need.purpose == Purpose::Pages);
-        of_pages.map(|need| PAGE_WINDOW_MS.min(need.lookback_ms.into())).max()
+        self.needs().map(|need| i64::from(need.page_ms)).max().filter(|ms| *ms > 0)
     }
 }

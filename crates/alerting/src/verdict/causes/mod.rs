@@ -178,7 +178,7 @@ pub(super) fn annotate(
         let own = explanation(alert);
         let common = of_kinds.entry(place.kind).or_insert_with(|| own.clone());
         if common.as_ref().map(Explanation::text) != own.as_ref().map(Explanation::text) {
-            *common = Some(Explanation::none());
+            *common = None;
         }
     }
     for (index, (alert, texts)) in alerts.into_iter().enumerate() {
@@ -225,15 +225,7 @@ impl Explanation {
         let (node, instance) =
             finding.node.as_ref().map_or(("", ""), |node| (&node.id, &node.instance));
         let cause = is_diagnosed(name_of(alert)).then_some(finding.cause);
-        Explanation::of([&finding.text, finding.cause.name, node, instance], cause)
-    }
-
-    /// Takes an earlier diagnosis back.
-    fn none() -> Explanation {
-        Explanation::of([""; 4], None)
-    }
-
-    fn of(texts: [&str; 4], cause: Option<FaultCause>) -> Explanation {
+        let texts = [&*finding.text, finding.cause.name, node, instance];
         let advice = cause.and_then(|cause| Some(("action", cause.advice?)));
         let pairs = [TEXT, CAUSE, NODE, INSTANCE].into_iter().zip(texts).chain(advice);
         Explanation {
@@ -260,9 +252,7 @@ impl Explanation {
                 *texts = texts.with("description", shorter);
             }
         }
-        if texts.get(TEXT) != Some(self.text()) {
-            *texts = SharedLabel::add_to(texts, &self.annotations);
-        }
+        *texts = SharedLabel::add_to(texts, &self.annotations);
     }
 }
 

@@ -355,3 +355,33 @@ fn a_history_that_is_too_small_for_pages_pages() {
         assert_eq!(firing_count(&manager), 0);
     }
 }
+
+#[test]
+fn pages_keep_their_longer_windows_and_their_ended_series() {
+    let fixture = Fixture::new(512 << 10);
+    let _level = fixture.gauges("level", 1);
+    let scope = fixture.registry.scope([("node", "1")]).unwrap();
+    let _present = scope.gauge("present", "Test.").unwrap();
+    let manager = fixture.rules(
+        "{alert: Noisy, expr: 'noise offset 4m < 0 or late > 1'}, \
+ {alert: Old, expr: level offset 290s, labels: {severity: critical}}, \
+ {alert: Gone, expr: 'present offset 1m unless present', labels: {severity: critical}}",
+    );
+    let (noise, mut random) = (fixture.gauges("noise", 250), Random::new(1));
+    let mut run = |seconds: u64| {
+        for _ in 0..seconds {
+            noise.iter().for_each(|gauge| gauge.set(f64::from_bits(random.next() >> 2)));
+            fixture.run(1);
+        }
+    };
+    run(300);
+    for second in 300..600 {
+        run(1);
+        assert_eq!(firing_names(&manager), ["Old"], "at {second}");
+    }
+    scope.unregister();
+    run(8);
+    let _late = fixture.gauges("late", 4_000);
+    run(20);
+    assert_eq!(firing_names(&manager), ["Old", "Gone"]);
+}
