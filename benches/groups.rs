@@ -154,7 +154,7 @@ fn check_alerts(manager: &RuleManager, groups: usize) -> Result {
     manager.read(|rules| {
         check_rules(rules)?;
         let firing = rules.alerts().filter(|(_, name, alert)| {
-            *name == "RaftNoQuorum" && alert.state == AlertState::Firing
+            *name == "RaftWritesFailing" && alert.state == AlertState::Firing
         });
         let (firing, expected) = (firing.count(), groups.div_ceil(FAULTY_EVERY));
         if firing == expected {
@@ -307,7 +307,7 @@ fn measure_open(groups: usize, directory: &Path) -> Result {
     let opened = cpu_time();
     let (from, to) = history.kept().ok_or("the history is empty")?;
     let firing = Query::parse(
-        r#"ALERTS{alertname="RaftNoQuorum", alertstate="firing"} and ignoring (alertstate) ALERTS_FOR_STATE"#,
+        r#"ALERTS{alertname="RaftWritesFailing", alertstate="firing"} and ignoring (alertstate) ALERTS_FOR_STATE"#,
     )?;
     let stored = firing.instant(&history, to.as_millis() as i64, &Settings::default())?;
     let expected = groups.div_ceil(FAULTY_EVERY);
