@@ -61,6 +61,9 @@ impl InProgress {
 
     /// Returns the number of operations, and the age of the oldest.
     pub fn read(&self) -> (usize, Duration) {
+        if self.count.get() == 0 {
+            return (0, Duration::ZERO);
+        }
         // Read the clock first, so that an operation cannot seem older than it became.
         match (now(), self.count.get()) {
             (_, 0) => (0, Duration::ZERO),
@@ -93,6 +96,9 @@ impl Calls {
 
     /// Returns the age of the call in progress, if there is one.
     pub fn read(&self) -> Option<Duration> {
+        if self.beat.get() & 1 == 0 {
+            return None;
+        }
         let (before, beat) = (now(), self.beat.get());
         (beat & 1 == 1).then(|| {
             let mut seen = self.seen.lock();

@@ -5,9 +5,9 @@
 //! module divides the log into *runs* of consecutive entries, and keeps a summary of each run. A
 //! new run holds the entries that were appended within one millisecond.
 //!
-//! When there are [`MAX_RUNS`] runs, adjacent runs are merged. A merged run may span only a small
-//! fraction of its own age, so the computed age of an entry has a small relative error, however old
-//! the log is.
+//! When the list is full, adjacent runs are merged, and it grows only if that frees too little. A merged
+//! run may span only a small fraction of its own age, so the computed age of an entry has a small
+//! relative error, however old the log is.
 //!
 //! Entries that were in the log when the process started are not read. Their age is measured from
 //! startup, and their size is taken to be the mean size of the entries appended since then.
@@ -25,9 +25,14 @@ const MAX_RUNS: usize = crate::limits::MAX_OPENRAFT_MARKS;
 /// An append extends the newest run if that run began less than this long ago.
 const RESOLUTION_NS: u64 = 1_000_000;
 
-/// A merged run may span at most `age / divisor`. The divisors are tried in order until at most
-/// `RUNS_AFTER_MERGING` runs remain. The second divisor suffices for a log that spans a year.
-const AGE_DIVISORS: [u64; 2] = [16, 8];
+/// A merged run may span at most its age divided by this, with which [`MAX_RUNS`] can span a year.
+const AGE_DIVISOR: u64 = 8;
+
+/// Fewer runs than this are never merged.
+const MIN_MERGED_RUNS: usize = 64;
+
+/// The least number of free places after merging, and the step in which the list grows.
+const SPARE_RUNS: usize = 16;
 
 /// The maximum number of runs that remain after merging.
 const RUNS_AFTER_MERGING: usize = MAX_RUNS * 7 / 8;
@@ -126,10 +131,13 @@ impl AppendHistory {
         self.appended_entries = self.appended_entries.wrapping_add(entries);
         let run = Run { first, entries, bytes, first_at: now, last_at: now };
         if !self.runs.back_mut().is_some_and(|last| last.try_merge(&run, RESOLUTION_NS - 1)) {
+            if self.runs.len() == self.runs.capacity().max(MIN_MERGED_RUNS) {
+                self.coarsen(now);
+                self.runs.reserve_exact(
+                    (self.runs.len() + SPARE_RUNS).next_multiple_of(SPARE_RUNS) - self.runs.len(),
+                );
+            }
             self.runs.push_back(run);
-        }
-        if self.runs.len() == MAX_RUNS {
-            self.coarsen(run.last_at);
         }
     }
 
@@ -146,26 +154,21 @@ impl AppendHistory {
         }
     }
 
-    /// Merges adjacent runs until at most `RUNS_AFTER_MERGING` remain.
+    /// Merges adjacent runs other than the recent ones, so that at most `RUNS_AFTER_MERGING` remain.
     fn coarsen(&mut self, now: Stamp) {
-        for divisor in AGE_DIVISORS {
-            let mut last_kept = 0;
-            for position in 1..self.runs.len() {
-                let run = self.runs[position];
-                if !self.runs[last_kept].try_merge(&run, now.ns_since(run.last_at) / divisor) {
-                    last_kept += 1;
-                    self.runs[last_kept] = run;
-                }
-            }
-            self.runs.truncate(last_kept + 1);
-            if self.runs.len() <= RUNS_AFTER_MERGING {
-                return;
+        let (mut last_kept, recent) = (0, self.runs.len() - RECENT_RUNS);
+        for position in 1..recent {
+            let run = self.runs[position];
+            if !self.runs[last_kept].try_merge(&run, now.ns_since(run.last_at) / AGE_DIVISOR) {
+                last_kept += 1;
+                self.runs[last_kept] = run;
             }
         }
+        self.runs.drain(last_kept + 1..recent);
         // Runs cannot be merged across a gap in the indexes, so too many remain if there are
         // hundreds of gaps. Drop the oldest runs. This understates the log's size, but the size is
         // already too low: a gap consists of entries that were appended while recording was paused.
-        self.runs.drain(..self.runs.len() - RUNS_AFTER_MERGING);
+        self.runs.drain(..self.runs.len().saturating_sub(RUNS_AFTER_MERGING));
     }
 
     /// Removes the entries from index `from` on.

@@ -31,6 +31,9 @@ impl WriteState {
     /// Returns for how long a write has waited while none ended. A write that the application has
     /// forgotten therefore only counts until the next one ends.
     pub fn unanswered(&self) -> Duration {
+        if self.waiting.since().is_none() {
+            return Duration::ZERO;
+        }
         // Read the clock first, so that a write cannot seem older than it became.
         let now = now();
         self.waiting.since().map_or(Duration::ZERO, |since| (now - Instant(since)).duration())

@@ -142,7 +142,7 @@ impl Link {
     /// Sets the series of the follower `name`, which has a `silence` if this node leads it. The series
     /// are registered once it does.
     pub fn publish(&self, metrics: &RaftConditionMetrics, name: &str, silence: Option<Duration>) {
-        let fastest_ns = self.fastest_ns.swap(NONE, Relaxed);
+        let fastest_ns = take(&self.fastest_ns, NONE);
         let mut series = self.series.lock();
         if series.is_none() && silence.is_none() {
             return;
@@ -154,7 +154,9 @@ impl Link {
             quorum_wait: metrics.quorum_wait.member([name]),
         });
         series.silence.set(silence.unwrap_or_default().as_secs_f64());
-        series.quorum_wait.add(self.quorum_wait_ns.swap(0, Relaxed));
+        if let waited_ns @ 1.. = take(&self.quorum_wait_ns, 0) {
+            series.quorum_wait.add(waited_ns);
+        }
         if silence.is_some() && fastest_ns != NONE {
             series.round_trip.set(fastest_ns as f64 / 1e9);
             series.measured_at = Stamp::now();
@@ -162,6 +164,11 @@ impl Link {
             series.round_trip.set(0.0);
         }
     }
+}
+
+/// Empties `word`, without writing to it if it is `empty` already.
+fn take(word: &AtomicU64, empty: u64) -> u64 {
+    if word.load(Relaxed) == empty { empty } else { word.swap(empty, Relaxed) }
 }
 
 /// Charges `wait` to the follower whose acknowledgement completed the quorum.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tachometer_catalogue::raft::{NodeState, PeerMetrics, RaftConditionMetrics, RaftMetrics, Rpc};
-use tachometer_engine::adapter::{Amendments, wall_time};
+use tachometer_engine::adapter::Amendments;
 use tachometer_engine::{Counter, Gauge, Stamp};
 use tachometer_support::sync::Mutex;
 
@@ -19,7 +19,7 @@ pub(crate) struct Member {
     /// 1 if the member is a follower, otherwise 0.
     follower_partitions: Gauge,
     /// The metrics of calls to the member. Unset for this node itself.
-    pub peer: std::sync::OnceLock<Peer>,
+    pub peer: std::sync::OnceLock<Box<Peer>>,
 }
 
 /// The series and the replication progress of a member other than this node.
@@ -59,13 +59,15 @@ impl Member {
     /// Returns the member's [`Peer`]. On first use, registers the peer's series with `name` as
     /// their label value. `running` is the node's running time.
     pub fn peer(&self, metrics: &RaftMetrics, name: &impl ToString, running: RunningTime) -> &Peer {
-        self.peer.get_or_init(|| Peer {
-            name: name.to_string(),
-            metrics: metrics.peer(&name.to_string()),
-            link: Arc::new(Link::new(running)),
-            is_our_follower: AtomicBool::new(false),
-            progress: Mutex::default(),
-            counted: Mutex::default(),
+        self.peer.get_or_init(|| {
+            Box::new(Peer {
+                name: name.to_string(),
+                metrics: metrics.peer(&name.to_string()),
+                link: Arc::new(Link::new(running)),
+                is_our_follower: AtomicBool::new(false),
+                progress: Mutex::default(),
+                counted: Mutex::default(),
+            })
         })
     }
 
@@ -150,17 +152,25 @@ impl Peer {
             self.traffic_counters().iter().zip(&mut *counted).zip(totals)
         {
             // A node that is still used after its successor has started can set a total back.
-            counter.add(total.saturating_sub(std::mem::replace(counted, total)));
+            let new = total.saturating_sub(std::mem::replace(counted, total));
+            if new > 0 {
+                counter.add(new);
+            }
         }
     }
 
     /// Sets the series that depend on time. Called before each metrics snapshot.
-    pub fn publish_link(&self, metrics: &RaftConditionMetrics, running: RunningTime) {
+    pub fn publish_link(
+        &self,
+        metrics: &RaftConditionMetrics,
+        running: RunningTime,
+        wall_time: Duration,
+    ) {
         let is_our_follower = self.is_our_follower.load(Ordering::Relaxed);
         let silence = is_our_follower.then(|| self.link.silence(running));
         // An idle leader sends no requests and so is not waiting. This time therefore advances even
         // without new responses.
-        let responded_at = silence.map(|silence| wall_time().saturating_sub(silence));
+        let responded_at = silence.map(|silence| wall_time.saturating_sub(silence));
         self.metrics.last_heartbeat.set(responded_at.unwrap_or_default().as_secs_f64());
         self.link.publish(metrics, &self.name, silence);
     }

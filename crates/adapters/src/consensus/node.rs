@@ -88,6 +88,7 @@ impl Node {
             accepts_proposals: true,
             is_idle: false,
         };
+        state.settled = None;
         state.running = Some(Running { id, status, counts_ticks: false });
         for word in [&words.log_end, &words.inherited_end, &words.durable, &words.applied] {
             word.set(0);

@@ -11,6 +11,9 @@ use tachometer_support::sync::Mutex;
 ///
 /// The requests that start between two snapshots hold the same copy of the series. The reference count of
 /// an earlier copy is therefore the number of its requests that have not ended.
+///
+/// This is no protocol of its own. A request only clones and drops an `Arc`, through `arc-swap`, and the
+/// rest is locked. A request that races with a snapshot holds either copy, and is counted in that one.
 #[derive(Debug)]
 pub(super) struct Open<S> {
     current: ArcSwap<S>,
@@ -33,9 +36,12 @@ impl<S: Clone> Open<S> {
     /// snapshot. A request's age counts from the first of these calls that it sees.
     pub fn count_overdue(&self) -> usize {
         let mut earlier = self.earlier.lock();
-        let copy = S::clone(&self.current.load());
-        let replaced = Arc::downgrade(&self.current.swap(Arc::new(copy)));
-        earlier.push((replaced, Stamp::now()));
+        let current = self.current.load();
+        if Arc::strong_count(&current) > 1 {
+            let replaced = self.current.swap(Arc::new(S::clone(&current)));
+            earlier.push((Arc::downgrade(&replaced), Stamp::now()));
+        }
+        drop(current);
         earlier.retain(|(series, _)| series.strong_count() > 0);
         let overdue =
             earlier.iter().filter(|(_, at)| Duration::from_nanos(at.elapsed_ns()) > STALL_LIMIT);

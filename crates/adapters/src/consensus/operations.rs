@@ -5,7 +5,8 @@
 //! thread is tracked by [`Operations`].
 
 use super::timeline::Timeline;
-use std::sync::{Arc, Weak};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use tachometer_catalogue::raft::RaftOperationMetrics;
 use tachometer_engine::adapter::{add_weak_collector, attached, giving_way};
@@ -16,6 +17,12 @@ use tachometer_support::sync::Mutex;
 /// operations are counted but not timed. They started after the timed ones, so the age of the
 /// oldest timed operation still reveals a stall.
 const MAX_TIMED_OPERATIONS: u16 = 32;
+
+/// The number of kinds that one node has.
+const KINDS: usize = 4;
+
+/// The reading of a kind without operations.
+const NOTHING: (usize, Duration) = (0, Duration::ZERO);
 
 // The label values for the kinds of operation.
 pub(crate) const LOG_WRITE: &str = "log_write";
@@ -28,38 +35,62 @@ pub(crate) const READY: &str = "ready";
 /// The metrics of a node's operations in progress.
 pub(crate) struct NodeOperations {
     pub metrics: RaftOperationMetrics,
-    kinds: Arc<[KindMetrics; 4]>,
-    timelines: Arc<Timelines>,
+    kinds: Arc<Kinds>,
     /// The callback that sets the gauges of `kinds` before each metrics snapshot.
     collector: Collector,
 }
 
-/// The timelines of all nodes that record into one registry scope.
+/// The operations of all nodes that record into one registry scope.
 #[derive(Default)]
-struct Timelines(Mutex<Vec<Weak<Timeline>>>);
-
-/// The trackers and the gauges of one kind of operation.
-struct KindMetrics {
-    name: &'static str,
-    timelines: Arc<Timelines>,
-    operations: Operations,
-    in_progress: Gauge,
-    oldest_age: Gauge,
+struct Scope {
+    timelines: Mutex<Vec<Weak<Timeline>>>,
+    /// The tracker of each kind, once it is used.
+    trackers: [OnceLock<Operations>; KINDS],
 }
 
-impl KindMetrics {
-    /// Returns the number of operations in progress, and the age of the oldest.
-    fn read(&self) -> (usize, Duration) {
-        let read_part = |timeline: Arc<Timeline>| match self.name {
-            LOG_WRITE => Some(timeline.log_writes.read()),
-            APPLY => Some(timeline.applies.read()),
-            READY => Some(timeline.read_turn()),
-            _ => None,
-        };
-        let timelines = self.timelines.0.lock();
-        let parts = timelines.iter().filter_map(|weak| read_part(weak.upgrade()?));
-        let tracked = (self.operations.count(), self.operations.oldest_age());
-        parts.fold(tracked, |(count, age), (more, other)| (count + more, age.max(other)))
+#[repr(C)]
+struct Kinds {
+    scope: Arc<Scope>,
+    /// Whether all gauges are zero. Relaxed: the collector's calls do not overlap.
+    are_zero: AtomicBool,
+    names: [&'static str; KINDS],
+    /// The number in progress, and the age of the oldest.
+    gauges: [[Gauge; 2]; KINDS],
+}
+
+impl Kinds {
+    /// Returns the number of operations in progress and the age of the oldest, for each kind.
+    fn read(&self) -> [(usize, Duration); KINDS] {
+        let mut all = [NOTHING; KINDS];
+        for (sum, tracker) in all.iter_mut().zip(&self.scope.trackers) {
+            *sum = tracker.get().map_or(NOTHING, |it| (it.count(), it.oldest_age()));
+        }
+        for timeline in self.scope.timelines.lock().iter().filter_map(Weak::upgrade) {
+            let turn = if self.names[KINDS - 1] == READY { timeline.read_turn() } else { NOTHING };
+            let parts = [timeline.log_writes.read(), timeline.applies.read(), NOTHING, turn];
+            for (sum, (count, age)) in all.iter_mut().zip(parts) {
+                *sum = (sum.0 + count, sum.1.max(age));
+            }
+        }
+        all
+    }
+
+    fn publish(&self) {
+        let all = self.read();
+        let are_zero = all == [NOTHING; KINDS];
+        // Another node of the scope may have set the gauges.
+        if are_zero && self.are_zero.load(Relaxed) && self.is_alone() {
+            return;
+        }
+        self.are_zero.store(are_zero, Relaxed);
+        for ([in_progress, oldest_age], (count, age)) in self.gauges.iter().zip(all) {
+            in_progress.set(count as f64);
+            oldest_age.set(age.as_secs_f64());
+        }
+    }
+
+    fn is_alone(&self) -> bool {
+        self.scope.timelines.lock().len() == 1
     }
 }
 
@@ -67,45 +98,50 @@ impl NodeOperations {
     /// Registers the series for the kinds of operation that every node has, and for the kind `other`.
     pub fn register(registry: &Registry, other: &'static str) -> Result<Self, Error> {
         let metrics = RaftOperationMetrics::register(&giving_way(registry))?;
-        let new_tracker = || Operations::with_capacity(MAX_TIMED_OPERATIONS);
-        let timelines = attached(registry, "", Timelines::default);
-        let kinds = Arc::new([LOG_WRITE, APPLY, SNAPSHOT_INSTALL, other].map(|name| KindMetrics {
-            name,
-            timelines: timelines.clone(),
-            operations: Operations::clone(&attached(registry, name, new_tracker)),
-            in_progress: metrics.in_progress.member([name]),
-            oldest_age: metrics.oldest_age.member([name]),
-        }));
-        let collector = add_weak_collector(registry, &kinds, |kinds| {
-            for kind in kinds {
-                let (count, age) = kind.read();
-                kind.in_progress.set(count as f64);
-                kind.oldest_age.set(age.as_secs_f64());
-            }
+        let names = [LOG_WRITE, APPLY, SNAPSHOT_INSTALL, other];
+        let kinds = Arc::new(Kinds {
+            scope: attached(registry, "", Scope::default),
+            are_zero: AtomicBool::new(false),
+            names,
+            gauges: names.map(|name| {
+                [metrics.in_progress.member([name]), metrics.oldest_age.member([name])]
+            }),
         });
-        Ok(NodeOperations { metrics, kinds, timelines, collector })
+        let collector = add_weak_collector(registry, &kinds, Kinds::publish);
+        Ok(NodeOperations { metrics, kinds, collector })
     }
 
     /// Returns the tracker of a registered kind. All nodes in one registry scope share it.
     pub fn tracker(&self, name: &str) -> &Operations {
-        &self.kinds.iter().find(|kind| kind.name == name).expect("a registered kind").operations
+        let kind = self.kinds.names.iter().position(|it| *it == name).expect("a registered kind");
+        self.kinds.scope.trackers[kind]
+            .get_or_init(|| Operations::with_capacity(MAX_TIMED_OPERATIONS))
     }
 
     /// Reports the operations of `timeline` for as long as it exists.
     pub fn watch(&self, timeline: &Arc<Timeline>) {
-        let mut timelines = self.timelines.0.lock();
+        let mut timelines = self.kinds.scope.timelines.lock();
         timelines.retain(|timeline| timeline.strong_count() > 0);
         timelines.push(Arc::downgrade(timeline));
     }
 
-    /// Returns the age of the oldest operation in progress whose kind is among `names`.
-    pub fn oldest_age(&self, names: &[&str]) -> Duration {
-        let kinds = self.kinds.iter().filter(|kind| names.contains(&kind.name));
-        kinds.map(|kind| kind.read().1).max().unwrap_or_default()
+    /// Returns `true` if no other probe has existed in this scope since this one was registered.
+    pub fn is_alone(&self) -> bool {
+        self.kinds.is_alone()
+    }
+
+    /// For each list of kinds, returns the age of the oldest such operation in progress.
+    pub fn oldest_ages<const N: usize>(&self, lists: [&[&str]; N]) -> [Duration; N] {
+        let all = self.kinds.read();
+        lists.map(|names| {
+            let kinds = all.iter().zip(&self.kinds.names);
+            let listed = kinds.filter(|((count, _), name)| *count > 0 && names.contains(name));
+            listed.map(|((_, age), _)| *age).max().unwrap_or_default()
+        })
     }
 
     pub fn is_any_in_progress(&self) -> bool {
-        self.kinds.iter().any(|kind| kind.read().0 > 0)
+        self.kinds.read().iter().any(|(count, _)| *count > 0)
     }
 
     /// Sets the gauge that reports whether an error has stopped the node.
@@ -116,10 +152,7 @@ impl NodeOperations {
     pub fn unregister(&self) {
         self.collector.unregister();
         // Reset the gauges, so that their final values do not report a removed node as stuck.
-        for kind in self.kinds.iter() {
-            kind.in_progress.set(0.0);
-            kind.oldest_age.set(0.0);
-        }
+        self.kinds.gauges.iter().flatten().for_each(|gauge| gauge.set(0.0));
         self.set_failed(false);
         self.metrics.unregister();
     }

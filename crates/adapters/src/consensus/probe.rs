@@ -2,12 +2,14 @@
 
 use super::clients::{Reads, Writes};
 use super::link::Link;
+use super::member::Member;
 use super::node::Node;
 use super::now;
 use super::operations::READY;
-use super::progress::{Progress, Words};
+use super::progress::{Change, Progress, Words};
 use super::replica::{Liveness, Replica, Status};
 use super::requests::Requests;
+use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -48,10 +50,21 @@ pub(super) struct State {
     /// What the series were last set from, and whether that was after the collector had run.
     progress: Progress,
     needs_amending: bool,
+    /// Set while the gauges of [`Shared::update`] stay the same unless these or the indexes change.
+    pub settled: Option<Inputs>,
     /// See `Probe::reports_appends_late`.
     has_late_appends: bool,
     /// The index up to which commits are counted. Those from before the first start never are.
     pub counted_commit: Option<u64>,
+}
+
+/// What [`Shared::update`] reads besides the [`Progress`], the links and the locked state.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) struct Inputs {
+    appends: u64,
+    inherited_end: u64,
+    is_idle: bool,
+    knows_progress: bool,
 }
 
 pub(super) struct Running {
@@ -61,12 +74,63 @@ pub(super) struct Running {
     pub counts_ticks: bool,
 }
 
+fn is_responsive(counts_ticks: bool, link: &Link, silence: Duration) -> bool {
+    if counts_ticks { !link.is_late.load(Relaxed) } else { silence <= PEER_TIMEOUT }
+}
+
+fn publish_traffic(progress: &Progress, members: &[(u64, Arc<Member>)]) {
+    for (id, member) in members {
+        if let Some(peer) = progress.peer(*id) {
+            member.as_peer().publish_traffic(peer.traffic);
+        }
+    }
+}
+
 impl Shared {
+    fn inputs(&self) -> Inputs {
+        let (words, replica) = (&self.words, &self.replica);
+        Inputs {
+            appends: replica.append_history.appends(),
+            inherited_end: words.inherited_end.get(),
+            is_idle: words.is_idle.load(Relaxed)
+                && replica.writes.get().is_none_or(|writes| writes.open().is_none()),
+            knows_progress: words.knows_progress.load(Relaxed),
+        }
+    }
+
+    /// Like [`Shared::update`], but cheap for a group that is idle or only exchanges heartbeats.
+    fn update_if_changed(&self, state: &mut State) {
+        let Some(Running { status, counts_ticks, .. }) = &state.running else { return };
+        let (replica, members) = (&self.replica, self.replica.members.all());
+        let are_followers_up = || {
+            let (running, mut peers) =
+                (replica.running(), members.iter().filter_map(|(_, it)| it.peer.get()));
+            peers.all(|peer| is_responsive(*counts_ticks, &peer.link, peer.link.silence(running)))
+        };
+        let is_settled = state.settled == Some(self.inputs())
+            && replica.operations.is_alone()
+            && (status.replication.is_none() || are_followers_up());
+        match is_settled.then(|| state.progress.refresh(&self.words, &members)) {
+            Some(Change::Nothing) => {}
+            Some(Change::Traffic) => publish_traffic(&state.progress, &members),
+            Some(Change::Indexes) | None => {
+                // A reference to a member would keep it registered.
+                drop(members);
+                self.update(state);
+            }
+        }
+    }
+
     /// Sets the gauges from `state` and the node's words.
     pub fn update(&self, state: &mut State) {
         let Some(Running { id, status, counts_ticks }) = &mut state.running else { return };
-        let (words, replica) = (&self.words, &self.replica);
-        let progress = Progress::read(words, &replica.members);
+        let (replica, progress, members) =
+            (&self.replica, &mut state.progress, self.replica.members.all());
+        progress.refresh(&self.words, &members);
+        publish_traffic(progress, &members);
+        let has_strangers = members.len() > status.roles.len().max(1);
+        drop(members);
+        let inputs = self.inputs();
         status.committed = progress.committed;
         status.last_index = progress.log_end.saturating_sub(1);
         for (id, matched) in status.replication.iter_mut().flatten() {
@@ -76,41 +140,43 @@ impl Shared {
             let matched = status.replication.iter().flatten().filter_map(|(_, index)| *index);
             status.last_index = matched.chain(status.committed).fold(status.last_index, u64::max);
         }
-        let has_own_entries = progress.log_end > words.inherited_end.get();
+        let has_own_entries = progress.log_end > inputs.inherited_end;
         status.waiting_at =
             status.committed.filter(|index| *index < status.last_index && has_own_entries);
-        status.is_idle = words.is_idle.load(Relaxed)
-            && replica.writes.get().is_none_or(|writes| writes.open().is_none());
+        status.is_idle = inputs.is_idle;
         status.durable = progress.durable;
         status.last_applied = progress.applied;
         // Followers need not confirm anything until their leader has appended an entry.
-        status.knows_progress = words.knows_progress.load(Relaxed) && has_own_entries;
+        status.knows_progress = inputs.knows_progress && has_own_entries;
         replica.metrics.last_log_index.set(status.last_index as f64);
         replica.metrics.commit_index.set(status.committed.map_or(f64::NAN, |index| index as f64));
         if let (Some(committed), Some(counted)) = (status.committed, &mut state.counted_commit) {
             replica.metrics.entries_committed.add(committed.saturating_sub(*counted));
             *counted = committed.max(*counted);
         }
-        for (id, member) in replica.members.all().iter() {
-            if let Some(peer) = progress.peer(*id) {
-                member.as_peer().publish_traffic(peer.traffic);
-            }
-        }
         let entries = status.last_index.saturating_sub(status.purged_index);
         replica.metrics.log_entries.set(entries as f64);
-        let is_responsive = |link: &Link, silence| match counts_ticks {
-            true => !link.is_late.load(Relaxed),
-            false => silence <= PEER_TIMEOUT,
+        let are_all_up = Cell::new(true);
+        let is_responsive = |link: &Link, silence| {
+            let is_up = is_responsive(*counts_ticks, link, silence);
+            are_all_up.set(are_all_up.get() && is_up);
+            is_up
         };
         let liveness = Liveness { timeout: ELECTION_GRACE, is_responsive: &is_responsive };
         replica.update(id, status, liveness);
-        (state.progress, state.needs_amending) = (progress, true);
+        // The age of a lag grows with time.
+        let has_lag = status.replication.iter().flatten().any(|(_, matched)| {
+            matched.map_or(status.knows_progress, |index| index < status.last_index)
+        });
+        state.settled = (are_all_up.get() && !has_lag && !has_strangers).then_some(inputs);
+        state.needs_amending = true;
     }
 
     /// Gives the snapshot the [progress](super::progress) that the node has made since `collect`.
     fn amend(&self, amendments: &mut Amendments) {
         let (mut state, Replica { metrics, members, .. }) = (self.state.lock(), &self.replica);
-        if state.progress != Progress::read(&self.words, members) {
+        let change = state.progress.refresh(&self.words, &members.all());
+        if change != Change::Nothing {
             self.update(&mut state);
         }
         if !state.needs_amending {
@@ -136,7 +202,7 @@ impl Shared {
     fn collect(&self) {
         let mut state = self.state.lock();
         if state.running.is_some() {
-            self.update(&mut state);
+            self.update_if_changed(&mut state);
             let silence = self.replica.timeline.presence.last_seen(now());
             let seconds = silence.map_or(f64::NAN, |silence| silence.as_secs_f64());
             self.replica.condition.metrics.loop_silence.set(seconds);

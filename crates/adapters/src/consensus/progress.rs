@@ -3,7 +3,7 @@
 //! An entry is appended, sent, acknowledged, committed and applied. The loop publishes each step in a
 //! [`Published`] word, before it records anything about that step in a counter or a histogram.
 //!
-//! - [`Progress::read`] gets the words in the opposite order, so none is beyond one that it depends on.
+//! - [`Progress::refresh`] gets the words in the opposite order, so none is beyond one that it depends on.
 //! - They are read again after the cut, and [amend](tachometer_engine::adapter::Amendments) the snapshot
 //!   if they have changed. So no counter or histogram is beyond them either.
 //!
@@ -11,7 +11,8 @@
 //! index. It is cut below an acknowledged index only once its node has ceased to lead, and a change of
 //! role, like a restart, holds the lock that the reader holds.
 
-use super::members::Members;
+use super::member::Member;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use tachometer_engine::adapter::probe::Published;
 
@@ -41,7 +42,7 @@ pub(super) struct Words {
 }
 
 /// One reading of a node's words.
-#[derive(Default, PartialEq)]
+#[derive(Default)]
 pub(super) struct Progress {
     pub applied: u64,
     pub committed: Option<u64>,
@@ -50,7 +51,7 @@ pub(super) struct Progress {
     pub log_end: u64,
 }
 
-#[derive(PartialEq)]
+#[derive(Clone, Default)]
 pub(super) struct PeerProgress {
     pub id: u64,
     pub matched: u64,
@@ -58,19 +59,46 @@ pub(super) struct PeerProgress {
     pub traffic: [u64; 4],
 }
 
+/// What differs between two readings.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Change {
+    Nothing,
+    Traffic,
+    Indexes,
+}
+
+/// Returns `true` if `value` is new.
+fn replace<T: PartialEq + Copy>(place: &mut T, value: T) -> bool {
+    std::mem::replace(place, value) != value
+}
+
 impl Progress {
-    pub fn read(words: &Words, members: &Members<u64>) -> Progress {
+    /// Reads the words again. This allocates only for a new member.
+    pub fn refresh(&mut self, words: &Words, members: &[(u64, Arc<Member>)]) -> Change {
         // Time between two loads would show as lag, so allocate first.
-        let members = members.all();
-        let mut peers = Vec::with_capacity(members.len());
-        let applied = words.applied.get();
-        let committed = Some(words.committed.get()).filter(|index| *index != UNKNOWN);
-        peers.extend(members.iter().filter_map(|(id, member)| {
-            let link = &member.peer.get()?.link;
-            Some(PeerProgress { id: *id, matched: link.acknowledged(), traffic: link.traffic() })
-        }));
-        let durable = words.durable.get();
-        Progress { applied, committed, peers, durable, log_end: words.log_end.get() }
+        let peers_before = self.peers.len();
+        self.peers.resize(members.len(), PeerProgress::default());
+        let mut has_moved = replace(&mut self.applied, words.applied.get());
+        has_moved |= replace(
+            &mut self.committed,
+            Some(words.committed.get()).filter(|index| *index != UNKNOWN),
+        );
+        let links = members.iter().filter_map(|(id, member)| Some((*id, &member.peer.get()?.link)));
+        let (mut peers, mut has_traffic) = (0, false);
+        for (peer, (id, link)) in self.peers.iter_mut().zip(links) {
+            has_moved |=
+                replace(&mut peer.id, id) | replace(&mut peer.matched, link.acknowledged());
+            has_traffic |= replace(&mut peer.traffic, link.traffic());
+            peers += 1;
+        }
+        has_moved |= replace(&mut self.durable, words.durable.get());
+        has_moved |= replace(&mut self.log_end, words.log_end.get());
+        self.peers.truncate(peers);
+        match () {
+            _ if has_moved || peers != peers_before => Change::Indexes,
+            _ if has_traffic => Change::Traffic,
+            _ => Change::Nothing,
+        }
     }
 
     pub fn peer(&self, id: u64) -> Option<&PeerProgress> {

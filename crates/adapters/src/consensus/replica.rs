@@ -16,6 +16,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_catalogue::raft::{NodeState, RaftMetrics};
+use tachometer_engine::adapter::wall_time;
 use tachometer_engine::{Error, Registry, Stamp, Unregister as _, WeakRegistry};
 use tachometer_support::sync::Mutex;
 
@@ -177,7 +178,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         let silence = |member: &Id| {
             let peer =
                 members.iter().find(|(it, _)| it == member).and_then(|(_, it)| it.peer.get());
-            let Some(Peer { link, .. }) = peer else { return Some(Duration::ZERO) };
+            let Some(link) = peer.map(|peer| &peer.link) else { return Some(Duration::ZERO) };
             Some(link.silence(running)).filter(|silence| !(liveness.is_responsive)(link, *silence))
         };
         for (member, series) in members.iter() {
@@ -193,7 +194,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
             });
         }
         let peers = members.iter().filter(|(member, _)| member != id);
-        let peers = peers.filter_map(|(member, series)| Some((member, series.peer.get()?)));
+        let peers = peers.filter_map(|(member, series)| Some((member, &**series.peer.get()?)));
         self.publish_followers(id, status, liveness.timeout, peers, &silence);
         self.condition.update(&Standing {
             id,
@@ -283,9 +284,11 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
     /// Sets the series that depend on time. Called before each metrics snapshot, after `update`.
     /// `is_blocked` says whether the node's loop is in one of its operations.
     pub fn publish(&self, is_blocked: bool) {
+        let [log_write, other_operation] =
+            self.operations.oldest_ages([&[LOG_WRITE], &[APPLY, READY]]);
         self.condition.publish(&Activity {
-            log_write: self.operations.oldest_age(&[LOG_WRITE]),
-            other_operation: self.operations.oldest_age(&[APPLY, READY]),
+            log_write,
+            other_operation,
             silence: self.timeline.presence.silence(now()),
             is_blocked,
             open_writes: self.writes.get().and_then(|writes| writes.open()),
@@ -299,7 +302,8 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
 
     pub fn publish_links(&self) {
         let (metrics, running) = (&self.condition.metrics, self.running());
-        self.members.for_each_peer(|peer| peer.publish_link(metrics, running));
+        let wall_time = wall_time();
+        self.members.for_each_peer(|peer| peer.publish_link(metrics, running, wall_time));
     }
 
     /// Exports what has stopped the node, if anything.

@@ -24,7 +24,7 @@ use super::stages::{Moment, Timing, Write, WriteRecorder};
 use super::{Instant, MS, now};
 use marks::{Commit, Marks};
 use std::ops::Range;
-use std::sync::OnceLock;
+
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
@@ -35,8 +35,9 @@ use tachometer_engine::adapter::probe::{Growing, Record};
 /// The number of batches that can wait for their commit or their apply, for each size of the rings.
 const MAX_PENDING: [u64; 5] = [16, 64, 256, 1_024, 4_096];
 
-/// The number of recent applies that are remembered.
-const APPLY_SLOTS: usize = 128;
+/// The number of recent applies that are remembered: at first, and once the other rings have grown or a
+/// commit has been applied in parts.
+const APPLY_SLOTS: [usize; 2] = [2 * MAX_PENDING[0] as usize, 128];
 
 /// Shorter waits for a quorum are not charged to a follower, which keeps that work off the path of
 /// ordinary commits.
@@ -65,6 +66,8 @@ pub(crate) struct Timeline {
     /// The number of the oldest commit that is not fully applied. [`NONE`] until the first apply,
     /// because the state machine may not be observed at all.
     next_to_apply: AtomicU64,
+    /// The number of the commit in which the last apply began.
+    last_applied_commit: AtomicU64,
     /// The numbers of the first append and commit from which on the indexes only rise.
     first_append: AtomicU64,
     first_commit: AtomicU64,
@@ -73,7 +76,7 @@ pub(crate) struct Timeline {
     /// Whether clients end their own writes.
     has_clients: AtomicBool,
     /// The range of indexes of each apply, followed by its moment. Only clients read it.
-    applied: OnceLock<Ring<6>>,
+    applied: Growing<Ring<6>, { APPLY_SLOTS.len() }>,
     /// The first size is allocated when the node first leads.
     marks: Growing<Marks, { MAX_PENDING.len() }>,
     pub recorder: WriteRecorder,
@@ -101,11 +104,12 @@ impl Timeline {
             calls: Calls::default(),
             presence: Presence::default(),
             next_to_apply: AtomicU64::new(NONE),
+            last_applied_commit: AtomicU64::new(NONE),
             first_append: AtomicU64::new(0),
             first_commit: AtomicU64::new(0),
             is_too_small: AtomicBool::new(false),
             has_clients: AtomicBool::new(false),
-            applied: OnceLock::new(),
+            applied: Growing::default(),
             recorder,
             marks: Growing::default(),
         }
@@ -186,11 +190,32 @@ impl Timeline {
         }
         let (end, moment) = (indexes.end, self.moment(now));
         if self.has_clients() {
-            let applies = self.applied.get_or_init(|| Ring::new(APPLY_SLOTS));
             let [at, log, machine, delay] = moment.to_words();
-            applies.push([indexes.start, end, at, log, machine, delay]);
+            if let Some(applies) = self.applies_with_room(marks, next) {
+                applies.push([indexes.start, end, at, log, machine, delay]);
+            }
         }
         Some(Applied { timeline: self, marks, next, end, moment })
+    }
+
+    /// Returns the ring for an apply that begins in the commit with the number `commit`.
+    #[inline(always)]
+    fn applies_with_room(&self, marks: &Marks, commit: u64) -> Option<&Ring<6>> {
+        let Some(applies) = self.applied.get() else { return self.grow_applies() };
+        let is_continued = self.last_applied_commit.load(Relaxed) == commit;
+        self.last_applied_commit.store(commit, Relaxed);
+        if is_continued || marks.max_pending > MAX_PENDING[0] {
+            self.grow_applies()
+        } else {
+            Some(applies)
+        }
+    }
+
+    #[cold]
+    fn grow_applies(&self) -> Option<&Ring<6>> {
+        let old = self.applied.get();
+        let grown = |slots| old.map_or_else(|| Ring::new(slots), |ring| ring.grown(slots));
+        self.applied.grow(|size| grown(APPLY_SLOTS[size])).or(old)
     }
 
     /// Counts, times and lists a client's write, which has succeeded with the entry at `index`. Each of its
@@ -330,10 +355,11 @@ impl Timeline {
     #[inline(always)]
     fn find_apply(&self, index: u64, committed: Moment) -> Option<Moment> {
         let is_later = |[_, end, at, ..]: &[u64; 6]| index < *end && committed.at <= Instant(*at);
+        let applies = self.applied.get()?;
         let (count, [_, _, applied @ ..]) =
-            self.applied.get()?.newest().take_while(is_later).enumerate().last()?;
-        let applied = Moment::from_words(applied);
-        if count + 2 < APPLY_SLOTS {
+            applies.newest().take_while(is_later).enumerate().last()?;
+        let (applied, held) = (Moment::from_words(applied), applies.numbers());
+        if held.start == 0 || count as u64 + 1 < held.end - held.start {
             return Some(applied);
         }
         // The apply may be older than all that are remembered. It took at most the state machine's time.

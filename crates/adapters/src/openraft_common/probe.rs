@@ -190,12 +190,12 @@ pub(super) fn update_gauges_from<C: RaftTypeConfig, K: Contents<C>>(
 ) {
     let heartbeat = Duration::from_millis(config.heartbeat_interval);
     let election_timeout = Duration::from_millis(config.election_timeout_max);
-    let (weak_state, seen_entries) = (Arc::downgrade(state), AtomicU64::new(0));
+    let (weak_state, seen_appends) = (Arc::downgrade(state), AtomicU64::new(0));
     let has_run = move || {
         let state = weak_state.upgrade();
-        let entries = state.map_or(0, |state| state.replica.append_history.total_entries());
+        let appends = state.map_or(0, |state| state.replica.append_history.appends());
         // Relaxed: the value guards no other data.
-        has_sent() | (seen_entries.swap(entries, Relaxed) != entries)
+        has_sent() | (seen_appends.swap(appends, Relaxed) != appends)
     };
     // What the node has done so far may be old.
     has_run();

@@ -3,6 +3,7 @@
 mod calls;
 mod faults;
 mod omissions;
+mod quiet;
 mod replies;
 mod requests;
 mod routine;

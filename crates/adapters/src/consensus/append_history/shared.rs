@@ -33,7 +33,7 @@ pub(crate) struct SharedHistory {
 impl Default for SharedHistory {
     fn default() -> SharedHistory {
         let (total_entries, total_bytes, last_at, last_spaced_at, history) = Default::default();
-        let (recent, spaced) = (Ring::new(32), Ring::new(64));
+        let (recent, spaced) = (Ring::new(16), Ring::new(64));
         SharedHistory {
             total_entries,
             total_bytes,
@@ -66,9 +66,9 @@ impl SharedHistory {
         }
     }
 
-    /// Returns the number of entries that were ever appended.
-    pub fn total_entries(&self) -> u64 {
-        self.total_entries.load(Relaxed)
+    /// Returns the number of appends so far. A later [`SharedHistory::lock`] has them all.
+    pub fn appends(&self) -> u64 {
+        self.recent.next_number()
     }
 
     /// Locks the history, and brings it up to date.

@@ -43,6 +43,12 @@ fn runs_are_bounded_and_cover_every_entry() {
 }
 
 #[test]
+fn the_runs_of_a_minute_take_a_fifth_of_the_limit() {
+    let history = history_with_entries(600);
+    assert!(history.runs.capacity() <= MAX_RUNS / 5, "{}", history.runs.capacity());
+}
+
+#[test]
 fn preexisting_entries_have_the_mean_size_of_appended_ones() {
     let mut history = AppendHistory::default();
     // The size of the 100 preexisting entries is unknown at first. After the append, they

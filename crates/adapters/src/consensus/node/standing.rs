@@ -159,6 +159,7 @@ impl Node {
     pub(super) fn with_state(&self, change: impl FnOnce(&mut State)) {
         let mut state = self.shared.state.lock();
         if self.shared.words.starts.load(Relaxed) == self.number {
+            state.settled = None;
             change(&mut state);
         }
     }
