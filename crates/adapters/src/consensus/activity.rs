@@ -2,6 +2,7 @@
 //! read it.
 
 use super::{Instant, Span, now};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tachometer_engine::adapter::probe::{self, Loan, Published};
 use tachometer_support::sync::Mutex;
@@ -68,6 +69,33 @@ impl InProgress {
         match (now(), self.count.get()) {
             (_, 0) => (0, Duration::ZERO),
             (now, count) => (count as usize, (now - Instant(self.oldest.get())).duration()),
+        }
+    }
+}
+
+/// The start of one operation that can end on any thread. It is a single word that publishes nothing, and
+/// only the winner of its compare-and-swap frees it, so all accesses are relaxed.
+#[derive(Debug, Default)]
+pub(crate) struct Slot(AtomicU64);
+
+impl Slot {
+    /// Returns `false` if another operation has the slot.
+    #[inline]
+    pub fn claim(&self, now: Instant) -> bool {
+        self.0.compare_exchange(0, now.0.max(1), Relaxed, Relaxed).is_ok()
+    }
+
+    #[inline]
+    pub fn free(&self) {
+        self.0.store(0, Relaxed);
+    }
+
+    /// Like [`InProgress::read`].
+    pub fn read(&self) -> (usize, Duration) {
+        let now = (self.0.load(Relaxed) != 0).then(now);
+        match (now, self.0.load(Relaxed)) {
+            (Some(now), started @ 1..) => (1, (now - Instant(started)).duration()),
+            _ => (0, Duration::ZERO),
         }
     }
 }

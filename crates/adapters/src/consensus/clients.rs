@@ -1,6 +1,7 @@
 //! Counts and times the requests of clients, on whichever threads they arrive and end.
 
 use super::open::Open;
+use super::sampling::Kind;
 use super::timeline::Timeline;
 use super::{Instant, now};
 use std::sync::Arc;
@@ -65,6 +66,13 @@ impl Writes {
         });
         PendingWrite { state: self.0.clone(), arrived, commands: None }
     }
+
+    /// Returns `true` while [sampled timing](super::Probe::sampled_timing) estimates the durations of
+    /// ordinary writes. An application that reads the clock for each command of a batch can then sample too.
+    #[inline]
+    pub fn is_sampling(&self) -> bool {
+        self.0.as_ref().is_some_and(|state| state.timeline.sampling.is_active(Kind::Write))
+    }
 }
 
 /// A write that a client waits for. It counts as an error if it is dropped before it has succeeded.
@@ -127,6 +135,7 @@ struct ReadSeries {
     outcomes: [(Counter, Histogram); 2],
     /// The time waited for the quorum, and for the apply.
     stages: [Counter; 2],
+    timeline: Arc<Timeline>,
 }
 
 /// What the reads of one node share.
@@ -134,13 +143,25 @@ struct ReadSeries {
 pub(crate) struct ReadState(Open<ReadSeries>);
 
 impl ReadState {
-    pub fn new(metrics: &RaftConditionMetrics) -> ReadState {
+    pub fn new(metrics: &RaftConditionMetrics, timeline: &Arc<Timeline>) -> ReadState {
         let outcome = |at: usize| [<Outcome as LabelEnum>::VALUES[at]];
         let series =
             |at| (metrics.reads.member(outcome(at)), metrics.read_duration.member(outcome(at)));
         let stages = ["quorum", "apply"].map(|stage| metrics.read_stages.member([stage]));
-        let series = ReadSeries { outcomes: std::array::from_fn(series), stages };
-        ReadState(Open::new(series))
+        let series = ReadSeries {
+            outcomes: std::array::from_fn(series),
+            stages,
+            timeline: timeline.clone(),
+        };
+        let state = ReadState(Open::new(series));
+        state.attach();
+        state
+    }
+
+    /// Lets successful reads be sampled, if sampled timing is enabled.
+    pub fn attach(&self) {
+        let ReadSeries { outcomes, stages, timeline } = &*self.0.start();
+        timeline.sampling.attach(Kind::Read, &outcomes[Outcome::Ok as usize].1, stages);
     }
 
     /// See [`Open::count_overdue`].
@@ -206,15 +227,27 @@ impl Drop for PendingRead {
     #[inline]
     fn drop(&mut self) {
         let Some(series) = &self.series else { return };
-        let total_ns = (now() - self.arrived).ns();
+        let (now, sampling, is_ok) =
+            (now(), &series.timeline.sampling, self.outcome == Outcome::Ok);
+        let total_ns = (now - self.arrived).ns();
         let ((count, durations), group) =
             (&series.outcomes[self.outcome as usize], tachometer_engine::group());
         group.add(count, 1);
+        if is_ok && sampling.skip(Kind::Read, total_ns, 1, now) {
+            return;
+        }
         group.record(durations, total_ns);
-        if let (Outcome::Ok, Some(confirmed)) = (self.outcome, self.confirmed) {
+        if !is_ok {
+            return sampling.on_trouble();
+        }
+        let stages = self.confirmed.map_or([0; 2], |confirmed| {
             let quorum_ns = (confirmed - self.arrived).ns().min(total_ns);
             group.add(&series.stages[0], quorum_ns);
             group.add(&series.stages[1], total_ns - quorum_ns);
+            [quorum_ns, total_ns - quorum_ns]
+        });
+        if sampling.is_attached(Kind::Read) {
+            sampling.on_recorded(Kind::Read, total_ns, &stages, 1, now);
         }
     }
 }

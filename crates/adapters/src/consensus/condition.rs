@@ -127,6 +127,8 @@ struct State {
     work_wait: Option<(Option<u32>, Stamp)>,
     /// When the series were last set.
     published_at: Option<Stamp>,
+    /// Whether the loop had then been silent for long, as it may be, and nothing waited for it.
+    is_at_rest: bool,
 }
 
 impl Condition {
@@ -176,6 +178,9 @@ impl Condition {
             || !activity.log_write.max(activity.other_operation).is_zero();
         state.work_wait = (has_work && activity.silence.is_some())
             .then(|| unchanged_since(state.work_wait, activity.open_writes, now));
+        state.is_at_rest = !has_work
+            && absence.is_none()
+            && silence.is_some_and(|it| it.expectation != Expectation::Ticks);
         let stopped_for = silence.map_or(Duration::ZERO, |silence| match state.work_wait {
             _ if silence.expectation == Expectation::Ticks => silence.duration,
             Some((_, since)) => elapsed(since).min(silence.duration),
@@ -202,6 +207,17 @@ impl Condition {
         if let Some(previous) = state.published_at.replace(now).filter(|_| is_serving) {
             self.metrics.serving_time.add(now.ns_since(previous));
         }
+    }
+
+    /// If time alone changes none of the gauges, returns whether the node serves, and when they were set.
+    pub fn at_rest(&self) -> Option<(bool, Stamp)> {
+        let state = self.state.lock();
+        state.is_at_rest.then_some(state.can_commit).zip(state.published_at)
+    }
+
+    /// Called when the time served has been counted elsewhere up to `published_at`.
+    pub fn resume(&self, published_at: Stamp) {
+        self.state.lock().published_at = Some(published_at);
     }
 
     /// Called when the node stops. It keeps its ID and its membership.

@@ -113,6 +113,10 @@ impl Link {
         self.traffic[kind as usize].add(amount);
     }
 
+    pub fn total(&self, kind: Traffic) -> u64 {
+        self.traffic[kind as usize].get()
+    }
+
     pub fn traffic(&self) -> [u64; 4] {
         self.traffic.each_ref().map(Published::get)
     }

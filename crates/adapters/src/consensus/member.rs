@@ -2,7 +2,7 @@
 
 use super::RunningTime;
 use super::append_history::AppendHistory;
-use super::link::Link;
+use super::link::{Link, Traffic};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -122,7 +122,7 @@ impl Peer {
         self.publish(true, matched.unwrap_or(0), lag, age);
     }
 
-    /// Returns the counter of each kind of [`Traffic`](super::link::Traffic).
+    /// Returns the counter of each kind of [`Traffic`].
     fn traffic_counters(&self) -> [&Counter; 4] {
         let metrics = &self.metrics;
         [
@@ -159,6 +159,16 @@ impl Peer {
         }
     }
 
+    /// Returns the total that has been added to the counter.
+    pub fn counted(&self, kind: Traffic) -> u64 {
+        self.counted.lock()[kind as usize]
+    }
+
+    /// Returns the peer's silence, if this node leads it.
+    pub fn silence(&self, running: RunningTime) -> Option<Duration> {
+        self.is_our_follower.load(Ordering::Relaxed).then(|| self.link.silence(running))
+    }
+
     /// Sets the series that depend on time. Called before each metrics snapshot.
     pub fn publish_link(
         &self,
@@ -166,8 +176,7 @@ impl Peer {
         running: RunningTime,
         wall_time: Duration,
     ) {
-        let is_our_follower = self.is_our_follower.load(Ordering::Relaxed);
-        let silence = is_our_follower.then(|| self.link.silence(running));
+        let silence = self.silence(running);
         // An idle leader sends no requests and so is not waiting. This time therefore advances even
         // without new responses.
         let responded_at = silence.map(|silence| wall_time.saturating_sub(silence));

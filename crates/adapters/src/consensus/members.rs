@@ -4,10 +4,11 @@
 use super::link::charge_quorum_wait;
 use super::member::{Member, Peer};
 use super::timeline::QuorumWait;
-use arc_swap::ArcSwap;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Once};
 use tachometer_catalogue::raft::{ConfigChange, RaftMetrics};
+use tachometer_engine::Counter;
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_support::sync::Mutex;
 
@@ -16,7 +17,10 @@ use tachometer_support::sync::Mutex;
 pub(crate) const MAX_UNLISTED: usize = 16;
 
 /// The known members of this node's Raft group.
+#[repr(C)]
 pub(crate) struct Members<Id> {
+    /// The sender of the last append-entries request, and its counter. A search would take several cache misses.
+    last_sender: ArcSwapOption<(Id, Counter)>,
     /// Searched linearly, because a group has few members. Reading it takes no lock.
     list: ArcSwap<Vec<(Id, Arc<Member>)>>,
     /// Held while `list` is replaced.
@@ -26,7 +30,12 @@ pub(crate) struct Members<Id> {
 
 impl<Id> Default for Members<Id> {
     fn default() -> Self {
-        Self { list: ArcSwap::default(), changing: Mutex::default(), warning: Once::new() }
+        Self {
+            last_sender: ArcSwapOption::empty(),
+            list: ArcSwap::default(),
+            changing: Mutex::default(),
+            warning: Once::new(),
+        }
     }
 }
 
@@ -43,12 +52,23 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
         member
     }
 
-    /// Counts an append-entries request from `sender`. Returns `false` if that is not a peer yet.
+    /// Counts an append-entries request from `sender`. Returns `false` unless that is the last sender.
     #[inline]
     pub fn count_append_from(&self, sender: &Id) -> bool {
-        let list = self.list.load();
-        let peer = list.iter().find(|(id, _)| id == sender).and_then(|(_, it)| it.peer.get());
-        peer.map(|peer| peer.metrics.append_entries_received.inc()).is_some()
+        self.last_sender
+            .load()
+            .as_deref()
+            .filter(|(id, _)| id == sender)
+            .map(|(_, it)| it.inc())
+            .is_some()
+    }
+
+    /// Counts a request from a new `sender`. The reference to its `member` keeps it from being removed meanwhile.
+    #[cold]
+    pub fn count_first_append_from(&self, sender: &Id, member: &Arc<Member>) {
+        let received = &member.as_peer().metrics.append_entries_received;
+        received.inc();
+        self.last_sender.store(Some(Arc::new((sender.clone(), received.clone()))));
     }
 
     /// Returns all members.
@@ -99,6 +119,7 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
         if is_changed {
             self.list
                 .store(Arc::new(list.iter().filter(|entry| !has_left(entry)).cloned().collect()));
+            self.last_sender.store(None);
         }
         is_changed
     }

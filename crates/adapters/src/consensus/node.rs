@@ -33,10 +33,12 @@ const MIN_LOG_WAIT_NS: u64 = MS;
 
 /// Whether the calls share a reading of the clock.
 #[derive(Clone, Copy, PartialEq)]
-enum Reading {
-    Each,
-    Unread,
-    Read,
+struct Reading(u8);
+
+impl Reading {
+    const EACH: Reading = Reading(0);
+    const UNREAD: Reading = Reading(1);
+    const READ: Reading = Reading(2);
 }
 
 /// Tells a [`Probe`] what happens in the loop of one node. Created by [`Probe::start`].
@@ -88,7 +90,7 @@ impl Node {
             accepts_proposals: true,
             is_idle: false,
         };
-        state.settled = None;
+
         state.running = Some(Running { id, status, counts_ticks: false });
         for word in [&words.log_end, &words.inherited_end, &words.durable, &words.applied] {
             word.set(0);
@@ -104,7 +106,7 @@ impl Node {
         let mut node = Node {
             timeline,
             shared,
-            reading: Reading::Each,
+            reading: Reading::EACH,
             is_leader: false,
             knows_responses: false,
             time: LoopTime::new(now, Span::of(Duration::from_millis(1))),
@@ -200,13 +202,13 @@ impl Node {
     #[inline(always)]
     #[must_use = "only calls through the result share a reading of the clock"]
     pub fn together(&mut self) -> impl DerefMut<Target = Node> + '_ {
-        self.reading = Reading::Unread;
+        self.reading = Reading::UNREAD;
         Together(self)
     }
 
     #[inline(always)]
     fn now(&mut self) -> Instant {
-        if self.reading != Reading::Read {
+        if self.reading != Reading::READ {
             self.read_clock();
         }
         self.time.now()
@@ -214,9 +216,8 @@ impl Node {
 
     #[inline(never)]
     fn read_clock(&mut self) {
-        if self.reading == Reading::Unread {
-            self.reading = Reading::Read;
-        }
+        // This turns `UNREAD` into `READ` without a branch.
+        self.reading.0 *= 2;
         let now = now();
         if self.time.is_check_due(now) {
             return self.check(now);
@@ -317,7 +318,7 @@ impl DerefMut for Together<'_> {
 impl Drop for Together<'_> {
     #[inline(always)]
     fn drop(&mut self) {
-        self.0.reading = Reading::Each;
+        self.0.reading = Reading::EACH;
     }
 }
 
@@ -325,6 +326,7 @@ impl Shared {
     /// Sets the gauges of the running node for the last time, and forgets its work.
     fn stop(&self, state: &mut super::probe::State) {
         self.update(state);
+        self.wake(state);
         if state.running.take().is_some() {
             let (timeline, now) = (&self.replica.timeline, now());
             for work in [&timeline.log_writes, &timeline.applies, &timeline.turn] {

@@ -36,8 +36,6 @@ pub(crate) const READY: &str = "ready";
 pub(crate) struct NodeOperations {
     pub metrics: RaftOperationMetrics,
     kinds: Arc<Kinds>,
-    /// The callback that sets the gauges of `kinds` before each metrics snapshot.
-    collector: Collector,
 }
 
 /// The operations of all nodes that record into one registry scope.
@@ -67,9 +65,14 @@ impl Kinds {
         }
         for timeline in self.scope.timelines.lock().iter().filter_map(Weak::upgrade) {
             let turn = if self.names[KINDS - 1] == READY { timeline.read_turn() } else { NOTHING };
-            let parts = [timeline.log_writes.read(), timeline.applies.read(), NOTHING, turn];
-            for (sum, (count, age)) in all.iter_mut().zip(parts) {
-                *sum = (sum.0 + count, sum.1.max(age));
+            let parts = [
+                (0, timeline.log_writes.read()),
+                (0, timeline.flush.read()),
+                (1, timeline.applies.read()),
+                (KINDS - 1, turn),
+            ];
+            for (kind, (count, age)) in parts {
+                all[kind] = (all[kind].0 + count, all[kind].1.max(age));
             }
         }
         all
@@ -79,7 +82,7 @@ impl Kinds {
         let all = self.read();
         let are_zero = all == [NOTHING; KINDS];
         // Another node of the scope may have set the gauges.
-        if are_zero && self.are_zero.load(Relaxed) && self.is_alone() {
+        if are_zero && self.are_zero.load(Relaxed) && self.scope.timelines.lock().len() == 1 {
             return;
         }
         self.are_zero.store(are_zero, Relaxed);
@@ -87,10 +90,6 @@ impl Kinds {
             in_progress.set(count as f64);
             oldest_age.set(age.as_secs_f64());
         }
-    }
-
-    fn is_alone(&self) -> bool {
-        self.scope.timelines.lock().len() == 1
     }
 }
 
@@ -107,8 +106,8 @@ impl NodeOperations {
                 [metrics.in_progress.member([name]), metrics.oldest_age.member([name])]
             }),
         });
-        let collector = add_weak_collector(registry, &kinds, Kinds::publish);
-        Ok(NodeOperations { metrics, kinds, collector })
+
+        Ok(NodeOperations { metrics, kinds })
     }
 
     /// Returns the tracker of a registered kind. All nodes in one registry scope share it.
@@ -123,11 +122,26 @@ impl NodeOperations {
         let mut timelines = self.kinds.scope.timelines.lock();
         timelines.retain(|timeline| timeline.strong_count() > 0);
         timelines.push(Arc::downgrade(timeline));
+        if timelines.len() > 1 {
+            timelines
+                .iter()
+                .filter_map(Weak::upgrade)
+                .for_each(|it| it.is_shared.store(true, Relaxed));
+        }
     }
 
-    /// Returns `true` if no other probe has existed in this scope since this one was registered.
-    pub fn is_alone(&self) -> bool {
-        self.kinds.is_alone()
+    /// Sets the gauges.
+    pub fn publish(&self) {
+        self.kinds.publish();
+    }
+
+    /// Sets the gauges before each metrics snapshot, for a node whose own collector does not.
+    pub fn add_collector(&self, registry: &Registry) -> Collector {
+        add_weak_collector(registry, &self.kinds, Kinds::publish)
+    }
+
+    pub fn were_none_published(&self) -> bool {
+        self.kinds.are_zero.load(Relaxed)
     }
 
     /// For each list of kinds, returns the age of the oldest such operation in progress.
@@ -150,7 +164,6 @@ impl NodeOperations {
     }
 
     pub fn unregister(&self) {
-        self.collector.unregister();
         // Reset the gauges, so that their final values do not report a removed node as stuck.
         self.kinds.gauges.iter().flatten().for_each(|gauge| gauge.set(0.0));
         self.set_failed(false);

@@ -80,6 +80,11 @@ impl Presence {
         self.on_seen(now, Span::MAX);
     }
 
+    #[inline]
+    pub fn seen_at(&self) -> Instant {
+        Instant(self.seen_at.get())
+    }
+
     fn expectation(&self) -> Expectation {
         use Expectation::{MayIdle, NoTicks, Ticks};
         let stored = self.expectation.get();

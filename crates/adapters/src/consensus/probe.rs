@@ -1,14 +1,15 @@
 //! The public probe, and the collector that reads what its [`Node`] publishes.
 
 use super::clients::{Reads, Writes};
+use super::dormant::{DELAY_NS, Dormant, Signs};
 use super::link::Link;
 use super::member::Member;
 use super::node::Node;
-use super::now;
 use super::operations::READY;
 use super::progress::{Change, Progress, Words};
 use super::replica::{Liveness, Replica, Status};
 use super::requests::Requests;
+use super::{Instant, now};
 use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -45,13 +46,17 @@ pub(super) struct Shared {
 
 /// What changes seldom.
 #[derive(Default)]
+#[repr(C)]
 pub(super) struct State {
+    dormant: Option<Dormant>,
+    /// The signs of an idle and settled node, and when the collector first saw them.
+    idle: Option<(Signs, Instant)>,
     pub running: Option<Running>,
     /// What the series were last set from, and whether that was after the collector had run.
     progress: Progress,
     needs_amending: bool,
     /// Set while the gauges of [`Shared::update`] stay the same unless these or the indexes change.
-    pub settled: Option<Inputs>,
+    settled: Option<Inputs>,
     /// See `Probe::reports_appends_late`.
     has_late_appends: bool,
     /// The index up to which commits are counted. Those from before the first start never are.
@@ -87,6 +92,14 @@ fn publish_traffic(progress: &Progress, members: &[(u64, Arc<Member>)]) {
 }
 
 impl Shared {
+    /// Makes the collector set all series again. Call it before changing `state`.
+    pub fn wake(&self, state: &mut State) {
+        (state.settled, state.idle) = (None, None);
+        if let Some(dormant) = state.dormant.take() {
+            self.replica.condition.resume(dormant.published_at.stamp());
+        }
+    }
+
     fn inputs(&self) -> Inputs {
         let (words, replica) = (&self.words, &self.replica);
         Inputs {
@@ -108,11 +121,14 @@ impl Shared {
             peers.all(|peer| is_responsive(*counts_ticks, &peer.link, peer.link.silence(running)))
         };
         let is_settled = state.settled == Some(self.inputs())
-            && replica.operations.is_alone()
+            && replica.timeline.is_alone()
             && (status.replication.is_none() || are_followers_up());
         match is_settled.then(|| state.progress.refresh(&self.words, &members)) {
             Some(Change::Nothing) => {}
-            Some(Change::Traffic) => publish_traffic(&state.progress, &members),
+            Some(Change::Traffic) => {
+                state.idle = None;
+                publish_traffic(&state.progress, &members);
+            }
             Some(Change::Indexes) | None => {
                 // A reference to a member would keep it registered.
                 drop(members);
@@ -175,6 +191,11 @@ impl Shared {
     /// Gives the snapshot the [progress](super::progress) that the node has made since `collect`.
     fn amend(&self, amendments: &mut Amendments) {
         let (mut state, Replica { metrics, members, .. }) = (self.state.lock(), &self.replica);
+        match &state.dormant {
+            Some(dormant) if dormant.signs == Signs::read(self) => return,
+            Some(_) => self.wake(&mut state),
+            None => {}
+        }
         let change = state.progress.refresh(&self.words, &members.all());
         if change != Change::Nothing {
             self.update(&mut state);
@@ -200,14 +221,26 @@ impl Shared {
     }
 
     fn collect(&self) {
-        let mut state = self.state.lock();
+        let (mut state, now) = (self.state.lock(), now());
+        match state.dormant.as_mut().map(|dormant| dormant.publish(self, now)) {
+            Some(true) => return,
+            Some(false) => self.wake(&mut state),
+            None => {}
+        }
+        let signs = Signs::read(self);
+        self.replica.operations.publish();
         if state.running.is_some() {
             self.update_if_changed(&mut state);
-            let silence = self.replica.timeline.presence.last_seen(now());
+            let silence = self.replica.timeline.presence.last_seen(now);
             let seconds = silence.map_or(f64::NAN, |silence| silence.as_secs_f64());
             self.replica.condition.metrics.loop_silence.set(seconds);
             let is_in_turn = self.replica.timeline.read_turn().0 > 0;
             self.replica.publish(is_in_turn || self.words.is_blocked.load(Relaxed));
+            let idle = state.idle.filter(|it| it.0 == signs).unwrap_or((signs, now));
+            state.idle = state.settled.is_some_and(|it| it.is_idle).then_some(idle);
+            if state.idle.is_some() && (now - idle.1).ns() > DELAY_NS {
+                state.dormant = Dormant::new(self, signs, now);
+            }
         } else {
             self.replica.publish_links();
         }
@@ -242,6 +275,18 @@ impl Probe {
     /// work waits for it.
     pub fn always_ticks(mut self) -> Probe {
         self.always_ticks = true;
+        self
+    }
+
+    /// Makes a busy node cheaper, by estimating the ordinary values in its histograms from a sample. This
+    /// applies to all clones of the probe, and to the handles that it has returned.
+    ///
+    /// From about 350 operations of one kind per second on, their durations are recorded in short windows
+    /// at irregular intervals, and weighted. Counters, gauges and the counts of histograms stay exact. So
+    /// does any duration that is over both 1 ms and four times the recent median. After a failure, or a
+    /// duration of 50 ms or more, everything is recorded until a whole snapshot interval has been calm.
+    pub fn sampled_timing(self) -> Probe {
+        self.shared.replica.sample_timing();
         self
     }
 

@@ -51,6 +51,15 @@ impl<T> Queue<T> {
 
     #[inline(always)]
     pub fn remove_front(&mut self) {
+        if self.rest.is_empty() {
+            self.first = None;
+        } else {
+            self.move_up();
+        }
+    }
+
+    #[inline(never)]
+    fn move_up(&mut self) {
         self.first = self.rest.pop_front();
     }
 

@@ -8,6 +8,7 @@ use super::link::Link;
 use super::member::{Member, Peer};
 use super::members::{Members, Roles};
 use super::operations::{APPLY, LOG_WRITE, NodeOperations, READY};
+use super::sampling::Kind;
 use super::stages::WriteRecorder;
 use super::timeline::Timeline;
 use super::{NO_LEADER, Requests, RunningTime, now};
@@ -15,8 +16,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tachometer_catalogue::raft::{NodeState, RaftMetrics};
-use tachometer_engine::adapter::wall_time;
+use tachometer_catalogue::raft::{NodeState, RaftMetrics, Rpc};
+use tachometer_engine::adapter::{add_weak_collector, giving_way, wall_time};
+use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{Error, Registry, Stamp, Unregister as _, WeakRegistry};
 use tachometer_support::sync::Mutex;
 
@@ -72,16 +74,18 @@ struct Leadership {
 #[repr(C)]
 pub(crate) struct Replica<Id> {
     pub timeline: Arc<Timeline>,
+    /// Whether the sizes of entries can be known.
+    pub has_sizes: bool,
+    pub members: Members<Id>,
     /// Set once the application reports its writes.
     pub writes: OnceLock<Arc<WriteState>>,
+    reads: OnceLock<Reads>,
     pub append_history: SharedHistory,
-    pub members: Members<Id>,
+
     pub metrics: RaftMetrics,
     pub operations: NodeOperations,
     pub condition: Condition,
-    /// Whether the sizes of entries can be known.
-    pub has_sizes: bool,
-    reads: OnceLock<Reads>,
+
     requests: OnceLock<Requests>,
     registry: WeakRegistry,
     leadership: Mutex<Option<Leadership>>,
@@ -115,7 +119,48 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         })
     }
 
+    /// Enables [sampled timing](super::sampling).
+    pub fn sample_timing(&self) {
+        let Some(registry) = self.registry.upgrade() else { return };
+        let (metrics, sampling) = (&self.metrics, &self.timeline.sampling);
+        let help = "Observations in the histograms whose values sampled timing has estimated.";
+        match giving_way(&registry)
+            .counter("raft_estimated_observations_total", help)
+            .map(|it| sampling.enable(it))
+        {
+            Ok(true) => {
+                _ = add_weak_collector(&registry, &self.timeline, |it| it.sampling.collect())
+            }
+            Ok(false) => return,
+            Err(error) => {
+                return log_message(
+                    Level::Warn,
+                    format!(
+                        "a Raft probe records every duration, because it cannot enable sampled timing: {error}"
+                    ),
+                );
+            }
+        }
+        for (kind, histogram) in [
+            (Kind::Append, &metrics.log_append_duration),
+            (Kind::Apply, &metrics.apply_duration),
+            (Kind::RoundTrip, &metrics.rpc_duration.handle(Rpc::AppendEntries)),
+            (Kind::Commit, &metrics.commit_latency),
+            (Kind::Batch, &metrics.commit_batch),
+        ] {
+            sampling.attach(kind, histogram, &[]);
+        }
+        self.timeline.recorder.attach_to(sampling);
+        if let Some(Reads(Some(reads))) = self.reads.get() {
+            reads.attach();
+        }
+        if let Some(requests) = self.requests.get() {
+            requests.attach();
+        }
+    }
+
     pub fn unregister(&self) {
+        self.timeline.sampling.unregister();
         self.metrics.unregister();
         self.operations.unregister();
         self.condition.unregister();
@@ -127,12 +172,16 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
     }
 
     pub fn reads(&self) -> &Reads {
-        self.reads.get_or_init(|| Reads(Some(Arc::new(ReadState::new(&self.condition.metrics)))))
+        self.reads.get_or_init(|| {
+            Reads(Some(Arc::new(ReadState::new(&self.condition.metrics, &self.timeline))))
+        })
     }
 
     pub fn requests(&self) -> Requests {
         let Some(registry) = self.registry.upgrade() else { return Requests::OFF };
-        self.requests.get_or_init(|| Requests::new(&registry, &self.condition.metrics)).clone()
+        self.requests
+            .get_or_init(|| Requests::new(&registry, &self.condition.metrics, &self.timeline))
+            .clone()
     }
 
     /// Returns the node's [running time](super::presence).
@@ -294,10 +343,14 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
             open_writes: self.writes.get().and_then(|writes| writes.open()),
             unanswered: self.writes.get().map_or(Duration::ZERO, |writes| writes.unanswered()),
         });
+        self.publish_reads();
+        self.publish_links();
+    }
+
+    pub fn publish_reads(&self) {
         if let Some(Reads(Some(reads))) = self.reads.get() {
             self.condition.metrics.reads_overdue.set(reads.count_overdue() as f64);
         }
-        self.publish_links();
     }
 
     pub fn publish_links(&self) {

@@ -1,12 +1,15 @@
 //! Reports how an application answers its clients. This needs nothing from the consensus loop.
 
 use super::open::Open;
+use super::sampling::Kind;
+use super::timeline::Timeline;
+use super::{Instant, now};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use tachometer_catalogue::raft::RaftConditionMetrics;
 use tachometer_engine::adapter::add_weak_collector;
-use tachometer_engine::{Counter, Gauge, Histogram, Registry, Stamp};
+use tachometer_engine::{Counter, Gauge, Histogram, Registry};
 
 /// What a response means for the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,7 +39,10 @@ impl Reply {
 
 /// The series of the writes or the reads of one node.
 #[derive(Clone, Debug)]
+#[repr(C)]
 struct Series {
+    timeline: Arc<Timeline>,
+    kind: Kind,
     results: [Counter; RESULTS.len()],
     durations: Histogram,
 }
@@ -48,9 +54,18 @@ struct Operation {
 }
 
 impl Operation {
-    fn new(metrics: &RaftConditionMetrics, name: &str) -> Operation {
+    fn new(
+        metrics: &RaftConditionMetrics,
+        timeline: &Arc<Timeline>,
+        (name, kind): (&str, Kind),
+    ) -> Operation {
         let results = RESULTS.map(|result| metrics.requests.member([name, result]));
-        let series = Series { results, durations: metrics.request_duration.member([name]) };
+        let series = Series {
+            timeline: timeline.clone(),
+            kind,
+            results,
+            durations: metrics.request_duration.member([name]),
+        };
         Operation { open: Open::new(series), overdue: metrics.requests_overdue.member([name]) }
     }
 }
@@ -82,12 +97,27 @@ impl Requests {
     pub(crate) const OFF: Requests = Requests(None);
 
     /// Clients still come after the node has stopped, so the requests have their own collector.
-    pub(crate) fn new(registry: &Registry, metrics: &RaftConditionMetrics) -> Requests {
-        let operations = Arc::new(["write", "read"].map(|name| Operation::new(metrics, name)));
+    pub(crate) fn new(
+        registry: &Registry,
+        metrics: &RaftConditionMetrics,
+        timeline: &Arc<Timeline>,
+    ) -> Requests {
+        let kinds = [("write", Kind::WriteRequest), ("read", Kind::ReadRequest)];
+        let operations = Arc::new(kinds.map(|kind| Operation::new(metrics, timeline, kind)));
         let _ = add_weak_collector(registry, &operations, |operations| {
             operations.iter().for_each(|it| it.overdue.set(it.open.count_overdue() as f64));
         });
-        Requests(Some(operations))
+        let requests = Requests(Some(operations));
+        requests.attach();
+        requests
+    }
+
+    /// Lets the durations be sampled, if sampled timing is enabled.
+    pub(crate) fn attach(&self) {
+        for operation in self.0.as_deref().into_iter().flatten() {
+            let series = operation.open.start();
+            series.timeline.sampling.attach(series.kind, &series.durations, &[]);
+        }
     }
 
     /// Runs the `handler` of a write, and reports the `reply` that its response stands for.
@@ -134,7 +164,7 @@ impl Requests {
 
     #[inline]
     fn start(&self, operation: usize) -> PendingRequest {
-        let open = self.0.as_ref().map(|all| (all[operation].open.start(), Stamp::now()));
+        let open = self.0.as_ref().map(|all| (all[operation].open.start(), now()));
         PendingRequest { open, reply: Reply::Failed }
     }
 }
@@ -144,7 +174,7 @@ impl Requests {
 #[must_use = "a request that is dropped has failed"]
 pub struct PendingRequest {
     /// Its series and its arrival, unless the probe is off.
-    open: Option<(Arc<Series>, Stamp)>,
+    open: Option<(Arc<Series>, Instant)>,
     reply: Reply,
 }
 
@@ -166,10 +196,19 @@ impl Drop for PendingRequest {
     #[inline]
     fn drop(&mut self) {
         let Some((series, arrived)) = &self.open else { return };
-        let (duration_ns, group) = (arrived.elapsed_ns(), tachometer_engine::group());
+        let (now, sampling, group) = (now(), &series.timeline.sampling, tachometer_engine::group());
         group.add(&series.results[self.reply as usize], 1);
-        if self.reply == Reply::Served {
-            group.record(&series.durations, duration_ns);
+        match self.reply {
+            Reply::Served => sampling.record_in(
+                &group,
+                series.kind,
+                &series.durations,
+                (now - *arrived).ns(),
+                1,
+                now,
+            ),
+            Reply::Failed => sampling.on_trouble(),
+            Reply::Redirected | Reply::Ignored => {}
         }
     }
 }

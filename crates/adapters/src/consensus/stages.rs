@@ -5,6 +5,7 @@
 //! long anything else had held up the loop. The time between two moments can therefore go to whatever
 //! delayed the node, even if that was the work for another write.
 
+use super::sampling::{Kind, Sampling};
 use super::{Instant, STALL_NS, Span};
 use tachometer_catalogue::raft::{
     Outcome, RaftConditionMetrics, RaftMetrics, RaftOperationMetrics, WriteStage,
@@ -14,7 +15,7 @@ use tachometer_engine::adapter::{SlowestTable, list_if_slow};
 use tachometer_engine::{Counter, EnumFamily, Error, Group, Histogram, LabelEnum as _, Stages};
 use tachometer_support::sync::Mutex;
 
-const STAGES: usize = WriteStage::ALL.len();
+pub(super) const STAGES: usize = WriteStage::ALL.len();
 
 /// The number of threads that can offer a slowest write at once. A further one is a dropped timing.
 const MAX_OFFERS: usize = 7;
@@ -208,6 +209,12 @@ impl Timing {
         Some(Timing { start: at, log, ..self })
     }
 
+    /// Tells `sampling` that this timing has been recorded for `commands`.
+    #[inline(always)]
+    pub fn add_to_sample(self, sampling: &Sampling, commands: u64, now: Instant) {
+        sampling.on_recorded(Kind::Write, self.total(), &self.nanos, commands, now);
+    }
+
     #[inline(always)]
     pub fn total(&self) -> u64 {
         self.nanos.iter().fold(0, |sum, nanos| sum.wrapping_add(*nanos))
@@ -231,6 +238,10 @@ impl WriteRecorder {
             slowest_totals: Mutex::new(condition.slowest_write_stages.clone()),
             dropped_timings: condition.dropped_timings.clone(),
         })
+    }
+
+    pub fn attach_to(&self, sampling: &Sampling) {
+        sampling.attach(Kind::Write, &self.durations, &self.counters);
     }
 
     /// Called when an append has become durable. Returns its duration in nanoseconds.
@@ -280,6 +291,11 @@ impl WriteRecorder {
         let total = timing.total();
         list_if_slow(&self.list, index, timing.start.stamp(), total, || timing.nanos);
         self.slowest.offer(total, || std::array::from_fn(|stage| timing.nanos[stage]));
+    }
+
+    /// Returns `true` if [`WriteRecorder::publish_slowest`] has a write to count.
+    pub fn has_slowest(&self) -> bool {
+        !self.slowest.admits(1)
     }
 
     /// Counts the stages of the slowest write since the last call.

@@ -18,8 +18,9 @@ mod marks;
 
 pub(crate) use log_writer::LogWriter;
 
-use super::activity::{BusyClock, Calls, InProgress};
+use super::activity::{BusyClock, Calls, InProgress, Slot};
 use super::presence::Presence;
+use super::sampling::{Kind, Sampling};
 use super::stages::{Moment, Timing, Write, WriteRecorder};
 use super::{Instant, MS, now};
 use marks::{Commit, Marks};
@@ -49,20 +50,31 @@ const MIN_LISTED_FAILURE_NS: u64 = MS;
 /// The value of a field that holds no number.
 const NONE: u64 = u64::MAX;
 
-/// The timeline of one node.
+/// The timeline of one node. A follower of openraft uses only its first two cache lines.
 #[derive(Debug)]
-#[repr(C, align(64))]
+#[repr(C, align(128))]
 pub(crate) struct Timeline {
     pub log_writes: InProgress,
     pub applies: InProgress,
-    /// The turn of the loop that is in progress.
-    pub turn: InProgress,
+
     /// Runs while the node is blocked in its log. It need only run on a leader.
     pub log: BusyClock,
     /// Runs while the state machine has entries to apply. It need only run on a leader.
     pub machine: BusyClock,
-    pub calls: Calls,
+    /// The background flush that began while no other was in progress.
+    pub flush: Slot,
+    has_led: AtomicBool,
+    /// Set by a client whose marks were overwritten before it ran.
+    is_too_small: AtomicBool,
+    /// Whether clients end their own writes.
+    has_clients: AtomicBool,
+    pub sampling: Sampling,
     pub presence: Presence,
+    /// The turn of the loop that is in progress.
+    pub turn: InProgress,
+    pub calls: Calls,
+    /// Whether another probe has existed in the same scope, and so may have set the gauges.
+    pub is_shared: AtomicBool,
     /// The number of the oldest commit that is not fully applied. [`NONE`] until the first apply,
     /// because the state machine may not be observed at all.
     next_to_apply: AtomicU64,
@@ -71,10 +83,6 @@ pub(crate) struct Timeline {
     /// The numbers of the first append and commit from which on the indexes only rise.
     first_append: AtomicU64,
     first_commit: AtomicU64,
-    /// Set by a client whose marks were overwritten before it ran.
-    is_too_small: AtomicBool,
-    /// Whether clients end their own writes.
-    has_clients: AtomicBool,
     /// The range of indexes of each apply, followed by its moment. Only clients read it.
     applied: Growing<Ring<6>, { APPLY_SLOTS.len() }>,
     /// The first size is allocated when the node first leads.
@@ -101,7 +109,11 @@ impl Timeline {
             turn: InProgress::default(),
             log: BusyClock::default(),
             machine: BusyClock::default(),
+            flush: Slot::default(),
+            has_led: AtomicBool::new(false),
+            sampling: Sampling::default(),
             calls: Calls::default(),
+            is_shared: AtomicBool::new(false),
             presence: Presence::default(),
             next_to_apply: AtomicU64::new(NONE),
             last_applied_commit: AtomicU64::new(NONE),
@@ -123,6 +135,11 @@ impl Timeline {
         }
     }
 
+    #[inline]
+    pub fn is_alone(&self) -> bool {
+        !self.is_shared.load(Relaxed)
+    }
+
     /// Called before a client first ends its own write.
     pub fn expect_clients(&self) {
         self.has_clients.store(true, Relaxed);
@@ -137,13 +154,14 @@ impl Timeline {
     pub fn prepare_to_lead(&self) {
         if !self.has_led() {
             self.marks.grow(|size| Marks::new(MAX_PENDING[size]));
+            self.has_led.store(true, Relaxed);
         }
     }
 
     /// Returns `true` if this node has ever been the leader.
     #[inline]
     pub fn has_led(&self) -> bool {
-        !self.marks.is_empty()
+        self.has_led.load(Relaxed)
     }
 
     #[inline(always)]
@@ -229,6 +247,9 @@ impl Timeline {
         parts: impl IntoIterator<Item = (Instant, u64)>,
         commands: Option<u64>,
     ) {
+        if self.sampling.is_attached(Kind::Write) {
+            return self.on_sampled_write(index, proposed, arrived, parts, commands);
+        }
         let (recorder, timing) = (&self.recorder, self.time_write(index, proposed, arrived, now()));
         let (mut recording, mut earliest, mut timed) = (recorder.record(), arrived, 0_u64);
         for (arrived, commands) in parts {
@@ -241,10 +262,47 @@ impl Timeline {
         recorder.list(&recorder.since(earliest, timing), index);
     }
 
+    /// Like [`Timeline::on_write_succeeded`], but looks for the stages only if a part is not skipped.
+    #[inline(never)]
+    fn on_sampled_write(
+        &self,
+        index: u64,
+        proposed: Option<Moment>,
+        arrived: Instant,
+        parts: impl IntoIterator<Item = (Instant, u64)>,
+        commands: Option<u64>,
+    ) {
+        let (recorder, now, mut earliest, mut timing) = (&self.recorder, now(), arrived, None);
+        // Count first, so that the histogram is never ahead.
+        recorder.count(Outcome::Ok, commands.unwrap_or(0));
+        for (at, count) in parts {
+            if commands.is_none() {
+                recorder.count(Outcome::Ok, count);
+            }
+            if !self.sampling.skip(Kind::Write, (now - at).ns(), count, now) {
+                earliest = earliest.min(at);
+                let timing =
+                    timing.get_or_insert_with(|| self.time_any(index, proposed, arrived, now));
+                self.record_sampled_part(at, timing, count, now);
+            }
+        }
+        if let Some(timing) = timing {
+            recorder.list(&recorder.since(earliest, timing), index);
+        }
+    }
+
+    #[cold]
+    fn record_sampled_part(&self, arrived: Instant, timing: &Timing, commands: u64, now: Instant) {
+        let timing = self.recorder.since(arrived, *timing);
+        self.recorder.record().add(&timing, commands);
+        timing.add_to_sample(&self.sampling, commands, now);
+    }
+
     /// Counts and lists a client's write that has failed or was cancelled.
     #[cold]
     pub fn on_write_failed(&self, proposed: Option<Moment>, arrived: Instant, commands: u64) {
         self.recorder.count(Outcome::Error, commands);
+        self.sampling.on_trouble();
         self.list_failure(proposed, arrived, now());
     }
 

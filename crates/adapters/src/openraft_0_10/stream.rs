@@ -5,11 +5,15 @@
 //!
 //! The transport may read requests and responses on different tasks, which share a ring of the
 //! pending requests. While the ring is full, further requests are counted but not timed.
+//!
+//! The halves share only a [`Ring`] and [`Published`] words, each with one writer. A request is written
+//! before `sent` covers it, so a reader that gets `sent` first finds its record, if it has one. A record is
+//! not reused before `next_record` has passed it. The counts are private to the half with the responses.
 
 use crate::consensus::{RunningTime, now};
 use crate::openraft_common::{Connection, Request};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
 use std::time::Duration;
 use tachometer_catalogue::raft::{Rpc, RpcError};
 use tachometer_engine::adapter::Ring;
@@ -38,12 +42,10 @@ struct Shared<Id, K> {
     sent: Published,
     /// The index after the last entry of the newest request, and the running time when that was sent.
     newest: [Published; 2],
-    /// The oldest record whose request is not complete. Relaxed: a stale value only makes the ring
-    /// seem fuller, and the ring detects a record that is overwritten while it is read.
-    next_record: AtomicU64,
-    /// Set once openraft has dropped the responses. A task of the transport may read requests for
-    /// longer than that. Relaxed: the flag only decides what is recorded.
-    is_closed: AtomicBool,
+    /// The oldest record whose request is not complete. A stale value only makes the ring seem fuller.
+    next_record: Published,
+    /// 1 once openraft has dropped the responses. A task of the transport may read requests for longer.
+    is_closed: Published,
     /// The number of each timed request, followed by the same words as in `newest`.
     records: Ring<3>,
 }
@@ -65,13 +67,13 @@ impl<Id, K> Requests<Id, K> {
     #[inline]
     pub fn on_sent(&mut self, last_index: Option<u64>, bytes: u64) {
         let Shared { connection, sent, newest, next_record, is_closed, records } = &*self.0;
-        if is_closed.load(Ordering::Relaxed) {
+        if is_closed.get() != 0 {
             return;
         }
         let (number, end, now) = (sent.get(), end_of(last_index), connection.running(now()));
         connection.count_append_sent(bytes);
         connection.link.on_request(now);
-        if records.next_number() < next_record.load(Ordering::Relaxed) + MAX_TIMED {
+        if records.next_number() < next_record.get() + MAX_TIMED {
             records.push([number, end, now.0]);
         }
         newest[0].set(end);
@@ -111,7 +113,7 @@ impl<Id, K> Responses<Id, K> {
         if number >= sent.get() {
             return None;
         }
-        let mut later = (next_record.load(Ordering::Relaxed)..).map_while(|at| records.get(at));
+        let mut later = (next_record.get()..).map_while(|at| records.get(at));
         let [recorded, end, sent_at] = later
             .find(|record| record[0] >= number)
             .unwrap_or_else(|| [u64::MAX, newest[0].get(), newest[1].get()]);
@@ -122,9 +124,7 @@ impl<Id, K> Responses<Id, K> {
     #[inline]
     fn complete_oldest(&mut self, is_timed: bool) {
         self.complete += 1;
-        let next_record = &self.shared.next_record;
-        next_record
-            .store(next_record.load(Ordering::Relaxed) + u64::from(is_timed), Ordering::Relaxed);
+        self.shared.next_record.add(is_timed.into());
     }
 
     /// Called for each successful response, with the index of the last entry that it acknowledges.
@@ -177,7 +177,7 @@ impl<Id, K> Responses<Id, K> {
 
 impl<Id, K> Drop for Responses<Id, K> {
     fn drop(&mut self) {
-        self.shared.is_closed.store(true, Ordering::Relaxed);
+        self.shared.is_closed.set(1);
         let opening = self.opening.take().filter(|_| self.pending(0).is_none());
         let pending = (self.counted..).map_while(|number| Some(self.pending(number)?.0));
         for request in pending.chain(opening) {

@@ -4,6 +4,7 @@ use super::NodeId;
 use super::state::ProbeState;
 use crate::consensus::link::Link;
 use crate::consensus::member::{Member, Peer};
+use crate::consensus::sampling::Kind;
 use crate::consensus::timeline::Timeline;
 use crate::consensus::{Instant, RunningTime, now};
 use std::sync::Arc;
@@ -102,7 +103,13 @@ impl<Id, K> Connection<Id, K> {
         let duration_ns = (running - request.started).ns();
         if request.rpc == Rpc::AppendEntries && request.is_timed && result.is_ok() {
             self.appends_succeeded.inc();
-            self.append_durations.record(duration_ns);
+            self.timeline.sampling.record(
+                Kind::RoundTrip,
+                &self.append_durations,
+                duration_ns,
+                1,
+                now,
+            );
             self.link.on_response(running);
             self.link.on_round_trip(duration_ns);
         } else {
@@ -117,6 +124,7 @@ impl<Id, K> Connection<Id, K> {
         match result {
             Err(error) => {
                 counters.failed(error);
+                self.timeline.sampling.on_trouble();
                 return self.link.on_failure(running);
             }
             Ok(ns) if request.is_timed => {

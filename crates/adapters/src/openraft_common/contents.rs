@@ -1,6 +1,8 @@
 //! Types that are used with `Contents`, the trait through which an application describes its log
 //! entries. Each version of openraft has its own `Contents` trait, but both share these types.
 
+use crate::consensus::Instant;
+use crate::consensus::sampling::{Kind, Sampling};
 use std::any::TypeId;
 use std::cell::Cell;
 use std::fmt;
@@ -35,20 +37,22 @@ pub(crate) fn knows_sizes<K: 'static>(bytes: impl FnOnce() -> u64) -> bool {
 pub struct Commit<'a> {
     group: Group,
     latency: &'a Histogram,
+    sampling: &'a Sampling,
     now: Stamp,
 }
 
 impl<'a> Commit<'a> {
     #[inline]
-    pub(super) fn new(latency: &'a Histogram, now: Stamp) -> Self {
-        Self { group: tachometer_engine::group(), latency, now }
+    pub(super) fn new(latency: &'a Histogram, sampling: &'a Sampling, now: Stamp) -> Self {
+        Self { group: tachometer_engine::group(), latency, sampling, now }
     }
 
     /// Records the latency of commands that were proposed at the time `at`. `commands` is the
     /// number of commands that share this timestamp.
     #[inline]
     pub fn proposed_at(&self, at: Stamp, commands: u64) {
-        self.group.record_n(self.latency, self.now.ns_since(at), commands);
+        let (latency_ns, now) = (self.now.ns_since(at), Instant::of(self.now));
+        self.sampling.record_in(&self.group, Kind::Commit, self.latency, latency_ns, commands, now);
     }
 }
 

@@ -1,13 +1,15 @@
 //! Times the appends of a log that makes entries durable in the background.
 
 use super::state::ProbeState;
+use crate::consensus::sampling::Kind;
 use crate::consensus::timeline::{AppendNumber, Timeline};
 use crate::consensus::{Instant, now};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Once};
 use std::time::Duration;
 use tachometer_engine::adapter::probe::Loan;
-use tachometer_engine::adapter::started_at;
+
+use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{Histogram, Operation, Operations};
 
 /// The value of `Flushes::marked_append` if the append has no mark.
@@ -15,7 +17,7 @@ const UNMARKED: u64 = u64::MAX;
 
 /// The state that a log's wrapper shares with its [`AppendTimer`]s.
 ///
-/// All accesses are relaxed, because only the log's task makes them.
+/// All accesses are relaxed, because no word publishes another.
 #[derive(Debug)]
 #[repr(C)]
 pub(crate) struct Flushes {
@@ -25,9 +27,12 @@ pub(crate) struct Flushes {
     is_timed_by_log: AtomicBool,
     /// Whether the node does nothing else until an append is durable, as openraft 0.9 does.
     pub blocks_node: bool,
+    /// The flushes that were dropped since the last one began. Any thread adds to this.
+    dropped: AtomicU32,
     timeline: Arc<Timeline>,
     in_progress: Operations,
     durations: Histogram,
+    warning: Once,
 }
 
 impl Flushes {
@@ -39,7 +44,16 @@ impl Flushes {
     ) -> Flushes {
         let marked_append = AtomicU64::new(UNMARKED);
         let is_timed_by_log = AtomicBool::new(false);
-        Flushes { marked_append, is_timed_by_log, blocks_node, timeline, in_progress, durations }
+        Flushes {
+            marked_append,
+            is_timed_by_log,
+            blocks_node,
+            timeline,
+            in_progress,
+            durations,
+            dropped: AtomicU32::new(0),
+            warning: Once::new(),
+        }
     }
 
     #[inline]
@@ -58,8 +72,25 @@ impl Flushes {
         self.marked_append.store(number.map_or(UNMARKED, |number| number.0), Relaxed);
     }
 
+    /// Called when a node starts. The flushes that ended with its predecessor were no mistake.
+    pub fn forget_dropped(&self) {
+        self.dropped.store(0, Relaxed);
+    }
+
+    /// The time until the drop is not recorded, because it would make a disk look fast that was never timed.
+    #[cold]
+    fn report_dropped(&self) {
+        self.timeline.recorder.dropped_timings.add(self.dropped.swap(0, Relaxed).into());
+        self.timeline.sampling.on_trouble();
+        self.warning.call_once(|| {
+            let message = "an append to the Raft log is not timed, because its `Appending` was dropped; unless \
+                           the append has failed, call `Appending::durable` when its entries are durable";
+log_message(Level::Warn, message.to_owned());
+});
+    }
+
     pub fn oldest_age(&self) -> Duration {
-        self.in_progress.oldest_age()
+        self.in_progress.oldest_age().max(self.timeline.flush.read().1)
     }
 }
 
@@ -82,8 +113,12 @@ impl AppendTimer {
     pub fn start(&mut self) -> Appending {
         let Some(flushes) = &self.flushes else { return Appending(None) };
         flushes.set_timed_by_log(true);
-        let write = flushes.in_progress.start().into_owned();
-        let started = Instant::of(started_at(&write));
+        if flushes.dropped.load(Relaxed) > 0 {
+            flushes.report_dropped();
+        }
+        let started = now();
+        let overlapping = (!flushes.timeline.flush.claim(started))
+            .then(|| flushes.in_progress.start().into_owned());
         let number = Some(flushes.marked_append.load(Relaxed)).filter(|number| *number != UNMARKED);
         let number = number.map(AppendNumber);
         if let Some(number) = number {
@@ -91,11 +126,19 @@ impl AppendTimer {
         }
         let loan =
             (flushes.blocks_node && number.is_some()).then(|| flushes.timeline.log.lend(started));
-        Appending(Some(Flush { flushes: flushes.clone(), write, number, loan }))
+        Appending(Some(Flush {
+            flushes: flushes.clone(),
+            started,
+            overlapping,
+            number,
+            loan,
+            is_recorded: false,
+        }))
     }
 }
 
-/// An append in progress. Dropping it ends the append without recording its duration.
+/// An append in progress. Dropping it, as after an I/O error, ends the append without a duration. If the
+/// log goes on, that counts in `raft_dropped_timings_total`, and the first time logs a warning.
 #[derive(Debug)]
 #[must_use = "an append is recorded only when this is finished"]
 pub struct Appending(Option<Flush>);
@@ -103,10 +146,13 @@ pub struct Appending(Option<Flush>);
 #[derive(Debug)]
 struct Flush {
     flushes: Arc<Flushes>,
-    write: Operation<'static>,
+    started: Instant,
+    /// Tracks the flush, unless it has the timeline's slot, which is cheaper.
+    overlapping: Option<Operation<'static>>,
     number: Option<AppendNumber>,
     /// Keeps the log's busy clock running while the node waits for this flush.
     loan: Option<Loan>,
+    is_recorded: bool,
 }
 
 impl Appending {
@@ -121,7 +167,9 @@ impl Appending {
         }
         flush.release_node(|| now);
         let Flushes { timeline, durations, .. } = &*flush.flushes;
-        durations.record(timeline.recorder.on_durable(Instant::of(started_at(&flush.write)), now));
+        let duration_ns = timeline.recorder.on_durable(flush.started, now);
+        timeline.sampling.record(Kind::Append, durations, duration_ns, 1, now);
+        flush.is_recorded = true;
     }
 }
 
@@ -137,6 +185,12 @@ impl Flush {
 impl Drop for Flush {
     #[inline]
     fn drop(&mut self) {
-        self.release_node(now);
+        if self.overlapping.is_none() {
+            self.flushes.timeline.flush.free();
+        }
+        if !self.is_recorded {
+            self.release_node(now);
+            self.flushes.dropped.fetch_add(1, Relaxed);
+        }
     }
 }

@@ -4,6 +4,7 @@ use super::NodeId;
 use super::ending::EndGuard;
 use super::state::{ProbeState, state_if_recording};
 use super::votes::Vote;
+use crate::consensus::sampling::Kind;
 use crate::consensus::stages::Moment;
 use crate::consensus::timeline::LogWriter;
 use crate::consensus::{Instant, now};
@@ -58,6 +59,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         let Some(shared) = &self.shared else { return };
         *shared.next_ticker.lock() = Some(Arc::downgrade(&self.is_busy));
         shared.exclude_existing_entries(last);
+        shared.flushes.forget_dropped();
         shared.indexes.on_started(last.unwrap_or(0));
         let [start, end] = [purged, last].map(|index| index.map_or(0, |index| index + 1));
         shared.replica.append_history.lock().start_with_entries(start..end, Stamp::now());
@@ -125,7 +127,8 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         // If the entries carry no proposal time, the leader records the time from append to commit.
         let record = |latency_ns, entries| {
             if !shared.has_proposal_times && shared.votes.is_leader() {
-                replica.metrics.commit_latency.record_n(latency_ns, entries);
+                let latencies = &replica.metrics.commit_latency;
+                replica.timeline.sampling.record(Kind::Commit, latencies, latency_ns, entries, now);
             }
         };
         if self.writer.awaits(index)
@@ -258,10 +261,9 @@ impl<Id: NodeId, K> Append<'_, Id, K> {
         let durable_at = (!shared.flushes.is_timed_by_log()).then(now);
         if let Some(durable_at) = durable_at {
             timeline.log.stop(|| durable_at);
-            replica
-                .metrics
-                .log_append_duration
-                .record(timeline.recorder.on_durable(started.at, durable_at));
+            let duration_ns = timeline.recorder.on_durable(started.at, durable_at);
+            let durations = &replica.metrics.log_append_duration;
+            timeline.sampling.record(Kind::Append, durations, duration_ns, 1, durable_at);
         }
         let Some(first) = self.first_index else { return };
         replica.append_history.append(first, entry_count, self.bytes, started.at.stamp());

@@ -6,6 +6,7 @@ use super::ending::EndGuard;
 use super::state::{ProbeState, state_if_recording};
 use crate::consensus::members::Roles;
 use crate::consensus::operations::{SNAPSHOT_BUILD, SNAPSHOT_INSTALL};
+use crate::consensus::sampling::Kind;
 use crate::consensus::timeline::{Applied, Timeline};
 use crate::consensus::{Instant, now};
 use std::sync::Arc;
@@ -150,8 +151,11 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
                 self.own_commands += commands;
             }
             if shared.has_proposal_times {
-                let commit =
-                    Commit::new(&shared.replica.metrics.commit_latency, self.started.stamp());
+                let commit = Commit::new(
+                    &shared.replica.metrics.commit_latency,
+                    &shared.replica.timeline.sampling,
+                    self.started.stamp(),
+                );
                 proposed_at(&shared.contents, &commit);
             }
         }
@@ -172,30 +176,37 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
             // Entries without commands, such as a new leader's first entry, are not writes.
             let direct =
                 shared.direct_writes.on_applied(last_index, own_commands, &timeline.recorder);
-            if let Some(parts) = timeline.on_applied(self.indexes.clone(), now)
+            if timeline.has_led()
+                && let Some(parts) = timeline.on_applied(self.indexes.clone(), now)
                 && direct > 0
                 && replica.writes.get().is_none()
             {
-                self.time_direct_writes(parts, direct);
+                self.time_direct_writes(parts, direct, now);
             }
         }
         if commands > 0 {
-            replica.metrics.commit_batch.record(commands);
+            timeline.sampling.record(Kind::Batch, &replica.metrics.commit_batch, commands, 1, now);
         }
-        replica.metrics.apply_duration.record((now - started).ns());
+        let durations = &replica.metrics.apply_duration;
+        timeline.sampling.record(Kind::Apply, durations, (now - started).ns(), 1, now);
     }
 
     /// The direct `commands` of the batch are taken to be spread evenly over its entries.
     #[inline(never)]
-    fn time_direct_writes(&self, parts: Applied<'_>, commands: u64) {
-        let (direct_writes, recorder) =
-            (&self.shared.direct_writes, &self.shared.replica.timeline.recorder);
+    fn time_direct_writes(&self, parts: Applied<'_>, commands: u64, now: Instant) {
+        let Timeline { recorder, sampling, .. } = &*self.shared.replica.timeline;
+        let direct_writes = &self.shared.direct_writes;
         let all = direct_writes.count_in(self.indexes.clone()).max(1);
         let (mut recording, mut recorded) = (recorder.record(), 0);
         for (indexes, timing) in parts {
             let so_far = commands * direct_writes.count_in(self.indexes.start..indexes.end) / all;
-            if so_far > recorded {
-                recording.add(&timing, so_far - std::mem::replace(&mut recorded, so_far));
+            let count = so_far.saturating_sub(recorded);
+            recorded += count;
+            if count > 0 && !sampling.skip(Kind::Write, timing.total(), count, now) {
+                recording.add(&timing, count);
+                if sampling.is_attached(Kind::Write) {
+                    timing.add_to_sample(sampling, count, now);
+                }
                 recorder.list(&timing, indexes.end - 1);
             }
         }

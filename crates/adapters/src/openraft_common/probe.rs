@@ -71,6 +71,15 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
         Self { shared: None }
     }
 
+    /// Makes a busy node cheaper, by estimating the ordinary values in its histograms from a sample. See
+    /// [`consensus::Probe::sampled_timing`](crate::consensus::Probe::sampled_timing).
+    pub fn sampled_timing(self) -> Self {
+        if let Some(shared) = &self.shared {
+            shared.replica.sample_timing();
+        }
+        self
+    }
+
     /// Returns `true` if the probe is recording.
     #[inline]
     pub fn is_on(&self) -> bool {

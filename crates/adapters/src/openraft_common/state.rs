@@ -60,8 +60,8 @@ pub(crate) struct ProbeState<Id, K> {
     /// Copies the metrics that the node reports into the gauges.
     pub gauge_updates: Arc<GaugeUpdates>,
     pub pulse: Arc<Pulse>,
-    /// Run `gauge_updates` and `pulse`, count the slowest write, and amend `indexes`.
-    collectors: [Collector; 4],
+    /// Read the operations, run `gauge_updates` and `pulse`, count the slowest write, and amend `indexes`.
+    collectors: [Collector; 5],
 }
 
 impl<Id: NodeId, K> ProbeState<Id, K> {
@@ -74,6 +74,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         flush_blocks_node: bool,
     ) -> Result<Self, Error> {
         let replica = Replica::register(registry, SNAPSHOT_BUILD)?;
+        let operations = replica.operations.add_collector(registry);
         replica.condition.identify(&node);
         replica.members.get_or_register(&replica.metrics, &node);
         let (timeline, durations) =
@@ -101,6 +102,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             next_snapshot_trigger: Mutex::default(),
             is_paused: AtomicBool::new(false),
             collectors: [
+                operations,
                 add_weak_collector(registry, &gauge_updates, GaugeUpdates::update),
                 add_weak_collector(registry, &pulse, Pulse::publish),
                 slowest,
@@ -115,14 +117,14 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// Updates the gauges a last time, and unregisters all series.
     pub fn unregister(&self) {
         self.lives.lock().is_unregistered = true;
+        for collector in &self.collectors {
+            collector.unregister();
+        }
         self.gauge_updates.update();
         self.replica.timeline.recorder.publish_slowest();
         self.pulse.stop();
         self.gauge_updates.stop(|| self.replica.unregister());
         self.indexes.freeze();
-        for collector in &self.collectors {
-            collector.unregister();
-        }
     }
 
     /// Returns the size that `bytes` computes, or 0 without calling it if sizes are unknown.
@@ -159,7 +161,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         if *leader != self.node {
             self.votes.end_pre_vote();
             if !self.replica.members.count_append_from(leader) {
-                self.replica.peer(leader).as_peer().metrics.append_entries_received.inc();
+                self.replica.members.count_first_append_from(leader, &self.replica.peer(leader));
             }
         }
     }

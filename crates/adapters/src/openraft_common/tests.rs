@@ -82,6 +82,18 @@ fn a_leader_that_is_elected_again_counts_its_earlier_writes_and_no_blank_entry()
 }
 
 #[test]
+fn an_append_is_either_timed_or_counted_as_dropped() {
+    with_clock(|registry, _, engine| {
+        let mut node = Node::start(registry, 1);
+        (1..=2).for_each(|index| drop(node.append(index)));
+        node.append(3).durable();
+        let snapshot = engine.refresh();
+        assert_eq!(snapshot.histogram("raft_log_append_duration_seconds").unwrap().count(), 1);
+        assert_eq!(snapshot.counter("raft_dropped_timings_total"), Ok(2));
+    });
+}
+
+#[test]
 fn entries_that_another_leader_sent_during_a_pause_are_not_counted() {
     with_clock(|registry, _, engine| {
         let mut node = Node::start(registry, 1);
@@ -390,6 +402,47 @@ fn an_append_is_timed_once_whether_or_not_the_log_uses_its_timer() {
             node.log = LogHooks::new(Some(node.state.clone()));
             node.log.start_append().unwrap().finish();
             assert_eq!(appends(), (4, 15_000_000));
+        });
+    });
+}
+
+#[test]
+fn sampled_timing_keeps_the_counts_of_wrapped_and_direct_writes() {
+    const WRITES: u64 = 4_000;
+    test_support::run_isolated(|| {
+        with_clock(|registry, clock, engine| {
+            let mut leader = Node::start(registry, 1);
+            let state = leader.state.clone();
+            state.replica.sample_timing();
+            let connection = Connection::new(&state, &2);
+            for index in 1..=WRITES {
+                let write = index.is_multiple_of(2).then(|| ClientWrite::start(&state, 1));
+                let (flush, call) = (
+                    leader.append(index),
+                    connection.start_call(Rpc::AppendEntries, Duration::MAX),
+                );
+                clock.advance(Duration::from_millis(1));
+                flush.durable();
+                call.finish(Ok(()));
+                leader.commit_and_apply(index);
+                write.into_iter().for_each(|write| write.succeeded(index));
+                if index.is_multiple_of(500) {
+                    assert_eq!(writes(engine), index);
+                }
+            }
+            let snapshot = engine.refresh();
+            for name in ["write_duration", "commit_latency", "log_append_duration", "rpc_duration"]
+            {
+                let all = snapshot.histogram(&format!("raft_{name}_seconds")).unwrap();
+                assert_eq!(
+                    (all.count(), all.sum()),
+                    (WRITES, u128::from(WRITES) * 1_000_000),
+                    "{name}"
+                );
+            }
+            // Each write is in six histograms, and the first second is not sampled.
+            let estimated = snapshot.counter("raft_estimated_observations_total").unwrap();
+            assert!((4 * WRITES..6 * (WRITES - 1_000)).contains(&estimated), "{estimated}");
         });
     });
 }

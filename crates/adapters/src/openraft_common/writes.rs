@@ -19,6 +19,10 @@ const NOT_LEADING: u64 = u64::MAX;
 const ELECTED: u64 = u64::MAX - 1;
 
 /// Finds the direct writes of a node.
+///
+/// This is no protocol of its own. Whoever asks about an entry has received it through one of openraft's
+/// channels, after the stores that concern that entry. No word publishes another. Only
+/// `wrapped_commands` has competing writers, and each of them changes it in one atomic operation.
 #[derive(Debug)]
 pub(crate) struct DirectWrites {
     /// The index from which on the entries are this node's writes. Relaxed: only the log's task

@@ -133,6 +133,12 @@ impl Probe {
         Probe { probe: self.probe.always_ticks(), ..self }
     }
 
+    /// Makes a busy node cheaper, by estimating the ordinary values in its histograms from a sample. See
+    /// [`consensus::Probe::sampled_timing`].
+    pub fn sampled_timing(self) -> Probe {
+        Probe { probe: self.probe.sampled_timing(), ..self }
+    }
+
     /// Returns a handle that reports how the application answers its clients.
     pub fn requests(&self) -> Requests {
         self.probe.requests()

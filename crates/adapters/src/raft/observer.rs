@@ -267,7 +267,7 @@ impl Observer {
     }
 
     /// Called with each new `Ready`.
-    #[inline(never)]
+    #[inline(always)]
     pub fn on_ready<T: Storage>(&mut self, node: &mut Node, raft: &Raft<T>, ready: &Ready) {
         self.report_changes(node, raft);
         self.on_sent(node, ready.messages());

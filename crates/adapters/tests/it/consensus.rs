@@ -7,6 +7,7 @@ mod quiet;
 mod replies;
 mod requests;
 mod routine;
+mod sampled;
 mod stalls;
 
 use std::collections::BTreeSet;

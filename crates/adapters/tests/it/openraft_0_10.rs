@@ -9,7 +9,7 @@ mod silence;
 mod store;
 
 use crate::openraft_failures::{assert_fails, assert_stops};
-use crate::orders::{OF_ANY_NODE, assert_in_order};
+use crate::orders::assert_openraft_in_order;
 use futures_util::StreamExt as _;
 use openraft_0_10::Raft;
 use openraft_0_10::storage::RaftStateMachine as _;
@@ -279,15 +279,5 @@ fn only_contents_that_implement_bytes_export_bytes() {
 
 #[test]
 fn indexes_and_counts_keep_their_order_beside_a_busy_node() {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
-    let registry = Registry::new();
-    let probe = Probe::<Types>::register(&registry.scope([("replica", "1")]).unwrap(), 1).unwrap();
-    let raft = runtime.block_on(async {
-        let raft = Parts::default().start(1, &probe).await;
-        raft.initialize(BTreeMap::from([(1, ())])).await.unwrap();
-        raft.wait(None).applied_index_at_least(Some(1), "the election").await.unwrap();
-        raft
-    });
-    let write = || _ = runtime.block_on(raft.client_write(1)).unwrap();
-    assert_in_order(&registry, &["1"], OF_ANY_NODE, write);
+    assert_openraft_in_order!(|probe| Parts::default().start(1, &probe).await);
 }

@@ -57,6 +57,25 @@ fn values(snapshot: &Snapshot, replica: &str, chain: Chain) -> Vec<u64> {
     }))
 }
 
+/// Checks a sole voter of the version of openraft whose `Probe` and `Types` are in scope.
+macro_rules! assert_openraft_in_order {
+    (|$probe:ident| $start:expr) => {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
+        let registry = tachometer::Registry::new();
+        let scope = registry.scope([("replica", "1")]).unwrap();
+        let $probe = Probe::<Types>::register(&scope, 1).unwrap();
+        let raft = runtime.block_on(async {
+            let raft = $start;
+            raft.initialize(std::collections::BTreeMap::from([(1, ())])).await.unwrap();
+            raft.wait(None).applied_index_at_least(Some(1), "the election").await.unwrap();
+            raft
+        });
+        let write = || _ = runtime.block_on(raft.client_write(1)).unwrap();
+        crate::orders::assert_in_order(&registry, &["1"], crate::orders::OF_ANY_NODE, write);
+    };
+}
+pub(crate) use assert_openraft_in_order;
+
 /// Checks snapshots while another thread keeps calling `write`, until 100 of them have had new commits.
 pub fn assert_in_order(
     registry: &Registry,

@@ -4,6 +4,7 @@ use super::{Blocker, Node};
 use crate::consensus::link::charge_quorum_wait;
 use crate::consensus::progress::UNKNOWN;
 use crate::consensus::queue::Queue;
+use crate::consensus::sampling::Kind;
 use crate::consensus::stages::Timing;
 use crate::consensus::timeline::LogWriter;
 use crate::consensus::{Instant, Span};
@@ -109,7 +110,9 @@ impl Node {
     fn time_commit(&mut self, index: u64) {
         let now = self.now();
         let latencies = &self.shared.replica.metrics.commit_latency;
-        let record = |latency_ns, entries| latencies.record_n(latency_ns, entries);
+        let record = |latency_ns, entries| {
+            self.timeline.sampling.record(Kind::Commit, latencies, latency_ns, entries, now)
+        };
         if let Some(wait) = self.entries.log.on_committed(&self.timeline, index, now, record) {
             charge_quorum_wait(self.peers.iter().map(|peer| &*peer.link), wait);
         }
@@ -137,7 +140,9 @@ impl Node {
     #[inline(always)]
     pub(super) fn count_batch(&self, indexes: &Range<u64>) {
         if self.is_leader {
-            self.shared.replica.metrics.commit_batch.record(indexes.end - indexes.start);
+            let (sizes, size) =
+                (&self.shared.replica.metrics.commit_batch, indexes.end - indexes.start);
+            self.timeline.sampling.record(Kind::Batch, sizes, size, 1, self.time.now());
         }
     }
 
@@ -196,7 +201,8 @@ impl Node {
         {
             self.entries.applies.remove_front();
             if is_timed {
-                self.shared.replica.metrics.apply_duration.record((now - started).ns());
+                let durations = &self.shared.replica.metrics.apply_duration;
+                self.timeline.sampling.record(Kind::Apply, durations, (now - started).ns(), 1, now);
             }
         }
         self.publish_applies(now);
@@ -209,13 +215,23 @@ impl Node {
             }
         }
         if self.timeline.has_led() {
-            self.end_writes(first..index.saturating_add(1), now, is_timed);
+            let indexes = first..index.saturating_add(1);
+            if is_timed && self.timeline.sampling.is_attached(Kind::Write) {
+                self.end_writes::<true>(indexes, now, true);
+            } else {
+                self.end_writes::<false>(indexes, now, is_timed);
+            }
         }
     }
 
     /// Ends the proposals up to the end of `indexes`, which have just been applied.
     #[inline(never)]
-    fn end_writes(&mut self, indexes: Range<u64>, now: Instant, is_timed: bool) {
+    fn end_writes<const IS_SAMPLED: bool>(
+        &mut self,
+        indexes: Range<u64>,
+        now: Instant,
+        is_timed: bool,
+    ) {
         let (timeline, proposals, applied_end) =
             (&*self.timeline, &mut self.entries.proposals, indexes.end);
         let mut parts = timeline.on_applied(indexes, now);
@@ -227,6 +243,16 @@ impl Node {
         while let Some(Proposal { indexes, arrived, at, log }) = proposals.front_mut()
             && indexes.start < applied_end
         {
+            let applied = indexes.end.min(applied_end) - indexes.start;
+            if IS_SAMPLED
+                && timeline.sampling.skip(Kind::Write, (now - *arrived).ns(), applied, now)
+            {
+                indexes.start += applied;
+                if indexes.is_empty() {
+                    proposals.pop_front();
+                }
+                continue;
+            }
             while part_end <= indexes.start {
                 let next = parts.as_mut().and_then(Iterator::next);
                 (part_end, part) =
@@ -239,6 +265,9 @@ impl Node {
                 let timing = recorder.since(*arrived, timing);
                 recording.add(&timing, end - indexes.start);
                 recorder.list(&timing, end - 1);
+                if IS_SAMPLED {
+                    timing.add_to_sample(&timeline.sampling, end - indexes.start, now);
+                }
             }
             indexes.start = end;
             if indexes.is_empty() {

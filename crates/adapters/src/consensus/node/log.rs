@@ -4,6 +4,7 @@ use super::entries::MAX_QUEUED;
 use super::{Blocker, Node};
 use crate::consensus::operations::SNAPSHOT_INSTALL;
 use crate::consensus::queue::Queue;
+use crate::consensus::sampling::Kind;
 use crate::consensus::timeline::{AppendNumber, LogWriter, Timeline};
 use crate::consensus::{Instant, MS, STALL_NS};
 use std::collections::VecDeque;
@@ -139,6 +140,7 @@ impl Node {
             self.push_apply(self.log.applying_too, since, now);
         } else {
             self.time.count_block_as_delay(&self.timeline.presence);
+            self.timeline.sampling.on_trouble();
             self.log.appends.back_mut().into_iter().for_each(|it| it.is_timed = false);
             let (metrics, group) =
                 (&self.shared.replica.condition.metrics, tachometer_engine::group());
@@ -277,7 +279,8 @@ impl Node {
             shared.words.durable.set(last_index);
             if is_timed {
                 let duration_ns = timeline.recorder.on_durable(started, now);
-                shared.replica.metrics.log_append_duration.record(duration_ns);
+                let durations = &shared.replica.metrics.log_append_duration;
+                timeline.sampling.record(Kind::Append, durations, duration_ns, 1, now);
             }
             if let Some(mark) = mark {
                 timeline.on_durable(mark, now);

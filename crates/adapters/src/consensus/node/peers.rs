@@ -7,6 +7,7 @@ use crate::consensus::link::{Link, Traffic};
 use crate::consensus::member::Member;
 use crate::consensus::members::MAX_UNLISTED;
 use crate::consensus::replica::Replica;
+use crate::consensus::sampling::Kind;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use tachometer_catalogue::raft::{Rpc, RpcError};
@@ -57,14 +58,14 @@ impl Node {
     #[inline(always)]
     pub fn sent(&mut self, peer: u64, rpc: Rpc, bytes: u64) -> Request {
         let sent_at = self.now();
-        if let Some(peer) = self.peer(peer) {
+        if let Some(link) = self.peer(peer).map(|peer| &*peer.link) {
             if rpc == Rpc::AppendEntries {
-                peer.link.count(Traffic::Sent, 1);
-                peer.link.count(Traffic::SentBytes, bytes);
+                link.count(Traffic::Sent, 1);
+                link.count(Traffic::SentBytes, bytes);
             }
             // An application that never reports a response must not make its peers look silent.
             if self.knows_responses {
-                peer.link.on_request(self.time.running(sent_at));
+                link.on_request(self.time.running(sent_at));
             }
         }
         Request { rpc, sent_at }
@@ -90,10 +91,11 @@ impl Node {
         self.on_event();
         self.knows_responses = true;
         let Some(peer) = self.peers.iter_mut().find(|it| it.id == peer) else { return };
-        peer.link.on_acknowledged(index, || now);
-        peer.link.on_response(self.time.running(now));
-        if peer.link.is_late.load(Relaxed) {
-            peer.link.is_late.store(false, Relaxed);
+        let link = &*peer.link;
+        link.on_acknowledged(index, || now);
+        link.on_response(self.time.running(now));
+        if link.is_late.load(Relaxed) {
+            link.is_late.store(false, Relaxed);
             self.standing.is_stale = true;
         }
         peer.answered_tick = self.time.ticks();
@@ -107,15 +109,16 @@ impl Node {
             );
         }
         let duration_ns = (now - sent_at).ns();
-        peer.link.count(Traffic::Succeeded, 1);
-        peer.link.on_round_trip(duration_ns);
-        self.round_trips.record(duration_ns);
+        link.count(Traffic::Succeeded, 1);
+        link.on_round_trip(duration_ns);
+        self.timeline.sampling.record(Kind::RoundTrip, &self.round_trips, duration_ns, 1, now);
     }
 
     /// Reports that a request to `peer` has failed.
     pub fn failed(&mut self, peer: u64, rpc: Rpc, error: RpcError) {
         if let Some(peer) = self.peer(peer) {
             peer.member.as_peer().metrics.requests(rpc).failed(error);
+            self.timeline.sampling.on_trouble();
         }
     }
 
@@ -151,6 +154,8 @@ impl Node {
             let peer = PeerState::new(&self.shared.replica, id);
             peer.link.count(Traffic::Received, 1);
             self.peers.push(peer);
+            // The collector of an idle group looks only at the peers that it knows.
+            self.with_state(|_| ());
             self.standing.is_stale = true;
         }
     }

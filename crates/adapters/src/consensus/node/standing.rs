@@ -159,7 +159,7 @@ impl Node {
     pub(super) fn with_state(&self, change: impl FnOnce(&mut State)) {
         let mut state = self.shared.state.lock();
         if self.shared.words.starts.load(Relaxed) == self.number {
-            state.settled = None;
+            self.shared.wake(&mut state);
             change(&mut state);
         }
     }

@@ -68,7 +68,7 @@ impl Observer {
     }
 
     /// Returns the index of the last entry that was sent to the peer, if it has accepted its oldest append.
-    #[inline(never)]
+    #[inline(always)]
     fn on_next_append_accepted(&mut self, node: &mut Node, from: u64, index: u64) -> Option<u64> {
         let peer = self.peers.iter_mut().find(|peer| peer.id == from)?;
         node.accepted(from, Some(peer.requests.take_next_append(index)?), index);

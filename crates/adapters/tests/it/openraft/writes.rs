@@ -3,7 +3,7 @@
 use super::TIMEOUT;
 use super::network::Switchboard;
 use super::store::{Log, Machine, Types};
-use crate::orders::{OF_ANY_NODE, assert_in_order};
+use crate::orders::assert_openraft_in_order;
 use openraft::{Config, Raft};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -47,18 +47,10 @@ async fn writes_that_time_out_are_errors() {
 
 #[test]
 fn indexes_and_counts_keep_their_order_beside_a_busy_node() {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
-    let registry = Registry::new();
-    let probe = Probe::<Types>::register(&registry.scope([("replica", "1")]).unwrap(), 1).unwrap();
-    let raft = runtime.block_on(async {
+    assert_openraft_in_order!(|probe| {
         let (network, log) =
             (probe.network(Switchboard::default().of(1)), probe.log(Log::default()));
         let machine = probe.state_machine(Machine::default());
-        let raft = probe.follow(Raft::new(1, Arc::default(), network, log, machine).await.unwrap());
-        raft.initialize(BTreeMap::from([(1, ())])).await.unwrap();
-        raft.wait(None).applied_index_at_least(Some(1), "the election").await.unwrap();
-        raft
+        probe.follow(Raft::new(1, Arc::default(), network, log, machine).await.unwrap())
     });
-    let write = || _ = runtime.block_on(raft.client_write(1)).unwrap();
-    assert_in_order(&registry, &["1"], OF_ANY_NODE, write);
 }

@@ -57,7 +57,7 @@ impl Version for V0_10 {
     type Membership = StoredMembershipOf<Types>;
 
     fn register(scope: &Registry, id: Id) -> Self::Probe {
-        Probe::register(scope, id).unwrap()
+        crate::served::sampled::timing(Probe::register(scope, id).unwrap(), Probe::sampled_timing)
     }
 
     fn unregister(probe: &Self::Probe) {

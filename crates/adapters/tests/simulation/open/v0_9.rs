@@ -54,7 +54,7 @@ impl Version for V0_9 {
     type Membership = StoredMembership<Id, ()>;
 
     fn register(scope: &Registry, id: Id) -> Self::Probe {
-        Probe::register(scope, id).unwrap()
+        crate::served::sampled::timing(Probe::register(scope, id).unwrap(), Probe::sampled_timing)
     }
 
     fn unregister(probe: &Self::Probe) {

@@ -9,6 +9,7 @@ mod oracle;
 mod pages;
 mod plan;
 mod processes;
+pub mod sampled;
 mod samples;
 
 use crate::cluster::Cluster;
@@ -89,7 +90,7 @@ fn run<C: Cluster>(plan: &Plan, metrics: &[String], clock: &ManualClock) -> Reco
     let mut clients = Clients::new(plan);
     let mut exports = vec![Exports::of(metrics); plan.setup.voters as usize];
     let (mut has_quorum, mut elections, mut last_term) = (vec![false], Vec::new(), None);
-    for now_ms in (20..1_000 * SECONDS).step_by(20) {
+    for now_ms in (20..1_000 * SECONDS).step_by(sampled::step_ms(20)) {
         let (now, second, is_tick) = (ms(now_ms as u64), now_ms / 1_000, now_ms % 100 == 0);
         if !is_tick && !clients.are_in_a_hurry(now) {
             continue;

@@ -63,6 +63,15 @@ impl Exports {
         }
     }
 
+    /// Returns the highest value that a counter has had.
+    pub fn highest(&self, counter: &str) -> f64 {
+        let samples = self.metrics[counter].iter().flat_map(|(_, values)| values).flatten();
+        samples.fold(
+            0.0,
+            |highest, it| if let Sample::Float(it) = it { it.max(highest) } else { highest },
+        )
+    }
+
     pub fn has_node(&self, second: usize) -> bool {
         self.metrics["raft_node_info"].iter().any(|(_, values)| values[second].is_some())
     }

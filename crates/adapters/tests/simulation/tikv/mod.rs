@@ -51,6 +51,7 @@ impl Setup {
 
     fn probe(&self, registry: &Registry) -> Probe {
         let probe = Probe::register(registry).unwrap();
+        let probe = crate::served::sampled::timing(probe, Probe::sampled_timing);
         if self.declares_ticks() { probe.always_ticks() } else { probe }
     }
 }

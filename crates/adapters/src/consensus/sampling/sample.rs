@@ -1,0 +1,173 @@
+//! What the windows of one interval have seen, and how that stands in for the skipped operations.
+//!
+//! A sample has eight buckets for each power of two. A bucket keeps its count and its latest value, so
+//! every estimate is a value that has really occurred.
+
+use super::Target;
+use crate::consensus::stages::STAGES;
+use crate::consensus::{MS, STALL_NS};
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+const BUCKETS: usize = bucket_of(STALL_NS) + 1;
+
+/// The limit is at least this many buckets, or about a fifth, above the 98th percentile. It also rises by
+/// at most this in each interval, because one window can catch all the writes that waited for a stall.
+const MARGIN: usize = 2;
+
+/// Above [`HARMLESS_NS`], the limit is at most this multiple of the median.
+const MEDIANS: u64 = 4;
+const HARMLESS_NS: u64 = MS;
+
+const fn bucket_of(value: u64) -> usize {
+    let shift = (value | 8).ilog2() - 3;
+    (8 * shift as u64 + (value >> shift)) as usize
+}
+
+fn least_value(bucket: usize) -> u64 {
+    let shift = (bucket / 8).saturating_sub(1);
+    ((bucket - 8 * shift) as u64) << shift
+}
+
+/// Returns `value * part / whole`, after adding `offset` to the product.
+fn scale(value: u64, part: u64, whole: u64, offset: u64) -> u64 {
+    ((u128::from(value) * u128::from(part) + u128::from(offset)) / u128::from(whole.max(1))) as u64
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Sample {
+    last_window: AtomicU64,
+    /// The number of windows with operations.
+    windows: AtomicU64,
+    /// The latest value and the count of each bucket. The collector allocates them once the rate is high.
+    buckets: OnceLock<Box<[[AtomicU64; 2]]>>,
+    /// The time in each stage, and the time of those operations that is in no stage.
+    stages: [AtomicU64; STAGES + 1],
+}
+
+impl Sample {
+    /// `value` is below [`STALL_NS`].
+    pub fn add(&self, window: u64, value: u64, count: u64) {
+        if self.last_window.load(Relaxed) != window
+            && self.last_window.swap(window, Relaxed) != window
+        {
+            self.windows.fetch_add(1, Relaxed);
+        }
+        if let Some(buckets) = self.buckets.get() {
+            let [latest, total] = &buckets[bucket_of(value)];
+            latest.store(value, Relaxed);
+            total.fetch_add(count, Relaxed);
+        }
+    }
+
+    pub fn add_stages(&self, value: u64, stages: &[u64], count: u64) {
+        let rest = stages.iter().fold(value, |rest, nanos| rest.saturating_sub(*nanos));
+        for (sum, nanos) in
+            self.stages.iter().zip(stages.iter().chain([&rest])).filter(|it| *it.1 > 0)
+        {
+            sum.fetch_add(nanos.wrapping_mul(count), Relaxed);
+        }
+    }
+
+    pub fn keep_values(&self) {
+        let bucket = |bucket| [least_value(bucket), 0].map(AtomicU64::new);
+        self.buckets.get_or_init(|| (0..BUCKETS).map(bucket).collect());
+    }
+
+    fn used_buckets(&self) -> impl Iterator<Item = &[AtomicU64; 2]> {
+        self.buckets.get().into_iter().flatten().filter(|[_, count]| count.load(Relaxed) > 0)
+    }
+
+    pub fn read(&self) -> Distribution {
+        let values =
+            self.used_buckets().map(|[value, count]| (value.load(Relaxed), count.load(Relaxed)));
+        Distribution {
+            values: values.collect(),
+            stages: self.stages.each_ref().map(|sum| sum.load(Relaxed)),
+        }
+    }
+
+    /// Empties the sample, and returns its number of windows.
+    pub fn restart(&self) -> u64 {
+        self.used_buckets()
+            .map(|[_, count]| count)
+            .chain(&self.stages)
+            .for_each(|word| word.store(0, Relaxed));
+        self.windows.swap(0, Relaxed)
+    }
+}
+
+/// One reading of a [`Sample`].
+#[derive(Debug, Default)]
+pub(super) struct Distribution {
+    /// Ascending values, with their counts.
+    values: Vec<(u64, u64)>,
+    stages: [u64; STAGES + 1],
+}
+
+impl Distribution {
+    /// Returns each value below `limit`, with the count up to it.
+    fn ranks(&self, limit: u64) -> impl Iterator<Item = (u64, u64)> {
+        self.values.iter().take_while(move |it| it.0 < limit).scan(0_u64, |rank, (value, count)| {
+            *rank = rank.saturating_add(*count);
+            Some((*value, *rank))
+        })
+    }
+
+    pub fn count_below(&self, limit: u64) -> u64 {
+        self.ranks(limit).last().map_or(0, |(_, rank)| rank)
+    }
+
+    fn percentile(&self, percent: u64) -> Option<u64> {
+        let wanted = scale(self.count_below(u64::MAX), percent, 100, 0);
+        self.ranks(u64::MAX).find(|(_, rank)| *rank > wanted).map(|(value, _)| value)
+    }
+
+    /// Returns the limit that follows the `current` one, which is 0 if nothing is skipped. Returns `None`
+    /// unless this has values below both.
+    pub fn limit(&self, current: u64) -> Option<u64> {
+        let current = if current == 0 { STALL_NS } else { current };
+        let bucket = (bucket_of(self.percentile(98)?) + 1 + MARGIN)
+            .min(bucket_of((MEDIANS * self.percentile(50)?).max(HARMLESS_NS)))
+            .min(bucket_of(current) + MARGIN);
+        (self.count_below(current) > 0).then(|| least_value(bucket).min(STALL_NS))
+    }
+
+    /// Records `count` operations that are distributed like the values below the target's limit. The
+    /// shares are rounded by `random`, so that small counts do not favor any value.
+    pub fn record(&self, count: u64, target: &Target, random: u64) {
+        let (all, group) = (self.count_below(target.limit).max(1), tachometer_engine::group());
+        let (mut recorded, mut sum) = (0, 0_u64);
+        for (value, rank) in self.ranks(target.limit) {
+            let share = scale(count, rank, all, random % all) - recorded;
+            if share > 0 {
+                group.record_n(&target.histogram, value, share);
+                recorded += share;
+                sum = sum.wrapping_add(value.wrapping_mul(share));
+            }
+        }
+        // A sample that was read during its first operation has no stages yet.
+        let stages =
+            if self.stages == [0; STAGES + 1] { target.earlier.stages } else { self.stages };
+        let (all, mut so_far, mut added) =
+            (stages.into_iter().fold(0, u64::saturating_add), 0_u64, 0);
+        for (counter, nanos) in target.stages.iter().zip(stages) {
+            so_far = so_far.saturating_add(nanos);
+            let total = scale(sum, so_far, all, 0);
+            group.add(counter, total - std::mem::replace(&mut added, total));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_bucket_ends_where_the_next_begins() {
+        for bucket in 1..BUCKETS {
+            let least = least_value(bucket);
+            assert_eq!([least - 1, least].map(bucket_of), [bucket - 1, bucket]);
+        }
+    }
+}

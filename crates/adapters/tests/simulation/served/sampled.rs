@@ -1,0 +1,58 @@
+//! Runs each plan with full and with sampled timing, at a rate at which the probes sample.
+
+use super::plan::{Plan, Traffic};
+use super::samples::Scraped;
+use super::{oracle, pages, record};
+use std::cell::Cell;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use tachometer::query::Labels;
+
+const ESTIMATED: &str = "raft_estimated_observations_total";
+
+thread_local! {
+    /// Whether the probes of this thread's run sample, if that run is a busy one.
+    static IS_SAMPLED: Cell<Option<bool>> = const { Cell::new(None) };
+}
+
+/// Applies the mode of the current run to a new probe.
+pub fn timing<P>(probe: P, sample: fn(P) -> P) -> P {
+    if IS_SAMPLED.get() == Some(true) { sample(probe) } else { probe }
+}
+
+/// Returns the milliseconds between two actions of the clients.
+pub fn step_ms(usual: usize) -> usize {
+    IS_SAMPLED.get().map_or(usual, |_| 1)
+}
+
+#[test]
+#[ignore = "simulates about 150,000 requests for each seed"]
+fn sampled_timing_pages_like_full_timing() {
+    let (rules, has_sampled) = (pages::rules(1), AtomicBool::new(false));
+    let metrics = [pages::words(&rules), vec![ESTIMATED.to_owned()]].concat();
+    let failed = crate::failing_seeds(11..12, |seed| {
+        let plan = Plan { neighbor: None, ..Plan::new(*seed) };
+        let traffic = Traffic {
+            clients: 30,
+            per_minute: 36_000,
+            is_closed_loop: true,
+            is_irregular: true,
+            ..plan.traffic
+        };
+        let plan = Plan { traffic, ..plan };
+        let [full, sampled] = [false, true].map(|is_sampled| {
+            IS_SAMPLED.set(Some(is_sampled));
+            let record = record(&plan, &metrics);
+            let mut scraped = Scraped::new(plan.monitor_start, 1, plan.has_classic_histograms);
+            scraped.add_cluster("cluster", "own", &record.exports);
+            let pages: Vec<Vec<Labels>> = pages::evaluate(&rules, &scraped);
+            let findings = Vec::from_iter(oracle::judge(&plan, &record, &pages).into_keys());
+            let estimated: f64 = record.exports.iter().map(|it| it.highest(ESTIMATED)).sum();
+            println!("seed {seed}, {:?}, {estimated} estimated: {findings:?}", plan.library);
+            has_sampled.fetch_or(estimated > 0.0, Relaxed);
+            Vec::from_iter(pages.iter().map(Vec::len))
+        });
+        full != sampled
+    });
+    assert_eq!(failed, [0; 0], "the pages of these seeds differ in some second");
+    assert!(has_sampled.into_inner(), "no run was ever calm enough to be sampled");
+}
