@@ -1,6 +1,6 @@
 //! Fixed amounts of work, whose instructions `.ci/instructions` counts with callgrind.
 
-use crate::openraft_nodes::{Pace, Start, v0_9, v0_10};
+use crate::openraft_nodes::{Pace, Start, Work, v0_9, v0_10};
 use crate::variants::VARIANTS;
 use crate::{assert_recorded, start_engine};
 use std::hint::black_box;
@@ -60,7 +60,7 @@ fn of_openraft(variant: &str, start: Start) -> Result<(), String> {
         _ => return Err(format!("unknown variant `{variant}`; choose from plain, adapter")),
     };
     let (registry, engine) = start_engine();
-    let mut write = start(has_probe.then_some(&registry), Pace::Counted);
+    let mut write = start(has_probe.then_some(&registry), Pace::Counted, Work::default());
     write(WARM_UP);
     counted(&mut || write(WRITES));
     if has_probe {

@@ -4,6 +4,7 @@
 
 mod counts;
 mod etcd;
+mod modes;
 mod openraft_nodes;
 mod ready_loop;
 mod times;
@@ -16,8 +17,9 @@ const USAGE: &str = "\
 usage: cargo bench --bench raft_hooks [-- MODE]
   raft                the CPU time of `raft` in seven shapes; two sync a file in the current folder
   openraft            the time of openraft 0.9 and 0.10
+  modes               full and sampled timing, for writes and reads
   count CASE VARIANT  a fixed amount of work, for .ci/instructions
-Without a mode, it measures both times.";
+Without a mode, it measures all times.";
 
 /// Returns a new registry and its running engine.
 fn start_engine() -> (Registry, Engine) {
@@ -44,7 +46,9 @@ fn main() -> ExitCode {
         [] => {
             times::of_openraft();
             times::of_raft();
+            modes::compare();
         }
+        ["modes"] => modes::compare(),
         ["raft"] => times::of_raft(),
         ["openraft"] => times::of_openraft(),
         ["count", case, variant] => {

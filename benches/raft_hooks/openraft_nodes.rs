@@ -4,7 +4,14 @@
 pub type Writes = Box<dyn FnMut(usize)>;
 
 /// Starts a cluster, which has probes if it is given a registry.
-pub type Start = fn(Option<&tachometer::Registry>, Pace) -> Writes;
+pub type Start = fn(Option<&tachometer::Registry>, Pace, Work) -> Writes;
+
+#[derive(Clone, Copy, Default)]
+pub struct Work {
+    pub is_sampled: bool,
+    /// Whether linearizable reads replace the writes.
+    pub reads: bool,
+}
 
 #[derive(Clone, Copy, PartialEq)]
 pub enum Pace {
@@ -19,8 +26,8 @@ const HOUR_MS: u64 = 3_600_000;
 /// Defines `start` for the version of openraft that is in scope. `$network` returns a node's network,
 /// and `$join` adds the node to `$nodes`.
 macro_rules! start_openraft {
-    ($nodes:ident: $kind:ty, $id:ident, $raft:ident, $network:expr, $join:expr) => {
-        pub fn start(registry: Option<&tachometer::Registry>, pace: super::Pace) -> super::Writes {
+    ($nodes:ident: $kind:ty, $id:ident, $raft:ident, $network:expr, $join:expr $(, $policy:expr)?) => {
+        pub fn start(registry: Option<&tachometer::Registry>, pace: super::Pace, work: super::Work) -> super::Writes {
             let runtime =
                 tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
             let leader = runtime.block_on(async {
@@ -30,6 +37,7 @@ macro_rules! start_openraft {
                         Probe::register(&crate::scope(registry, "adapter", $id), $id).unwrap()
                     };
                     let probe: Probe<store::Types> = registry.map_or_else(Probe::off, register);
+                    let probe = if work.is_sampled { probe.sampled_timing() } else { probe };
                     // A cluster stands still during the other one's turn, which must not start an election.
                     let mut config = Config { enable_elect: false, ..Config::default() };
                     if pace == super::Pace::Counted {
@@ -51,6 +59,15 @@ macro_rules! start_openraft {
                 leader.wait(None).applied_index_at_least(Some(1), "the election").await.unwrap();
                 leader
             });
+            if work.reads {
+                return Box::new(move |reads| {
+                    runtime.block_on(async {
+                        for _ in 0..reads {
+                            leader.ensure_linearizable($($policy)?).await.unwrap();
+                        }
+                    });
+                });
+            }
             Box::new(move |writes| {
                 runtime.block_on(async {
                     for _ in 0..writes {
@@ -80,8 +97,8 @@ pub mod v0_10 {
     mod network;
     mod store;
 
-    use openraft_0_10::{Config, Raft};
+    use openraft_0_10::{Config, Raft, ReadPolicy};
     use tachometer::facade::openraft_0_10::Probe;
 
-    start_openraft!(nodes: network::Network, id, raft, nodes.clone(), nodes.nodes().insert(id, raft));
+    start_openraft!(nodes: network::Network, id, raft, nodes.clone(), nodes.nodes().insert(id, raft), ReadPolicy::ReadIndex);
 }

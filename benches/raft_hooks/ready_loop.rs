@@ -70,6 +70,10 @@ pub trait Node: 'static {
         self.raw().propose(Vec::new(), data).unwrap();
     }
 
+    fn read_index(&mut self, context: Vec<u8>) {
+        self.raw().read_index(context);
+    }
+
     fn step(&mut self, message: Message) {
         self.raw().step(message).unwrap();
     }
@@ -96,6 +100,8 @@ pub trait Node: 'static {
 pub trait Rounds {
     /// Proposes `entries` entries, or ticks each node if that is 0. Then runs until all are idle.
     fn round(&mut self, entries: usize);
+    /// Makes one linearizable read.
+    fn read(&mut self);
     /// Drops the applied entries.
     fn compact(&mut self);
     /// Makes each later append write to `file` and sync it.
@@ -183,6 +189,11 @@ impl<N: Node> Rounds for Cluster<N> {
         for _ in 0..entries {
             self.nodes[0].propose(vec![1]);
         }
+        self.settle();
+    }
+
+    fn read(&mut self) {
+        self.nodes[0].read_index(self.readies.to_le_bytes().to_vec());
         self.settle();
     }
 

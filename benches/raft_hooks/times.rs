@@ -1,7 +1,7 @@
 //! The time that instrumentation adds. Clusters with and without it take turns, and each figure is
 //! the median difference between two turns.
 
-use crate::openraft_nodes::{Pace, Start, v0_9, v0_10};
+use crate::openraft_nodes::{Pace, Start, Work, v0_9, v0_10};
 use crate::ready_loop::{BLOCK_BYTES, BLOCKS, Rounds};
 use crate::variants::{VARIANTS, Variant};
 use crate::{assert_recorded, start_engine};
@@ -11,7 +11,7 @@ use std::time::Instant;
 use tachometer::Stamp;
 use tachometer_kernel::thread_time;
 
-fn quartiles(values: impl IntoIterator<Item = f64>) -> [f64; 3] {
+pub fn quartiles(values: impl IntoIterator<Item = f64>) -> [f64; 3] {
     let mut values = Vec::from_iter(values);
     values.sort_by(f64::total_cmp);
     [1, 2, 3].map(|quarter| values[quarter * values.len() / 4])
@@ -22,7 +22,8 @@ pub fn of_openraft() {
     const WRITES_PER_TURN: usize = 500;
     for (version, start) in [("0.9", v0_9::start as Start), ("0.10", v0_10::start)] {
         let (registry, engine) = start_engine();
-        let mut clusters = [None, Some(&registry)].map(|registry| start(registry, Pace::Timed));
+        let mut clusters =
+            [None, Some(&registry)].map(|registry| start(registry, Pace::Timed, Work::default()));
         let turns = Vec::from_iter((0..TURNS).map(|_| {
             clusters.each_mut().map(|write| {
                 let started = Instant::now();

@@ -32,8 +32,18 @@ pub const VARIANTS: &[Variant] = &[
 
 impl Variant {
     pub fn start(&self, batch_append: bool, registry: &Registry) -> Box<dyn Rounds> {
+        self.start_timing(batch_append, registry, false)
+    }
+
+    pub fn start_timing(
+        &self,
+        batch_append: bool,
+        registry: &Registry,
+        is_sampled: bool,
+    ) -> Box<dyn Rounds> {
         (self.start)(batch_append, &|node| {
-            Probe::register(&crate::scope(registry, self.name, node.raft.id)).unwrap()
+            let probe = Probe::register(&crate::scope(registry, self.name, node.raft.id)).unwrap();
+            if is_sampled { probe.sampled_timing() } else { probe }
         })
     }
 }
@@ -90,6 +100,10 @@ impl<const CALL: u8> Node for Probed<CALL> {
         if let (WRITES, Some(writes)) = (CALL, &self.writes) {
             self.pending.push_back((self.node.raft.raft_log.last_index(), writes.start()));
         }
+    }
+
+    fn read_index(&mut self, context: Vec<u8>) {
+        self.node.read_index(context);
     }
 
     fn step(&mut self, message: Message) {

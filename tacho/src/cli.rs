@@ -196,6 +196,11 @@ pub struct RaftArgs {
     #[arg(value_parser = isolation_duration, conflicts_with_all = ["compare", "overhead"])]
     pub isolate_follower: Option<Duration>,
 
+    /// Estimate ordinary latencies from a sample while the cluster is busy and healthy, which costs less.
+    /// Counts stay exact, and no stall is missed.
+    #[arg(long, conflicts_with = "no_metrics")]
+    pub sampled_timing: bool,
+
     /// Delay each append request to one follower. Requests time out after one heartbeat interval
     /// [default duration: 30ms].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "30ms")]

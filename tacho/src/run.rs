@@ -90,7 +90,7 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     let mut measurements =
         monitor.map(|monitor| monitor.finish(S::DESCRIPTOR.summary_rows)).unwrap_or_default();
     // Record the sampling rate in each row whose latency is timed for only some operations.
-    let sampled = S::sampled_latencies(config.recording.sample_every);
+    let sampled = args.sampled(S::sampled_latencies(config.recording.sample_every));
     for row in &mut measurements.distributions {
         if let Some(latency) = sampled.iter().find(|latency| latency.row == Some(row.name.as_str()))
         {

@@ -60,6 +60,9 @@ struct Args {
     /// Ask for pre-votes before an election.
     #[arg(long)]
     pre_vote: bool,
+    /// Estimate ordinary latencies from a sample while the node is busy.
+    #[arg(long)]
+    sampled_timing: bool,
     /// Number of entries that a snapshot leaves in the log.
     #[arg(long, default_value_t = 1_000)]
     keep_entries: u64,
@@ -101,6 +104,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let values = machine.clone();
 
     let probe = Probe::<Types>::register(Registry::global(), id)?;
+    let probe = if args.sampled_timing { probe.sampled_timing() } else { probe };
     let (network, log) = (probe.network(network), probe.log(log));
     let raft = Raft::new(id, config, network, log, probe.state_machine(machine)).await?;
     let probed = probe.follow(raft.clone());

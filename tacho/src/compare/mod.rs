@@ -122,7 +122,7 @@ impl fmt::Display for Comparison {
 /// Runs all rounds. If the process is interrupted, reports the rounds that are complete.
 pub async fn compare<S: System>(args: &S::Args) -> anyhow::Result<Comparison> {
     let runner = TrialRunner::<S>::new(args)?;
-    let sampled = S::sampled_latencies(runner.sample_every());
+    let sampled = args.sampled(S::sampled_latencies(runner.sample_every()));
     Comparison::new(args.setup(), sampled, runner.run().await?)
 }
 

@@ -114,7 +114,7 @@ pub async fn measure<S: System>(args: &S::Args) -> anyhow::Result<Overhead> {
     Ok(Overhead {
         setup: args.setup(),
         build: Build::CURRENT,
-        sampled: S::sampled_latencies(sample_every),
+        sampled: args.sampled(S::sampled_latencies(sample_every)),
         cost: Cost::new(&instrumented, &control, clock_read_ns()),
     })
 }

@@ -63,6 +63,11 @@ pub trait Flags {
 
     /// Describes the run for the summary.
     fn setup(&self) -> Setup;
+
+    /// Adjusts the result of [`System::sampled_latencies`] to these flags.
+    fn sampled(&self, latencies: Vec<SampledLatency>) -> Vec<SampledLatency> {
+        latencies
+    }
 }
 
 /// A latency that is measured for only a sample of the operations.

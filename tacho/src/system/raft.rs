@@ -10,6 +10,7 @@ use tachometer::facade::openraft::SAMPLE_EVERY;
 use super::{Descriptor, Flags, RunContext, SampledLatency, System, Tasks};
 use crate::alerts;
 use crate::cli::{RaftArgs, RunArgs};
+use crate::raft::arrivals::SAMPLED_ONE_IN;
 use crate::raft::cluster::Cluster;
 use crate::raft::config::{ClusterConfig, NODES};
 use crate::raft::groups::{self, Groups};
@@ -47,10 +48,22 @@ impl Flags for RaftArgs {
         &self.run
     }
 
+    fn sampled(&self, mut latencies: Vec<SampledLatency>) -> Vec<SampledLatency> {
+        // The share depends on the rate, and this is the least.
+        for latency in latencies.iter_mut().filter(|it| self.sampled_timing && it.one_in.get() == 1)
+        {
+            latency.one_in = SAMPLED_ONE_IN;
+        }
+        latencies
+    }
+
     fn setup(&self) -> Setup {
         let mut text = format!("log {}", self.log);
         if self.groups > 1 {
             text = format!("{} groups, {text}", format_integer(self.groups));
+        }
+        if self.sampled_timing {
+            text += ", sampled timing";
         }
         let RunArgs { clients, rate, .. } = self.run;
         Setup { clients, rate, text, log: Some(self.log), descriptor: Cluster::DESCRIPTOR }
@@ -180,6 +193,7 @@ fn config(args: &RaftArgs, metrics: Option<&Registry>, sample_every: NonZeroU32)
         metrics: metrics.cloned(),
         parent_folder: args.folder.clone(),
         sample_every,
+        sampled_timing: args.sampled_timing,
         follower_delay: args.slow_follower,
         ..ClusterConfig::new(args.log)
     }

@@ -41,6 +41,24 @@ fn raft_reads_the_clock_twice_per_write() {
 }
 
 #[test]
+fn sampled_timing_counts_every_commit_and_is_named_in_the_summary() {
+    let (output, out, err) =
+        output(tacho("raft --sampled-timing --log memory --listen off --for 4s --json"));
+    assert!(output.status.success(), "{err}");
+    let summary: Value = serde_json::from_str(&out).unwrap();
+    let rows = summary["distributions"].as_array().unwrap();
+    let commit = rows.iter().find(|row| row["name"] == "proposal to commit, sampled").unwrap();
+    assert_eq!(commit["one_in"], 32, "{out}");
+    // A deposed leader answers its last writes without recording their commits.
+    let leaders = rows.iter().find(|row| row["name"] == "election").map(|row| &row["count"]);
+    assert!(
+        commit["count"].as_u64() >= summary["acknowledged"].as_u64()
+            || leaders.is_some_and(|it| it != 1),
+        "{out}"
+    );
+}
+
+#[test]
 fn hotstuff_reports_consistent_overhead_figures() {
     let json = measure("hotstuff --overhead --clients 8 --for 6s --json");
     assert_eq!(json["adapter_ns"], 0.0, "HotStuff has no adapter: {json}");

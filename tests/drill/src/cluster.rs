@@ -232,6 +232,7 @@ impl<'a> Cluster<'a> {
             format!("--rpc-timeout-ms={}", plan.rpc_timeout_ms),
         ]);
         command.args((plan.pre_vote && !self.has_short_timeouts).then_some("--pre-vote"));
+        command.args(self.setup.sampled_timing.then_some("--sampled-timing"));
         command.args(plan.plain_raft.then_some("--plain-raft"));
         command.args((plan.work_ms > 0).then(|| format!("--work-us={}", 1_000 * plan.work_ms)));
         let keeps_nothing = plan.kind == Kind::SnapshotTransfer;

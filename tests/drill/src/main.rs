@@ -46,6 +46,12 @@ struct Args {
     /// Let each seed generate a combination of faults, instead of selecting a kind.
     #[arg(long, conflicts_with_all = ["kind", "prometheus", "replay", "smoke"])]
     generated: bool,
+    /// Let the nodes use sampled timing, which takes effect from a --rate of about 500 on.
+    #[arg(long, conflicts_with = "replay")]
+    sampled_timing: bool,
+    /// Send this many writes per second, instead of the number that the seed selects.
+    #[arg(long, conflicts_with = "replay", value_parser = clap::value_parser!(u32).range(1..))]
+    rate: Option<u32>,
     /// Run only the seeds of these kinds.
     #[arg(long, value_delimiter = ',')]
     kind: Vec<Kind>,
@@ -116,6 +122,7 @@ fn parse_seeds(text: &str) -> anyhow::Result<Range<u64>> {
 
 /// The mode and the programs of all live runs.
 struct Setup {
+    sampled_timing: bool,
     smoke: bool,
     record: Option<PathBuf>,
     prometheus: bool,
@@ -136,6 +143,7 @@ impl Setup {
         };
         let tacho = if args.record.is_some() { Some(drill.clone()) } else { args.tacho.clone() };
         Ok(Self {
+            sampled_timing: args.sampled_timing,
             smoke: args.smoke,
             record: args.record.clone(),
             node: find(args.node.clone(), "cluster-node")?,
@@ -204,6 +212,11 @@ fn run_live(args: &Args) -> anyhow::Result<()> {
             && (!args.smoke || plan.kind.suits_smoke())
     };
     let mut plans: Vec<Plan> = plans.filter(is_selected).collect();
+    if let Some(rate) = args.rate {
+        plans
+            .iter_mut()
+            .for_each(|plan| (plan.writes_per_second, plan.clients) = (rate, rate.min(8)));
+    }
     ensure!(!plans.is_empty(), "no seed is selected; pass a longer range to --seeds");
     if args.list {
         plans.iter().for_each(|plan| println!("{plan}"));

@@ -66,6 +66,9 @@ struct Args {
     /// Ask for pre-votes before an election.
     #[arg(long)]
     pre_vote: bool,
+    /// Estimate ordinary latencies from a sample while the node is busy.
+    #[arg(long)]
+    sampled_timing: bool,
     /// Number of entries that a snapshot leaves in the log.
     #[arg(long, default_value_t = 1_000)]
     keep_entries: u64,
@@ -136,6 +139,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 
     let is_full = args.probe == Calls::Full;
     let probe = Probe::register(Registry::global())?;
+    let probe = if args.sampled_timing { probe.sampled_timing() } else { probe };
     let probe = if is_full { probe.always_ticks() } else { probe };
     let mut raft = probe.follow(RawNode::new(&config, store, &logger)?);
     let (writes, reads) = is_full.then(|| (probe.writes(), probe.reads())).unzip();

@@ -15,6 +15,7 @@ use tokio::time::{Instant, Sleep};
 
 use tachometer::Sampler;
 
+use super::arrivals::SAMPLED_ONE_IN;
 use super::router::{Endpoint, Router};
 use super::types::{Command, Value};
 use crate::clock::Stamp;
@@ -47,6 +48,11 @@ enum Timing {
     /// Every command is timed. Unlike a one-in-one sampler, this draws no random numbers.
     Always,
     Sampled(Sampler),
+    /// Every command is timed, except while the leader samples.
+    WithLeader {
+        sampler: Sampler,
+        is_sampling: bool,
+    },
 }
 
 impl Timing {
@@ -58,12 +64,23 @@ impl Timing {
         }
     }
 
+    /// Returns the number of commands that the next one stands for, which is 0 if it is not timed.
     #[inline]
-    fn selects_next(&mut self) -> bool {
+    fn next_weight(&mut self, leader: Option<&Endpoint>) -> u64 {
+        let draw =
+            |sampler: &mut Sampler| sampler.draw().map_or(0, |weight| u64::from(weight.get()));
         match self {
-            Self::Never => false,
-            Self::Always => true,
-            Self::Sampled(sampler) => sampler.draw().is_some(),
+            Self::Never => 0,
+            Self::Always => 1,
+            Self::Sampled(sampler) => draw(sampler),
+            Self::WithLeader { sampler, is_sampling } => {
+                let weight = if *is_sampling { draw(sampler) } else { 1 };
+                // Asking for every command would contend for the leader's cache line.
+                if weight > 0 {
+                    *is_sampling = leader.is_some_and(|leader| leader.probe.is_sampling());
+                }
+                weight
+            }
         }
     }
 }
@@ -101,6 +118,15 @@ impl Client {
         }
     }
 
+    /// Makes a client that would time every command time fewer while its leader samples.
+    pub(super) fn sample_with_leader(mut self) -> Self {
+        if matches!(self.timing, Timing::Always) {
+            self.timing =
+                Timing::WithLeader { sampler: Sampler::one_in(SAMPLED_ONE_IN), is_sampling: false };
+        }
+        self
+    }
+
     /// Sends the following writes to the Raft group that `router` belongs to.
     pub fn switch_to(&mut self, router: Arc<Router>) {
         self.router = router;
@@ -120,19 +146,19 @@ impl Client {
         value: Value,
         overdue: Duration,
     ) -> Result<Acknowledgement, TimedOut> {
-        let is_timed = profile_as_hook(|| self.timing.selects_next());
+        let weight = profile_as_hook(|| self.timing.next_weight(self.leader.as_deref()));
         let mut first_proposed_at = Stamp::NONE;
         let mut deadline = None;
         let mut retries = 0;
         loop {
             if let Some(revision) =
-                self.attempt(key, value, is_timed, overdue, &mut first_proposed_at).await
+                self.attempt(key, value, weight > 0, overdue, &mut first_proposed_at).await
             {
                 let _section = enter_hook();
                 if first_proposed_at != Stamp::NONE
                     && let Some(leader) = &self.leader
                 {
-                    leader.probe.write_finished(first_proposed_at);
+                    leader.probe.write_finished(first_proposed_at, weight);
                 }
                 return Ok(Acknowledgement { revision, retries });
             }

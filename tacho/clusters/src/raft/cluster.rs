@@ -63,12 +63,15 @@ impl Cluster {
                 None => Storage::in_memory(),
             };
             let probe = match &config.metrics {
+                Some(registry) if config.sampled_timing => {
+                    NodeProbe::register_sampled(registry, &config.group_name(), id)
+                }
                 Some(registry) => {
                     NodeProbe::register(registry, &config.group_name(), id, config.sample_every)
-                        .context("the nodes' metrics cannot be registered")?
                 }
-                None => NodeProbe::off(),
+                None => Ok(NodeProbe::off()),
             };
+            let probe = probe.context("the nodes' metrics cannot be registered")?;
             let probe = if config.reports_requests { probe.with_requests() } else { probe };
             slots.insert(id, Slot { storage, probe, node: None });
         }
@@ -108,7 +111,8 @@ impl Cluster {
 
     pub fn client(&self) -> Client {
         let sample_every = self.config.metrics.as_ref().map(|_| self.config.sample_every);
-        Client::new(self.router.clone(), sample_every)
+        let client = Client::new(self.router.clone(), sample_every);
+        if self.config.sampled_timing { client.sample_with_leader() } else { client }
     }
 
     /// Pauses or resumes recording metrics for entries and RPCs. tachometer's threads keep running.

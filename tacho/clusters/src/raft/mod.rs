@@ -17,6 +17,7 @@
 //! `cluster` runs one Raft group, and `groups` runs many groups on the same three nodes. `nodes`
 //! defines a trait through which a fault can act on either.
 
+pub mod arrivals;
 mod boundary;
 pub mod client;
 pub mod cluster;

@@ -7,6 +7,8 @@
 //! until its commit, and until its response. If `sample_every` is above one, only one command in
 //! `sample_every` is timed, and its latencies are recorded `sample_every` times. A command that a
 //! client with a fixed rate sends late has the time at which it was due.
+//!
+//! With sampled timing, clients timestamp fewer commands while the adapter samples; see [`super::arrivals`].
 
 use std::any::type_name;
 use std::error::Error;
@@ -20,8 +22,9 @@ use tachometer::{Histogram, Registry, Unit};
 
 pub use tachometer::catalogue::raft::{RpcError, SnapshotTrigger};
 
+use super::arrivals::{Gatherer, Weight};
 use super::router::Isolated;
-use super::types::{Batch, Command, Entry, NodeId, Types, commands_of, payload_bytes};
+use super::types::{Batch, Entry, NodeId, Types, commands_of, payload_bytes};
 use crate::clock::Stamp;
 
 /// The number of histograms that a [`NodeProbe`] registers.
@@ -34,8 +37,7 @@ pub(super) const REQUEST_HISTOGRAMS: u64 = 2;
 /// timestamped.
 #[derive(Clone, Copy, Debug)]
 pub struct Commands {
-    /// One command in this many is timestamped.
-    sample_every: NonZeroU32,
+    weight: Weight,
 }
 
 impl Contents<Types> for Commands {
@@ -55,7 +57,7 @@ impl Contents<Types> for Commands {
 
     #[inline]
     fn proposed_at(&self, entry: &Entry, commit: &Commit<'_>) {
-        for (stamp, weight) in arrivals(commands_of(entry), self.sample_every.get().into()) {
+        for (stamp, weight) in self.weight.arrivals(commands_of(entry)) {
             commit.proposed_at(stamp, weight);
         }
     }
@@ -71,16 +73,6 @@ impl Contents<Types> for Commands {
     }
 }
 
-/// Returns the time of each timestamped command, and the number of commands that it stands for.
-#[inline]
-fn arrivals<'a>(
-    commands: impl IntoIterator<Item = &'a Command>,
-    weight: u64,
-) -> impl Iterator<Item = (tachometer::Stamp, u64)> {
-    let stamps = commands.into_iter().map(|command| command.proposed_at);
-    stamps.filter(|stamp| *stamp != Stamp::NONE).map(move |stamp| (stamp.into(), weight))
-}
-
 /// One node's instrumentation. Clones share their state.
 #[derive(Clone, Debug)]
 pub struct NodeProbe {
@@ -89,9 +81,9 @@ pub struct NodeProbe {
     /// Reports the writes, because they wait in a queue before openraft sees them.
     writes: Writes,
     requests: Option<Requests>,
-    /// The histogram of the time from a write's first proposal to its response, and the number of
-    /// times to record each latency (`sample_every`).
-    write_latency: Option<(Histogram, u64)>,
+    /// The histogram of the time from a write's first proposal to its response.
+    write_latency: Option<Histogram>,
+    weight: Weight,
     /// The scoped registry that holds all series of this replica.
     scope: Option<Registry>,
 }
@@ -105,18 +97,37 @@ impl NodeProbe {
         node: NodeId,
         sample_every: NonZeroU32,
     ) -> Result<Self, tachometer::Error> {
+        Self::with_weight(registry, group, node, Weight::Fixed(sample_every.get().into()))
+    }
+
+    /// Like [`NodeProbe::register`], with sampled timing. Clients may timestamp any share of their commands.
+    pub(super) fn register_sampled(
+        registry: &Registry,
+        group: &str,
+        node: NodeId,
+    ) -> Result<Self, tachometer::Error> {
+        let probe = Self::with_weight(registry, group, node, Weight::Shared)?;
+        Ok(Self { hooks: probe.hooks.sampled_timing(), ..probe })
+    }
+
+    fn with_weight(
+        registry: &Registry,
+        group: &str,
+        node: NodeId,
+        weight: Weight,
+    ) -> Result<Self, tachometer::Error> {
         // All replicas share the process, so a label distinguishes them.
         let replica = node.to_string();
         let registry = registry.scope([("group", group), ("replica", &replica)])?;
         let help = "A client's write, from its first proposal to its response.";
         let write_latency = registry.metric("tacho_write_duration_seconds", help);
-        let weight = sample_every.get().into();
-        let hooks = Probe::with_contents(&registry, node, Commands { sample_every })?;
+        let hooks = Probe::with_contents(&registry, node, Commands { weight })?;
         Ok(Self {
             writes: hooks.writes(),
             hooks,
             requests: None,
-            write_latency: Some((write_latency.unit(Unit::Nanoseconds).histogram()?, weight)),
+            write_latency: Some(write_latency.unit(Unit::Nanoseconds).histogram()?),
+            weight,
             scope: Some(registry),
         })
     }
@@ -124,7 +135,14 @@ impl NodeProbe {
     /// Creates a probe that records nothing.
     pub fn off() -> Self {
         let hooks = Probe::off();
-        Self { writes: hooks.writes(), hooks, requests: None, write_latency: None, scope: None }
+        Self {
+            writes: hooks.writes(),
+            hooks,
+            requests: None,
+            write_latency: None,
+            weight: Weight::Fixed(1),
+            scope: None,
+        }
     }
 
     /// Also reports how clients are answered.
@@ -157,29 +175,38 @@ impl NodeProbe {
         if self.is_recording() { Stamp::now() } else { Stamp::NONE }
     }
 
-    /// Reports that `commands` are proposed as one entry, if the probe is recording.
+    /// Returns whether the adapter estimates the durations of ordinary writes.
     #[inline]
-    pub fn start_batch(&self, commands: usize) -> Option<PendingWrite> {
-        self.is_recording().then(|| self.writes.start().commands(commands as u64))
+    pub(super) fn is_sampling(&self) -> bool {
+        self.writes.is_sampling()
     }
 
-    /// Reports that `commands` were applied as the entry at `index`.
+    /// Prepares the timestamps of a batch for the hooks.
     #[inline]
-    pub fn batch_succeeded<'a>(
-        &self,
-        batch: PendingWrite,
-        index: u64,
-        commands: impl Iterator<Item = &'a Command>,
-    ) {
-        let weight = self.write_latency.as_ref().map_or(1, |(_, weight)| *weight);
-        batch.succeeded_each(index, arrivals(commands, weight));
+    pub(super) fn gather(&self, gatherer: &mut Gatherer, batch: &mut Batch) {
+        if self.weight == Weight::Shared && self.is_recording() {
+            gatherer.gather(batch.commands_mut(), Stamp::now());
+        }
     }
 
-    /// Records the latency of a timestamped write, including its retries.
+    /// Reports that `batch` is proposed as one entry, if the probe is recording.
     #[inline]
-    pub fn write_finished(&self, first_proposed_at: Stamp) {
-        if let Some((write_latency, weight)) = &self.write_latency {
-            write_latency.record_n(Stamp::now().ns_since(first_proposed_at), *weight);
+    pub fn start_batch(&self, batch: &Batch) -> Option<(PendingWrite, Batch)> {
+        self.is_recording()
+            .then(|| (self.writes.start().commands(batch.commands().len() as u64), batch.clone()))
+    }
+
+    /// Reports that a batch was applied as the entry at `index`.
+    #[inline]
+    pub fn batch_succeeded(&self, (write, batch): (PendingWrite, Batch), index: u64) {
+        write.succeeded_each(index, self.weight.arrivals(batch.commands()));
+    }
+
+    /// Records the latency of a timestamped write, including its retries, `weight` times.
+    #[inline]
+    pub fn write_finished(&self, first_proposed_at: Stamp, weight: u64) {
+        if let Some(write_latency) = &self.write_latency {
+            write_latency.record_n(Stamp::now().ns_since(first_proposed_at), weight);
         }
     }
 }

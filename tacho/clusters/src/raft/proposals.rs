@@ -16,11 +16,12 @@ use tachometer::facade::consensus::Reply;
 use tokio::sync::{Mutex, mpsc, oneshot};
 use tokio::task::JoinSet;
 
+use super::arrivals::Gatherer;
 use super::config::MAX_COMMANDS_PER_ENTRY;
 use super::probe::NodeProbe;
 use super::router::Router;
 use super::types::{Command, Raft};
-use crate::profiler::{attribute, profile_as_adapter};
+use crate::profiler::{attribute, profile_as_adapter, profile_as_hook};
 
 /// The number of entries that a node proposes concurrently.
 const BATCHERS: usize = 2;
@@ -77,21 +78,22 @@ pub fn start_batchers(
 
 async fn run_batcher(raft: Raft, queue: Queue, router: Arc<Router>, probe: NodeProbe) {
     let mut pending = Vec::with_capacity(MAX_COMMANDS_PER_ENTRY);
+    let mut gatherer = Gatherer::default();
     while take_pending(&queue, &mut pending).await {
         let request = profile_as_adapter(|| probe.start_request());
         if let Some(delay) = router.proposal_delay() {
             tokio::time::sleep(delay).await;
         }
-        let batch = pending.iter().map(|proposal| proposal.command).collect();
-        let write = profile_as_adapter(|| probe.start_batch(pending.len()));
+        let mut batch = pending.iter().map(|proposal| proposal.command).collect();
+        profile_as_hook(|| probe.gather(&mut gatherer, &mut batch));
+        let write = profile_as_adapter(|| probe.start_batch(&batch));
         // `attribute(true, ..)` makes the profiler count this whole call as instrumentation,
         // although openraft does part of the work. The `--overhead` mode measures openraft's part
         // in a run without metrics, and subtracts it.
         let result = attribute(true, raft.client_write(batch)).await;
         profile_as_adapter(|| {
             if let (Some(write), Ok(response)) = (write, &result) {
-                let commands = pending.iter().map(|proposal| &proposal.command);
-                probe.batch_succeeded(write, response.log_id.index, commands);
+                probe.batch_succeeded(write, response.log_id.index);
             }
             if let Some(request) = request {
                 request.reply(match &result {

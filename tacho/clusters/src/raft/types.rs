@@ -52,6 +52,10 @@ impl Batch {
     pub fn commands(&self) -> &[Command] {
         &self.0
     }
+
+    pub(super) fn commands_mut(&mut self) -> &mut [Command] {
+        Arc::make_mut(&mut self.0)
+    }
 }
 
 impl FromIterator<Command> for Batch {

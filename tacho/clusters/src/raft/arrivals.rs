@@ -1,0 +1,92 @@
+//! The times at which the commands of a batch arrived, of which clients may have taken only a sample.
+
+use std::num::NonZeroU32;
+
+use super::types::Command;
+use crate::clock::Stamp;
+
+/// While its leader samples, a client timestamps one command in this many.
+pub const SAMPLED_ONE_IN: NonZeroU32 = NonZeroU32::new(32).unwrap();
+
+/// The commands that a timestamp stands for.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Weight {
+    Fixed(u64),
+    /// The timestamps of a batch are [gathered](Gatherer), and share its commands equally.
+    Shared,
+}
+
+impl Weight {
+    /// Returns each timestamp in `commands`, and the number of commands that it stands for.
+    #[inline]
+    pub fn arrivals(self, commands: &[Command]) -> impl Iterator<Item = (tachometer::Stamp, u64)> {
+        let is_stamped = |command: &&Command| command.proposed_at != Stamp::NONE;
+        let (commands, weight, mut rest) = match self {
+            Weight::Fixed(weight) => (commands, weight, 0),
+            Weight::Shared => {
+                let (all, stamped) =
+                    (commands.len(), commands.iter().take_while(is_stamped).count());
+                (&commands[..stamped], (all / stamped.max(1)) as u64, (all % stamped.max(1)) as u64)
+            }
+        };
+        commands.iter().filter(is_stamped).map(move |command| {
+            let extra = rest.min(1);
+            rest -= extra;
+            (command.proposed_at.into(), weight + extra)
+        })
+    }
+}
+
+/// Moves the timestamps of each batch to its first commands, so that no hook has to search for them.
+#[derive(Debug, Default)]
+pub(super) struct Gatherer {
+    /// The ticks for which a recent command has waited for its batch.
+    last_wait: u64,
+}
+
+impl Gatherer {
+    /// A batch without a timestamp is given one, so that it is timed if it stalls.
+    #[inline]
+    pub fn gather(&mut self, commands: &mut [Command], now: Stamp) {
+        let mut stamped = 0;
+        for position in 0..commands.len() {
+            if commands[position].proposed_at != Stamp::NONE {
+                commands[stamped].proposed_at =
+                    std::mem::replace(&mut commands[position].proposed_at, Stamp::NONE);
+                stamped += 1;
+            }
+        }
+        match commands.get_mut(stamped / 2) {
+            Some(first) if stamped == 0 => {
+                first.proposed_at = Stamp::from_bits(now.to_bits().saturating_sub(self.last_wait))
+            }
+            Some(middle) => {
+                self.last_wait = now.to_bits().saturating_sub(middle.proposed_at.to_bits())
+            }
+            None => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_timestamps_of_a_batch_stand_for_all_of_its_commands() {
+        let mut gatherer = Gatherer::default();
+        let mut arrivals = |stamps: [u64; 5], now| {
+            let mut commands = stamps.map(|bits| Command {
+                proposed_at: Stamp::from_bits(bits),
+                key: 0,
+                value: [0; 16],
+            });
+            gatherer.gather(&mut commands, Stamp::from_bits(now));
+            Vec::from_iter(
+                Weight::Shared.arrivals(&commands).map(|(at, count)| (at.to_bits(), count)),
+            )
+        };
+        assert_eq!(arrivals([3, 0, 0, 7, 0], 10), [(3, 3), (7, 2)]);
+        assert_eq!(arrivals([0; 5], 20), [(17, 5)]);
+    }
+}
