@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
+use tachometer_alerting::rules::recipes::AlertConfig;
 use tachometer_alerting::rules::{RuleFile, Rules};
-use tachometer_catalogue::meaning::is_about_safety;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::{Condition, Level, Part, log_message};
 use tachometer_engine::runtime::{
@@ -200,8 +200,11 @@ impl Reloader {
     /// least one of them.
     fn log_if_not_evaluated(&self, bundle: &Bundle) {
         let is_built_in = BUILT_IN_PREFIXES.iter().any(|name| bundle.prefix().starts_with(name));
-        let alerts: BTreeSet<&str> =
-            bundle.alerts().map(|alert| alert.name).filter(|name| !is_about_safety(name)).collect();
+        let alerts: BTreeSet<&str> = bundle
+            .alerts()
+            .map(|alert| alert.name)
+            .filter(|name| AlertConfig::replaces(name))
+            .collect();
         let is_evaluated = |rules: &Rules| {
             let mut rules = rules.status().flat_map(|(_, group, _)| group.rules());
             rules.any(|rule| alerts.contains(rule.name()))

@@ -4,9 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_alerting::rules::built_in::{
-    expect_latency, keep_only_safety, record_roles, remove_overridden,
-};
+use tachometer_alerting::rules::built_in::{expect_latency, record_roles, remove_overridden};
 use tachometer_alerting::rules::recipes::AlertConfig;
 use tachometer_alerting::rules::{RuleFile, RuleManager};
 use tachometer_engine::diagnostics::{Level, log_message};
@@ -46,7 +44,7 @@ impl RuleParts {
             }
             self.overridden = overridden;
         } else if self.thresholds.is_some() {
-            keep_only_safety(&mut built_in);
+            AlertConfig::remove_replaced(&mut built_in);
         }
         files.extend(built_in);
         record_roles(&mut files, &self.label_roles);

@@ -3,7 +3,8 @@
 use super::{advance, body, config_file, manual_builder};
 use serde_json::Value;
 use std::fs;
-use tachometer::catalogue::hotstuff2::{HotStuffMetrics, SafetyViolation};
+use tachometer::catalogue::hotstuff2::{HotStuffMetrics, ParticipationMetrics, SafetyViolation};
+use tachometer::catalogue::node::NodeMetrics;
 use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics};
 use tachometer::config::{Config, SharedConfig, Span};
 use tachometer::rules::{AlertState, RuleFile};
@@ -148,5 +149,36 @@ fn a_threshold_moves_the_limit_of_its_alert_and_leaves_safety_alone() {
     ] {
         let expression = &expressions(&monitor, &format!("Raft{alert}"))[0];
         assert!(expression.contains(limit), "{expression}");
+    }
+}
+
+#[test]
+fn a_halt_pages_beside_thresholds_once_it_exceeds_the_block_time() {
+    let registry = Registry::new();
+    let blocks = HotStuffMetrics::register(&registry).unwrap().consensus.blocks_committed;
+    let _bundle = ParticipationMetrics::register(&registry.scope([("cluster", "b")]).unwrap());
+    let (builder, clock) = manual_builder(&registry);
+    let config = config_file("halt", "alerts.max_block_time = '2m'");
+    let monitor = builder.config_file(config).start().unwrap();
+    assert_eq!(expressions(&monitor, "HotStuffChainHalted").len(), 1);
+    for (seconds, expected) in [(110, &[][..]), (110, &[]), (125, &["HotStuffCommitsStalled"])] {
+        blocks.inc();
+        advance(&monitor, &clock, seconds);
+        assert_eq!(firing(&monitor), expected);
+    }
+}
+
+#[test]
+fn a_threshold_does_not_take_a_percentage_for_a_ratio() {
+    let registry = Registry::new();
+    let node = NodeMetrics::register(&registry).unwrap().node("a");
+    let (builder, clock) = manual_builder(&registry);
+    let config = config_file("percent", "[alerts]\ncpu = 0.5\nmemory = 0.5\ndisk = 0.5");
+    let monitor = builder.config_file(config).start().unwrap();
+    node.cpu.set(0.7);
+    for (memory, expected) in [(30.0, "NodeUsageOutOfRange"), (0.3, "NodeCpuHigh")] {
+        node.memory.set(memory);
+        advance(&monitor, &clock, 65);
+        assert_eq!(firing(&monitor), [expected]);
     }
 }

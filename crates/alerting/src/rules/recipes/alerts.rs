@@ -5,12 +5,13 @@
 
 use super::error::RecipeError;
 use super::{Bound, Recipe, Severity, Span};
-use crate::rules::file::RuleFile;
+use crate::rules::file::{Rule, RuleFile};
 use crate::rules::sampling::visit;
 use crate::thresholds::{AlertConfig, ConsensusKind};
 use std::time::Duration;
 use tachometer_catalogue::hotstuff2::HotStuffMetrics;
 use tachometer_catalogue::meaning::is_about_safety;
+use tachometer_catalogue::node::NodeMetrics;
 use tachometer_engine::declare::{Alert, Bundle, Condition};
 use tachometer_query::duration;
 use tachometer_query::syntax::{Inspect, Node, Op};
@@ -34,6 +35,18 @@ const BYZANTINE: &str = "ConsensusByzantineBehavior";
 const SAFETY: &str = "ConsensusSafetyViolation";
 const TIMEOUTS: &str = "ConsensusLivenessTimeouts";
 const STALE: &str = "MetricsStale";
+
+/// The page for a halt of a node without a `Validator`, which has to guess the block time.
+const STALLED: &str = "HotStuffCommitsStalled";
+/// No threshold stands in for these alerts. The last says why those on usage ignore a node.
+const IRREPLACEABLE: [&str; 6] = [
+    STALLED,
+    "HotStuffChainHalted",
+    "HotStuffOwnValidatorFailing",
+    "HotStuffOwnVotesMissing",
+    "HotStuffValidatorAbsent",
+    "NodeUsageOutOfRange",
+];
 
 /// A threshold that is set.
 struct Limit {
@@ -108,9 +121,9 @@ impl AlertConfig {
         let (&Limit { name, value, .. }, prefix) = (limit, self.prefix());
         let is_raft = self.consensus == ConsensusKind::Raft;
         match name {
-            CPU => host_usage(name, "node_cpu_usage", value, "CPU"),
-            MEMORY => host_usage(name, "node_memory_usage", value, "memory"),
-            DISK => host_usage(name, "node_disk_usage", value, "disk"),
+            CPU => host_usage(name, value, "CPU"),
+            MEMORY => host_usage(name, value, "memory"),
+            DISK => host_usage(name, value, "disk"),
             THROUGHPUT => {
                 // The `offset` operands make Prometheus wait for a full window too. The throughput is
                 // itself a rate over a minute.
@@ -164,48 +177,81 @@ impl AlertConfig {
         Alert { condition: Condition::Beyond { expression, bound: Bound::Above(value) }, ..alert }
     }
 
+    /// Whether thresholds replace the built-in rule with this name, unless `keep_built_in` is set.
+    #[doc(hidden)]
+    pub fn replaces(rule: &str) -> bool {
+        !is_about_safety(rule) && !IRREPLACEABLE.contains(&rule)
+    }
+
+    /// Removes the rules that thresholds [replace](Self::replaces).
+    #[doc(hidden)]
+    pub fn remove_replaced(built_in: &mut Vec<RuleFile>) {
+        for file in &mut *built_in {
+            for group in &mut file.groups {
+                group.rules.retain(|rule| !AlertConfig::replaces(&rule.name));
+            }
+            file.groups.retain(|group| !group.rules.is_empty());
+        }
+        built_in.retain(|file| !file.groups.is_empty());
+    }
+
     /// Moves the limits of the bundles' alerts in `files` to the thresholds. Alerts on safety, and those
     /// of bundles with another prefix, stay as they are.
     #[doc(hidden)]
     pub fn move_limits(&self, files: &mut [RuleFile]) {
         // The names of recorded series have a colon instead of the underscore.
         let stem = self.prefix().trim_end_matches('_');
-        for limit in self.limits() {
-            let (target, least_window) = match self.consensus {
-                ConsensusKind::Raft => (limit.raft, 0.0),
-                ConsensusKind::Hotstuff2 => (
-                    limit.hotstuff.map(|alert| (alert, 1.0)),
-                    if limit.name == BLOCK_TIME { 5.0 * limit.value } else { 0.0 },
-                ),
-            };
-            let Some((alert, factor)) = target.filter(|it| !is_about_safety(it.0)) else {
-                continue;
-            };
-            let groups = files.iter_mut().flat_map(|file| &mut file.groups);
-            let rules = groups.filter(|it| it.is_from_bundle).flat_map(|it| &mut it.rules);
-            for rule in rules.filter(|it| it.name == alert && it.formatted.contains(stem)) {
-                let (mut root, mut value) = (rule.query.root().clone(), Some(factor * limit.value));
-                let least_ms = (1e3 * least_window).round() as i64;
-                visit(&mut root, &mut |node| match node {
-                    // The first comparison is the limit.
-                    Node::Binary(binary) if binary.op == Op::Greater => {
-                        if let Node::Number(number) = &mut binary.rhs
-                            && let Some(value) = value.take()
-                        {
-                            // The age has been adapted to the sampling interval, which it must exceed.
-                            *number = if limit.name == STALE { value.max(*number) } else { value };
-                        }
-                    }
-                    Node::Matrix(_, range_ms) => *range_ms = least_ms.max(*range_ms),
-                    Node::Selector(it) if it.time_modifiers.offset_ms > 0 => {
-                        it.time_modifiers.offset_ms = least_ms.max(it.time_modifiers.offset_ms);
-                    }
+        let groups = files.iter_mut().flat_map(|file| &mut file.groups);
+        let rules = groups.filter(|it| it.is_from_bundle).flat_map(|it| &mut it.rules);
+        for rule in rules.filter(|it| it.formatted.contains(stem) && !is_about_safety(&it.name)) {
+            for Limit { name, value, hotstuff, raft } in self.limits() {
+                let target = match self.consensus {
+                    ConsensusKind::Raft => raft,
+                    ConsensusKind::Hotstuff2 => hotstuff.map(|alert| (alert, 1.0)),
+                };
+                if let Some((_, factor)) = target.filter(|(alert, _)| *alert == rule.name) {
+                    // The age has been adapted to the sampling interval, which it must exceed.
+                    set_limit(
+                        rule,
+                        |old| if name == STALE { value.max(old) } else { factor * value },
+                    );
+                }
+                match (name, &*rule.name) {
+                    (BLOCK_TIME, "HotStuffBlockTimeHigh") => widen(rule, 5.0 * value),
+                    (BLOCK_TIME, STALLED) => widen(rule, value),
                     _ => {}
-                });
-                rule.set_expression(&root);
+                }
             }
         }
     }
+}
+
+/// Changes the number in the first comparison of `rule`.
+fn set_limit(rule: &mut Rule, change: impl FnOnce(f64) -> f64) {
+    let (mut root, mut change) = (rule.query.root().clone(), Some(change));
+    visit(&mut root, &mut |node| {
+        if let Node::Binary(binary) = node
+            && binary.op == Op::Greater
+            && let Node::Number(number) = &mut binary.rhs
+            && let Some(change) = change.take()
+        {
+            *number = change(*number);
+        }
+    });
+    rule.set_expression(&root);
+}
+
+/// Raises the ranges and offsets of `rule` to at least `seconds`.
+fn widen(rule: &mut Rule, seconds: f64) {
+    let (mut root, least_ms) = (rule.query.root().clone(), (1e3 * seconds).round() as i64);
+    visit(&mut root, &mut |node| match node {
+        Node::Matrix(_, range_ms) => *range_ms = least_ms.max(*range_ms),
+        Node::Selector(it) if it.time_modifiers.offset_ms > 0 => {
+            it.time_modifiers.offset_ms = least_ms.max(it.time_modifiers.offset_ms);
+        }
+        _ => {}
+    });
+    rule.set_expression(&root);
 }
 
 /// Adapts the texts of a threshold's alert to Raft, and returns its expression, with `$` for the prefix.
@@ -251,9 +297,12 @@ fn events_in_5m(counter: &str) -> String {
     format!("({counter} unless {counter} offset 5m) or increase({counter}[5m])")
 }
 
-fn host_usage(name: &str, series: &str, max: f64, resource: &str) -> Recipe {
+fn host_usage(name: &str, max: f64, resource: &str) -> Recipe {
+    let bundle = NodeMetrics::declaration();
+    let declared =
+        bundle.alerts().find(|alert| alert.name == name).expect("the bundle has the alert");
     let component = if resource == "disk" { "storage" } else { "host" };
-    Recipe::threshold(name, series, Bound::Above(max))
+    Recipe::threshold(name, declared.expression(), Bound::Above(max))
         .hold(MINUTE)
         .component(component)
         .summary(format!("High {resource} usage on the host"))
