@@ -28,7 +28,7 @@ pub(super) struct Member {
     pub voted: ViewSet,
     pub signed: ViewSet,
     pub skipped: ViewSet,
-    /// The views since the last commit whose failure it would explain.
+    /// The failed views that it would explain, since enough succeeded in a row for a commit.
     pub excuses: u32,
     /// Whether it is this node, and commits blocks without entering their views.
     pub only_follows: bool,
@@ -50,7 +50,6 @@ pub(super) struct Member {
 impl Member {
     pub fn new(
         name: &str,
-        first_view: u64,
         consensus: &ConsensusMetrics,
         participation: &ParticipationMetrics,
     ) -> Member {
@@ -58,7 +57,7 @@ impl Member {
         Member {
             name: name.to_owned(),
             power: 0,
-            first_view,
+            first_view: 0,
             voted: 0,
             signed: 0,
             skipped: 0,
@@ -77,6 +76,18 @@ impl Member {
             share: participation.power.member([name]),
             state: participation.state.member([name]),
         }
+    }
+
+    /// A validator that had no power starts afresh in `first_view`, whatever it missed before.
+    fn set_power(&mut self, power: u64, first_view: u64) {
+        if std::mem::replace(&mut self.power, power) == 0 {
+            self.first_view = first_view;
+            (self.recent_misses, self.proposal_streak, self.silent_streak) = (0, 0, 0);
+        }
+    }
+
+    fn misses_proposals(&self) -> bool {
+        self.proposal_streak >= PROPOSALS_IN_A_ROW
     }
 
     fn is_absent(&self) -> bool {
@@ -124,11 +135,13 @@ impl Member {
         }
     }
 
-    fn conduct(&self, is_absent: bool, now: Duration) -> Conduct {
-        let misses_proposals = self.proposal_streak >= PROPOSALS_IN_A_ROW;
+    fn conduct(&self, is_absent: bool, may_block: bool, now: Duration) -> Conduct {
+        let misses_proposals = self.misses_proposals();
         match () {
             _ if self.power == 0 => Conduct::Active,
-            _ if misses_proposals && self.excuses > EXCUSES_PER_LEADER => Conduct::BlocksCommits,
+            _ if may_block && misses_proposals && self.excuses > EXCUSES_PER_LEADER => {
+                Conduct::BlocksCommits
+            }
             _ if is_absent => Conduct::DoesNotVote,
             _ if self.recent_misses.count_ones() >= MANY_VOTES => Conduct::MissesVotes,
             _ if misses_proposals => Conduct::MissesProposals,
@@ -169,7 +182,7 @@ impl Power {
 pub(super) struct RollCall {
     view: ViewSet,
     /// Whether the answers are votes to skip, which all should receive, rather than any votes.
-    is_of_skips: bool,
+    pub is_of_skips: bool,
 }
 
 impl RollCall {
@@ -183,6 +196,12 @@ impl RollCall {
 
     fn has(self, member: &Member) -> bool {
         (member.skipped | if self.is_of_skips { 0 } else { member.voted }) & self.view != 0
+    }
+
+    /// Whether too many have answered for this node to be cut off, and too few for the chain to go on.
+    pub fn lacks_quorum(self, members: &Members) -> bool {
+        let heard = members.heard(|it| self.has(it));
+        heard.exceeds_third() && !heard.is_quorum()
     }
 
     /// Returns the share of the power that has answered, unless the answers may have gone elsewhere.
@@ -206,6 +225,7 @@ impl Members {
         &mut self,
         validators: Vec<(String, u64)>,
         own_name: &str,
+        first_view: u64,
         new: &dyn Fn(&str) -> Member,
     ) -> Vec<Option<usize>> {
         let mut positions = vec![None; self.all.len()];
@@ -218,7 +238,8 @@ impl Members {
                 positions[position] = Some(self.all.len());
                 member
             });
-            let member = Member { power, ..kept.unwrap_or_else(|| new(&name)) };
+            let mut member = kept.unwrap_or_else(|| new(&name));
+            member.set_power(power, first_view);
             member.share.set(power as f64 / self.total as f64);
             self.all.push(member);
         }
@@ -251,12 +272,13 @@ impl Members {
         roll_call: Option<RollCall>,
         metrics: &ParticipationMetrics,
     ) {
-        let roll_call = roll_call.filter(|call| {
-            let heard = self.heard(|it| call.has(it));
-            heard.exceeds_third() && !heard.is_quorum()
-        });
+        let roll_call = roll_call.filter(|call| call.lacks_quorum(self));
+        // Absent leaders are not the reason for a halt if the views of the others fail as well.
+        let blame =
+            |it: &Member| i64::from(it.excuses) * if it.misses_proposals() { 1 } else { -2 };
+        let may_block = self.all.iter().map(blame).sum::<i64>() > 0;
         let is_absent = |it: &Member| roll_call.map_or(it.is_absent(), |call| !call.has(it));
-        let conduct = |it: &Member| it.conduct(is_absent(it), now);
+        let conduct = |it: &Member| it.conduct(is_absent(it), may_block, now);
         self.all.iter().for_each(|it| it.state.set(conduct(it).value()));
         let own = self.own.map_or(Conduct::Outside, |own| conduct(&self.all[own]));
         metrics.own_state.set(own.value());

@@ -101,8 +101,8 @@ impl Validator {
     pub fn set_validators(&mut self, validators: impl IntoIterator<Item = (impl Display, u64)>) {
         let validators = validators.into_iter().map(|(name, power)| (name.to_string(), power));
         let first_view = self.views.current().map_or(0, |view| view.saturating_add(1));
-        let new = |name: &str| Member::new(name, first_view, &self.consensus, &self.participation);
-        let positions = self.members.replace(validators.collect(), &self.name, &new);
+        let new = |name: &str| Member::new(name, &self.consensus, &self.participation);
+        let positions = self.members.replace(validators.collect(), &self.name, first_view, &new);
         self.views.begin_epoch(&positions);
         self.publish(self.progress.now());
     }
@@ -116,6 +116,9 @@ impl Validator {
             return;
         }
         let (now, leader) = (self.progress.now(), self.checked(leader));
+        if Some(view) < self.views.current() {
+            self.height = None;
+        }
         let has_skipped = self.views.current().is_some_and(|last| view.saturating_sub(last) > 1);
         let failure = self.views.begin(view, leader, now, timeout, &mut self.members);
         match &failure {
@@ -192,7 +195,8 @@ impl Validator {
         }
     }
 
-    /// Reports that this node has committed one block. A `height` that has not risen is ignored.
+    /// Reports that this node has committed one block. A `height` that has not risen is ignored, unless
+    /// an epoch has restarted the views since.
     pub fn committed(&mut self, height: u64) {
         if Some(height) > self.height {
             self.height = Some(height);
@@ -280,6 +284,12 @@ impl Validator {
     fn publish(&mut self, now: Duration) {
         self.views.judge_due(now, &mut self.members);
         let roll_call = self.views.overdue_roll_call(now, &self.members);
+        // The validators of a new chain wait for each other in its first view.
+        if self.views.current() > Some(1)
+            && roll_call.is_some_and(|call| call.is_of_skips && call.lacks_quorum(&self.members))
+        {
+            self.progress.on_quorum_missing();
+        }
         let heard = roll_call.map_or(self.views.last_heard, |call| call.share(&self.members));
         self.participation.heard_power.set(heard.unwrap_or(f64::NAN));
         self.members.publish(now, roll_call, &self.participation);

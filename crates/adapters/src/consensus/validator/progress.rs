@@ -107,6 +107,14 @@ impl Progress {
         }
     }
 
+    /// Called when the others are seen to wait for a quorum. That ends the time for this node's start.
+    pub fn on_quorum_missing(&mut self) {
+        if !self.shared.is_committing.load(Relaxed) {
+            let latest = self.view_began_at.saturating_add(self.allowance.max(SHORTEST_HALT));
+            self.set_deadline(self.deadline.map(|deadline| deadline.min(latest)));
+        }
+    }
+
     pub fn on_idle(&mut self) {
         self.set_deadline(None);
         self.shared.is_committing.store(false, Relaxed);
@@ -124,7 +132,8 @@ impl Progress {
         members.set_only_follows(false);
         self.allowance = timeout.saturating_add(VIEW_CHANGE);
         let Some(deadline) = self.deadline else { return self.restart(now, members) };
-        self.is_explained = self.is_explained && now <= deadline && self.explains(failure, members);
+        // The failures go on being counted in a halt, because they show who causes it.
+        self.is_explained &= self.explains(failure, members) && now <= deadline;
         if self.is_explained {
             self.set_deadline(Some(deadline.max(now.saturating_add(self.allowance))));
         }
@@ -132,24 +141,32 @@ impl Progress {
 
     fn explains(&mut self, failure: Option<Failure>, members: &mut Members) -> bool {
         let Some(Failure { suspect, has_quorum, .. }) = failure else {
-            self.successes += 1;
+            self.successes = self.successes.saturating_add(1);
+            if self.successes > PIPELINE {
+                self.clear_excuses(members);
+            }
             return self.successes <= PIPELINE;
         };
         self.successes = 0;
-        self.excuses += if has_quorum { 1 } else { EXCUSES_WITHOUT_QUORUM };
+        self.excuses =
+            self.excuses.saturating_add(if has_quorum { 1 } else { EXCUSES_WITHOUT_QUORUM });
         let Some(suspect) = suspect else { return false };
-        members.all[suspect].excuses += 1;
+        members.all[suspect].excuses = members.all[suspect].excuses.saturating_add(1);
         self.excuses <= EXCUSES
             && members.all[suspect].excuses <= EXCUSES_PER_LEADER
             // Any one view can fail, whatever the power of its leader.
             && (self.excuses == 1 || !members.power(|it| it.excuses > 0).exceeds_third())
     }
 
-    fn restart(&mut self, now: Duration, members: &mut Members) {
-        if self.excuses > 0 {
+    fn clear_excuses(&mut self, members: &mut Members) {
+        if std::mem::take(&mut self.excuses) > 0 {
             members.all.iter_mut().for_each(|member| member.excuses = 0);
         }
-        (self.successes, self.excuses, self.is_explained) = (0, 0, true);
+    }
+
+    fn restart(&mut self, now: Duration, members: &mut Members) {
+        self.clear_excuses(members);
+        (self.successes, self.is_explained) = (0, true);
         self.set_deadline(Some(now.saturating_add(self.allowance.max(SHORTEST_HALT))));
     }
 

@@ -7,9 +7,9 @@ use tachometer::facade::consensus::Validator;
 use test_support::counting::allocations;
 use test_support::{random::Random, run_isolated};
 
-const TIMEOUT: Duration = Duration::from_secs(1);
+pub const TIMEOUT: Duration = Duration::from_secs(1);
 
-fn succeed(node: &mut Validator, view: u64, voters: &[usize]) {
+pub fn succeed(node: &mut Validator, view: u64, voters: &[usize]) {
     node.view_began(view, voters[0], TIMEOUT);
     node.proposed(view);
     voters.iter().for_each(|voter| node.voted(view, *voter));

@@ -2,6 +2,7 @@
 
 mod calls;
 mod chain;
+mod changes;
 
 use chain::{Chain, Fault, Seen, Setup};
 use std::collections::BTreeSet;

@@ -3,7 +3,7 @@
 
 use super::cause::{ABSENT, BYZANTINE, CPU, DISK, DOWN, NETWORK, PAUSED, SAFETY, UNKNOWN};
 use super::evidence::{Evidence, Replica};
-use super::finding::Strength::{Gone, Recovered, Slow, Stuck, Undecided, Unreachable};
+use super::finding::Strength::{Gone, Recovered, Slow, Stuck, Unreachable};
 use super::finding::{Finding, Node, Verdict, duration, percent};
 use super::node;
 use super::sight::Sight;
@@ -113,12 +113,19 @@ impl<'a> ChainFindings<'a> {
                 let text = format!("{}; it {symptom}.", cause.text.trim_end_matches('.'));
                 Some(Finding { text, strength: cause.strength.max(Slow), ..cause })
             }
-            (None, Some(symptom)) => Some(finding((
-                UNKNOWN,
-                Slow,
-                format!("{symptom}, and the evidence does not show why"),
-            ))),
-            (cause, _) => cause.or(full),
+            (None, Some(symptom)) => {
+                // A node that is seen alone has no peers from which its waits could stand out.
+                let process =
+                    self.evidence.process_of(replica).filter(|_| self.observers.len() == 1);
+                Some(finding(match process.and_then(node::starvation) {
+                    Some(how) => (CPU, Slow, format!("is starved of CPU: {how}; it {symptom}")),
+                    None => {
+                        (UNKNOWN, Slow, format!("{symptom}, and the evidence does not show why"))
+                    }
+                }))
+            }
+            (Some(cause), _) if cause.strength >= Slow => Some(cause),
+            (cause, _) => full.or(cause),
         }
     }
 
@@ -174,7 +181,7 @@ impl<'a> ChainFindings<'a> {
                 (name, (BYZANTINE, Slow, format!("has violated the protocol: {kind}")))
             });
             for (name, verdict) in byzantine.chain(absent) {
-                if self.faulty.get(&**name).is_none_or(|it| it.strength == Undecided) {
+                if self.faulty.get(&**name).is_none_or(|it| it.strength < Slow) {
                     let visible = self.evidence.members(any.group).find(|it| it.id == *name);
                     let instance = visible.map_or("", |it| &it.instance);
                     let node = Node::new(self.evidence, &any.cluster, name, instance);

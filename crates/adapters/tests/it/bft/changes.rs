@@ -1,0 +1,132 @@
+//! Faults around a change of the node itself: an epoch, a restart, a pause or a lack of CPU time.
+
+use super::calls::{TIMEOUT, succeed};
+use super::{Chain, Fault, Setup, pages, small};
+use tachometer::Unit;
+use tachometer::catalogue::hotstuff2::ByzantineBehavior;
+use tachometer::facade::consensus::Validator;
+use test_support::run_isolated;
+
+fn begin_epoch(chain: &mut Chain, own_power: u64) {
+    chain.nodes[0].set_validators([("v0", own_power), ("v1", 30), ("v2", 20), ("v3", 20)]);
+}
+
+fn page(chain: &Chain) -> String {
+    chain.firing().into_iter().find(|it| it.is_page).expect("a page").sentence
+}
+
+/// Runs for `seconds`, in each of which the process spends `share` of the time as `metric` says.
+fn spend(chain: &mut Chain, metric: &str, share: f64, seconds: u32) {
+    let name = format!("process_{metric}_seconds_total");
+    let time = chain.engine.registry().metric(&name, "Time.").unit(Unit::Nanoseconds);
+    let time = time.counter().unwrap();
+    for _ in 0..seconds {
+        time.add((share * 1e9) as u64);
+        chain.run_for(1_000);
+    }
+}
+
+#[test]
+fn a_validator_that_regains_its_power_starts_afresh() {
+    run_isolated(|| {
+        Chain::run(Setup { block_ms: 3_000, timeout_ms: 6_000, ..small(1) }, |chain| {
+            chain.faults[0] = Fault::NoVotes;
+            chain.run_for(20_000);
+            assert!(page(chain).starts_with("Validator v0 does not vote"));
+            begin_epoch(chain, 0);
+            chain.run_for(5_000);
+            begin_epoch(chain, 30);
+            chain.faults[0] = Fault::None;
+            assert_eq!(chain.run_for(10_000), []);
+        });
+    });
+}
+
+#[test]
+fn heights_may_restart_with_the_views() {
+    run_isolated(|| {
+        Chain::run(small(1), |chain| {
+            succeed(&mut chain.nodes[0], 1_000, &[0, 1, 2, 3]);
+            begin_epoch(chain, 30);
+            assert_eq!(chain.run_for(12_000), []);
+        });
+    });
+}
+
+#[test]
+fn a_node_that_starts_in_a_halt_pages_unless_the_chain_is_new() {
+    run_isolated(|| {
+        for age_ms in [0, 2_000] {
+            Chain::run(small(1), |chain| {
+                chain.run_for(age_ms);
+                chain.faults[2..].fill(Fault::Gone);
+                chain.nodes.clear();
+                let scope = chain.engine.registry().scope([("replica", "v0")]).unwrap();
+                chain.nodes.push(Validator::register(&scope, "v0").unwrap());
+                begin_epoch(chain, 30);
+                let cause = pages(&chain.run_for(10_000)).next().map(|it| it.1.cause.clone());
+                assert_eq!(cause.as_deref(), (age_ms > 0).then_some("absent"));
+            });
+        }
+    });
+}
+
+#[test]
+fn a_leader_blocks_commits_only_if_its_views_alone_break_the_pipeline() {
+    run_isolated(|| {
+        // Validator 3 fails one view in each `period`.
+        for (period, do_all_fail, is_blamed) in
+            [(3, false, true), (3, true, false), (6, false, false)]
+        {
+            Chain::run(small(1), |chain| {
+                succeed(&mut chain.nodes[0], 1, &[0, 1, 2]);
+                // The commit is overdue before the first failure.
+                chain.wait(8_000);
+                for view in 2..60 {
+                    let node = &mut chain.nodes[0];
+                    let leader = if view % period == 0 { 3 } else { 1 };
+                    node.view_began(view, leader, TIMEOUT);
+                    if leader != 3 {
+                        (0..3).for_each(|id| node.voted(view, id));
+                    }
+                    if leader == 3 || do_all_fail {
+                        (0..3).for_each(|id| node.voted_to_skip(view, id));
+                    }
+                    chain.wait(100);
+                }
+                chain.wait(1_000);
+                assert_eq!(page(chain).contains("v3"), is_blamed, "{period}: {}", page(chain));
+            });
+        }
+    });
+}
+
+#[test]
+fn a_process_that_does_not_run_explains_its_misses() {
+    run_isolated(|| {
+        for (metric, sentence) in [
+            ("cpu_wait", "Validator v0 is starved of CPU: in each second"),
+            ("cgroup_cpu_throttled", "Validator v0 is starved of CPU: its CPU limit"),
+            ("paused", "Validator v0 is being paused"),
+        ] {
+            Chain::run(small(1), |chain| {
+                chain.faults[0] = Fault::NoVotes;
+                spend(chain, metric, 0.8, 15);
+                assert!(page(chain).starts_with(sentence), "{}", page(chain));
+            });
+        }
+    });
+}
+
+#[test]
+fn a_past_pause_does_not_hide_a_violation() {
+    run_isolated(|| {
+        Chain::run(small(1), |chain| {
+            spend(chain, "paused", 0.9, 15);
+            chain.run_for(20_000);
+            chain.nodes[0].misbehaved(0, ByzantineBehavior::Equivocation);
+            chain.run_for(6_000);
+            assert_eq!(page(chain), "Validator v0 has violated the protocol: equivocation.");
+        });
+    });
+}
