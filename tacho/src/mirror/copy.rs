@@ -26,7 +26,9 @@ const IDENTITIES: [&str; 3] =
 const IDENTITY_DEPTH_MS: i64 = 25 * 60 * MINUTE_MS;
 const IDENTITY_STEP_MS: i64 = 5 * MINUTE_MS;
 
-const NODE_PREFIXES: [&str; 3] = ["raft_", "raft:", "fleet_target_"];
+/// Of a BFT chain, these are the metrics that page. The others can have a series for each validator.
+const NODE_PREFIXES: [&str; 6] =
+    ["raft_", "raft:", "fleet_target_", "hotstuff_blocks_", "hotstuff_own_", "hotstuff_stalled_"];
 const TARGET_PREFIXES: [&str; 2] = ["process_", "scrape_"];
 const CALLS: &str = "grpc_server_handled_total";
 const WRITE_METHODS: &str = "Put|Txn|LeaseGrant";

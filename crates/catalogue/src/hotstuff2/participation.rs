@@ -68,6 +68,11 @@ fn stalled(operator: &str) -> String {
     )
 }
 
+/// Selects the targets of a chain whose node is gone, by the series with which a scraper remembers them.
+/// Other alerts page if no node is left, or if the scrapes of a fleet fail.
+const GONE: &str = "raft:node_known:timestamp_seconds > 0 and on (job, instance) (up or fleet_target_up == 1) \
+    unless on (job, instance) raft_node_info and on (cluster, job, namespace) hotstuff_own_state";
+
 bundle! {
     /// The progress of a BFT chain and the participation of its validators, as one node sees them.
     #[non_exhaustive]
@@ -97,12 +102,12 @@ bundle! {
         /// This node's own `hotstuff_validator_state`; -1 if it is not a validator, and 6 once it has stopped.
         pub own_state: Gauge = "own_state"
             => asks("Does this validator vote and propose?"), titled("Own participation"), combined(Max), states(STATES),
-               alert(Alert::when("HotStuffOwnValidatorFailing", format!("hotstuff_own_state > 0 or {}", stalled("and")))
+               alert(Alert::when("HotStuffOwnValidatorFailing", format!("hotstuff_own_state > 0 or {} or {GONE}", stalled("and")))
                    .hold(Duration::from_secs(3))
                    .severity(Severity::Critical)
                    .component("consensus")
                    .summary("This validator is failing its duties")
-                   .description("This validator misses votes or proposals, misbehaves, or no longer follows its chain.")
+                   .description("This validator is down, misses votes or proposals, misbehaves, or no longer follows its chain.")
                    .action("Check this node's log, its signing key, its disk and its network connection."));
 
         "Validators":
