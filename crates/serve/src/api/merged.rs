@@ -9,9 +9,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_engine::declare::Bound;
+use tachometer_engine::runtime::spawn_thread;
 use tachometer_query::current::warn;
-use tachometer_support::limits::{HTTP_LIVE_BACKEND_GAP, HTTP_LIVE_TIME_LIMIT};
-use tachometer_support::sync::Mutex;
+use tachometer_query::noted;
+use tachometer_support::limits::HTTP_LIVE_BACKEND_GAP;
+use tachometer_support::sync::{Condvar, Mutex};
 
 /// The parameter that selects a page of rule groups, and the field that has its next value.
 const TOKEN: &str = "group_next_token";
@@ -19,36 +21,73 @@ const NEXT_TOKEN: &str = "groupNextToken";
 /// Marks the tokens of the backend's pages, which follow the local ones.
 const BACKEND_PAGE: &str = "backend:";
 
+/// How long a request for the backend's alerts may hold up the local ones, which report a backend that hangs.
+const LONGEST_WAIT: Duration = Duration::from_secs(1);
+
 pub(crate) struct MergedRules {
     local: Arc<dyn RulesProvider>,
     backend: Backend,
-    /// The backend's alerts for dashboard updates, and when they were fetched.
-    recent_alerts: Mutex<Option<(Instant, Vec<Value>)>>,
+    remote: Arc<(Mutex<RemoteAlerts>, Condvar)>,
+}
+
+/// The outcome of the last request for the backend's alerts. One request runs at a time, on its own thread.
+#[derive(Default)]
+struct RemoteAlerts {
+    alerts: Vec<Value>,
+    warnings: Vec<String>,
+    requested_at: Option<Instant>,
+    is_pending: bool,
+}
+
+/// Returns the `data` of the backend's response. If there is none, the client is warned, and still gets
+/// the local part.
+fn fetch(backend: &Backend, path: &str, form: &[(&str, &str)]) -> Value {
+    let parse = |body: String| {
+        let data = parse(&body).get_mut("data").map(Value::take).filter(Value::is_object);
+        data.ok_or_else(|| "the response has no data".to_owned())
+    };
+    match backend.fetch(path, form, backend.time_limit(), parse).map_err(|failure| failure.error) {
+        Ok(data) => return data,
+        // This server evaluates no rules.
+        Err(BackendError::Denied { status: 404 | 405, .. }) => {}
+        Err(error) => warn(|| format!("the backend's rules and alerts are missing: {error}")),
+    }
+    json!({})
 }
 
 impl MergedRules {
     pub(crate) fn new(local: Arc<dyn RulesProvider>, backend: Backend) -> MergedRules {
-        MergedRules { local, backend, recent_alerts: Mutex::default() }
+        MergedRules { local, backend, remote: Arc::new((Mutex::default(), Condvar::new())) }
     }
 
-    /// Returns the `data` of the backend's response. If there is none, the client is warned, and
-    /// still gets the local part.
-    fn fetch(&self, path: &str, form: &[(&str, &str)], timeout: Duration) -> Value {
-        let parse = |body: String| {
-            let data = parse(&body).get_mut("data").map(Value::take).filter(Value::is_object);
-            data.ok_or_else(|| "the response has no data".to_owned())
-        };
-        match self.backend.fetch(path, form, timeout, parse).map_err(|failure| failure.error) {
-            Ok(data) => return data,
-            // This server evaluates no rules.
-            Err(BackendError::Denied { status: 404 | 405, .. }) => {}
-            Err(error) => warn(|| format!("the backend's rules and alerts are missing: {error}")),
+    /// Returns the backend's alerts, and requests them again if they are older than `max_age`.
+    fn backend_alerts(&self, max_age: Duration) -> Vec<Value> {
+        let age = |it: &RemoteAlerts| it.requested_at.map_or(Duration::MAX, |time| time.elapsed());
+        let mut remote = self.remote.0.lock();
+        if !remote.is_pending && age(&remote) >= max_age {
+            let (backend, shared) = (self.backend.clone(), self.remote.clone());
+            let request = move || {
+                let (mut data, notes) = noted(|| fetch(&backend, "/api/v1/alerts", &[]));
+                let mut remote = shared.0.lock();
+                remote.alerts = take_list(&mut data, "alerts");
+                (remote.warnings, remote.is_pending) = (Vec::from_iter(notes.warnings), false);
+                shared.1.notify_all();
+            };
+            match spawn_thread("tachometer-alerts", request) {
+                Ok(_) => (remote.requested_at, remote.is_pending) = (Some(Instant::now()), true),
+                Err(error) => warn(|| format!("the backend's alerts cannot be requested: {error}")),
+            }
         }
-        json!({})
-    }
-
-    fn backend_alerts(&self, timeout: Duration) -> Vec<Value> {
-        take_list(&mut self.fetch("/api/v1/alerts", &[], timeout), "alerts")
+        let wait = LONGEST_WAIT.saturating_sub(age(&remote));
+        let remote = self.remote.1.wait_timeout_while(remote, wait, |it| it.is_pending);
+        if remote.is_pending {
+            warn(|| {
+                "the backend has not responded yet, so its alerts are missing or out of date"
+                    .to_owned()
+            });
+        }
+        remote.warnings.iter().for_each(|text| warn(|| text.clone()));
+        remote.alerts.clone()
     }
 
     /// Adds `remote` to the local alerts. An alert that both have is listed once, with the local
@@ -100,7 +139,7 @@ impl RulesProvider for MergedRules {
         let given = names.flat_map(|name| form.all(name).map(move |value| (*name, value)));
         let token = backend_token.filter(|token| !token.is_empty()).map(|token| (TOKEN, token));
         let parameters: Vec<_> = given.chain(token).collect();
-        let mut remote = self.fetch("/api/v1/rules", &parameters, self.backend.time_limit());
+        let mut remote = fetch(&self.backend, "/api/v1/rules", &parameters);
         groups.extend(take_list(&mut remote, "groups"));
         let mut data = json!({ "groups": groups });
         if let Some(token) = remote[NEXT_TOKEN].as_str().filter(|token| !token.is_empty()) {
@@ -110,20 +149,12 @@ impl RulesProvider for MergedRules {
     }
 
     fn alerts(&self) -> JsonResult {
-        let alerts = self.merge_alerts(self.backend_alerts(self.backend.time_limit()))?;
+        let alerts = self.merge_alerts(self.backend_alerts(Duration::ZERO))?;
         Ok(json!({ "alerts": alerts }).to_string())
     }
 
     fn alerts_by_cause(&self, alert_filter: AlertFilter<'_>) -> Result<ActiveAlerts, ApiError> {
-        let recent = self.recent_alerts.lock().clone();
-        let remote = match recent.filter(|(time, _)| time.elapsed() < HTTP_LIVE_BACKEND_GAP) {
-            Some((_, alerts)) => alerts,
-            None => {
-                let (time, alerts) = (Instant::now(), self.backend_alerts(HTTP_LIVE_TIME_LIMIT));
-                *self.recent_alerts.lock() = Some((time, alerts.clone()));
-                alerts
-            }
-        };
+        let remote = self.backend_alerts(HTTP_LIVE_BACKEND_GAP);
         if remote.is_empty() {
             return self.local.alerts_by_cause(alert_filter);
         }

@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde_json::Value;
 use tacho::fleet::Fleet;
 use test_support::loopback::wait_until;
 
 use super::diagnosis::{
-    cluster, now, reading, target, wait_for_health, wait_for_json, wait_until_healthy,
+    cluster, now, reading, target, wait_for_json, wait_for_warning, wait_until_healthy,
 };
 use super::fixtures::{args, get_json, get_text};
 use crate::diagnose::mock::{Outage, Server, scraped};
@@ -24,6 +25,30 @@ fn wait_for_alert(fleet: &Fleet, name: &str) -> Value {
     wait_for_json(fleet, "/api/v1/alerts", |response| alert(response, name).is_some())
 }
 
+/// After a timeout, which a pause of this machine can cause, a fleet copies all samples again.
+fn reading_without_timeout(backend: &Proxy) -> Fleet {
+    let config = tempfile::NamedTempFile::new().expect("a file");
+    std::fs::write(&config, "history.backend_time_limit = '10m'").expect("the file is written");
+    reading(&backend.address.to_string(), |it| it.config = Some(config.path().to_owned()))
+}
+
+#[test]
+fn alerts_are_served_while_the_backend_hangs() {
+    let gate = Arc::new(Mutex::new(()));
+    let passed = gate.clone();
+    let backend =
+        Proxy::start(Server::live(cluster(1, &[3]), None), move |_, _| drop(passed.lock()));
+    let fleet = reading_without_timeout(&backend);
+    wait_for_alert(&fleet, "RaftNodeDown");
+    let closed = gate.lock();
+    wait_for_json(&fleet, "/api/v1/alerts", |it| {
+        alert(it, "RaftNodeDown").is_some() && it["warnings"].to_string().contains("not responded")
+    });
+    drop(closed);
+    wait_for_json(&fleet, "/api/v1/alerts", |it| it["warnings"].is_null());
+    fleet.stop();
+}
+
 #[test]
 fn partial_results_fire_alerts_and_resolve_none() {
     let is_partial = Arc::new(AtomicBool::new(true));
@@ -36,10 +61,12 @@ fn partial_results_fire_alerts_and_resolve_none() {
             add_field(THANOS_WARNING, request, response);
         }
     });
-    let fleet = reading(&thanos.address.to_string(), |_| {});
-    wait_for_health(&fleet, "warning", "a store is down");
+    let fleet = reading_without_timeout(&thanos);
+    wait_for_warning(&fleet, "a store is down");
     wait_for_alert(&fleet, "FleetBlind");
-    wait_for_alert(&fleet, "RaftFollowerSilent");
+    wait_for_json(&fleet, "/api/v1/alerts", |response| {
+        alert(response, "RaftFollowerSilent").is_some_and(|it| it["state"] == "firing")
+    });
 
     thanos.server.replace(cluster(1, &[]));
     thanos.requests.lock().clear();

@@ -49,7 +49,15 @@ pub(super) fn wait_for_json(
     })
 }
 
-pub(super) fn wait_for_health(fleet: &Fleet, status: &str, text: &str) {
+/// Waits for a warning about the backend, which turns into a page if this takes long.
+pub(super) fn wait_for_warning(fleet: &Fleet, text: &str) {
+    wait_for_json(fleet, "/health", |report| {
+        let all = report.to_string();
+        all.contains(text) && (report["status"] == "warning" || all.contains("FleetBlind"))
+    });
+}
+
+fn wait_for_health(fleet: &Fleet, status: &str, text: &str) {
     wait_for_json(fleet, "/health", |report| {
         report["status"] == status && report.to_string().contains(text)
     });
@@ -146,17 +154,17 @@ fn rules_follow_the_scrape_interval_of_the_backend() {
 fn a_backend_that_shows_nothing_is_not_healthy() {
     let fleet = reading(&format!("http://{}", refusing_address()), |_| {});
     wait_for_health(&fleet, "critical", "cannot be reached");
-    let response = wait_for_json(&fleet, "/api/v1/alerts", |response| {
+    wait_for_json(&fleet, "/api/v1/alerts", |response| {
         all(&response["data"]["alerts"], "/labels/alertname") == ["FleetBackendDown"]
+            && response["warnings"].to_string().contains("cannot be reached")
     });
-    assert!(response["warnings"].to_string().contains("cannot be reached"), "{response}");
     fleet.stop();
 
     let empty = Server::live(MemorySource::default(), None);
     let behind = Server::at(now() - 60, cluster(1, &[]));
     for (backend, reason) in [(empty, "no recent series"), (behind, "the clocks of")] {
         let fleet = reading(&backend.url, |_| {});
-        wait_for_health(&fleet, "warning", reason);
+        wait_for_warning(&fleet, reason);
         if reason == "no recent series" {
             wait_for_json(&fleet, "/api/v1/alerts", |response| {
                 all(&response["data"]["alerts"], "/labels/alertname") == ["FleetBlind"]
