@@ -245,8 +245,8 @@ pub struct HotStuffArgs {
     pub crowd_storage: Option<Duration>,
 
     /// Drop a quorum-critical replica's outgoing messages, so that no block commits. The fault
-    /// alternates on and off for this duration (2s to 1m) [default duration: 10s].
-    #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
+    /// alternates on and off for this duration (2s to 1m) [default duration: 30s].
+    #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "30s")]
     #[arg(value_parser = fault_duration, conflicts_with_all = ["compare", "overhead", "stop_replica", "isolate_replica"])]
     pub halt_commits: Option<Duration>,
 

@@ -17,11 +17,12 @@ use hotstuff_rs::app::{
 use hotstuff_rs::block_tree::accessors::app::AppBlockTreeView;
 use hotstuff_rs::types::update_sets::AppStateUpdates;
 use tachometer::Sampler;
+use tachometer::catalogue::hotstuff2::Validity;
 
 use super::config::{IDLE_BLOCK_INTERVAL, MAX_BLOCK_TRANSACTIONS, ReplicaId};
 use super::ledger::Ledger;
 use super::network::Switch;
-use super::probe::{Probe, Validity};
+use super::probe::Probe;
 use super::store::Store;
 use super::transaction::{
     Transaction, account_key, account_state, block_data, data_hash, read_account,

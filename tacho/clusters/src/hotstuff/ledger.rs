@@ -9,10 +9,11 @@ use hotstuff_rs::block_tree::pluggables::KVGet;
 use hotstuff_rs::types::block::Block;
 use hotstuff_rs::types::data_types::CryptoHash;
 use parking_lot::Mutex;
+use tachometer::catalogue::hotstuff2::SafetyViolation;
 
 use super::config::ReplicaId;
 use super::mempool::{Confirmations, Mempool};
-use super::probe::{BlockProgress, Commit, Probe, SafetyViolation};
+use super::probe::{BlockProgress, Commit, Probe};
 use super::store::Store;
 use super::transaction::{TRANSACTION_BYTES, Transaction};
 
@@ -156,7 +157,7 @@ impl Ledger {
             (height == last_height + 1 && parent != last)
                 || (height == last_height && block != last)
         }) {
-            self.probe.safety_violated(SafetyViolation::ConflictingCommit);
+            self.probe.report(|it| it.safety_violated(SafetyViolation::ConflictingCommit));
         }
         let is_empty = transactions.is_empty();
         let arrivals = if is_empty { Vec::new() } else { self.mempool.remove(&transactions) };

@@ -55,9 +55,10 @@ impl Links {
         }
         let connected = self.0.iter().filter(|link| link.is_open && !link.is_cut_off()).count();
         let partitioned = self.0.iter().filter(|link| link.is_cut_off()).count();
-        if partitioned > 0 && !was_partitioned {
-            probe.network_partitioned();
-        }
-        probe.set_peer_counts(connected, partitioned);
+        probe.record(|it| {
+            it.network.network_partitions.add((partitioned > 0 && !was_partitioned).into());
+            it.network.active_peers.set(connected as f64);
+            it.network.partition_affected_peers.set(partitioned as f64);
+        });
     }
 }

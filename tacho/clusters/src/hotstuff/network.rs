@@ -27,11 +27,14 @@ use hotstuff_rs::types::data_types::CryptoHash;
 use hotstuff_rs::types::update_sets::ValidatorSetUpdates;
 use hotstuff_rs::types::validator_set::ValidatorSet;
 use parking_lot::{Mutex, RwLock};
+use tachometer::catalogue::hotstuff2::Connection::{Inbound, Outbound};
+use tachometer::catalogue::hotstuff2::Disconnection::{Closed, Shutdown};
+use tachometer::catalogue::hotstuff2::{ConnectionError, Message as MessageKind};
 
 use super::config::{Members, REPLICAS, ReplicaId, position};
 use super::links::{LinkEvent, Links};
 use super::priority;
-use super::probe::{Connection, ConnectionError, Disconnection, MessageKind, Probe};
+use super::probe::{Probe, elapsed_ns};
 use super::witness::Witness;
 use crate::clock::Stamp;
 use crate::profiler::profile_as_hook;
@@ -114,9 +117,9 @@ impl Switch {
         local.inbox_len.store(0, Ordering::Relaxed);
         *local.inbox.write() = Some(sender);
         for peer in self.reachable_peers(id) {
-            self.port(peer).probe.peer_connected(Connection::Inbound);
+            self.port(peer).probe.record(|it| it.network.peer_connections.at(Inbound).inc());
             self.port(peer).observe(id, LinkEvent::Heard);
-            local.probe.peer_connected(Connection::Outbound);
+            local.probe.record(|it| it.network.peer_connections.at(Outbound).inc());
             local.observe(peer, LinkEvent::Heard);
         }
         let (inbox, witness) = (Arc::new(Mutex::new(inbox)), Arc::default());
@@ -130,9 +133,9 @@ impl Switch {
             return;
         }
         for peer in self.reachable_peers(id) {
-            self.port(peer).probe.peer_disconnected(Disconnection::Closed);
+            self.port(peer).probe.record(|it| it.network.peer_disconnections.at(Closed).inc());
             self.port(peer).observe(id, LinkEvent::Closed);
-            local.probe.peer_disconnected(Disconnection::Shutdown);
+            local.probe.record(|it| it.network.peer_disconnections.at(Shutdown).inc());
         }
         for peer in 1..=REPLICAS {
             local.observe(peer, LinkEvent::Closed);
@@ -299,25 +302,27 @@ impl Endpoint {
 
     fn transmit(&self, to: ReplicaId, kind: MessageKind, bytes: &Arc<[u8]>) {
         let probe = self.probe();
-        // A message to the replica itself bypasses the network, and has no metrics.
-        let is_loopback = to == self.id;
-        let on_send = || {
-            if !is_loopback {
-                probe.message_sent(to, kind, bytes.len());
-            }
+        let count = |len: usize| {
+            probe.record_peer(to, |peer| {
+                peer.sent(kind).inc();
+                peer.bytes_sent.add(len as u64);
+            });
         };
         let payload = Payload::Message(kind, bytes.clone());
-        if let Err(error) = self.switch.deliver(self.id, to, payload, on_send) {
-            probe.message_lost(to, kind, error);
+        if let Err(error) = self.switch.deliver(self.id, to, payload, || count(bytes.len())) {
+            count(0);
+            probe.record(|it| it.network.messages_lost.inc());
+            probe.record(|it| it.network.connection_failures.at(error).inc());
         }
     }
 
     /// Decodes a message from `origin`, and records what it shows.
     fn decode(&self, origin: ReplicaId, kind: MessageKind, bytes: &[u8]) -> Option<Message> {
         let (members, probe) = (&self.switch.members, self.probe());
-        if origin != self.id {
-            probe.message_received(origin, kind, bytes.len());
-        }
+        probe.record_peer(origin, |peer| {
+            peer.received(kind).inc();
+            peer.bytes_received.add(bytes.len() as u64);
+        });
         let message = Message::try_from_slice(bytes).ok()?;
         if probe.is_recording() {
             profile_as_hook(|| self.witness.lock().examine(origin, &message, members, probe));
@@ -386,7 +391,9 @@ impl Network for Endpoint {
                 let _ = profile_as_hook(|| self.switch.deliver(self.id, origin, pong, || {}));
             }
             Payload::Pong(sent_at) => {
-                self.probe().ping_answered(origin, sent_at);
+                self.probe().record_peer(origin, |peer| {
+                    elapsed_ns(sent_at).into_iter().for_each(|ns| peer.latency.record(ns))
+                });
                 // A stopped replica still empties its old inbox. The guard delays `disconnect`.
                 let port = self.switch.port(self.id);
                 if let Some(_inbox) = &*port.inbox.read() {

@@ -14,10 +14,9 @@ use super::events::Observer;
 use super::ledger::Ledger;
 use super::mempool::Confirmations;
 use super::network::Switch;
-use super::probe::{GaugeValues, Probe};
+use super::probe::Probe;
 use super::store::Store;
 use super::transaction::{Value, account_key, read_account};
-use crate::profiler::enter_hook;
 
 /// The parts of a replica that survive a restart.
 #[derive(Debug)]
@@ -132,21 +131,22 @@ impl ReplicaState {
     /// Lowers the reported capacity to 5 % above the store's current size, or restores it.
     pub fn set_storage_full(&self, is_full: bool) {
         let size = self.store.size().bytes;
-        self.probe.set_capacity(if is_full { size + size / 20 } else { STORAGE_BYTES });
+        let bytes = if is_full { size + size / 20 } else { STORAGE_BYTES };
+        self.probe.record(|it| it.storage.storage_capacity.set(bytes as f64));
     }
 
     /// Updates the gauges from the replica's current state.
     pub fn update_gauges(&self) {
-        let _profiler_section = enter_hook();
-        if self.probe.is_recording() {
-            // The loop of hotstuff_rs has no hook for a tick.
-            self.probe.report(|validator| validator.tick());
-            self.probe.set_sampled_gauges(&GaugeValues {
-                size: self.store.size(),
-                cache_bytes: self.ledger.cache_bytes(),
-                inbox_len: self.switch.inbox_len(self.id),
-            });
-        }
+        // The loop of hotstuff_rs has no hook for a tick.
+        self.probe.report(|validator| validator.tick());
+        self.probe.record(|it| {
+            let size = self.store.size();
+            it.storage.storage_size.set(size.bytes as f64);
+            it.storage.cache_size.set(self.ledger.cache_bytes() as f64);
+            it.state.state_size.set(size.state_bytes as f64);
+            it.state.accounts.set(size.accounts as f64);
+            it.network.message_queue_length.set(self.switch.inbox_len(self.id) as f64);
+        });
     }
 }
 

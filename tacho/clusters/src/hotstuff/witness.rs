@@ -22,9 +22,13 @@ use hotstuff_rs::networking::messages::{Message, ProgressMessage};
 use hotstuff_rs::pacemaker::messages::{AdvanceView, PacemakerMessage, ProgressCertificate};
 use hotstuff_rs::types::crypto_primitives::{Signature, Verifier};
 use hotstuff_rs::types::data_types::{ChainID, CryptoHash, SignatureBytes, ViewNumber};
+use tachometer::catalogue::hotstuff2::ByzantineBehavior::{
+    Equivocation, InvalidCertificate, InvalidSignature,
+};
+use tachometer::catalogue::hotstuff2::SafetyViolation;
 
-use super::config::{Members, REPLICAS, ReplicaId, VOTING_POWERS};
-use super::probe::{ByzantineBehavior, Probe, SafetyViolation};
+use super::config::{Members, REPLICAS, ReplicaId, VOTING_POWERS, position};
+use super::probe::Probe;
 
 /// The number of claims, and of certificates, that are kept from each sender. The limit is per
 /// sender, so that one cannot displace the evidence from another.
@@ -134,7 +138,7 @@ impl Witness {
             return;
         }
         if earlier.iter().any(|other| other.contradicts(&claim)) {
-            probe.misbehaved(sender, ByzantineBehavior::Equivocation);
+            probe.report(|it| it.misbehaved(position(sender), Equivocation));
         }
         keep(earlier, claim);
     }
@@ -150,7 +154,7 @@ impl Witness {
         let as_proposal = Claim { step: Step { phase: None, ..claim.step }, ..claim };
         let is_disputed = self.claims.iter().flatten().any(|other| other.contradicts(&as_proposal));
         if is_disputed && !claim.is_signed(members, sender, &vote.signature) {
-            probe.misbehaved(sender, ByzantineBehavior::InvalidSignature);
+            probe.report(|it| it.misbehaved(position(sender), InvalidSignature));
         } else {
             self.examine_claim(sender, claim, probe);
         }
@@ -174,13 +178,13 @@ impl Witness {
         let is_same = |other: &&PhaseCertificate| Claim::of_certificate(other) == claim;
         if earlier().any(|other| is_rival(&other)) {
             if !is_valid(certificate, members) {
-                return probe.misbehaved(sender, ByzantineBehavior::InvalidCertificate);
+                return probe.report(|it| it.misbehaved(position(sender), InvalidCertificate));
             }
             // Several peers relay each certificate, and only the first copy is counted.
             if earlier().filter(is_rival).any(|other| is_valid(other, members))
                 && !earlier().filter(is_same).any(|other| is_valid(other, members))
             {
-                probe.safety_violated(SafetyViolation::ConflictingCertificate);
+                probe.report(|it| it.safety_violated(SafetyViolation::ConflictingCertificate));
             }
         }
         keep(&mut self.certificates[sender as usize - 1], certificate.clone());

@@ -1,6 +1,4 @@
 //! The hooks for the latencies of blocks and transactions.
-//!
-//! The documentation of each hook describes the event that it records.
 
 use std::time::SystemTime;
 

@@ -1,34 +1,23 @@
-//! The instrumentation hooks. [`Probe::report`] passes views, votes, commits, writes and executions to
-//! tachometer's [`Validator`]. The other hooks record the clients' latencies and the network.
+//! The instrumentation hooks. [`Probe::report`] lends out tachometer's [`Validator`], for views, votes,
+//! commits, writes and executions. [`Probe::record`] lends out the bundles, for clients and the network.
 //!
-//! If the probe
-//! is disabled, a hook costs one branch, and returns [`Stamp::NONE`] instead of reading the clock.
-//! An enabled probe can be paused, so that one cluster can be measured with and without metrics. A
-//! paused hook costs a load and two branches.
-//!
-//! Most hooks call `enter_hook`, so that the [profiler](crate::profiler) attributes their time to
-//! instrumentation. For the other hooks, the caller calls `enter_hook` instead, so that the time to
-//! prepare the arguments is included.
+//! A probe can be paused, so that one cluster can be measured with and without metrics. A paused or disabled
+//! one reads no clock. The [profiler](crate::profiler) attributes the time in hooks to instrumentation.
 
 mod consensus;
-mod network;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
-pub use tachometer::catalogue::hotstuff2::{
-    ByzantineBehavior, Connection, ConnectionError, Disconnection, Message as MessageKind,
-    SafetyViolation, Validity,
-};
+use tachometer::catalogue::hotstuff2::{HotStuffMetrics, PeerMetrics, Validity};
 use tachometer::facade::consensus::Validator;
 use tachometer::{Registry, Sampler};
 
 pub use self::consensus::{BlockProgress, Commit};
 use super::app::VALIDATION_SAMPLE_EVERY;
-use super::config::{ReplicaId, position};
+use super::config::ReplicaId;
 use super::handles::Handles;
-use super::store::Size;
 use crate::clock::Stamp;
 use crate::profiler::enter_hook;
 
@@ -38,20 +27,9 @@ pub struct Probe {
     handles: Option<Arc<Handles>>,
 }
 
-/// The periodically sampled state of a replica.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct GaugeValues {
-    /// The size of the replica's store.
-    pub size: Size,
-    /// The size of the replica's cache of uncommitted blocks.
-    pub cache_bytes: usize,
-    /// The number of messages in the replica's inbox.
-    pub inbox_len: usize,
-}
-
 /// Returns the nanoseconds since `started_at`, or `None` if the operation is not timed.
 #[inline]
-fn elapsed_ns(started_at: Stamp) -> Option<u64> {
+pub(super) fn elapsed_ns(started_at: Stamp) -> Option<u64> {
     (started_at != Stamp::NONE).then(|| Stamp::now().ns_since(started_at))
 }
 
@@ -97,26 +75,29 @@ impl Probe {
         self.handles.as_ref().map_or(Ok(()), |handles| handles.set_running(is_running))
     }
 
-    /// This replica saw proof that safety was violated.
-    pub fn safety_violated(&self, kind: SafetyViolation) {
-        self.report(|validator| validator.safety_violated(kind));
+    /// Updates the replica's bundles, if the probe is recording.
+    #[inline]
+    pub fn record(&self, updates: impl FnOnce(&HotStuffMetrics)) {
+        let _section = enter_hook();
+        self.active_handles().map(|handles| &handles.metrics).map(updates);
     }
 
-    /// The replica `id` violated the protocol.
-    pub fn misbehaved(&self, id: ReplicaId, kind: ByzantineBehavior) {
-        self.report(|validator| validator.misbehaved(position(id), kind));
+    /// The same for its series about the replica `id`, unless that is itself.
+    #[inline]
+    pub fn record_peer(&self, id: ReplicaId, updates: impl FnOnce(&PeerMetrics)) {
+        let _section = enter_hook();
+        self.active_handles().and_then(|handles| handles.peer(id)).map(updates);
     }
 
     /// A transaction was validated. One in [`VALIDATION_SAMPLE_EVERY`] is timed.
     pub fn transaction_validated(&self, validity: Validity, started_at: Stamp) {
-        let _section = enter_hook();
-        let Some(handles) = self.active_handles() else { return };
-        let state = &handles.metrics.state;
-        state.transaction_validations.at(validity).inc();
-        if let Some(duration_ns) = elapsed_ns(started_at) {
-            let weight = VALIDATION_SAMPLE_EVERY.get().into();
-            state.transaction_validation_duration.record_n(duration_ns, weight);
-        }
+        self.record(|HotStuffMetrics { state, .. }| {
+            state.transaction_validations.at(validity).inc();
+            if let Some(duration_ns) = elapsed_ns(started_at) {
+                let weight = VALIDATION_SAMPLE_EVERY.get().into();
+                state.transaction_validation_duration.record_n(duration_ns, weight);
+            }
+        });
     }
 
     /// Returns whether the probe is enabled, even if it is paused.
@@ -154,24 +135,6 @@ impl Probe {
     #[inline]
     pub fn stamp_sampled(&self, sampler: &mut Sampler) -> Stamp {
         if self.is_recording() && sampler.draw().is_some() { Stamp::now() } else { Stamp::NONE }
-    }
-
-    /// Sets the gauges that are sampled periodically.
-    pub fn set_sampled_gauges(&self, values: &GaugeValues) {
-        let Some(handles) = self.active_handles() else { return };
-        let metrics = &handles.metrics;
-        metrics.storage.storage_size.set(values.size.bytes as f64);
-        metrics.storage.cache_size.set(values.cache_bytes as f64);
-        metrics.state.state_size.set(values.size.state_bytes as f64);
-        metrics.state.accounts.set(values.size.accounts as f64);
-        metrics.network.message_queue_length.set(values.inbox_len as f64);
-    }
-
-    /// Sets the storage capacity.
-    pub fn set_capacity(&self, bytes: u64) {
-        if let Some(handles) = &self.handles {
-            handles.metrics.storage.storage_capacity.set(bytes as f64);
-        }
     }
 }
 
