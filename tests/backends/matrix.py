@@ -209,7 +209,8 @@ def main():
     args = parser.parse_args()
     cases, now = (
         list(itertools.product(args.faults, args.intervals)),
-        int(time.time()) // 3600 * 3600,
+        # VictoriaMetrics has an index for each day, so the hour of a run must not matter.
+        int(time.time()) // 86400 * 86400,
     )
     cases = [
         (*case, now - (len(cases) - index) * 26 * 3600)

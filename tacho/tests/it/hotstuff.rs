@@ -298,10 +298,13 @@ async fn each_fault_gets_its_sentence() {
         until(sentence, || get(address, "/api/v1/alerts").is_ok_and(|it| it.1.contains(sentence)))
             .await;
         if fault == Fault::HaltCommits {
-            let (_, screen, _) = output(tacho(&format!("top --once http://{address}")));
-            assert!(has_in_order(&screen, &["Validators", "│1 ", "blocks commits"]), "{screen}");
-            let (_, report, _) = output(tacho(&format!("diagnose http://{address}")));
-            assert!(report.contains("The chain has been halted"), "{report}");
+            for (command, parts) in [
+                ("top --once", &["Validators", "│1 ", "blocks commits"][..]),
+                ("diagnose", &["The chain has been halted"]),
+            ] {
+                let line = format!("{command} http://{address}");
+                until(command, || has_in_order(&output(tacho(&line)).1, parts)).await;
+            }
         }
         cluster.shutdown().await.expect("the cluster stops");
     }
