@@ -109,8 +109,8 @@ impl Validator {
 
     /// Reports that this node has entered `view`, and will give up on its `leader` after `timeout`.
     ///
-    /// Number the views consecutively: this node has missed its vote in any that it skips. A view that is
-    /// not later than the last is ignored, except that the first of an epoch may have a lower number.
+    /// Number the views consecutively: once it commits, this node has missed its vote in any that it skips.
+    /// A view that is not later than the last is ignored, except that an epoch's first may be lower.
     pub fn view_began(&mut self, view: u64, leader: usize, timeout: Duration) {
         if !self.views.is_new(view) {
             return;
@@ -120,6 +120,10 @@ impl Validator {
             self.height = None;
         }
         let has_skipped = self.views.current().is_some_and(|last| view.saturating_sub(last) > 1);
+        // A node that replays its log has not missed the views before those that it kept.
+        if has_skipped && self.height.is_none() {
+            self.views.clear(&mut self.members);
+        }
         let failure = self.views.begin(view, leader, now, timeout, &mut self.members);
         match &failure {
             Some(failure) => {

@@ -54,6 +54,21 @@ fn heights_may_restart_with_the_views() {
 }
 
 #[test]
+fn the_views_before_a_replayed_log_are_not_missed() {
+    run_isolated(|| {
+        Chain::run(small(1), |chain| {
+            chain.nodes[0].view_began(1, 1, TIMEOUT);
+            (500..505).for_each(|view| succeed(&mut chain.nodes[0], view, &[0, 1, 2, 3]));
+            chain.wait(2_000);
+            assert_eq!(
+                chain.engine.refresh().counter("hotstuff_validator_missed_votes_total"),
+                Ok(0)
+            );
+        });
+    });
+}
+
+#[test]
 fn a_node_that_starts_in_a_halt_pages_unless_the_chain_is_new() {
     run_isolated(|| {
         for age_ms in [0, 2_000] {
