@@ -70,8 +70,9 @@ fn stalled(operator: &str) -> String {
 
 /// Selects the targets of a chain whose node is gone, by the series with which a scraper remembers them.
 /// Other alerts page if no node is left, or if the scrapes of a fleet fail.
-const GONE: &str = "raft:node_known:timestamp_seconds > 0 and on (job, instance) (up or fleet_target_up == 1) \
-    unless on (job, instance) raft_node_info and on (cluster, job, namespace) hotstuff_own_state";
+const GONE: &str = "raft:node_known:timestamp_seconds > 0 and on (job, instance) up \
+    unless on (job, instance) raft_commit_index unless on (instance) fleet_target_up == 0 \
+    and on (cluster, job, namespace) hotstuff_own_state";
 
 bundle! {
     /// The progress of a BFT chain and the participation of its validators, as one node sees them.

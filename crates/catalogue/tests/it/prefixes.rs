@@ -56,7 +56,7 @@ fn no_rule_template_or_panel_keeps_the_default_prefix() {
     assert_eq!(
         default_names(&others),
         [
-            "raft_node_info",
+            "raft_commit_index",
             "process_start_time_seconds",
             "process_paused_seconds_total",
             "process_pauses_total",

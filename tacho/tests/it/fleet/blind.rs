@@ -25,6 +25,12 @@ fn wait_for_alert(fleet: &Fleet, name: &str) -> Value {
     wait_for_json(fleet, "/api/v1/alerts", |response| alert(response, name).is_some())
 }
 
+fn wait_for_firing(fleet: &Fleet, name: &str) {
+    wait_for_json(fleet, "/api/v1/alerts", |response| {
+        alert(response, name).is_some_and(|it| it["state"] == "firing")
+    });
+}
+
 /// After a timeout, which a pause of this machine can cause, a fleet copies all samples again.
 fn reading_without_timeout(backend: &Proxy) -> Fleet {
     let config = tempfile::NamedTempFile::new().expect("a file");
@@ -39,10 +45,11 @@ fn alerts_are_served_while_the_backend_hangs() {
     let backend =
         Proxy::start(Server::live(cluster(1, &[3]), None), move |_, _| drop(passed.lock()));
     let fleet = reading_without_timeout(&backend);
-    wait_for_alert(&fleet, "RaftNodeDown");
+    wait_for_firing(&fleet, "RaftFollowerSilent");
     let closed = gate.lock();
     wait_for_json(&fleet, "/api/v1/alerts", |it| {
-        alert(it, "RaftNodeDown").is_some() && it["warnings"].to_string().contains("not responded")
+        alert(it, "RaftFollowerSilent").is_some()
+            && it["warnings"].to_string().contains("not responded")
     });
     drop(closed);
     wait_for_json(&fleet, "/api/v1/alerts", |it| it["warnings"].is_null());
@@ -64,9 +71,7 @@ fn partial_results_fire_alerts_and_resolve_none() {
     let fleet = reading_without_timeout(&thanos);
     wait_for_warning(&fleet, "a store is down");
     wait_for_alert(&fleet, "FleetBlind");
-    wait_for_json(&fleet, "/api/v1/alerts", |response| {
-        alert(response, "RaftFollowerSilent").is_some_and(|it| it["state"] == "firing")
-    });
+    wait_for_firing(&fleet, "RaftFollowerSilent");
 
     thanos.server.replace(cluster(1, &[]));
     thanos.requests.lock().clear();

@@ -53,7 +53,9 @@ pub(super) fn wait_for_json(
 pub(super) fn wait_for_warning(fleet: &Fleet, text: &str) {
     wait_for_json(fleet, "/health", |report| {
         let all = report.to_string();
-        all.contains(text) && (report["status"] == "warning" || all.contains("FleetBlind"))
+        all.contains(text)
+            && (report["status"] == "warning"
+                || report["status"] == "critical" && all.contains("FleetBlind"))
     });
 }
 
