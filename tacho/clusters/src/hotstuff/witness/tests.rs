@@ -5,6 +5,7 @@ use hotstuff_rs::hotstuff::messages::{NewView, Proposal};
 use hotstuff_rs::types::block::Block;
 use hotstuff_rs::types::crypto_primitives::Signer;
 use hotstuff_rs::types::data_types::{BlockHeight, SignatureSet};
+use tachometer::catalogue::hotstuff2::ByzantineBehavior;
 use tachometer::{LabelEnum, Registry};
 
 use super::*;
