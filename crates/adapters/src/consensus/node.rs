@@ -123,16 +123,23 @@ impl Node {
     /// Reports a tick of the loop's timer. Ticks show that the loop runs, so that time in which it
     /// does not is never charged to a peer.
     pub fn tick(&mut self) {
+        let now = self.show_tick();
+        self.keep_append_times(now);
+        if self.standing.is_stale | self.find_late_peers() {
+            self.publish_standing();
+        }
+    }
+
+    /// The part of a tick that never locks, which is all that a node without peers needs.
+    #[inline]
+    pub(super) fn show_tick(&mut self) -> Instant {
         self.on_event();
         let now = self.now();
         self.time.on_tick();
         let expectation = if self.always_ticks { Expectation::Ticks } else { Expectation::MayIdle };
         self.timeline.presence.expect(expectation);
         self.shared.words.is_idle.store(false, Relaxed);
-        self.keep_append_times(now);
-        if self.standing.is_stale | self.find_late_peers() {
-            self.publish_standing();
-        }
+        now
     }
 
     /// Reports that the group is idle, and that the loop stops ticking until it has work. An idle

@@ -153,17 +153,6 @@ pub fn limit_in_force(groups: &[GroupState], alert: &str) -> Option<Bound> {
     (binary.op == Op::Greater).then_some(Bound::Above(limit))
 }
 
-/// Removes all rules from `built_in` but the alerts on safety.
-pub fn keep_only_safety(built_in: &mut Vec<RuleFile>) {
-    for file in &mut *built_in {
-        for group in &mut file.groups {
-            group.rules.retain(|rule| meaning::is_about_safety(&rule.name));
-        }
-        file.groups.retain(|group| !group.rules.is_empty());
-    }
-    built_in.retain(|file| !file.groups.is_empty());
-}
-
 /// Removes each rule from `built_in` that has the name of a rule in `own`, and returns those names.
 pub fn remove_overridden(built_in: &mut Vec<RuleFile>, own: &[RuleFile]) -> Vec<String> {
     let names: HashSet<_> = rules_of(own).map(|rule| (rule.is_alert, rule.name())).collect();

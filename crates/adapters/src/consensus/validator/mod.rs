@@ -42,8 +42,8 @@ use views::Views;
 /// A validator is identified by its position in the last [`set_validators`](Self::set_validators). A
 /// quorum is over two thirds of the power. The node counts as stopped when this is dropped, which pages.
 ///
-/// The calls about views, votes and blocks take no lock and do not allocate. Ticks, appends and applies
-/// cost what those of a [`Node`] do. Ticks and the calls that begin or fail a view also visit each validator.
+/// Within an epoch, the calls take no lock and do not allocate, once the thread has recorded each series.
+/// Ticks and the calls that begin or fail a view visit each validator.
 pub struct Validator {
     name: String,
     node: Node,
@@ -92,6 +92,7 @@ impl Validator {
             applies: 0,
             has_logged_position: false,
         };
+        validator.node.set_log(1..1, 0);
         validator.publish(Duration::ZERO);
         Ok(validator)
     }
@@ -225,7 +226,7 @@ impl Validator {
     /// Reports that the loop runs. Call it at least once a second, also while no view ends. After the
     /// first tick, a loop without one for 3 s is stuck.
     pub fn tick(&mut self) {
-        self.node.tick();
+        self.node.show_tick();
         self.publish(self.progress.now());
     }
 

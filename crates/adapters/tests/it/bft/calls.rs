@@ -4,6 +4,7 @@ use super::{Chain, small};
 use std::time::Duration;
 use tachometer::Registry;
 use tachometer::facade::consensus::Validator;
+use tachometer_support::sync::locks_taken;
 use test_support::counting::allocations;
 use test_support::{random::Random, run_isolated};
 
@@ -53,18 +54,26 @@ fn misses_follow_names_through_epochs() {
 }
 
 #[test]
-fn views_do_not_allocate() {
+fn calls_neither_lock_nor_allocate() {
     run_isolated(|| {
         Chain::run(small(1), |chain| {
             let node = &mut chain.nodes[0];
-            let mut round = |round: u64| {
-                succeed(node, 2 * round, &[0, 1, 2]);
-                node.view_began(2 * round + 1, 3, TIMEOUT);
-                node.view_failed(2 * round + 1);
-                (0..3).for_each(|id| node.voted_to_skip(2 * round + 1, id));
-            };
-            (0..2).for_each(&mut round);
-            assert_eq!(allocations(|| (2..1_000).for_each(&mut round)), 0);
+            for round in 0..1_000 {
+                chain.clock.advance(TIMEOUT);
+                let locks = locks_taken();
+                let allocated = allocations(|| {
+                    node.tick();
+                    node.append_began();
+                    node.append_ended();
+                    succeed(node, 2 * round, &[0, 1, 2]);
+                    node.apply_began();
+                    node.apply_ended();
+                    node.view_began(2 * round + 1, 3, TIMEOUT);
+                    node.view_failed(2 * round + 1);
+                    (0..3).for_each(|id| node.voted_to_skip(2 * round + 1, id));
+                });
+                assert!(round < 4 || (allocated, locks_taken()) == (0, locks), "round {round}");
+            }
         });
     });
 }

@@ -52,7 +52,7 @@ pub struct Chain {
     pub nodes: Vec<Validator>,
     plain: Option<(HotStuffMetrics, Vec<(PeerMetrics, ValidatorMetrics)>)>,
     pub engine: Engine,
-    clock: ManualClock,
+    pub clock: ManualClock,
     rules: RuleManager,
     pub random: Random,
     pub now_ms: u64,

@@ -1,7 +1,7 @@
 //! Lists the measurements behind a finding, for a reader who wants to check it.
 
 use super::evidence::{Evidence, Operations, Process, Replica, Work, dominant};
-use super::finding::{Finding, duration, percent};
+use super::finding::{Finding, Node, duration, percent};
 use crate::verdict::pace::Pace;
 use std::collections::BTreeMap;
 
@@ -10,7 +10,11 @@ const MAX_REPLICAS: usize = 7;
 
 /// Returns one line for the faulty process, and one for each replica of `group`.
 pub(crate) fn facts(evidence: &Evidence, finding: &Finding, group: Option<usize>) -> Vec<String> {
-    let process = finding.node.as_ref().and_then(|node| {
+    // A node that only its peers report has no instance, and neither has this process.
+    let is_visible = |node: &&Node| {
+        !node.instance.is_empty() || evidence.replicas.iter().any(|it| it.id == node.id)
+    };
+    let process = finding.node.as_ref().filter(is_visible).and_then(|node| {
         let facts = of_process(
             evidence.processes.get(&(node.instance.clone(), finding.cluster.clone()))?,
             evidence.pace,
