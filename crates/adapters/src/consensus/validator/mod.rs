@@ -42,8 +42,8 @@ use views::Views;
 /// A validator is identified by its position in the last [`set_validators`](Self::set_validators). A
 /// quorum is over two thirds of the power. The node counts as stopped when this is dropped, which pages.
 ///
-/// The calls about views, votes and blocks take no lock and do not allocate. Ticks, appends and applies
-/// cost what those of a [`Node`] do. Ticks and the calls that begin or fail a view also visit each validator.
+/// Within an epoch, the calls take no lock and do not allocate, once the thread has recorded each series.
+/// Ticks and the calls that begin or fail a view visit each validator.
 pub struct Validator {
     name: String,
     node: Node,
@@ -92,6 +92,7 @@ impl Validator {
             applies: 0,
             has_logged_position: false,
         };
+        validator.node.set_log(1..1, 0);
         validator.publish(Duration::ZERO);
         Ok(validator)
     }
@@ -101,22 +102,29 @@ impl Validator {
     pub fn set_validators(&mut self, validators: impl IntoIterator<Item = (impl Display, u64)>) {
         let validators = validators.into_iter().map(|(name, power)| (name.to_string(), power));
         let first_view = self.views.current().map_or(0, |view| view.saturating_add(1));
-        let new = |name: &str| Member::new(name, first_view, &self.consensus, &self.participation);
-        let positions = self.members.replace(validators.collect(), &self.name, &new);
+        let new = |name: &str| Member::new(name, &self.consensus, &self.participation);
+        let positions = self.members.replace(validators.collect(), &self.name, first_view, &new);
         self.views.begin_epoch(&positions);
         self.publish(self.progress.now());
     }
 
     /// Reports that this node has entered `view`, and will give up on its `leader` after `timeout`.
     ///
-    /// Number the views consecutively: this node has missed its vote in any that it skips. A view that is
-    /// not later than the last is ignored, except that the first of an epoch may have a lower number.
+    /// Number the views consecutively: once it commits, this node has missed its vote in any that it skips.
+    /// A view that is not later than the last is ignored, except that an epoch's first may be lower.
     pub fn view_began(&mut self, view: u64, leader: usize, timeout: Duration) {
         if !self.views.is_new(view) {
             return;
         }
         let (now, leader) = (self.progress.now(), self.checked(leader));
+        if Some(view) < self.views.current() {
+            self.height = None;
+        }
         let has_skipped = self.views.current().is_some_and(|last| view.saturating_sub(last) > 1);
+        // A node that replays its log has not missed the views before those that it kept.
+        if has_skipped && self.height.is_none() {
+            self.views.clear(&mut self.members);
+        }
         let failure = self.views.begin(view, leader, now, timeout, &mut self.members);
         match &failure {
             Some(failure) => {
@@ -192,7 +200,8 @@ impl Validator {
         }
     }
 
-    /// Reports that this node has committed one block. A `height` that has not risen is ignored.
+    /// Reports that this node has committed one block. A `height` that has not risen is ignored, unless
+    /// an epoch has restarted the views since.
     pub fn committed(&mut self, height: u64) {
         if Some(height) > self.height {
             self.height = Some(height);
@@ -217,7 +226,7 @@ impl Validator {
     /// Reports that the loop runs. Call it at least once a second, also while no view ends. After the
     /// first tick, a loop without one for 3 s is stuck.
     pub fn tick(&mut self) {
-        self.node.tick();
+        self.node.show_tick();
         self.publish(self.progress.now());
     }
 
@@ -280,6 +289,12 @@ impl Validator {
     fn publish(&mut self, now: Duration) {
         self.views.judge_due(now, &mut self.members);
         let roll_call = self.views.overdue_roll_call(now, &self.members);
+        // The validators of a new chain wait for each other in its first view.
+        if self.views.current() > Some(1)
+            && roll_call.is_some_and(|call| call.is_of_skips && call.lacks_quorum(&self.members))
+        {
+            self.progress.on_quorum_missing();
+        }
         let heard = roll_call.map_or(self.views.last_heard, |call| call.share(&self.members));
         self.participation.heard_power.set(heard.unwrap_or(f64::NAN));
         self.members.publish(now, roll_call, &self.participation);
