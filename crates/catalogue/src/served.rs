@@ -5,8 +5,8 @@
 //! were late, and a short window shows that this has not passed. If a tenth suffer in one of these ways or
 //! the other, one of the two shares is therefore exceeded.
 //!
-//! No node sees the requests that go to a dead leader or a paused process, so the share of that time stands
-//! in for them.
+//! No node sees the requests that go to a dead or paused process, so the time of elections, pauses and
+//! restarts stands in for them. That is only an estimate if there are few requests.
 //!
 //! Each sign begins with a cheap test that a healthy group fails, because `and` then skips the rest. That
 //! something has not happened is tested only with `changes` after `and`. For any other such test, the rule
@@ -19,14 +19,53 @@ const LONG_SHARE: f64 = FAILED_SHARE / 2.0;
 const SHORT_SHARE: f64 = 0.01;
 
 const REQUESTS: &str = "raft_requests_total";
+/// The labels that a replica shares with its process.
+const PROCESS: &str = "instance, exported_instance, job";
 
-/// The counter and the histogram of what the application reports, and of the writes and the reads that an
-/// adapter sees. Each histogram has its matchers.
-const SERIES: [(&str, &str, &str); 3] = [
-    (REQUESTS, "raft_request_duration_seconds", ""),
-    ("raft_proposals_total", "raft_write_duration_seconds", ""),
-    ("raft_reads_total", "raft_read_duration_seconds", "{result=\"ok\"}"),
-];
+/// Who has seen a request.
+#[derive(Clone, Copy)]
+enum Witness {
+    Application,
+    /// It sees only the proposals and the linearizable reads.
+    Adapter,
+}
+
+impl Witness {
+    /// Returns the requests of the last `seconds` that `matcher` selects.
+    fn count(self, matcher: &str, seconds: u64) -> String {
+        let increase = |counter: &str| format!("increase({counter}{{{matcher}}}[{seconds}s])");
+        match self {
+            Witness::Application => increase(REQUESTS),
+            Witness::Adapter => format!(
+                r#"({} or label_replace({}, "operation", "read", "", ""))"#,
+                increase("raft_proposals_total"),
+                increase("raft_reads_total"),
+            ),
+        }
+    }
+
+    fn failed(self, seconds: u64) -> String {
+        self.count(r#"result="error""#, seconds)
+    }
+
+    /// Returns the requests that were served or have failed.
+    fn ended(self, seconds: u64) -> String {
+        self.count(r#"result=~"ok|error""#, seconds)
+    }
+
+    /// Returns the rates of the native and of the classic histograms of the served requests.
+    fn durations(self, seconds: u64) -> [String; 2] {
+        ["", "_bucket"].map(|suffix| match self {
+            Witness::Application => {
+                format!("rate(raft_request_duration_seconds{suffix}[{seconds}s])")
+            }
+            Witness::Adapter => format!(
+                "rate(raft_write_duration_seconds{suffix}[{seconds}s]) \
+                 or rate(raft_read_duration_seconds{suffix}{{result=\"ok\"}}[{seconds}s])"
+            ),
+        })
+    }
+}
 
 /// The terms in which the question is asked.
 #[derive(Clone, Debug)]
@@ -53,19 +92,20 @@ pub(crate) fn node_labels() -> String {
 impl Served {
     /// Returns a query with one series for each group whose clients suffer.
     pub fn unserved(&self) -> String {
-        let mut signs = vec![self.leaderless(), self.crashing(), self.paused()];
-        for (counter, histogram, matchers) in SERIES {
-            signs.extend([self.failing(counter), self.late(counter, histogram, matchers)]);
+        let mut signs = vec![self.leaderless(), self.unsteady(), self.paused()];
+        for witness in [Witness::Application, Witness::Adapter] {
+            signs.extend([self.failing(witness), self.late(witness)]);
         }
         // In the first seconds of its series, a group's single delay would be a large share.
         let long = self.windows[1];
         let known = format!("last_over_time(raft_commit_index[{long}s] offset {}s)", long / 6);
         format!(
-            "{} and ({} unless ({})) or {}",
+            "({} unless ({}) or {}) and {} or {}",
             self.groups(&signs.join(" or ")),
-            self.groups(&known),
             self.routine(),
             self.unanswered(),
+            self.groups(&known),
+            self.all_were_gone(),
         )
     }
 
@@ -84,84 +124,135 @@ impl Served {
     }
 
     /// Too many writes or too many reads fail or hang, and not just one.
-    fn failing(&self, counter: &str) -> String {
-        let [lately, failed] = self.windows.map(|seconds| {
-            let rest = match counter {
-                REQUESTS => format!("or delta(raft_requests_overdue[{seconds}s])"),
-                // An adapter cannot tell the errors of a follower or a replaced leader from redirects.
-                _ => format!(
-                    "unless ignoring (result) (raft_serving != 1 and ignoring ({}) raft_serving == 1) \
-                     and ignoring (result) min_over_time(raft_isr_size[{seconds}s])", self.nodes),
+    fn failing(&self, witness: Witness) -> String {
+        let share = |seconds: u64, least: f64| {
+            let rest = match witness {
+                // A request counts when it becomes overdue, and not again when it fails.
+                Witness::Application => format!("or delta(raft_requests_overdue[{seconds}s]) != 0"),
+                // The errors of a follower or a replaced leader may be redirects.
+                Witness::Adapter => format!(
+                    "and ignoring (operation, result) (min_over_time(raft_isr_size[{seconds}s]) > 0 \
+                     unless (raft_serving != 1 and ignoring ({}) raft_serving == 1))",
+                    self.nodes
+                ),
             };
-            let errors = format!("increase({counter}{{result=\"error\"}}[{seconds}s])");
-            self.over_nodes("sum", &format!("{errors} > 0 {rest} > 0"))
-        });
-        let [ended_lately, ended] =
-            self.windows.map(|seconds| self.over_nodes("sum", &ended(counter, seconds)));
-        format!(
-            "{lately} and {lately} / {ended_lately} > {SHORT_SHARE} \
-             and ({failed} > 1.5) / {ended} > {LONG_SHARE}"
-        )
+            let failed = self.over_nodes("sum", &format!("{} > 0 {rest}", witness.failed(seconds)));
+            format!("({failed} > {least}) / {}", self.over_nodes("sum", &witness.ended(seconds)))
+        };
+        let [short, long] = self.windows;
+        format!("{} > {SHORT_SHARE} and {} > {LONG_SHARE}", share(short, 0.5), share(long, 1.5))
     }
 
     /// Too many requests are late, and not just one. Among few, that takes a larger share.
-    fn late(&self, counter: &str, histogram: &str, matchers: &str) -> String {
+    fn late(&self, witness: Witness) -> String {
         let ([short, long], latency) = (self.windows, self.latency);
         let exceeds = |share: f64, [native, classic]: &[String; 2]| {
             let quantile = format!("histogram_quantile({:.2}", 1.0 - share);
             format!("({quantile}, {native}) or {quantile}, {classic})) > {latency}")
         };
-        let rates = |seconds: u64| {
-            ["", "_bucket"].map(|suffix| format!("rate({histogram}{suffix}{matchers}[{seconds}s])"))
-        };
-        let sums = rates(long).map(|rate| self.over_group("sum", &rate));
-        let ended = self.over_group("sum", &ended(counter, long));
+        let sums = witness.durations(long).map(|rate| self.over_group("sum", &rate));
+        let ended = self.over_group("sum", &witness.ended(long));
         let [of_many, of_few] = [LONG_SHARE, 3.0 * LONG_SHARE]
             .map(|share| format!("{ended} > {:.0} and {}", 1.2 / share, exceeds(share, &sums)));
-        format!("{} and ({of_many} or {of_few})", self.groups(&exceeds(SHORT_SHARE, &rates(short))))
+        let lately = self.groups(&exceeds(SHORT_SHARE, &witness.durations(short)));
+        format!("{lately} and ({of_many} or {of_few})")
     }
 
-    /// Elections take too much of the time, and clients have been turned away.
+    /// Tests whether interruptions, which have a `rate` and fill a `share` of the time, make over `limit`
+    /// of the requests late. A request that arrives near the end of one is still in time.
+    fn delays(&self, share: &str, rate: &str, limit: f64) -> String {
+        format!("(({share} > {limit}) - {limit}) / {rate} > {}", self.latency)
+    }
+
+    /// Elections take too much of the time, and turn away more clients than handovers would. An error
+    /// weighs as much as the redirects after which a client gives up.
     fn leaderless(&self) -> String {
+        let long = self.windows[1];
         // A node that has restarted reports no time, and one that was cut off reports too much.
         let [lately, share] = self.windows.map(|seconds| {
             let shares = format!("rate(raft_leaderless_seconds_total[{seconds}s]) > 0");
             self.over_nodes("quantile", &format!("0.5, {shares}"))
         });
-        let refused = self.groups(&format!(
-            "rate({REQUESTS}{{result=~\"error|redirected\"}}[{long}s]) > 0 \
-             or rate(raft_proposals_total{{result=\"error\"}}[{long}s]) > 0",
-            long = self.windows[1],
-        ));
-        format!("{lately} > {SHORT_SHARE} and {share} > {LONG_SHARE} and {refused}")
+        let elections =
+            self.over_nodes("max", &format!("rate(raft_leader_changes_total[{long}s])"));
+        let rate = |counter: &str, result: &str| {
+            format!("rate({counter}{{result=\"{result}\"}}[{long}s])")
+        };
+        let refused = format!(
+            "{} or 5 * ({} or {})",
+            rate(REQUESTS, "redirected"),
+            rate(REQUESTS, "error"),
+            rate("raft_proposals_total", "error"),
+        );
+        format!(
+            "{lately} > {SHORT_SHARE} and {} and {} > 2 * {elections}",
+            self.delays(&share, &elections, 0.03),
+            self.over_group("sum", &refused),
+        )
     }
 
-    /// Most voters keep restarting between their commits, so none may remember what that costs.
-    fn crashing(&self) -> String {
+    /// Multiplies `replicas` by the share of the time for which their processes were paused, if that
+    /// is too much.
+    fn by_pauses(&self, replicas: &str) -> String {
+        let [short, long] = self.windows;
+        let [share, rate] =
+            ["paused_seconds", "pauses"].map(|it| format!("rate(process_{it}_total[{long}s])"));
+        // A pause shows only in a window that also has a sample from before it.
+        let lately = format!("changes(process_pauses_total[{}s]) > 0", short.midpoint(long));
+        let delays = self.delays(&share, &rate, 0.04);
+        times_replicas(&format!("{share} and {lately} and {delays}"), replicas)
+    }
+
+    /// Returns the replicas whose commits show that their group has clients.
+    fn busy(&self) -> String {
+        format!("increase(raft_entries_committed_total[{}s]) > 5", self.windows[1])
+    }
+
+    /// Most voters keep restarting between their commits or are paused, so none may know what that costs.
+    fn unsteady(&self) -> String {
         let [short, long] = self.windows;
         let [lately, restarts] = [short.midpoint(long), short + long]
             .map(|seconds| format!("resets(raft_entries_committed_total[{seconds}s])"));
-        let nodes = self.over_nodes("count", &format!("{lately} > 0 and {restarts} > 1"));
+        let nodes = format!("{lately} > 0 and {restarts} > 1 or {}", self.by_pauses(&self.busy()));
         let voters = format!("max_over_time(raft_cluster_size[{short}s])");
-        format!("{nodes} and 2 * {nodes} > {}", self.over_nodes("max", &voters))
+        format!("2 * {} > {}", self.over_nodes("count", &nodes), self.over_nodes("max", &voters))
     }
 
-    /// Long pauses take too much of the time of a leader that has clients, or of another node to which
-    /// clients keep coming back.
+    /// Pauses hold up too many requests. Those of a leader delay all, and those of another node only the
+    /// requests that clients still send to it.
     fn paused(&self) -> String {
-        let ([short, long], latency) = (self.windows, self.latency);
-        // A pause shows only in a window that also has a sample from before it.
-        let pauses = format!(
-            "on (instance, job) (changes(process_pauses_total[{}s]) > 0 \
-             and (rate(process_paused_seconds_total[{long}s]) > {LONG_SHARE}) \
-             / rate(process_pauses_total[{long}s]) > {latency})",
-            short.midpoint(long),
-        );
+        let short = self.windows[0];
+        let leader = format!("last_over_time(raft_isr_size[{short}s]) > 0 and {}", self.busy());
+        let served = Witness::Application.count(r#"result="ok""#, short);
         format!(
-            "last_over_time(raft_isr_size[{short}s]) > 0 and {pauses} \
-             and increase(raft_entries_committed_total[{long}s]) > 5 \
-             or raft_member and {pauses} > 1 \
-             and ignoring (operation, result) rate({REQUESTS}{{result=\"ok\"}}[{short}s]) > 0"
+            "{} or ({} > 1) / {} > {LONG_SHARE}",
+            self.by_pauses(&leader),
+            self.over_group("sum", &self.by_pauses(&served)),
+            self.over_group("sum", &served),
+        )
+    }
+
+    /// Selects the groups with clients whose voters have all just been gone at once, which may have been
+    /// too brief for the alerts on lost nodes. Either they have restarted together, or a fleet that had
+    /// not seen them yet has missed each for longer than taking turns would allow.
+    fn all_were_gone(&self) -> String {
+        let (long, start) = (self.windows[1], "process_start_time_seconds");
+        let [half, most] = [long / 2, long * 3 / 4].map(|it| it.max(self.windows[0]));
+        let starts = times_replicas(
+            &format!("{start}{{instance!=\"\"}} and changes({start}[{most}s]) > 0"),
+            "(raft_cluster_size > 1) ^ 0",
+        );
+        let missed = format!(
+            "(1 - min by (instance) (avg_over_time(fleet_target_up[{half}s]) < 1)) \
+             * on (instance) group_right () raft_cluster_size > 1.1 unless raft_cluster_size offset {most}s"
+        );
+        let spread = self.over_nodes("stddev", &starts);
+        let gone = format!("{starts} and ignoring ({}) {spread} < 0.5 or {missed}", self.nodes);
+        format!(
+            "{} >= {} and {}",
+            self.over_nodes("count", &gone),
+            self.over_nodes("max", "raft_cluster_size"),
+            self.groups(&format!("{REQUESTS} > 0")),
         )
     }
 
@@ -219,7 +310,7 @@ impl Served {
     }
 }
 
-/// Returns the requests in `counter` that were served or have failed in the last `seconds`.
-fn ended(counter: &str, seconds: u64) -> String {
-    format!("increase({counter}{{result=~\"ok|error\"}}[{seconds}s])")
+/// Multiplies the values of `processes` by those of their `replicas`.
+fn times_replicas(processes: &str, replicas: &str) -> String {
+    format!("max by ({PROCESS}) ({processes}) * on ({PROCESS}) group_right () ({replicas})")
 }

@@ -77,12 +77,15 @@ fn check_random_runs<C: Cluster>() {
         }
         !findings.is_empty()
     };
-    assert_eq!(failing_seeds(0..2, fails), [0; 0], "these seeds failed");
+    assert_eq!(failing_seeds(seeds(0..2), fails), [0; 0], "these seeds failed");
 }
 
-/// Tries the [`seeds`] on all CPU cores, and returns those that fail.
-fn failing_seeds(default: Range<u64>, fails: impl Fn(&u64) -> bool + Sync) -> Vec<u64> {
-    let seeds = Mutex::new(seeds(default));
+/// Tries the `seeds` on all CPU cores, and returns those that fail.
+fn failing_seeds(
+    seeds: impl Iterator<Item = u64> + Send,
+    fails: impl Fn(&u64) -> bool + Sync,
+) -> Vec<u64> {
+    let seeds = Mutex::new(seeds);
     let work =
         || std::iter::from_fn(|| seeds.lock().unwrap().next()).filter(&fails).collect::<Vec<_>>();
     thread::scope(|scope| {

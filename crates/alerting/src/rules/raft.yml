@@ -87,7 +87,7 @@ groups:
       severity: warning
     annotations:
       action: 'Check whether log appends, RPCs to peers or the state machine are slow. The command tacho slowest shows the stages of slow writes.'
-      description: 'The 99th percentile of commit latency has been high for 30 s: {{ $value | humanizeDuration }}.{{ $of := "" }}{{ range $name, $text := $labels }}{{ if ne $name "__name__" }}{{ $of = printf "%s%s=%q," $of $name $text }}{{ end }}{{ end }}{{ with printf "topk(1, rate(raft_slowest_write_stage_seconds_total{%s}[1m]) > 0)" $of | query }} The slowest writes spent the most time in {{ . | first | label "stage" }}.{{ end }}'
+      description: 'The 99th percentile of commit latency has been high for 30 s: {{ $value | humanizeDuration }}.{{ $of := "" }}{{ range $name, $text := $labels }}{{ if ne $name "__name__" }}{{ $of = printf "%s%s=%q," $of $name $text }}{{ end }}{{ end }}{{ with printf "topk(1, (rate(raft_slowest_write_stage_seconds_total{%s}[1m]) or irate(raft_slowest_write_stage_seconds_total{%s}[15m])) > 0)" $of $of | query }} The slowest writes spent the most time in {{ . | first | label "stage" }}.{{ end }}'
       summary: 'Raft commits are slow'
   - alert: RaftRpcErrors
     expr: 'raft:rpc_errors:ratio1m > 0.05 and ignoring (rpc, result) raft_rpc_requests_total{result="error"} unless sum without (rpc, result) (increase(raft_rpc_requests_total{result="error"}[4s])) <= 0.025 * sum without (rpc, result) (increase(raft_rpc_requests_total[4s]))'

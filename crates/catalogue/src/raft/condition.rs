@@ -13,7 +13,7 @@ use tachometer_engine::Combine::{Max, Min, Omit, Sum};
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
 use tachometer_support::thresholds::{
-    AWAITED_SHARE, FAILED_SHARE, LEADER_CHANGES, Latencies, PEER_RATIO, WAITED_SHARE,
+    AWAITED_SHARE, FAILED_SHARE, LEADER_CHANGES, Latencies, PAUSED_SHARE, PEER_RATIO, WAITED_SHARE,
 };
 
 const LIMITS: Latencies = Latencies::DEFAULT;
@@ -115,11 +115,12 @@ fn unstable_leader() -> String {
     )
 }
 
-/// Returns the mean length of the pauses of a process that leads a group with clients, if it is too
-/// long. Requests that arrive during a pause wait in their sockets, so no latency includes that time.
+/// Returns the mean length of the pauses of a process that leads a group with clients, if they are too
+/// long and fill too much of the time. Requests that arrive during a pause wait in their sockets, so no
+/// latency includes that time.
 fn paused_leader() -> String {
     format!(
-        "rate(process_paused_seconds_total[10s]) / (rate(process_pauses_total[10s]) > 0) > {} \
+        "(rate(process_paused_seconds_total[10s]) > {PAUSED_SHARE}) / (rate(process_pauses_total[10s]) > 0) > {} \
          and on (instance, job) (raft_serving == 1 and (rate(raft_entries_committed_total[10s]) > 0 \
          or sum without (result) (rate(raft_reads_total[10s])) > 0))",
         LIMITS.request
@@ -156,7 +157,8 @@ fn slower_than_peers() -> String {
 }
 
 /// Builds the description of an alert about slow writes, as a Prometheus template. The template
-/// names the stage in which the replica's slowest writes of the last minute spent the most time.
+/// names the stage in which the replica's slowest writes of the last minute spent the most time, or
+/// those between the last two samples if that minute has fewer.
 /// `$of` holds the alert's labels as matchers, so that the query selects the same replica.
 ///
 /// The stage is not a label of the alert, because a change of label would create a new alert and
@@ -168,7 +170,7 @@ macro_rules! slow_writes_description {
             ": {{ $value | humanizeDuration }}.",
             r#"{{ $of := "" }}{{ range $name, $text := $labels }}{{ if ne $name "__name__" }}"#,
             r#"{{ $of = printf "%s%s=%q," $of $name $text }}{{ end }}{{ end }}"#,
-            r#"{{ with printf "topk(1, rate(raft_slowest_write_stage_seconds_total{%s}[1m]) > 0)" $of | query }}"#,
+            r#"{{ with printf "topk(1, (rate(raft_slowest_write_stage_seconds_total{%s}[1m]) or irate(raft_slowest_write_stage_seconds_total{%s}[15m])) > 0)" $of $of | query }}"#,
             r#" The slowest writes spent the most time in {{ . | first | label "stage" }}.{{ end }}"#,
         )
     };

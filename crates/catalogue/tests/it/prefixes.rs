@@ -55,7 +55,12 @@ fn no_rule_template_or_panel_keeps_the_default_prefix() {
     assert_eq!(default_names(&fleet), ["raft_current_leader", "raft_node_info", "raft_serving"]);
     assert_eq!(
         default_names(&others),
-        ["process_start_time_seconds", "process_paused_seconds_total", "process_pauses_total"]
+        [
+            "process_start_time_seconds",
+            "process_paused_seconds_total",
+            "process_pauses_total",
+            "fleet_target_up"
+        ]
     );
 }
 

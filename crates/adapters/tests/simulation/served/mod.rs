@@ -30,11 +30,27 @@ const INTERVALS: [usize; 2] = [1, 5];
 
 #[test]
 fn pages_agree_with_the_log_of_the_clients() {
+    check(crate::seeds(0..6));
+}
+
+/// All nodes are dead when the fleet starts, or die later.
+#[test]
+fn a_short_loss_of_all_nodes_pages() {
+    check([2329, 2063].into_iter());
+}
+
+/// A follower is paused, a leader was cut off before the fleet started, or the leader keeps handing over.
+#[test]
+fn interruptions_that_clients_hardly_notice_do_not_page() {
+    check([1247, 20097, 30014].into_iter());
+}
+
+fn check(seeds: impl Iterator<Item = u64> + Send) {
     let rules = INTERVALS.map(pages::rules);
     let metrics = pages::words(&rules[0]);
     let healthy = LazyLock::new(|| record(&Plan { faults: Vec::new(), ..Plan::new(6) }, &metrics));
     let runs = Mutex::new(BTreeMap::<Finding, u64>::new());
-    let failed = crate::failing_seeds(0..6, |seed| {
+    let failed = crate::failing_seeds(seeds, |seed| {
         let plan = Plan::new(*seed);
         let (record, mut findings) = (record(&plan, &metrics), BTreeSet::new());
         for (interval, rules) in INTERVALS.into_iter().zip(&rules) {

@@ -7,7 +7,7 @@
 //! - No page fires for a single election or a rolling restart, whatever it costs.
 
 use super::Record;
-use super::plan::{Kind, Plan, SECONDS};
+use super::plan::{Plan, SECONDS};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use tachometer::query::Labels;
@@ -25,8 +25,6 @@ pub enum Finding {
     PagedOutage,
     /// A single election or a rolling restart cost over a tenth, and did not page.
     CostlyRoutine,
-    /// Under a hundredth suffered, but the manual promises a page for a leader that keeps being paused.
-    HarmlessPauses,
     NoPage,
     MissedOutage,
     FalsePage,
@@ -79,21 +77,14 @@ pub fn judge(plan: &Plan, record: &Record, pages: &[Vec<Labels>]) -> BTreeMap<Fi
         let [all, bad] = count(minute.clone());
         bad > 0 && 100 * bad >= all || record.has_quorum[minute].contains(&false)
     };
-    let keeps_pausing =
-        plan.faults.iter().any(|it| it.kind == Kind::Paused && it.rhythm_ms.is_some());
     for (second, pages) in pages.iter().enumerate().filter(|(_, pages)| !pages.is_empty()) {
         let is_allowed =
             !plan.is_routine && (second.saturating_sub(GRACE).max(first)..=second).any(allows_page);
         for page in pages {
-            let finding = match page.get("alertname") {
-                _ if page.iter().any(|(_, value)| value.starts_with(NEIGHBOR)) => {
-                    Finding::FalsePage
-                }
-                _ if is_allowed => continue,
-                Some("_RaftLeaderPaused") if keeps_pausing => Finding::HarmlessPauses,
-                _ => Finding::FalsePage,
-            };
-            findings.entry(finding).or_insert_with(|| format!("at {second} s: {page:?}"));
+            if !is_allowed || page.iter().any(|(_, value)| value.starts_with(NEIGHBOR)) {
+                let example = || format!("at {second} s: {page:?}");
+                findings.entry(Finding::FalsePage).or_insert_with(example);
+            }
         }
     }
     findings

@@ -87,7 +87,7 @@ impl Nodes {
 
     /// Handles everything that happens before `end`, and advances the clock to `end`.
     fn run_until(&mut self, end: Duration) {
-        loop {
+        for round in 0.. {
             let now = self.environment.now();
             while let Some(entry) = self.network.first_entry().filter(|entry| entry.key().0 <= now)
             {
@@ -96,7 +96,10 @@ impl Nodes {
             }
             let mut outbox = Vec::new();
             for node in self.nodes.values_mut() {
-                node.work(&mut self.environment, &mut outbox);
+                // Ticks and changes of the faults come only between calls.
+                if round == 0 || node.next_work(&self.environment).is_some_and(|due| due <= now) {
+                    node.work(&mut self.environment, &mut outbox);
+                }
             }
             for message in outbox {
                 self.send(message);
