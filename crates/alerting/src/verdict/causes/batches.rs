@@ -32,9 +32,20 @@ fn time_per_entry(window: &str) -> String {
     format!("{} / {}", share(window), entries(window))
 }
 
+/// Retries during an outage also multiply the requests, but hardly by [`PEER_RATIO`].
+fn surge() -> String {
+    let growth = recent(|window| format!("deriv(raft_requests_overdue[{window}])"));
+    let served = "max_over_time(rate(raft_requests_total{result=\"ok\"}[1m])[10m:10s])";
+    format!("{growth} > 1 > ignoring (result) {PEER_RATIO} * ({served} > 0)")
+}
+
 impl Evidence {
-    /// Reads [`Replica::batches`] and [`Replica::earlier_batches`], as far as they can matter.
+    /// Reads [`Replica::surge`], [`Replica::batches`] and [`Replica::earlier_batches`], as far as they can matter.
     pub fn read_batches(&mut self, run: Run<'_>) -> Result<(), QueryError> {
+        let may_search = self.replicas.len() <= MAX_SEARCHED_REPLICAS;
+        if may_search && self.replicas.iter().any(|it| it.late_requests > 0.0) {
+            self.of_replica(run, &surge(), |it, _, rate| it.surge = it.surge.max(rate))?;
+        }
         if !self.replicas.iter().any(Replica::has_slow_applies) {
             return Ok(());
         }
@@ -48,9 +59,7 @@ impl Evidence {
         };
         self.of_replica(run, &now(entries), |it, _, rate| it.batches.entries_per_second = rate)?;
         self.of_replica(run, &now(time_per_entry), |it, _, time| it.batches.time_per_entry = time)?;
-        if self.replicas.len() > MAX_SEARCHED_REPLICAS
-            || (0..self.groups.len()).all(|group| self.all_busy(group).is_none())
-        {
+        if !may_search || (0..self.groups.len()).all(|group| self.all_busy(group).is_none()) {
             return Ok(());
         }
         // The few entries of an idle group have no commands.

@@ -27,9 +27,12 @@ impl GroupFindings<'_> {
             return of_group;
         }
 
-        // Without an election, the group has tolerated the faults of its other nodes.
+        // The group tolerates the faults of its other nodes, once the election that they cost is over and
+        // no request still waits for the old leader.
+        let is_in_transit =
+            leader.has_new_leader || leader.leader_changes > 0.0 && !late.is_empty();
         let own = [&leader].into_iter().chain(affected).filter_map(|it| self.faulty.get(&*it.id));
-        let mut suspects = own.chain(of_group.as_ref().filter(|_| leader.leader_changes > 0.0));
+        let mut suspects = own.chain(of_group.as_ref().filter(|_| is_in_transit));
         // Storage that is only slower than that of its peers makes no request fail or late.
         let is_beyond_limits = |finding: &Finding| {
             let replica = finding.node.as_ref().and_then(|node| self.replicas.get(&*node.id));

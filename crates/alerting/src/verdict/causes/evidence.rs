@@ -106,6 +106,8 @@ pub(crate) struct Replica {
     pub failed_requests: f64,
     /// Their 95th percentile, if it exceeds the limit, or else the least age of those that hang.
     pub late_requests: f64,
+    /// The requests per second that pile up, if that is several times as many as it has lately served.
+    pub surge: f64,
     /// The recent time of the slowest writes, by stage.
     pub slow_stages: BTreeMap<String, f64>,
 }

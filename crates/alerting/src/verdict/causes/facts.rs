@@ -92,6 +92,7 @@ fn of_replica(replica: &Replica, pace: Pace) -> Vec<String> {
         fact(replica.reads.error_share, |share| format!("{} of reads fail", percent(share))),
         fact(replica.failed_requests, |share| format!("{} of requests fail", percent(share))),
         fact(replica.late_requests, |time| format!("slow requests take {}", duration(time))),
+        fact(replica.surge, |rate| format!("{rate:.0} more requests hang each second")),
         main_stage("reads", replica.reads.slow, &replica.reads.stages),
     ];
     let stalled = replica

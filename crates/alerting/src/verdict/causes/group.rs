@@ -4,9 +4,9 @@
 //! healthy nodes look slow or silent. What a leader reports about its followers counts only if the
 //! leader is not itself at fault. The network is blamed only between nodes that are seen to run.
 
-use super::cause::{ELECTIONS, NETWORK, RESTARTS, STATE_MACHINE, UNKNOWN};
+use super::cause::{ELECTIONS, NETWORK, RESTARTS, UNKNOWN};
 use super::evidence::{Evidence, Follower, LONG_ABSENCE, Replica, SILENCE, TIME_TO_SHOW, mean};
-use super::finding::Strength::{Gone, Recovered, Slow, Stuck, Undecided, Unreachable};
+use super::finding::Strength::{Recovered, Slow, Stuck, Undecided, Unreachable};
 use super::finding::{Finding, Node, Verdict, duration, percent};
 use super::node::{is_back, of_process, of_replica, waits_for};
 use std::collections::BTreeMap;
@@ -22,7 +22,7 @@ pub(crate) struct GroupFindings<'a> {
     pub faulty: BTreeMap<&'a str, Finding>,
     /// A problem that cannot be attributed to one node.
     pub unattributed: Option<Finding>,
-    /// Whether that problem is the amount of work, which makes every stage of a request look slow.
+    /// Whether that problem is too much work or too little CPU time, which makes every stage of a request look slow.
     pub is_saturated: bool,
 }
 
@@ -69,15 +69,7 @@ impl<'a> GroupFindings<'a> {
         };
         findings.find_split_brain();
         let serving = findings.serving;
-        if let Some(finding) = evidence.large_batches(group) {
-            // A node that is in a long batch seems stuck to itself, and silent to the others.
-            findings.faulty.retain(|id, it| {
-                it.strength == Gone
-                    || (it.strength != Recovered && it.cause != STATE_MACHINE)
-                    || findings.replicas.get(id).is_some_and(|it| {
-                        it.stalled.contains_key("apply") && evidence.has_dropped_out(group, it)
-                    })
-            });
+        if let Some(finding) = findings.shortage(group) {
             if let Some(leader) = serving {
                 findings.find_isolated(leader, evidence.beyond_batches(group));
             }

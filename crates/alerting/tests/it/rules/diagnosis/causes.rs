@@ -194,6 +194,29 @@ fn a_process_that_does_not_run_is_paused_unless_it_waits_for_a_cpu() {
 }
 
 #[test]
+fn a_starved_machine_explains_slow_storage_on_most_nodes_unless_that_takes_longer_than_the_waits() {
+    for (wait, slow_apply, expected) in [
+        (900, 400, &["- - cpu"][..]),
+        (900, 1, &["1 n1 disk"]),
+        (300, 400, &["1 n1 disk", "2 n2 state_machine"]),
+    ] {
+        let fleet = Fleet::new(3);
+        let waits = ["n1", "n2", "n3"].map(|name| {
+            let scope = fleet.registry.scope([("instance", name)]).unwrap();
+            scope.gauge("process_cpu_wait_seconds_total", "Waits.").unwrap()
+        });
+        fleet.run(20, [true; 2], |nodes| {
+            waits.iter().for_each(|it| it.add(f64::from(wait) / 1e3));
+            nodes[0].raft.log_append_duration.record(400 * MS);
+            nodes[1].raft.apply_duration.record(slow_apply * MS);
+        });
+        let mut diagnoses = fleet.diagnoses();
+        diagnoses.sort();
+        assert_eq!(diagnoses, expected);
+    }
+}
+
+#[test]
 fn throttling_explains_a_stall_only_if_it_is_large_enough() {
     for (cpus, age, expected) in
         [(15.7, 4.0, "3 n3 disk"), (0.5, 4.0, "3 n3 cpu"), (0.5, 120.0, "3 n3 disk")]

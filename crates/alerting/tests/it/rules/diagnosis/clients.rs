@@ -50,3 +50,31 @@ fn a_node_that_starts_long_after_its_process_has_no_network_problem() {
     fleet.run(12, [true, false], |_| {});
     assert_eq!(fleet.diagnoses(), ["3 n3 network"]);
 }
+
+#[test]
+fn a_lost_leader_does_not_explain_the_errors_that_go_on_under_its_successor() {
+    let fleet = Fleet::new(3);
+    fleet.nodes.iter().for_each(|node| node.raft.leader_changes.inc());
+    fleet.run(40, [true, false], |nodes| {
+        nodes[0].condition.requests.at(["write", "ok"]).add(3);
+        nodes[0].condition.requests.at(["write", "error"]).inc();
+    });
+    assert_eq!(fleet.diagnoses(), ["- - unknown", "3 n3 network"]);
+}
+
+#[test]
+fn a_flood_of_requests_is_not_blamed_on_the_log_writes_that_share_its_executor() {
+    for (arrivals, expected) in [(2.0, "1 n1 disk"), (20.0, "- - unknown")] {
+        let fleet = Fleet::new(3);
+        fleet.run(60, [true; 2], |nodes| {
+            nodes.iter().for_each(|node| node.condition.requests.at(["write", "ok"]).add(2));
+        });
+        fleet.run(15, [true; 2], |nodes| {
+            nodes[0].operations.oldest_age.at(["log_write"]).set(4.0);
+            for node in nodes {
+                node.condition.requests_overdue.at(["write"]).add(arrivals);
+            }
+        });
+        assert_eq!(fleet.diagnoses(), [expected]);
+    }
+}
