@@ -211,8 +211,9 @@ impl<'a> Cluster<'a> {
         };
         let mut command = Command::new(program);
         command.env_clear().env("LD_PRELOAD", &self.setup.preload);
-        if plan.kind == Kind::Generated {
-            // Only the fleet is judged, so the nodes can save the CPU time of their own rules.
+        if !plan.watches_nodes() && plan.kind != Kind::Starvation {
+            // Only the fleet is judged, so the nodes can save the CPU time of their own rules. A node
+            // needs that work in order to starve.
             command.env("TACHOMETER_HISTORY_ENABLED", "false");
         }
         if let Some((_, offset)) = plan.wrong_clock.filter(|(wrong, _)| *wrong == node) {

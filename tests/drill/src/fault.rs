@@ -11,7 +11,7 @@ pub enum Fault {
     /// Restarts the node without its files, and again whenever it exits.
     Wipe,
     Pause,
-    /// Stops the process for this long in each second.
+    /// Stops the process for this long, about once a second.
     ShortPauses(u64),
     /// Gives the process this niceness, beside a busy one.
     Starvation(i32),

@@ -100,6 +100,8 @@ impl Injection {
                 cluster.process(node)?.signal(libc::SIGSTOP);
                 sleep(length as f64 / 1e3)?;
                 cluster.process(node)?.signal(libc::SIGCONT);
+                // With a period of 1 s, regular clients would hit every pause or none.
+                sleep(1.19 - length as f64 / 1e3)?;
             }
             // A node may refuse, because of the fault.
             Fault::FailingSnapshots => drop(cluster.ask(node, &json!("take_snapshot"))),

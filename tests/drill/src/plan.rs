@@ -271,6 +271,15 @@ impl Plan {
         2 * lost.count() > self.voters
     }
 
+    /// Whether the nodes' own dashboards are judged. They take much of a run's CPU time, and few checks
+    /// need them. Only the monitoring is told an expected latency.
+    pub fn watches_nodes(&self) -> bool {
+        self.loses_quorum()
+            || (self.faults.is_empty()
+                && self.scenario.is_none()
+                && self.expected_latency() == DEFAULT_LATENCY)
+    }
+
     /// The seconds after which clients call a write slow.
     pub fn expected_latency(&self) -> f64 {
         if self.kind == Kind::Distant { 1.0 } else { DEFAULT_LATENCY }

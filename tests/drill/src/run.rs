@@ -5,7 +5,7 @@ use crate::cluster::{Addresses, Cluster};
 use crate::fault::{Answer, Fault, Truth};
 use crate::inject::{self, Injection};
 use crate::operator::{self, View};
-use crate::plan::{DEFAULT_LATENCY, LEADER, Plan};
+use crate::plan::{LEADER, Plan};
 use crate::process::{sleep, uptime, wait_until};
 use crate::record::{Identity, Pace, Record, Sample};
 use crate::recording::{Header, Recording};
@@ -158,12 +158,7 @@ pub fn run(
     })?;
     let nodes = 0..plan.nodes.len();
     let name = |node: usize| format!("node-{}", plan.nodes[node].id);
-    // Reading a node's own dashboard takes much of a run's CPU time, and few checks need it. Only
-    // the monitoring is told an expected latency.
-    let watches_nodes = plan.loses_quorum()
-        || (plan.faults.is_empty()
-            && plan.scenario.is_none()
-            && plan.expected_latency() == DEFAULT_LATENCY);
+    let watches_nodes = plan.watches_nodes();
     let pace = match &plan.scenario {
         // The fleet evaluates its rules only once per scrape.
         Some(scenario) => {

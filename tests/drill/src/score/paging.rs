@@ -123,7 +123,8 @@ impl Score {
         self.judge_minutes(record, &minutes(record, &record.neighbour, &[], now), &others, now);
 
         let has = |need| own_minutes.iter().any(|minute| minute.need == need);
-        if has(Need::Page) {
+        // Short pauses can hit many requests without an unbroken period of suffering, which `Warns` needs.
+        if has(Need::Page) || record.kind == Some(Kind::ShortPauses) && has(Need::Either) {
             for check in [Check::Warns, Check::Quiet] {
                 self.remarks.extend(self.verdicts.remove(&check).map(|_| Remark::Overruled));
             }
