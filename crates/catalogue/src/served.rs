@@ -99,12 +99,12 @@ impl Served {
         // In the first seconds of its series, a group's single delay would be a large share.
         let long = self.windows[1];
         let known = format!("last_over_time(raft_commit_index[{long}s] offset {}s)", long / 6);
+        let known = self.groups(&known);
         format!(
-            "({} unless ({}) or {}) and {} or {}",
+            "{} and ({known} unless ({})) or {} and {known} or {}",
             self.groups(&signs.join(" or ")),
             self.routine(),
             self.unanswered(),
-            self.groups(&known),
             self.all_were_gone(),
         )
     }

@@ -6,7 +6,7 @@ use super::finding::Strength::{Gone, Recovered, Slow};
 use super::finding::{Finding, duration, percent};
 use super::group::GroupFindings;
 use super::node::{starvation, waits_for};
-use tachometer_support::thresholds::{ERROR_SHARE, FAILED_SHARE};
+use tachometer_support::thresholds::{ERROR_SHARE, FAILED_SHARE, PEER_RATIO};
 
 /// The share of the time for which a node that can take no more is busy.
 const SATURATED_SHARE: f64 = 0.5;
@@ -14,7 +14,7 @@ const SATURATED_SHARE: f64 = 0.5;
 const SATURATED_CPUS: f64 = 0.8;
 /// In a queue that does not drain, the median write takes at least this share of the 99th percentile.
 const STANDING_SHARE: f64 = 0.1;
-/// A process that is paused for this share of the time has requests that are held up.
+/// A process that is paused for this share of the time has long waits, and not just many.
 const HELD_UP_SHARE: f64 = 0.02;
 
 /// Whether nearly all writes fail. Those have no stages.
@@ -46,20 +46,19 @@ impl GroupFindings<'_> {
     }
 
     /// A thread that waits for a CPU makes whichever operation it is in look slow, now on one node and
-    /// now on another. That explains only as much time as the threads have waited.
+    /// now on another. The waits are those of all threads, so they must far exceed the time of the storage.
     fn lack_of_cpu(&mut self) -> Option<Finding> {
         let finding = self.starvation_of_all()?;
         let (mut held_up, mut has_symptom) = (0, false);
         for (id, replica) in &self.replicas {
             let process = self.evidence.process_of(replica)?;
             let waited = process.cpu_wait + process.throttled;
-            if waited < busy_share(replica).max(2.0 * process.paused) {
+            if waited < (PEER_RATIO * busy_share(replica)).max(2.0 * process.paused) {
                 return None;
             }
             let is_faulty = self.faulty.contains_key(id);
             let paused = process.paused.max(process.paused_in_minute);
-            let longest = replica.appends.longest.max(replica.applies.longest);
-            held_up += usize::from(is_faulty || longest > 0.0 || paused > HELD_UP_SHARE);
+            held_up += usize::from(paused > HELD_UP_SHARE);
             has_symptom |= is_faulty
                 || replica.writes.slow.max(replica.late_requests) > 0.0
                 || replica.followers.values().any(|it| it.error_share > ERROR_SHARE);

@@ -194,21 +194,24 @@ fn a_process_that_does_not_run_is_paused_unless_it_waits_for_a_cpu() {
 }
 
 #[test]
-fn a_starved_machine_explains_slow_storage_on_most_nodes_unless_that_takes_longer_than_the_waits() {
-    for (wait, slow_apply, expected) in [
-        (900, 400, &["- - cpu"][..]),
-        (900, 1, &["1 n1 disk"]),
-        (300, 400, &["1 n1 disk", "2 n2 state_machine"]),
-    ] {
+fn a_starved_machine_explains_slow_storage_only_if_its_waits_are_long_and_far_exceed_that() {
+    let storage = &["1 n1 disk", "2 n2 state_machine"][..];
+    for (wait, pause, expected) in
+        [(3.0, 0.05, &["- - cpu"][..]), (3.0, 0.0, storage), (0.7, 0.05, storage)]
+    {
         let fleet = Fleet::new(3);
-        let waits = ["n1", "n2", "n3"].map(|name| {
+        let processes = ["n1", "n2", "n3"].map(|name| {
             let scope = fleet.registry.scope([("instance", name)]).unwrap();
-            scope.gauge("process_cpu_wait_seconds_total", "Waits.").unwrap()
+            ["process_cpu_wait_seconds_total", "process_paused_seconds_total"]
+                .map(|name| scope.gauge(name, "Lost time.").unwrap())
         });
         fleet.run(20, [true; 2], |nodes| {
-            waits.iter().for_each(|it| it.add(f64::from(wait) / 1e3));
+            for [waited, paused] in &processes {
+                waited.add(wait);
+                paused.add(pause);
+            }
             nodes[0].raft.log_append_duration.record(400 * MS);
-            nodes[1].raft.apply_duration.record(slow_apply * MS);
+            nodes[1].raft.apply_duration.record(400 * MS);
         });
         let mut diagnoses = fleet.diagnoses();
         diagnoses.sort();
