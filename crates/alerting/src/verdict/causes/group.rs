@@ -22,7 +22,7 @@ pub(crate) struct GroupFindings<'a> {
     pub faulty: BTreeMap<&'a str, Finding>,
     /// A problem that cannot be attributed to one node.
     pub unattributed: Option<Finding>,
-    /// Whether that problem is too much work or too little CPU time, which makes every stage of a request look slow.
+    /// Whether that problem is the amount of work, which makes every stage of a request look slow.
     pub is_saturated: bool,
 }
 

@@ -1,12 +1,12 @@
 //! Tells a group that has more work than it can do from one whose storage is slow or stalls.
 
-use super::cause::{CPU, DISK, OVERLOAD, PAUSED, STATE_MACHINE, UNKNOWN};
+use super::cause::{DISK, OVERLOAD, STATE_MACHINE, UNKNOWN};
 use super::evidence::{Replica, dominant};
 use super::finding::Strength::{Gone, Recovered, Slow};
 use super::finding::{Finding, duration, percent};
 use super::group::GroupFindings;
-use super::node::{starvation, waits_for};
-use tachometer_support::thresholds::{ERROR_SHARE, FAILED_SHARE, PEER_RATIO};
+use super::node::waits_for;
+use tachometer_support::thresholds::FAILED_SHARE;
 
 /// The share of the time for which a node that can take no more is busy.
 const SATURATED_SHARE: f64 = 0.5;
@@ -14,8 +14,6 @@ const SATURATED_SHARE: f64 = 0.5;
 const SATURATED_CPUS: f64 = 0.8;
 /// In a queue that does not drain, the median write takes at least this share of the 99th percentile.
 const STANDING_SHARE: f64 = 0.1;
-/// A process that is paused for this share of the time has long waits, and not just many.
-const HELD_UP_SHARE: f64 = 0.02;
 
 /// Whether nearly all writes fail. Those have no stages.
 fn times_out(replica: &Replica) -> bool {
@@ -29,7 +27,7 @@ fn busy_share(replica: &Replica) -> f64 {
 impl GroupFindings<'_> {
     /// Finds a shortage that all nodes share, and withdraws the findings about single nodes that it mimics.
     pub fn shortage(&mut self, group: usize) -> Option<Finding> {
-        self.large_batches(group).or_else(|| self.lack_of_cpu()).or_else(|| self.surge())
+        self.large_batches(group).or_else(|| self.surge())
     }
 
     /// A node that is in a long batch seems stuck to itself, and silent to the others.
@@ -43,45 +41,6 @@ impl GroupFindings<'_> {
                 })
         });
         Some(finding)
-    }
-
-    /// A thread that waits for a CPU makes whichever operation it is in look slow, now on one node and
-    /// now on another. The waits are those of all threads, so they must far exceed the time of the storage.
-    fn lack_of_cpu(&mut self) -> Option<Finding> {
-        let finding = self.starvation_of_all()?;
-        let (mut held_up, mut has_symptom) = (0, false);
-        for (id, replica) in &self.replicas {
-            let process = self.evidence.process_of(replica)?;
-            let waited = process.cpu_wait + process.throttled;
-            if waited < (PEER_RATIO * busy_share(replica)).max(2.0 * process.paused) {
-                return None;
-            }
-            let is_faulty = self.faulty.contains_key(id);
-            let paused = process.paused.max(process.paused_in_minute);
-            held_up += usize::from(paused > HELD_UP_SHARE);
-            has_symptom |= is_faulty
-                || replica.writes.slow.max(replica.late_requests) > 0.0
-                || replica.followers.values().any(|it| it.error_share > ERROR_SHARE);
-        }
-        let is_mimicked = |it: &Finding| {
-            it.strength <= Slow && [CPU, DISK, PAUSED, STATE_MACHINE, UNKNOWN].contains(&it.cause)
-        };
-        (has_symptom
-            && held_up > 1
-            && 2 * held_up > self.replicas.len()
-            && self.faulty.values().all(is_mimicked))
-        .then(|| self.faulty.clear())?;
-        Some(finding)
-    }
-
-    /// Returns the finding about nodes that all wait for their CPUs, so that none stands out.
-    fn starvation_of_all(&self) -> Option<Finding> {
-        let how = |replica: &Replica| starvation(self.evidence.process_of(replica)?);
-        let example = self.serving.or(self.replicas.values().next().copied())?;
-        let text =
-            format!("The nodes are starved of CPU. On node {}, {}.", example.id, how(example)?);
-        (self.replicas.values().all(|replica| how(replica).is_some()))
-            .then(|| Finding::without_node(example, CPU, text))
     }
 
     /// The time of an asynchronous append or apply includes the wait for an executor that is flooded

@@ -1,11 +1,11 @@
 //! Chooses, among the findings about a group, the one that explains a symptom.
 
-use super::cause::{DISK, SPLIT_BRAIN, STATE_MACHINE, UNKNOWN};
+use super::cause::{CPU, DISK, SPLIT_BRAIN, STATE_MACHINE, UNKNOWN};
 use super::evidence::{Replica, SILENCE, TIME_TO_SHOW, dominant};
 use super::finding::Strength::{Gone, Recovered, Slow, Undecided};
 use super::finding::{Finding, Node, duration};
 use super::group::GroupFindings;
-use super::node::has_slow_turns;
+use super::node::{has_slow_turns, starvation};
 use tachometer_catalogue::meaning::Topic;
 use tachometer_query::Labels;
 use tachometer_support::thresholds::FAILED_SHARE;
@@ -211,9 +211,20 @@ impl GroupFindings<'_> {
         };
         let lost = self.faulty.values().find(|it| leader.has_new_leader && it.strength == Gone);
         (self.faulty.get(&*leader.id).or(self.unattributed.as_ref()).or(lost).cloned())
+            .or_else(|| self.starvation_of_all(leader))
             .unwrap_or_else(|| {
                 unexplained(leader, &format!("The slowest writes of node {} {reason}", leader.id))
             })
+    }
+
+    /// Returns the finding about nodes that all wait for their CPUs, so that none stands out.
+    fn starvation_of_all(&self, leader: &Replica) -> Option<Finding> {
+        let how = |replica: &Replica| starvation(self.evidence.process_of(replica)?);
+        let text = format!("The nodes are starved of CPU. On the leader, {}.", how(leader)?);
+        self.replicas
+            .values()
+            .all(|replica| how(replica).is_some())
+            .then(|| Finding::without_node(leader, CPU, text))
     }
 
     /// Returns a fault that delays every confirmation of `replica`'s leader: one of that leader, or of

@@ -194,32 +194,6 @@ fn a_process_that_does_not_run_is_paused_unless_it_waits_for_a_cpu() {
 }
 
 #[test]
-fn a_starved_machine_explains_slow_storage_only_if_its_waits_are_long_and_far_exceed_that() {
-    let storage = &["1 n1 disk", "2 n2 state_machine"][..];
-    for (wait, pause, expected) in
-        [(3.0, 0.05, &["- - cpu"][..]), (3.0, 0.0, storage), (0.7, 0.05, storage)]
-    {
-        let fleet = Fleet::new(3);
-        let processes = ["n1", "n2", "n3"].map(|name| {
-            let scope = fleet.registry.scope([("instance", name)]).unwrap();
-            ["process_cpu_wait_seconds_total", "process_paused_seconds_total"]
-                .map(|name| scope.gauge(name, "Lost time.").unwrap())
-        });
-        fleet.run(20, [true; 2], |nodes| {
-            for [waited, paused] in &processes {
-                waited.add(wait);
-                paused.add(pause);
-            }
-            nodes[0].raft.log_append_duration.record(400 * MS);
-            nodes[1].raft.apply_duration.record(400 * MS);
-        });
-        let mut diagnoses = fleet.diagnoses();
-        diagnoses.sort();
-        assert_eq!(diagnoses, expected);
-    }
-}
-
-#[test]
 fn throttling_explains_a_stall_only_if_it_is_large_enough() {
     for (cpus, age, expected) in
         [(15.7, 4.0, "3 n3 disk"), (0.5, 4.0, "3 n3 cpu"), (0.5, 120.0, "3 n3 disk")]
