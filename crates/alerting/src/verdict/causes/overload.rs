@@ -1,8 +1,8 @@
 //! Tells a group that has more work than it can do from one whose storage is slow or stalls.
 
-use super::cause::OVERLOAD;
+use super::cause::{DISK, OVERLOAD, STATE_MACHINE, UNKNOWN};
 use super::evidence::{Replica, dominant};
-use super::finding::Strength::Slow;
+use super::finding::Strength::{Gone, Recovered, Slow};
 use super::finding::{Finding, duration, percent};
 use super::group::GroupFindings;
 use super::node::waits_for;
@@ -25,6 +25,44 @@ fn busy_share(replica: &Replica) -> f64 {
 }
 
 impl GroupFindings<'_> {
+    /// Finds a shortage that all nodes share, and withdraws the findings about single nodes that it mimics.
+    pub fn shortage(&mut self, group: usize) -> Option<Finding> {
+        self.large_batches(group).or_else(|| self.surge())
+    }
+
+    /// A node that is in a long batch seems stuck to itself, and silent to the others.
+    fn large_batches(&mut self, group: usize) -> Option<Finding> {
+        let finding = self.evidence.large_batches(group)?;
+        self.faulty.retain(|id, it| {
+            it.strength == Gone
+                || (it.strength != Recovered && it.cause != STATE_MACHINE)
+                || self.replicas.get(id).is_some_and(|it| {
+                    it.stalled.contains_key("apply") && self.evidence.has_dropped_out(group, it)
+                })
+        });
+        Some(finding)
+    }
+
+    /// The time of an asynchronous append or apply includes the wait for an executor that is flooded
+    /// with requests.
+    fn surge(&mut self) -> Option<Finding> {
+        let is_mimicked =
+            |it: &Finding| it.strength != Gone && [DISK, STATE_MACHINE].contains(&it.cause);
+        let flooded = Vec::from_iter(self.replicas.values().copied().filter(|it| it.surge > 0.0));
+        let is_suspect = |it: &&&Replica| {
+            !it.has_ready_loop && self.faulty.get(&*it.id).is_some_and(is_mimicked)
+        };
+        let suspect = flooded.iter().find(is_suspect)?;
+        let text = format!(
+            "Requests pile up at {:.0} per second, several times as many as were served before, and the evidence does not show whether they block the executor or the storage has become slow.",
+            flooded.iter().map(|it| it.surge).sum::<f64>(),
+        );
+        // Clients that leave one slow node can flood another.
+        (2 * flooded.len() > self.replicas.len())
+            .then(|| self.faulty.retain(|_, it| !is_mimicked(it)))?;
+        Some(Finding::without_node(suspect, UNKNOWN, text))
+    }
+
     /// Finds an overload that has cost the group its leader, or keeps its leader from serving. Elections
     /// with another cause leave the storage idle while they make writes fail.
     pub fn collapse(&self) -> Option<Finding> {

@@ -2,7 +2,7 @@
 
 use super::cause::{CPU, DISK, SPLIT_BRAIN, STATE_MACHINE, UNKNOWN};
 use super::evidence::{Replica, SILENCE, TIME_TO_SHOW, dominant};
-use super::finding::Strength::{Recovered, Slow, Undecided};
+use super::finding::Strength::{Gone, Recovered, Slow, Undecided};
 use super::finding::{Finding, Node, duration};
 use super::group::GroupFindings;
 use super::node::{has_slow_turns, starvation};
@@ -209,7 +209,8 @@ impl GroupFindings<'_> {
             (Some(stage), _) => format!("spend their time in the stage {stage}"),
             (None, _) => "are slow in no single stage".to_owned(),
         };
-        (self.faulty.get(&*leader.id).or(self.unattributed.as_ref()).cloned())
+        let lost = self.faulty.values().find(|it| leader.has_new_leader && it.strength == Gone);
+        (self.faulty.get(&*leader.id).or(self.unattributed.as_ref()).or(lost).cloned())
             .or_else(|| self.starvation_of_all(leader))
             .unwrap_or_else(|| {
                 unexplained(leader, &format!("The slowest writes of node {} {reason}", leader.id))
