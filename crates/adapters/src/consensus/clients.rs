@@ -70,6 +70,7 @@ impl Writes {
     /// Returns `true` while [sampled timing](super::Probe::sampled_timing) estimates the durations of
     /// ordinary writes. An application that reads the clock for each command of a batch can then sample too.
     #[inline]
+    #[doc(hidden)]
     pub fn is_sampling(&self) -> bool {
         self.0.as_ref().is_some_and(|state| state.timeline.sampling.is_active(Kind::Write))
     }

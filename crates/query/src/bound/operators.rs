@@ -123,6 +123,17 @@ impl BoundEvaluator<'_> {
         }
         let rhs = self.operand(state.operand(1), &expr.rhs, HistogramNeeds::All)?;
         let Some(rhs) = rhs else { return Ok(None) };
+        self.combine(state, expr, lhs, rhs)
+    }
+
+    /// Applies a binary operator to the results of its operands.
+    pub(super) fn combine(
+        &self,
+        state: &mut NodeState,
+        expr: &Binary,
+        lhs: Vector,
+        rhs: Vector,
+    ) -> NodeResult {
         match (expr.op, lhs.samples.is_empty(), rhs.samples.is_empty()) {
             (Op::Or, true, _) => return Ok(Some(rhs)),
             (Op::Or | Op::Unless, _, true) => return Ok(Some(lhs)),

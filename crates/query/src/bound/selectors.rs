@@ -8,7 +8,7 @@ use super::{
     BoundEvaluator, BucketIncreases, FloatSamples, HistogramIncrease, NodeResult, NodeState,
     ReadResult, Selection, Vector,
 };
-use crate::ast::{AggregateOp, Node, Selector, Type};
+use crate::ast::{AggregateOp, Node, Op, Selector, Type};
 use crate::current::set_counts_from_zero;
 use crate::distribution::Distribution;
 use crate::functions::Body;
@@ -267,6 +267,16 @@ impl BoundEvaluator<'_> {
         inner: &Node,
         is_plain: &mut bool,
     ) -> NodeResult {
+        if let Node::Binary(either) = inner.unwrap_parens()
+            && either.op == Op::Or
+        {
+            let Some(lhs) = self.quantile_of_each(state.operand(0), q, &either.lhs, is_plain)?
+            else {
+                return Ok(None);
+            };
+            let rhs = self.quantile_of_each(state.operand(1), q, &either.rhs, is_plain)?;
+            return rhs.map_or(Ok(None), |rhs| self.combine(state, either, lhs, rhs));
+        }
         let Node::Call(_, function, args) = inner.unwrap_parens() else { return Ok(None) };
         let (Body::Range(function), [matrix]) = (function.body, &args[..]) else { return Ok(None) };
         let mut samples = Vec::with_capacity(state.expected_samples);

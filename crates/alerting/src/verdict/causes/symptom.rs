@@ -207,6 +207,7 @@ impl GroupFindings<'_> {
                 "wait for replication".to_owned()
             }
             (Some(stage), _) => format!("spend their time in the stage {stage}"),
+            (None, _) if leader.slow_stages.is_empty() => "are late".to_owned(),
             (None, _) => "are slow in no single stage".to_owned(),
         };
         let lost = self.faulty.values().find(|it| leader.has_new_leader && it.strength == Gone);

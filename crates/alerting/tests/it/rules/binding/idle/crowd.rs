@@ -141,7 +141,8 @@ fn many_alerts_have_the_states_and_values_of_a_full_evaluation() {
 fn quantiles_of_sums_match_the_general_evaluator() {
     let mut fixture = Fixture::new(4);
     let mut queries = ["without (c)", "without (b)", "by ()"].map(|grouping| {
-        with_bindings(&format!("histogram_quantile(0.9, sum {grouping} (rate(wait[4s])))"))
+        let rates = "rate(wait{a='1'}[2s]) or rate(wait[4s])";
+        with_bindings(&format!("histogram_quantile(0.9, sum {grouping} ({rates}))"))
     });
     let mut bound = [0; 3];
     for _ in 0..200 {
