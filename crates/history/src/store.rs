@@ -10,6 +10,7 @@
 mod admission;
 pub(crate) mod columns;
 pub(crate) mod compaction;
+mod compression;
 mod constant;
 pub(crate) mod feed;
 mod index;

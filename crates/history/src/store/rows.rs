@@ -9,7 +9,7 @@ use crate::column::chunk::scalars_work;
 use crate::float_histogram;
 use crate::limits::MAX_STAGED_ROWS;
 use crate::store::columns::staged_end;
-use crate::store::memory::CompressionJob;
+use crate::store::compression::CompressionJob;
 use crate::store::series::Series;
 use crate::store::sink::Value;
 use crate::store::staged::State;
