@@ -201,10 +201,10 @@ export class Panel {
       if (remarks || !isContinued || shown.from > this.notedAt) this.notes.replaceChildren(remarks ?? "");
       if (remarks) this.notedAt = shown.to;
       this.loaded = shown;
+      this.loadedAt = performance.now();
       this.isCoarse = points !== undefined;
       this.error = null;
       this.draw(shown.isLive ? this.clockOf().now : shown.to);
-      if (isLarge) this.awaitTick();
     } catch (error) {
       if (controller.signal.aborted) return;
       this.fail(error);
@@ -226,23 +226,14 @@ export class Panel {
     this.isDue = state.to === null;
   }
 
-  get reloadInterval() { return this.spec.histogram ? Math.min(Math.max(this.loaded.step, RELOAD), 3 * RELOAD) : RELOAD; }
-
-  /** A large panel skips most ticks. If they stop, it still has to show the last one. */
-  awaitTick() {
-    clearTimeout(this.timer);
-    this.timer = setTimeout(() => {
-      const isBehind = this.isLarge && state.to === null && this.loaded.to < this.clockOf().now;
-      if (isBehind && this.isShown && !this.isLoading && !document.hidden) this.load({ isUpdate: true });
-    }, 1000 * this.reloadInterval);
-  }
-
   /** Takes what a tick says. */
   tick(time, values, heatmaps) {
     if (!this.frame || this.isDue || this.isLarge === null || state.to !== null) return;
     if (this.isLarge) {
-      if (!this.isLoading && time - this.loaded.to >= this.reloadInterval) this.load({ isUpdate: true });
-      else this.awaitTick();
+      const interval = this.spec.histogram ? Math.min(Math.max(this.loaded.step, RELOAD), 3 * RELOAD) : RELOAD;
+      // If the data stop, ticks repeat their last time. That must be shown too, however close it is to the loaded one.
+      const waited = time > this.loaded.to ? Math.max(time - this.loaded.to, (performance.now() - this.loadedAt) / 1000) : 0;
+      if (!this.isLoading && waited >= interval) this.load({ isUpdate: true });
       return;
     }
     const hasGrown = !this.spec.isUnranked && this.targets().some(({ text }) => values.get(text)?.result?.length > MANY);
@@ -475,7 +466,6 @@ export class Panel {
   redraw() { if (this.frame) this.draw(this.clockOf().now); }
 
   destroy() {
-    clearTimeout(this.timer);
     this.controller?.abort();
     this.chart.destroy();
   }
