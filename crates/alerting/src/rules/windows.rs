@@ -22,6 +22,7 @@ use super::evaluate::duration_to_ms;
 use super::presence::latest_times;
 use super::rule_state::RuleState;
 use bias::{Branch, Window};
+use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use tachometer_query::{
     Answer, Content, Labels, Matcher, Series, Settings, SharedLabel, Source, is_stale,
@@ -89,7 +90,16 @@ impl WindowCheck<'_> {
         let interval_ms = self.uptime.interval_ms();
         let delays_ms = windows.all.iter().map(|(window, _)| window.delay_ms(interval_ms));
         let delay_ms = delays_ms.fold(0, i64::max);
-        for (window, hides_alerts) in &windows.all {
+        // Each window reads all series of a metric. The longest is the last to fill, so it usually
+        // leaves no alert for the others.
+        let mut all = Vec::from_iter(&windows.all);
+        all.sort_by_key(|(window, _)| (Reverse(window.length_ms(interval_ms)), metric_of(window)));
+        let mut found = HashSet::new();
+        for (window, hides_alerts) in all {
+            // As in a query, the buckets of a native histogram add nothing to it.
+            if metric_of(window).strip_suffix("_bucket").is_some_and(|name| found.contains(name)) {
+                continue;
+            }
             let whole_ms = window.length_ms(interval_ms);
             // Other windows have no bias, so a part of a long one is a fair sample.
             let longest_ms = if *hides_alerts { i64::MAX } else { long_window_ms() };
@@ -111,8 +121,13 @@ impl WindowCheck<'_> {
                         .is_some_and(|since_ms| is_within(since_ms, after_restore_ms))
             };
 
-            let may_wait =
-                |alert: &&&Alert| !undecided.contains(&alert.labels) && waits(alert, Fill::Partial);
+            let may_wait = |alert: &&&Alert| {
+                let has_cleared = alert.keep_firing_since_ms
+                    > Some(resumed_ms)
+                        .max(interruption.restored_ms)
+                        .max(interruption.outdated_until_ms);
+                !has_cleared && !undecided.contains(&alert.labels) && waits(alert, Fill::Partial)
+            };
             let candidates = Vec::from_iter(alerts.iter().filter(may_wait));
             if candidates.is_empty() {
                 continue;
@@ -120,6 +135,9 @@ impl WindowCheck<'_> {
             let names = label_names(windows, candidates.iter().map(|alert| &alert.labels));
             let present = LabelSets::new(self.present(&window.matchers, self.end_ms), &names);
             let full = LabelSets::new(self.full(&window.matchers, length_ms, whole_ms), &names);
+            if candidates.iter().all(|alert| present.has(&alert.labels)) {
+                found.insert(metric_of(window));
+            }
             for alert in candidates {
                 let fill = match (present.has(&alert.labels), full.has(&alert.labels)) {
                     (false, _) => Fill::Absent,
@@ -241,6 +259,10 @@ impl WindowCheck<'_> {
         });
         full.map(|series| series.labels().clone()).collect()
     }
+}
+
+fn metric_of(window: &Window) -> &str {
+    window.matchers.iter().find_map(Matcher::metric).unwrap_or_default()
 }
 
 fn long_window_ms() -> i64 {
