@@ -1,7 +1,7 @@
 //! Moves a window over the rows of a histogram, by reading only the rows that enter and leave it.
 //!
 //! The caller keeps the window's counts. A [`SlidingWindow`](super::sliding::SlidingWindow) keeps
-//! them in an array, and the [`WindowCache`](super::window_cache::WindowCache) in a sparse list.
+//! them in blocks, and the [`WindowCache`](super::window_cache::WindowCache) in a sparse list.
 
 use crate::encoding::plain::{self, Cursor};
 use crate::store::tier::BlockRows;

@@ -1,6 +1,6 @@
 //! The increase of an HDR histogram in a window that moves forward.
 //!
-//! A bound selection keeps the bucket counts between evaluations, as an array that the query reads
+//! A bound selection keeps the bucket counts between evaluations, in blocks that the query reads
 //! in place. The rows at the window's [edges](super::edges) are read in place too.
 
 use super::distribution::exported_bounds;
@@ -13,13 +13,11 @@ use crate::store::series::Series;
 use std::ops::Range;
 use tachometer_engine::Kind;
 use tachometer_engine::columns::{BucketDelta, prefetch};
-use tachometer_query::bound::BucketIncreases;
+use tachometer_query::bound::{BucketBlock, BucketIncreases};
 
-/// The maximum distance from the lowest to the highest populated bucket. At the default precision,
-/// this is enough for observations that differ by a factor of 2³².
-const MAX_BUCKETS: usize = 4096;
-/// The range of buckets grows and shrinks by multiples of this many buckets.
-const RESIZE_STEP: usize = 16;
+/// The most blocks of one window. At the default precision, this is enough for all buckets between
+/// observations that differ by a factor of 2³².
+const MAX_BLOCKS: usize = 256;
 
 /// The window of one histogram, in the finest tier.
 #[derive(Clone, Debug, Default)]
@@ -150,7 +148,7 @@ impl SlidingWindow {
     /// Calls `read` with the increase, unless the window has fewer than two samples.
     pub(super) fn read(&self, series: &Series, read: impl FnOnce(BucketIncreases<'_>)) {
         let samples = self.rows.end - self.rows.start + u64::from(self.starts_at_zero);
-        let Buckets { first_bucket, counts, total } = &self.buckets;
+        let Buckets { blocks, total } = &self.buckets;
         if samples >= 2 {
             read(BucketIncreases {
                 first_ms: self.first_ms(),
@@ -158,8 +156,8 @@ impl SlidingWindow {
                 samples,
                 initial: self.initial,
                 total: u64::from(*total),
-                buckets: counts,
-                bounds: &|index| exported_bounds(&series.key.definition, first_bucket + index),
+                blocks,
+                bounds: &|index| exported_bounds(&series.key.definition, index),
             });
         }
     }
@@ -171,7 +169,7 @@ impl SlidingWindow {
 
     /// Prefetches the counts.
     pub(super) fn prefetch(&self) {
-        prefetch::slice(&self.buckets.counts);
+        prefetch::slice(&self.buckets.blocks);
     }
 
     /// Discards the counts, so that the next read recomputes them.
@@ -181,78 +179,67 @@ impl SlidingWindow {
 
     pub(super) fn bytes(&self) -> usize {
         size_of::<SlidingWindow>()
-            + self.buckets.counts.capacity() * size_of::<u32>()
+            + self.buckets.blocks.capacity() * size_of::<BucketBlock>()
             + ALLOCATION_OVERHEAD
     }
 }
 
-/// The counts of a range of adjacent buckets.
+/// The blocks that have observations. When latency jumps, the gap between the old and the new values
+/// therefore takes no memory.
 #[derive(Clone, Debug, Default)]
 struct Buckets {
-    /// The bucket index of `counts[0]`.
-    first_bucket: usize,
-    counts: Vec<u32>,
+    blocks: Vec<BucketBlock>,
     total: u32,
 }
 
 impl Buckets {
-    /// Adds `delta`. Returns `None` if the range of buckets or the total would become too large.
+    /// Adds `delta`. Returns `None` if the blocks would become too many, or the total too large.
     fn add(&mut self, delta: &BucketDelta) -> Option<()> {
-        let (Some(first), Some(last)) = (delta.buckets.first(), delta.buckets.last()) else {
-            return Some(());
-        };
-        self.cover(first.0 as usize..last.0 as usize + 1)?;
-        for &(bucket_index, count) in &delta.buckets {
+        let mut position = 0;
+        for &(index, count) in &delta.buckets {
             let count = u32::try_from(count).ok()?;
             self.total = self.total.checked_add(count)?;
-            *self.counts.get_mut((bucket_index as usize).checked_sub(self.first_bucket)?)? += count;
+            if self.seek(&mut position, index).is_none() {
+                if self.blocks.len() == MAX_BLOCKS {
+                    return None;
+                }
+                if self.blocks.len() == self.blocks.capacity() {
+                    self.blocks.reserve_exact(1 + self.blocks.len() / 4);
+                }
+                let first = index - index % BucketBlock::LEN;
+                self.blocks.insert(position, BucketBlock { first, ..BucketBlock::default() });
+            }
+            *self.seek(&mut position, index)? += count;
         }
         Some(())
     }
 
     /// Subtracts `delta`. Returns `None` if a count would become negative.
     fn subtract(&mut self, delta: &BucketDelta) -> Option<()> {
-        for &(bucket_index, count) in &delta.buckets {
+        let mut position = 0;
+        for &(index, count) in &delta.buckets {
             let count = u32::try_from(count).ok()?;
-            let bucket =
-                self.counts.get_mut((bucket_index as usize).checked_sub(self.first_bucket)?)?;
+            let bucket = self.seek(&mut position, index)?;
             *bucket = bucket.checked_sub(count)?;
             self.total -= count;
         }
         Some(())
     }
 
-    /// Extends the range to include `indices`. Returns `None` if it would exceed [`MAX_BUCKETS`].
-    fn cover(&mut self, indices: Range<usize>) -> Option<()> {
-        let start = indices.start / RESIZE_STEP * RESIZE_STEP;
-        if self.counts.is_empty() {
-            self.first_bucket = start;
+    /// Advances `position` to where the block of the bucket at `index` belongs, and returns that bucket.
+    fn seek(&mut self, position: &mut usize, index: u32) -> Option<&mut u32> {
+        while self.blocks.get(*position)?.first + BucketBlock::LEN <= index {
+            *position += 1;
         }
-        let start = start.min(self.first_bucket);
-        let old_end = self.first_bucket + self.counts.len();
-        let len = indices.end.next_multiple_of(RESIZE_STEP).max(old_end) - start;
-        if len > MAX_BUCKETS {
-            return None;
-        }
-        if len > self.counts.len() {
-            let mut counts = vec![0; len];
-            counts[self.first_bucket - start..old_end - start].copy_from_slice(&self.counts);
-            self.first_bucket = start;
-            self.counts = counts;
-        }
-        Some(())
+        let block = &mut self.blocks[*position];
+        block.counts.get_mut(index.checked_sub(block.first)? as usize)
     }
 
-    /// Drops the empty buckets at both ends once they make up more than half of the range. That
-    /// happens when an outlier leaves the window.
+    /// Drops the empty blocks.
     fn shrink(&mut self) {
-        let is_empty = |counts: &&[u32]| counts.iter().all(|count| *count == 0);
-        let start = RESIZE_STEP * self.counts.chunks(RESIZE_STEP).take_while(is_empty).count();
-        let rest = &self.counts[start..];
-        let len = rest.len() - RESIZE_STEP * rest.rchunks(RESIZE_STEP).take_while(is_empty).count();
-        if 2 * len < self.counts.len() {
-            self.first_bucket += start;
-            self.counts = rest[..len].to_vec();
+        self.blocks.retain(|block| block.counts.iter().fold(0, |bits, count| bits | count) != 0);
+        if self.blocks.capacity() > 2 * self.blocks.len() + 2 {
+            self.blocks.shrink_to_fit();
         }
     }
 }

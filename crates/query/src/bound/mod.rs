@@ -23,7 +23,7 @@ pub use crate::matcher::{any_of, listed_values};
 pub use insertion::insert_all;
 pub use outcome::{Outcome, SeriesKey};
 pub use selection::{
-    Bind, BucketIncreases, FloatSamples, HistogramIncrease, ReadResult, Selection,
+    Bind, BucketBlock, BucketIncreases, FloatSamples, HistogramIncrease, ReadResult, Selection,
 };
 pub use series_table::SeriesTable;
 pub use tachometer_support::changes::{ChangeLog, IndexSet, LogPosition};

@@ -9,10 +9,6 @@ use crate::source::{Ends, Series};
 use std::fmt;
 use std::sync::Arc;
 
-/// The number of buckets that [`BucketIncreases::quantile`] sums before it compares the sum with
-/// the target rank.
-const BUCKETS_PER_BLOCK: usize = 16;
-
 /// A source to which selectors can be bound.
 pub trait Bind {
     /// Returns the selection of the series that satisfy all `matchers`, now and in the future.
@@ -122,12 +118,26 @@ pub struct BucketIncreases<'a> {
     pub samples: u64,
     /// The number of observations in the first sample.
     pub initial: u64,
-    /// The sum of `buckets`.
+    /// The sum of all counts in `blocks`.
     pub total: u64,
-    /// The increase of each bucket, in ascending order of bounds. An increase can be zero.
-    pub buckets: &'a [u32],
+    /// The increases, in ascending order of bounds. No block has only zeros.
+    pub blocks: &'a [BucketBlock],
     /// Returns the lower and upper bound of the bucket at an index.
     pub bounds: &'a dyn Fn(usize) -> [f64; 2],
+}
+
+/// The counts of adjacent buckets.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct BucketBlock {
+    /// The index of the first bucket.
+    pub first: u32,
+    /// The count of each bucket.
+    pub counts: [u32; BucketBlock::LEN as usize],
+}
+
+impl BucketBlock {
+    /// The number of buckets in a block.
+    pub const LEN: u32 = 16;
 }
 
 impl fmt::Debug for BucketIncreases<'_> {
@@ -142,38 +152,31 @@ impl BucketIncreases<'_> {
     /// The result has exactly the same floating-point rounding as that of
     /// [`Distribution::quantile`](crate::Distribution::quantile).
     pub(super) fn quantile(&self, q: f64, factor: f64) -> f64 {
-        let is_populated = |count: &u32| *count > 0;
-        let (Some(mut index), Some(last)) = (
-            self.buckets.iter().position(is_populated),
-            self.buckets.iter().rposition(is_populated),
-        ) else {
-            return f64::NAN;
-        };
-        let scaled = |index: usize| f64::from(self.buckets[index]) * factor;
+        let Some((mut found, others)) = self.blocks.split_last() else { return f64::NAN };
+        let scaled = |count: u32| f64::from(count) * factor;
         let total = self.total as f64 * factor;
-        let target_rank = total * q;
-        let mut cumulative = scaled(index);
-        // Skip the blocks of buckets that end below the target rank. The counts are still added one
-        // by one, to get the same rounding. The sum never decreases, so one comparison per block is
-        // enough.
-        for block in self.buckets[index + 1..=last].chunks_exact(BUCKETS_PER_BLOCK) {
-            // When latency jumps, most blocks are in the gap between the old and the new values.
-            let is_empty = block.iter().fold(0, |bits, count| bits | count) == 0;
-            let block = if is_empty { &[] } else { block };
-            let sum = block.iter().fold(cumulative, |sum, count| sum + f64::from(*count) * factor);
+        let (target_rank, mut cumulative) = (total * q, 0.0);
+        // Skip the blocks that end below the target rank. The counts are still added one by one, to
+        // get the same rounding. The sum never decreases, so one comparison per block is enough.
+        for block in others {
+            let sum = block.counts.iter().fold(cumulative, |sum, count| sum + scaled(*count));
             if sum >= target_rank {
+                found = block;
                 break;
             }
-            (index, cumulative) = (index + BUCKETS_PER_BLOCK, sum);
+            cumulative = sum;
         }
-        while cumulative < target_rank && index < last {
-            index += 1;
-            cumulative += scaled(index);
+        let (mut index, mut count) = (0, 0);
+        for bucket in (found.first..).zip(found.counts).filter(|(_, count)| *count > 0) {
+            (index, count) = bucket;
+            cumulative += scaled(count);
+            if cumulative >= target_rank {
+                break;
+            }
         }
-
         // Interpolate linearly within the bucket.
-        let rank_in_bucket = target_rank - (cumulative.min(total) - scaled(index));
-        let [lower, upper] = (self.bounds)(index);
-        lower + (upper - lower) * (rank_in_bucket / scaled(index)).min(1.0)
+        let rank_in_bucket = target_rank - (cumulative.min(total) - scaled(count));
+        let [lower, upper] = (self.bounds)(index as usize);
+        lower + (upper - lower) * (rank_in_bucket / scaled(count)).min(1.0)
     }
 }
