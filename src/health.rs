@@ -95,7 +95,8 @@
 //!
 //! - If a snapshot is overdue by more than three intervals, or the engine has died or was stopped,
 //!   the status is failing regardless of anything else. This also applies to an engine with a
-//!   manual clock, which must be refreshed at its interval.
+//!   manual clock, which must be refreshed at its interval. A thread that takes snapshots has one
+//!   more second for each 100,000 series.
 //! - If rules have been evaluated before and an evaluation is overdue by more than three intervals,
 //!   the status is failing too, but the node stays ready. While a CPU budget slows evaluation,
 //!   the slower interval applies.

@@ -126,7 +126,7 @@ impl Results {
 #[derive(Debug)]
 pub(super) struct Callbacks {
     /// The engine's heartbeat, or `None` if the engine has no threads.
-    heartbeat: Option<Arc<Heartbeat>>,
+    pub(super) heartbeat: Option<Arc<Heartbeat>>,
     /// The helper for the next calls. It is started when it is first needed.
     helper: Option<Helper>,
     /// Calls that timed out, and the helpers that they block.

@@ -1,12 +1,17 @@
 //! Tracks whether the aggregator thread is alive and on time. The engine updates the heartbeat, and
 //! any thread can read it without locking.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 use tachometer_kernel::time::Instant;
 
 /// The number of intervals that the aggregator can be late before it is considered unhealthy.
 pub const LATE_INTERVALS: u32 = 3;
+
+/// The aggregator may be later by this time for each full [`MANY_SERIES`]. Sorting and storing a million
+/// new series takes seconds, for which a liveness probe must not end the process.
+const GRACE: Duration = Duration::from_secs(1);
+const MANY_SERIES: usize = 100_000;
 
 /// The aggregator thread's heartbeat.
 #[derive(Debug)]
@@ -14,6 +19,8 @@ pub(crate) struct Heartbeat {
     started: Instant,
     /// The time of the last [`beat`](Heartbeat::beat), in nanoseconds since `started`.
     last_beat_ns: AtomicU64,
+    /// The number of series in the snapshot that is being taken, or was taken last.
+    series: AtomicUsize,
     /// Whether the thread panicked.
     has_panicked: AtomicBool,
 }
@@ -76,6 +83,7 @@ impl Heartbeat {
         Heartbeat {
             started: Instant::now(),
             last_beat_ns: AtomicU64::new(0),
+            series: AtomicUsize::new(0),
             has_panicked: AtomicBool::new(false),
         }
     }
@@ -91,6 +99,12 @@ impl Heartbeat {
         self.last_beat_ns.store(self.started.elapsed().as_nanos() as u64, Ordering::Relaxed);
     }
 
+    /// Records the size of the snapshot that is being taken.
+    pub(crate) fn expect_series(&self, count: usize) {
+        // Relaxed: the value publishes no other data.
+        self.series.store(count, Ordering::Relaxed);
+    }
+
     /// Returns whether the thread is running, late or dead, given the snapshot `interval`.
     pub(crate) fn status(&self, interval: Duration) -> EngineStatus {
         // Relaxed: no other data is read on the basis of these values.
@@ -99,7 +113,8 @@ impl Heartbeat {
         }
         let last_beat = Duration::from_nanos(self.last_beat_ns.load(Ordering::Relaxed));
         let overdue = self.started.elapsed().saturating_sub(last_beat).saturating_sub(interval);
-        if overdue > interval.saturating_mul(LATE_INTERVALS) {
+        let grace = GRACE * (self.series.load(Ordering::Relaxed) / MANY_SERIES) as u32;
+        if overdue > interval.saturating_mul(LATE_INTERVALS).saturating_add(grace) {
             return EngineStatus::Late(overdue);
         }
         EngineStatus::Running
@@ -130,6 +145,8 @@ mod tests {
         std::thread::sleep(5 * short);
         assert!(matches!(heartbeat.status(short), EngineStatus::Late(delay) if delay >= 4 * short));
         assert_eq!(heartbeat.status(Duration::MAX), EngineStatus::Running);
+        heartbeat.expect_series(1_000 * MANY_SERIES);
+        assert_eq!(heartbeat.status(short), EngineStatus::Running, "a large snapshot takes longer");
         std::thread::scope(|scope| scope.spawn(|| drop(heartbeat.panic_guard())).join()).unwrap();
         assert_eq!(
             heartbeat.status(interval),

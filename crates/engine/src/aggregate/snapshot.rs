@@ -74,6 +74,10 @@ impl SnapshotBuilder {
     /// Builds the snapshot that follows `last`.
     pub(super) fn build(&mut self, clock: &dyn Clock, last: &Snapshot) -> BuiltSnapshot {
         let collector_panics = self.callbacks.run_collectors(self.registry.inner.collectors());
+        if let Some(heartbeat) = &self.callbacks.heartbeat {
+            let count = self.registry.inner.lock().changed_series_count(last.columns().layout.id);
+            heartbeat.expect_series(last.len().max(count.unwrap_or(0)));
+        }
         let mut columns = self.copy_last_columns();
 
         let mut cutter = locks::cutter();

@@ -5,7 +5,7 @@ use crate::logging::{Level, log_message};
 use crate::registry::attached::attached;
 use crate::registry::collectors::add_weak_collector;
 use crate::time::clock;
-use crate::{Error, Gauge, Registry, Stamp, Unit};
+use crate::{Error, Gauge, Registry, Unit};
 use std::borrow::Cow;
 use std::sync::{Arc, Once};
 use std::time::Duration;
@@ -192,12 +192,6 @@ impl Operation<'_> {
         let operations = Cow::Owned(Operations::clone(&self.operations));
         Operation { operations, ticket: self.ticket.take(), start: self.start }
     }
-}
-
-/// Returns when `operation` started.
-#[inline]
-pub fn started_at(operation: &Operation<'_>) -> Stamp {
-    Stamp::from_bits(operation.start)
 }
 
 impl Drop for Operation<'_> {

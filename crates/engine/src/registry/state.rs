@@ -202,6 +202,15 @@ impl RegistryInner {
 }
 
 impl Tables {
+    pub(super) fn series_count(&self) -> usize {
+        self.families.values().map(|family| family.series.len()).sum()
+    }
+
+    /// Returns the number of series, unless they are those of the layout with this ID.
+    pub(crate) fn changed_series_count(&self, layout_id: u64) -> Option<usize> {
+        (!self.edits.is_empty_since(layout_id)).then(|| self.series_count())
+    }
+
     /// Whether an engine runs on the registry in this process.
     pub(super) fn has_engine(&self) -> bool {
         self.engine_fork_generation == Some(locks::forks())

@@ -94,7 +94,7 @@ impl<'a> Reader<'a> {
         let layout = Layout::unique();
         let build_number = tables.build_number;
         let family_count = tables.families.len();
-        let series_count = tables.families.values().map(|family| family.series.len()).sum();
+        let series_count = tables.series_count();
         tables.edits.restart(layout.id, series_count);
         tables.last_layout_id = layout.id;
         let copied_starts = tables.copied_totals.starts.iter();
