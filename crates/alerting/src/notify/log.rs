@@ -4,6 +4,7 @@ use super::notification::{Notice, Notification};
 use super::settings::DeliverySettings;
 use crate::rules::AlertState;
 use crate::rules::status::Diagnosis;
+use crate::verdict::causes::is_diagnosed;
 use std::collections::HashMap;
 use std::fmt::Write as _;
 use std::io::{self, ErrorKind, Write};
@@ -122,7 +123,11 @@ impl Log {
 pub(super) fn one_for_each_cause(notices: &[Arc<Notice>]) -> Vec<Arc<Notice>> {
     let keys = notices.iter().map(|notice| {
         let rule = (&notice.group, &notice.rule, notice.alert.labels.get("severity"));
-        Some((rule, notice.from, notice.to, Diagnosis::of(&notice.alert.annotations)?))
+        let diagnosis = Diagnosis::of(&notice.alert.annotations);
+        // Without one, the groups of one process are taken to share a cause, such as a late snapshot.
+        let process = diagnosis.is_none().then(|| notice.alert.labels.get("instance"));
+        let is_shared = diagnosis.is_some() || is_diagnosed(&notice.rule);
+        is_shared.then_some((rule, notice.from, notice.to, diagnosis, process))
     });
     let mut counts = HashMap::new();
     keys.clone().flatten().for_each(|key| *counts.entry(key).or_insert(0) += 1);

@@ -42,9 +42,8 @@ fn blamed(manager: &RuleManager, rule: &str) -> Vec<(String, usize)> {
     Vec::from_iter(counts)
 }
 
-#[test]
-fn one_cause_is_one_line_and_second_faults_are_still_named() {
-    let mut fixture = Fixture::new(1);
+/// Evaluates `file`. The function ends the log of its alerts, and returns it.
+fn logging(fixture: &Fixture, file: RuleFile) -> (RuleManager, impl FnOnce() -> String + use<>) {
     let (mut reader, writer) = std::io::pipe().unwrap();
     let log = std::thread::spawn(move || {
         let mut text = String::new();
@@ -53,8 +52,36 @@ fn one_cause_is_one_line_and_second_faults_are_still_named() {
     let notifier = Arc::new(
         Notifier::builder(&fixture.engine).handler("log", Log::to(writer)).start().unwrap(),
     );
-    let manager = RuleManager::builder().file(raft_rules()).observer(notifier.clone());
+    let manager = RuleManager::builder().file(file).observer(notifier.clone());
     let manager = manager.start(&fixture.engine, &fixture.history).unwrap();
+    (manager, move || {
+        notifier.shutdown(Duration::from_secs(600));
+        log.join().unwrap().unwrap()
+    })
+}
+
+#[test]
+fn raft_alerts_without_a_diagnosis_share_a_line_and_others_do_not() {
+    let mut fixture = Fixture::new(1);
+    let rules =
+        ["RaftDataStale", "Own"].map(|name| format!("{{alert: {name}, expr: age}}")).join(", ");
+    let file = RuleFile::parse("rules.yml", &format!("groups: [{{name: g, rules: [{rules}]}}]"));
+    let (_manager, read_log) = logging(&fixture, file.unwrap());
+    for group in 0..GROUPS {
+        let scope = fixture.registry.scope([("group", group.to_string())]).unwrap();
+        scope.gauge("age", "Test.").unwrap().set(11.0);
+    }
+    run(&mut fixture, &mut [], 2);
+    let log = read_log();
+    let counts = [" alert=RaftDataStale", "similar_alerts=59", " alert=Own"]
+        .map(|it| log.matches(it).count());
+    assert_eq!(counts, [1, 1, GROUPS], "{log}");
+}
+
+#[test]
+fn one_cause_is_one_line_and_second_faults_are_still_named() {
+    let mut fixture = Fixture::new(1);
+    let (manager, read_log) = logging(&fixture, raft_rules());
     let mut groups = groups(&fixture, Activity::Busy);
     run(&mut fixture, &mut groups, 15);
     groups.iter_mut().for_each(|group| group.activity = Activity::SlowDisk);
@@ -67,8 +94,7 @@ fn one_cause_is_one_line_and_second_faults_are_still_named() {
     assert_eq!(blamed(&manager, "RaftWritesSlow"), [("1 disk".to_owned(), GROUPS - 2)]);
     assert_eq!(blamed(&manager, "RaftFollowerSilent"), [("2 unknown".to_owned(), 1)]);
     assert_eq!(blamed(&manager, "RaftOperationStalled"), [("1 state_machine".to_owned(), 1)]);
-    notifier.shutdown(Duration::from_secs(600));
-    let log = log.join().unwrap().unwrap();
+    let log = read_log();
     let lines = Vec::from_iter(log.lines().filter(|line| line.contains("alert=RaftWritesSlow")));
     assert!(matches!(lines[..], [line] if line.contains("similar_alerts=57")), "{log}");
     assert!(log.contains("labels.group=37") && log.contains("labels.group=48"), "{log}");
