@@ -85,3 +85,9 @@ pub fn limit(alert: &str) -> Option<Limit> {
 pub fn is_about_safety(alert: &str) -> bool {
     matches!(topic(alert), Some(Topic::Safety | Topic::SeveralLeaders))
 }
+
+/// Whether no threshold can stand in for the alert with this name.
+pub fn is_irreplaceable(alert: &str) -> bool {
+    let declared = [crate::hotstuff2::IRREPLACEABLE, crate::node::IRREPLACEABLE];
+    is_about_safety(alert) || declared.iter().any(|names| names.contains(&alert))
+}

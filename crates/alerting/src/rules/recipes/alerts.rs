@@ -10,7 +10,7 @@ use crate::rules::sampling::visit;
 use crate::thresholds::{AlertConfig, ConsensusKind};
 use std::time::Duration;
 use tachometer_catalogue::hotstuff2::HotStuffMetrics;
-use tachometer_catalogue::meaning::is_about_safety;
+use tachometer_catalogue::meaning::{is_about_safety, is_irreplaceable};
 use tachometer_catalogue::node::NodeMetrics;
 use tachometer_engine::declare::{Alert, Bundle, Condition};
 use tachometer_query::duration;
@@ -38,15 +38,6 @@ const STALE: &str = "MetricsStale";
 
 /// The page for a halt of a node without a `Validator`, which has to guess the block time.
 const STALLED: &str = "HotStuffCommitsStalled";
-/// No threshold stands in for these alerts. The last says why those on usage ignore a node.
-const IRREPLACEABLE: [&str; 6] = [
-    STALLED,
-    "HotStuffChainHalted",
-    "HotStuffOwnValidatorFailing",
-    "HotStuffOwnVotesMissing",
-    "HotStuffValidatorAbsent",
-    "NodeUsageOutOfRange",
-];
 
 /// A threshold that is set.
 struct Limit {
@@ -180,7 +171,7 @@ impl AlertConfig {
     /// Whether thresholds replace the built-in rule with this name, unless `keep_built_in` is set.
     #[doc(hidden)]
     pub fn replaces(rule: &str) -> bool {
-        !is_about_safety(rule) && !IRREPLACEABLE.contains(&rule)
+        !is_irreplaceable(rule)
     }
 
     /// Removes the rules that thresholds [replace](Self::replaces).
