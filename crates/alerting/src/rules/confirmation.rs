@@ -14,12 +14,13 @@
 use super::alert::Alert;
 use super::evaluate::{RuleContext, duration_to_ms};
 use super::file::{Group, Rule};
+use super::own_series::OwnSeries;
 use super::presence::{latest_times, reads_any};
 use super::rule_state::GroupState;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_query::syntax::{Inspect, Node};
-use tachometer_query::{Labels, Matcher, Query, SharedLabel};
+use tachometer_query::{Labels, Matcher, Query};
 
 /// The functions whose result changes when samples stop arriving.
 const ABSENCE_FUNCTIONS: [&str; 5] =
@@ -98,32 +99,6 @@ fn calls_absence_function(node: &Node) -> bool {
     }
 }
 
-/// The time of the newest sample for each label set. The sets have only the labels that occur in
-/// alerts, and are grouped by their label names, under the first set that has them.
-#[derive(Default)]
-struct NewestSamples(Vec<(Labels, HashMap<Labels, i64>)>);
-
-impl NewestSamples {
-    fn add(&mut self, labels: &Labels, time_ms: i64) {
-        let has_names =
-            |first: &Labels| first.iter().map(|it| it.0).eq(labels.iter().map(|it| it.0));
-        let position = self.0.iter().position(|(first, _)| has_names(first)).unwrap_or_else(|| {
-            self.0.push((labels.clone(), HashMap::new()));
-            self.0.len() - 1
-        });
-        let entry = self.0[position].1.entry(labels.clone()).or_insert(time_ms);
-        *entry = time_ms.max(*entry);
-    }
-
-    /// Returns the time of the newest sample among the series of `alert`.
-    fn of(&self, alert: &Alert) -> Option<i64> {
-        let times = self.0.iter().filter_map(|(first, times)| {
-            times.get(&SharedLabel::subset(&alert.labels, |name| first.get(name).is_some()))
-        });
-        times.max().copied()
-    }
-}
-
 impl RuleContext<'_> {
     /// Returns the labels of the alerts among `due` that must stay pending. `due` has the pending
     /// alerts of `rule` whose `for` has elapsed.
@@ -137,10 +112,10 @@ impl RuleContext<'_> {
         let must_wait = |alert: &Alert| {
             let is_old = |time_ms| time_ms <= self.first_query_ms(alert);
             evidence.snapshot_ms.saturating_sub(alert.active_at_ms) < duration_to_ms(rule.hold)
-                || all.of(alert).is_some_and(is_old)
-                || observed.of(alert).is_some_and(is_old)
+                || all.of(&alert.labels).is_some_and(is_old)
+                || observed.of(&alert.labels).is_some_and(is_old)
         };
-        let unconfirmed = due.iter().filter(|alert| !all.0.is_empty() && must_wait(alert));
+        let unconfirmed = due.iter().filter(|alert| !all.is_empty() && must_wait(alert));
         unconfirmed.map(|alert| alert.labels.clone()).collect()
     }
 
@@ -156,10 +131,10 @@ impl RuleContext<'_> {
         query: &Query,
         alerts: &[&Alert],
         evidence: &Evidence,
-    ) -> [NewestSamples; 2] {
+    ) -> [OwnSeries<i64>; 2] {
         let names: BTreeSet<&str> =
             alerts.iter().flat_map(|alert| alert.labels.iter().map(|(name, _)| name)).collect();
-        let (mut all, mut observed) = (NewestSamples::default(), NewestSamples::default());
+        let (mut all, mut observed) = (OwnSeries::default(), OwnSeries::default());
         let mut recorded_metrics = evidence.recorded_metrics();
         let mut unread = vec![((usize::MAX, query), self.query_time_ms)];
         while let Some(((position, query), to_ms)) = unread.pop() {
@@ -174,17 +149,18 @@ impl RuleContext<'_> {
                     times = self.latest_times(matchers, to_ms.saturating_sub(1));
                 }
                 for (series, time_ms) in times {
-                    let labels = SharedLabel::subset(&series, |name| names.contains(name));
-                    all.add(&labels, time_ms);
+                    all.add(&series, &names, time_ms);
                     match recorded_metrics.get_mut(series.metric().unwrap_or_default()) {
                         // Read each expression once, at the time at which it recorded this sample.
                         Some(metric) => {
                             unread.extend(metric.unread.drain(..).map(|rule| (rule, time_ms)));
                         }
-                        None => observed.add(&labels, time_ms),
+                        None => observed.add(&series, &names, time_ms),
                     }
                 }
-                if alerts.iter().all(|alert| observed.of(alert) > Some(self.first_query_ms(alert)))
+                if alerts
+                    .iter()
+                    .all(|alert| observed.of(&alert.labels) > Some(self.first_query_ms(alert)))
                 {
                     return [all, observed];
                 }

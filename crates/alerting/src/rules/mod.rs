@@ -21,6 +21,7 @@ mod max_age;
 mod missing_metrics;
 mod orphans;
 mod output;
+mod own_series;
 mod parse;
 mod presence;
 pub mod recipes;

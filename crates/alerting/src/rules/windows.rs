@@ -19,14 +19,13 @@ pub(crate) use uptime::Uptime;
 
 use super::alert::{Alert, AlertState};
 use super::evaluate::duration_to_ms;
+use super::own_series::OwnSeries;
 use super::presence::latest_times;
 use super::rule_state::RuleState;
 use bias::{Branch, Window};
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, HashMap, HashSet};
-use tachometer_query::{
-    Answer, Content, Labels, Matcher, Series, Settings, SharedLabel, Source, is_stale,
-};
+use std::collections::{BTreeSet, HashSet};
+use tachometer_query::{Answer, Content, Labels, Matcher, Series, Settings, Source, is_stale};
 use tachometer_support::limits::RULE_OUTAGE_TOLERANCE;
 
 /// A window that is longer than [`RULE_OUTAGE_TOLERANCE`] may lack this fraction of its samples.
@@ -133,8 +132,8 @@ impl WindowCheck<'_> {
                 continue;
             }
             let names = label_names(windows, candidates.iter().map(|alert| &alert.labels));
-            let present = LabelSets::new(self.present(&window.matchers, self.end_ms), &names);
-            let full = LabelSets::new(self.full(&window.matchers, length_ms, whole_ms), &names);
+            let present = OwnSeries::new(self.present(&window.matchers, self.end_ms), &names);
+            let full = OwnSeries::new(self.full(&window.matchers, length_ms, whole_ms), &names);
             if candidates.iter().all(|alert| present.has(&alert.labels)) {
                 found.insert(metric_of(window));
             }
@@ -200,14 +199,14 @@ impl WindowCheck<'_> {
             let length_ms = window.length_ms(self.uptime.interval_ms());
             let interrupted = self.interrupted(matchers, length_ms);
             let full =
-                LabelSets::new(&self.full(matchers, length_ms, length_ms) - &interrupted, &names);
+                OwnSeries::new(&self.full(matchers, length_ms, length_ms) - &interrupted, &names);
             let mut others = results.iter().filter(|labels| !full.has(labels)).peekable();
             if self.end_ms.saturating_sub(length_ms) < self.uptime.resumed_ms(length_ms) {
                 lacking.extend(others);
             } else if others.peek().is_some() {
                 // The process has watched the whole window, so the absence of a series is a fact.
                 let present =
-                    LabelSets::new(&self.present(matchers, self.end_ms) | &interrupted, &names);
+                    OwnSeries::new(&self.present(matchers, self.end_ms) | &interrupted, &names);
                 lacking.extend(others.filter(|labels| present.has(labels)));
             }
         }
@@ -303,27 +302,4 @@ fn label_names<'a>(
 ) -> BTreeSet<&'a str> {
     let names = alerts.flat_map(|labels| labels.iter().map(|(name, _)| name));
     names.filter(|name| !windows.rewritten.contains(*name)).collect()
-}
-
-/// The label sets of some series, without the labels whose names occur in no alert. The sets are
-/// grouped by the label names that remain.
-struct LabelSets(HashMap<Vec<String>, HashSet<Labels>>);
-
-impl LabelSets {
-    fn new(series: HashSet<Labels>, names: &BTreeSet<&str>) -> LabelSets {
-        let mut by_names = HashMap::<_, HashSet<_>>::new();
-        for labels in series {
-            let labels = SharedLabel::subset(&labels, |name| names.contains(name));
-            let names = labels.iter().map(|(name, _)| name.to_owned()).collect();
-            by_names.entry(names).or_default().insert(labels);
-        }
-        LabelSets(by_names)
-    }
-
-    /// Whether one of the series belongs to the alert with these labels.
-    fn has(&self, alert: &Labels) -> bool {
-        self.0.iter().any(|(names, series)| {
-            series.contains(&SharedLabel::subset(alert, |name| names.iter().any(|own| own == name)))
-        })
-    }
 }

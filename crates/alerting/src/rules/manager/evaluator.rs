@@ -27,7 +27,6 @@ use tachometer_history::rules::{
     PriorityGuard, latest_snapshot_ms, prioritize, record, retention_ms, starved_purpose,
 };
 use tachometer_query::Source;
-use tachometer_query::syntax::Inspect;
 use tachometer_support::sync::{Mutex, MutexGuard};
 use tachometer_support::worker::Worker;
 
@@ -203,14 +202,8 @@ impl Evaluator {
         }
         self.conditions.on_rules_loaded(rules);
 
-        let mut selectors = Vec::new();
-        for (group, rule, _) in rules.iter() {
-            for (matchers, max_age_ms) in rule.query.selectors() {
-                let max_age_ms = max_age_ms.saturating_add(duration_to_ms(group.query_offset()));
-
-                selectors.push((matchers, max_age_ms));
-            }
-        }
+        let selectors =
+            Vec::from_iter(rules.iter().flat_map(|(group, rule, _)| inputs::read_by(group, rule)));
         let priority = prioritize(history, inputs::selectors(rules));
         *self.priority.lock() = Some(priority);
         self.recorded.write().mark_stored_in_history(&selectors);

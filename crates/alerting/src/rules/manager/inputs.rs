@@ -2,12 +2,13 @@
 
 use crate::rules::evaluate::duration_to_ms;
 use crate::rules::presence::reads_any;
-use crate::rules::{Rule, RuleFile, Rules};
+use crate::rules::{Group, Rule, RuleFile, Rules};
 use crate::verdict::causes::is_diagnosed;
 use crate::verdict::reader::all_queries;
 use std::collections::HashSet;
 use tachometer_engine::declare::Severity;
 use tachometer_history::rules::{Purpose, RuleSelectors};
+use tachometer_query::Matcher;
 use tachometer_query::syntax::Inspect;
 
 const FILE: &str = "tachometer_history.yml";
@@ -36,6 +37,16 @@ fn may_page(rule: &Rule) -> bool {
         && severity.is_some_and(|(_, text)| is_at_least_critical(text) || text.contains("{{"))
 }
 
+/// Returns the selectors of `rule`, each with the age in milliseconds of the oldest sample that it reads.
+pub(super) fn read_by<'a>(
+    group: &Group,
+    rule: &'a Rule,
+) -> impl Iterator<Item = (&'a [Matcher], i64)> {
+    let offset_ms = duration_to_ms(group.query_offset());
+    let selectors = rule.query.selectors().into_iter();
+    selectors.map(move |(matchers, age_ms)| (matchers, age_ms.saturating_add(offset_ms)))
+}
+
 /// Returns the selectors of `rules` and of their diagnosis.
 pub(super) fn selectors(rules: &Rules) -> RuleSelectors {
     let all = rules.iter().map(|(group, rule, _)| (group, rule));
@@ -55,13 +66,8 @@ pub(super) fn selectors(rules: &Rules) -> RuleSelectors {
     for ((group, rule), purpose) in
         paging.into_iter().map(|rule| (rule, Purpose::Pages)).chain(others)
     {
-        for (matchers, age_ms) in rule.query.selectors() {
-            selectors.add(
-                matchers,
-                age_ms.saturating_add(duration_to_ms(group.query_offset())),
-                purpose,
-            );
-        }
+        read_by(group, rule)
+            .for_each(|(matchers, age_ms)| selectors.add(matchers, age_ms, purpose));
     }
     if rules.iter().any(|(_, rule, _)| rule.is_alert && is_diagnosed(&rule.name)) {
         for query in all_queries().unwrap_or_default() {
