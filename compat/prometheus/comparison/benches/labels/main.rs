@@ -3,7 +3,8 @@
 //! One step looks up one set of label values in 3 counters, 2 histograms and a gauge, and updates
 //! them. A *cell* is a kind of text, a number of labels and a number of sets. Each cell runs with
 //! several seeds, each in a fresh process in which the libraries take turns. The table has the
-//! median over the seeds, and the ratio of the worst seed. The timing overhead is subtracted.
+//! median over the seeds, and the ratio of the worst seed. A p50 is without the timer's own. A p99
+//! is as measured, beside that of the timer.
 //!
 //! Needs Linux. Usage: `labels [SEEDS]`, with five seeds by default.
 //!

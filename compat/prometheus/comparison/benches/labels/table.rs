@@ -15,7 +15,7 @@ pub fn print_case(case: &str) -> io::Result<()> {
     Ok(())
 }
 
-fn measure_case(case: &str) -> Option<[Quantiles; 3]> {
+fn measure_case(case: &str) -> Option<[Quantiles; 4]> {
     let [kind, sets, labels, seed] = Vec::from_iter(case.split('/'))[..] else { return None };
     let kind = KINDS.into_iter().find(|known| known.name == kind)?;
     let sets = sets.parse().ok().filter(|sets| SET_COUNTS.contains(sets))?;
@@ -28,10 +28,13 @@ fn measure_case(case: &str) -> Option<[Quantiles; 3]> {
 pub fn print(seeds: u64) -> io::Result<()> {
     let ratios = format!("{:>8}{:>8}{:>8}", "p50", "worst", "p99");
     println!(
-        "{:24}{:>16}{:>24}{:>24}",
-        "", "prometheus, ns", "tachometer, ratio", "drop-in, ratio"
+        "{:24}{:>16}{:>24}{:>24}{:>12}",
+        "", "prometheus, ns", "tachometer, ratio", "drop-in, ratio", "timer, ns"
     );
-    println!("{:10}{:>6}{:>8}{:>8}{:>8}{ratios}{ratios}", "kind", "sets", "labels", "p50", "p99");
+    println!(
+        "{:10}{:>6}{:>8}{:>8}{:>8}{ratios}{ratios}{:>12}",
+        "kind", "sets", "labels", "p50", "p99", "p99"
+    );
     for kind in KINDS {
         for sets in SET_COUNTS {
             for labels in LABEL_COUNTS {
@@ -44,20 +47,21 @@ pub fn print(seeds: u64) -> io::Result<()> {
     Ok(())
 }
 
-fn run(case: &str) -> io::Result<[Quantiles; 3]> {
+fn run(case: &str) -> io::Result<[Quantiles; 4]> {
     let output = fresh::output(case)?;
     match Vec::from_iter(output.split_whitespace().filter_map(|word| word.parse().ok()))[..] {
-        [a, b, c, d, e, f] => Ok([[a, b], [c, d], [e, f]]),
+        [a, b, c, d, e, f, g, h] => Ok([[a, b], [c, d], [e, f], [g, h]]),
         _ => Err(io::Error::other(format!("not a measurement: {output:?}"))),
     }
 }
 
-fn format_figures(runs: &[[Quantiles; 3]]) -> String {
-    let [p50, p99] = [0, 1].map(|q| median(runs.iter().map(|run| run[0][q])));
-    let [native, drop_in] = [1, 2].map(|library| {
-        let ratios = |q: usize| runs.iter().map(move |run| run[library][q] / run[0][q]);
+fn format_figures(runs: &[[Quantiles; 4]]) -> String {
+    let [p50, p99] = [0, 1].map(|q| median(runs.iter().map(|run| run[1][q])));
+    let [native, drop_in] = [2, 3].map(|library| {
+        let ratios = |q: usize| runs.iter().map(move |run| run[library][q] / run[1][q]);
         let worst = ratios(0).fold(0.0, f64::max);
         format!("{:>8.2}{worst:>8.2}{:>8.2}", median(ratios(0)), median(ratios(1)))
     });
-    format!("{p50:>8.0}{p99:>8.0}{native}{drop_in}")
+    let timer = median(runs.iter().map(|run| run[0][1]));
+    format!("{p50:>8.0}{p99:>8.0}{native}{drop_in}{timer:>12.0}")
 }

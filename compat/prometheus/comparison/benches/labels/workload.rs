@@ -15,9 +15,9 @@ const ROUNDS: usize = 7;
 /// The median and the p99 of a step, in nanoseconds.
 pub type Quantiles = [f64; 2];
 
-/// Returns the figures of `prometheus`, tachometer and the drop-in, without the timing overhead.
-/// Each is the median over the rounds.
-pub fn measure<const N: usize>(kind: Kind, set_count: usize, seed: u64) -> [Quantiles; 3] {
+/// Returns the figures of the timer, `prometheus`, tachometer and the drop-in. Each is the median over the
+/// rounds. Only the p50 is without the timer's, because quantiles in a tail cannot be subtracted.
+pub fn measure<const N: usize>(kind: Kind, set_count: usize, seed: u64) -> [Quantiles; 4] {
     let mut random = Random(seed);
     let sets = kind.sets::<N>(set_count, &mut random);
     let sets = Vec::from_iter(sets.iter().map(|set| set.each_ref().map(String::as_str)));
@@ -45,8 +45,9 @@ pub fn measure<const N: usize>(kind: Kind, set_count: usize, seed: u64) -> [Quan
     let step_count = set_count + (WARM_UP_ROUNDS + ROUNDS) * STEPS_PER_TURN;
     libraries::check(&engine.refresh(), set_count, step_count);
 
-    [1, 2, 3].map(|library| {
-        [0, 1].map(|q| median(rounds.iter().map(|round| round[library][q] - round[0][q])))
+    [0, 1, 2, 3].map(|library| {
+        let p50 = median(rounds.iter().map(|round| round[library][0] - round[0][0]));
+        [p50, median(rounds.iter().map(|round| round[library][1]))]
     })
 }
 
