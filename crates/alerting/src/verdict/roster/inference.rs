@@ -81,15 +81,15 @@ impl<'a> Inference<'a> {
         }
         let kept = earlier.node.iter().map(String::as_str);
         let kept = kept.filter(|name| roles.leaves_open(name)).collect();
-        roles = self.joined(&roles, &kept).unwrap_or(roles);
-
-        let undecided = loop {
-            let found = self.separators(&roles, states);
-            match found.iter().find_map(|names| self.joined(&roles, names)) {
-                Some(joined) => roles = joined,
-                None => break found.into_iter().next(),
-            }
-        };
+        // They may also be wrong, if only some of the replicas were visible then.
+        let starts = [self.joined(&roles, &kept), Some(roles)].into_iter().flatten();
+        let completed = starts.map(|roles| self.completed(roles, states));
+        let (roles, undecided) =
+            completed
+                .reduce(|old, new| {
+                    if self.groups(&new.0).len() < self.groups(&old.0).len() { new } else { old }
+                })
+                .expect("there is a start");
         let new = varying.into_iter().filter(|name| is_of_process(&self.replicas, name));
         let default = Roles::default().clusters();
         let clusters = earlier.cluster.iter().map(String::as_str).chain(new);
@@ -103,6 +103,19 @@ impl<'a> Inference<'a> {
                 Vec::from_iter(names).join(" or ")
             )
         }))
+    }
+
+    /// Joins the replicas with their missing members, and returns the labels that still keep some apart. Two
+    /// clusters can have the same IDs, so the choice that leaves the fewest groups wins.
+    fn completed(&self, mut roles: Roles, states: &Samples) -> (Roles, Option<BTreeSet<&'a str>>) {
+        loop {
+            let found = self.separators(&roles, states);
+            let choices = found.iter().filter_map(|names| self.joined(&roles, names));
+            match choices.min_by_key(|joined| self.groups(joined).len()) {
+                Some(joined) => roles = joined,
+                None => return (roles, found.into_iter().next()),
+            }
+        }
     }
 
     /// Returns `roles` with `names` as labels of nodes, unless that repeats an ID in a group.
@@ -162,4 +175,33 @@ fn is_of_process(replicas: &[&Labels], name: &str) -> bool {
             process[0].is_some()
                 && *values.entry(process).or_insert(labels.get(name)) == labels.get(name)
         })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// In each site, the two clusters have different IDs, and so look like parts of one.
+    #[test]
+    fn clusters_that_share_their_sites_stay_apart_whichever_nodes_are_seen_first() {
+        let all = Vec::from_iter((0..6).map(|n| {
+            let values = [n / 3, n % 3, n, n, (n + n / 3) % 3].map(|it| it.to_string());
+            let names = ["colour", "site", "serial", "instance", "node"];
+            Labels::new(names.into_iter().zip(values.iter().map(String::as_str)))
+        }));
+        for first in 1..64 {
+            let mut roles = Roles::default();
+            for visible in [first, 63] {
+                let replicas =
+                    Vec::from_iter((0..6).filter(|n| visible >> n & 1 == 1).map(|n| &all[n]));
+                let states = replicas
+                    .iter()
+                    .flat_map(|it| ["0", "1", "2"].map(|id| (it.with("node", id), 1.0)));
+                let states = states.collect();
+                roles = Inference { replicas, given: &Roles::default() }.roles(&roles, &states).0;
+            }
+            let expected = [("colour", "cluster"), ("site", "node"), ("serial", "node")];
+            assert_eq!(roles, Roles::default().with(expected), "{first:06b}");
+        }
+    }
 }
