@@ -74,6 +74,10 @@ const GONE: &str = "raft:node_known:timestamp_seconds > 0 and on (job, instance)
     unless on (job, instance) raft_commit_index unless on (instance) fleet_target_up == 0 \
     and on (cluster, job, namespace) hotstuff_own_state";
 
+/// Selects the nodes that restart again and again before their first commit is due.
+const RESTARTING: &str = "hotstuff_own_state and changes(hotstuff_committed_height[2m]) == 0 \
+    and (resets(hotstuff_commit_age_seconds[2m]) > 1 or resets(raft_running[2m]) > 1)";
+
 bundle! {
     /// The progress of a BFT chain and the participation of its validators, as one node sees them.
     #[non_exhaustive]
@@ -103,7 +107,7 @@ bundle! {
         /// This node's own `hotstuff_validator_state`; -1 if it is not a validator, and 6 once it has stopped.
         pub own_state: Gauge = "own_state"
             => asks("Does this validator vote and propose?"), titled("Own participation"), combined(Max), states(STATES),
-               alert(Alert::when("HotStuffOwnValidatorFailing", format!("hotstuff_own_state > 0 or {} or {GONE}", stalled("and")))
+               alert(Alert::when("HotStuffOwnValidatorFailing", format!("hotstuff_own_state > 0 or {} or {GONE} or {RESTARTING}", stalled("and")))
                    .hold(Duration::from_secs(3))
                    .severity(Severity::Critical)
                    .component("consensus")

@@ -272,7 +272,11 @@ impl Members {
         roll_call: Option<RollCall>,
         metrics: &ParticipationMetrics,
     ) {
-        let roll_call = roll_call.filter(|call| call.lacks_quorum(self));
+        // One who has voted for the block may still be waiting for it, so the wholly silent come first.
+        let any_votes = roll_call
+            .filter(|call| call.lacks_quorum(self))
+            .map(|call| RollCall { is_of_skips: false, ..call });
+        let roll_call = any_votes.into_iter().chain(roll_call).find(|call| call.lacks_quorum(self));
         // Absent leaders are not the reason for a halt if the views of the others fail as well.
         let blame =
             |it: &Member| i64::from(it.excuses) * if it.misses_proposals() { 1 } else { -2 };

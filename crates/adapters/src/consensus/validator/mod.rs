@@ -54,6 +54,8 @@ pub struct Validator {
     views: Views,
     progress: Progress,
     height: Option<u64>,
+    /// Once an epoch has restarted the views, a height below this one restarts the heights.
+    restart_height: Option<u64>,
     /// When the first of the consecutive failed views timed out.
     failing_since: Option<Duration>,
     /// The numbers of appends and applies, which stand in for the indexes of a log.
@@ -87,6 +89,7 @@ impl Validator {
             members: Members::default(),
             views: Views::default(),
             height: None,
+            restart_height: None,
             failing_since: None,
             appends: 0,
             applies: 0,
@@ -113,16 +116,17 @@ impl Validator {
     /// Number the views consecutively: once it commits, this node has missed its vote in any that it skips.
     /// A view that is not later than the last is ignored, except that an epoch's first may be lower.
     pub fn view_began(&mut self, view: u64, leader: usize, timeout: Duration) {
-        if !self.views.is_new(view) {
+        if !self.views.is_new(view, &self.members) {
             return;
         }
         let (now, leader) = (self.progress.now(), self.checked(leader));
         if Some(view) < self.views.current() {
-            self.height = None;
+            self.restart_height = self.height;
         }
         let has_skipped = self.views.current().is_some_and(|last| view.saturating_sub(last) > 1);
-        // A node that replays its log has not missed the views before those that it kept.
-        if has_skipped && self.height.is_none() {
+        // A node that replays its log has not missed the views before those that it kept, nor has an
+        // idle one.
+        if has_skipped && (self.height.is_none() || self.views.is_idle()) {
             self.views.clear(&mut self.members);
         }
         let failure = self.views.begin(view, leader, now, timeout, &mut self.members);
@@ -152,7 +156,7 @@ impl Validator {
     /// Reports that this node has sent or received the proposal of `view`.
     pub fn proposed(&mut self, view: u64) {
         let Some(view) = self.views.get(view).filter(|view| !view.has_proposal) else { return };
-        view.has_proposal = true;
+        (view.has_proposal, view.is_late) = (true, view.failed_at.is_some());
         let elapsed = |since| self.progress.now().saturating_sub(since);
         if view.leader.is_some() && view.leader == self.members.own {
             self.consensus.blocks_proposed.inc();
@@ -203,11 +207,15 @@ impl Validator {
     /// Reports that this node has committed one block. A `height` that has not risen is ignored, unless
     /// an epoch has restarted the views since.
     pub fn committed(&mut self, height: u64) {
-        if Some(height) > self.height {
+        let restarts = Some(height) < self.restart_height;
+        if restarts {
+            self.restart_height = Some(height);
+        }
+        if Some(height) > self.height || restarts {
             self.height = Some(height);
             self.consensus.committed_height.set(height as f64);
             self.consensus.blocks_committed.inc();
-            self.progress.on_commit(&mut self.members);
+            self.progress.on_commit(self.views.current().is_some(), &mut self.members);
         }
     }
 
@@ -234,7 +242,7 @@ impl Validator {
     /// loop may stop ticking.
     pub fn idle(&mut self) {
         self.node.idle();
-        self.views.clear(&mut self.members);
+        self.views.on_idle();
         self.progress.on_idle();
     }
 

@@ -96,14 +96,15 @@ impl Progress {
         Duration::from_nanos(self.shared.started.elapsed_ns())
     }
 
-    pub fn on_commit(&mut self, members: &mut Members) {
+    /// A node that has no view yet only replays its log or catches up.
+    pub fn on_commit(&mut self, has_view: bool, members: &mut Members) {
         let now = self.now();
         self.shared.committed_ns.store(to_ns(now), Relaxed);
         if self.deadline.is_some() {
             self.late_commits += u64::from(now.saturating_sub(self.view_began_at) > self.allowance);
             members.set_only_follows(self.late_commits > u64::from(PIPELINE));
             self.restart(now, members);
-            self.shared.is_committing.store(true, Relaxed);
+            self.shared.is_committing.store(has_view, Relaxed);
         }
     }
 

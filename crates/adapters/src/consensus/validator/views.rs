@@ -7,6 +7,7 @@
 //! - A proposal, if its view failed while this node was in touch with the chain.
 
 use super::members::{Members, RollCall, ViewSet};
+use std::cmp::Ordering;
 use std::time::Duration;
 use tachometer_catalogue::hotstuff2::ViewChange;
 
@@ -17,6 +18,9 @@ const KEPT_PAST: u64 = KEPT * 3 / 4;
 /// How long a vote may take after its view has ended or failed.
 const LATENESS: Duration = Duration::from_secs(1);
 
+/// The leaders in a row whose proposals may have reached only some validators.
+const WITHHOLDING_LEADERS: u32 = 2;
+
 #[derive(Clone, Copy, Default)]
 pub(super) struct View {
     pub leader: Option<usize>,
@@ -26,6 +30,10 @@ pub(super) struct View {
     /// `None` unless this node has entered and left it.
     ended_at: Option<Duration>,
     is_certified: bool,
+    /// Whether the chain has gone idle in it, so that it cannot fail.
+    is_idle: bool,
+    /// Whether its proposal came after its timeout.
+    pub is_late: bool,
 }
 
 /// A view that has ended without a certificate.
@@ -48,6 +56,8 @@ pub(super) struct Views {
     last_certified: Option<u64>,
     /// Whether a view has succeeded since this node last led one.
     have_others_succeeded: bool,
+    /// The leaders in a row whose views have all failed, and the last of them.
+    failed_leaders: (u32, Option<usize>),
     /// The share of the power that was heard in the previous view, if that failed.
     pub last_heard: Option<f64>,
 }
@@ -62,6 +72,7 @@ impl Default for Views {
             is_new_epoch: false,
             last_certified: None,
             have_others_succeeded: false,
+            failed_leaders: (0, None),
             last_heard: None,
         }
     }
@@ -76,8 +87,23 @@ impl Views {
         self.current
     }
 
-    pub fn is_new(&self, view: u64) -> bool {
-        Some(view) > self.current || (self.is_new_epoch && Some(view) < self.current)
+    /// An idle chain can also resume in the view that it had already entered.
+    pub fn is_new(&self, view: u64, members: &Members) -> bool {
+        match Some(view).cmp(&self.current) {
+            Ordering::Greater => true,
+            Ordering::Equal => self.is_idle() && !self.has_block(view, members),
+            Ordering::Less => self.is_new_epoch,
+        }
+    }
+
+    pub fn is_idle(&self) -> bool {
+        self.current.is_some_and(|view| self.ring[slot(view)].is_idle)
+    }
+
+    pub fn on_idle(&mut self) {
+        if let Some(view) = self.current {
+            (self.ring[slot(view)].is_idle, self.last_heard) = (true, None);
+        }
     }
 
     /// Returns the set with `view`, which is empty if that is not kept.
@@ -130,6 +156,8 @@ impl Views {
         if let Some(last) = self.current.filter(|last| *last < view) {
             failure = self.end(last, leader, now, members);
             self.judge_before(view.saturating_sub(KEPT_PAST), members);
+        } else if self.current == Some(view) {
+            self.ring[slot(view)] = View::default();
         } else {
             self.clear(members);
             self.first = view;
@@ -162,8 +190,9 @@ impl Views {
     }
 
     fn has_failed(&self, view: u64, members: &Members) -> bool {
-        let (View { failed_at, is_certified, .. }, bit) = (self.ring[slot(view)], self.bit(view));
-        !is_certified
+        let (View { failed_at, is_certified, is_idle, .. }, bit) =
+            (self.ring[slot(view)], self.bit(view));
+        !(is_certified || is_idle)
             && (failed_at.is_some() || members.power(|it| it.skipped & bit != 0).exceeds_third())
     }
 
@@ -179,7 +208,7 @@ impl Views {
 
     /// Returns the roll call of the current view, once all answers should be in.
     pub fn overdue_roll_call(&self, now: Duration, members: &Members) -> Option<RollCall> {
-        let current = self.current?;
+        let current = self.current.filter(|_| !self.is_idle())?;
         let View { began_at, failed_at, is_certified, .. } = self.ring[slot(current)];
         let due = failed_at.unwrap_or(began_at.saturating_add(self.timeout));
         (now.saturating_sub(due) >= LATENESS && (failed_at.is_some() || !is_certified))
@@ -217,12 +246,23 @@ impl Views {
         // With a quorum of votes to skip, the others need not send theirs.
         let lacks_answers = has_failed && answers.exceeds_third() && !answers.is_quorum();
         let is_own_due = self.has_succeeded(view, members) || !(was_entered || has_failed);
+        // A vote to skip is right if a leader withholds its proposal, but hardly under each leader.
+        let ((count, last), leader) = (self.failed_leaders, self.ring[slot(view)].leader);
+        self.failed_leaders = if has_failed {
+            (count.saturating_add((leader != last).into()), leader)
+        } else {
+            (0, None)
+        };
+        let may_skip = has_failed && self.failed_leaders.0 <= WITHHOLDING_LEADERS;
         self.judge_leader(view, answers.exceeds_third(), !votes.is_zero(), members);
 
         for (position, member) in members.all.iter_mut().enumerate() {
-            let is_missed = was_entered
-                && (has_votes || lacks_answers && member.skipped & bit == 0)
-                || is_own_due && Some(position) == members.own;
+            let is_due = if member.skipped & bit == 0 {
+                has_votes || lacks_answers
+            } else {
+                has_votes && !may_skip
+            };
+            let is_missed = was_entered && is_due || is_own_due && Some(position) == members.own;
             if (member.voted | member.signed) & bit != 0 {
                 member.on_vote();
             } else if is_missed && member.has_duty_in(view) {
@@ -252,7 +292,9 @@ impl Views {
             && self.ring[slot(view + 1)].leader != Some(leader)
             && self.has_block(view + 1, members);
         let is_in_touch = is_in_touch || self.has_succeeded(view + 1, members);
-        if has_failed && is_in_touch && (!has_block || is_lost) {
+        let is_late = self.ring[slot(view)].is_late
+            && members.heard(|it| it.skipped & self.bit(view) != 0).exceeds_third();
+        if has_failed && is_in_touch && (!has_block || is_lost || is_late) {
             members.all[leader].on_missed_proposal();
         } else if has_block && !(is_own && has_failed) {
             members.all[leader].on_proposal();

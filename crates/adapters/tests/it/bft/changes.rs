@@ -2,6 +2,7 @@
 
 use super::calls::{TIMEOUT, succeed};
 use super::{Chain, Fault, Setup, pages, small};
+use std::collections::BTreeSet;
 use tachometer::Unit;
 use tachometer::catalogue::hotstuff2::ByzantineBehavior;
 use tachometer::facade::consensus::Validator;
@@ -75,10 +76,7 @@ fn a_node_that_starts_in_a_halt_pages_unless_the_chain_is_new() {
             Chain::run(small(1), |chain| {
                 chain.run_for(age_ms);
                 chain.faults[2..].fill(Fault::Gone);
-                chain.nodes.clear();
-                let scope = chain.engine.registry().scope([("replica", "v0")]).unwrap();
-                chain.nodes.push(Validator::register(&scope, "v0").unwrap());
-                begin_epoch(chain, 30);
+                restart(chain);
                 let cause = pages(&chain.run_for(10_000)).next().map(|it| it.1.cause.clone());
                 assert_eq!(cause.as_deref(), (age_ms > 0).then_some("absent"));
             });
@@ -142,6 +140,87 @@ fn a_past_pause_does_not_hide_a_violation() {
             chain.nodes[0].misbehaved(0, ByzantineBehavior::Equivocation);
             chain.run_for(6_000);
             assert_eq!(page(chain), "Validator v0 has violated the protocol: equivocation.");
+        });
+    });
+}
+
+fn restart(chain: &mut Chain) {
+    chain.nodes.clear();
+    let scope = chain.engine.registry().scope([("replica", "v0")]).unwrap();
+    chain.nodes.push(Validator::register(&scope, "v0").unwrap());
+    begin_epoch(chain, 30);
+}
+
+#[test]
+fn a_stored_height_or_further_restarts_do_not_hide_a_halt() {
+    run_isolated(|| {
+        for (alive, lives, life_ms) in [(2, 1, 10_000), (1, 5, 30_000)] {
+            Chain::run(small(1), |chain| {
+                chain.run_for(2_000);
+                chain.faults[alive..].fill(Fault::Gone);
+                for _ in 0..lives {
+                    restart(chain);
+                    chain.nodes[0].committed(5);
+                    chain.run_for(life_ms);
+                }
+                assert!(chain.firing().iter().any(|it| it.is_page), "{alive} alive");
+            });
+        }
+    });
+}
+
+#[test]
+fn misses_count_on_a_chain_that_idles_between_its_blocks() {
+    run_isolated(|| {
+        for enters_next in [0, 1] {
+            Chain::run(small(1), |chain| {
+                for view in 1..10 {
+                    succeed(&mut chain.nodes[0], view, &[1, 2, 3]);
+                    chain.nodes[0].view_began(view + enters_next, 1, TIMEOUT);
+                    chain.nodes[0].idle();
+                    chain.nodes[0].view_began(view, 1, TIMEOUT);
+                    chain.wait(10_000);
+                }
+                assert!(page(chain).starts_with("Validator v0 does not vote"), "{}", page(chain));
+                assert!(chain.engine.refresh().gauge("hotstuff_stalled_seconds").unwrap().is_nan());
+            });
+        }
+    });
+}
+
+#[test]
+fn heights_restart_after_an_idle_time_and_the_last_commits_of_an_epoch() {
+    run_isolated(|| {
+        Chain::run(small(1), |chain| {
+            succeed(&mut chain.nodes[0], 1_000, &[0, 1, 2, 3]);
+            chain.nodes[0].idle();
+            begin_epoch(chain, 30);
+            chain.nodes[0].view_began(1, 1, TIMEOUT);
+            [1_000, 1_001, 1, 2, 1, 3].into_iter().for_each(|it| chain.nodes[0].committed(it));
+            assert_eq!(chain.engine.refresh().counter("hotstuff_blocks_committed_total"), Ok(5));
+        });
+    });
+}
+
+#[test]
+fn a_late_proposal_is_the_fault_of_its_leader_and_not_of_those_who_skip() {
+    run_isolated(|| {
+        Chain::run(small(1), |chain| {
+            for view in 1..60 {
+                let node = &mut chain.nodes[0];
+                node.view_began(view, if view % 3 == 0 { 3 } else { 1 }, TIMEOUT);
+                if view % 3 == 0 {
+                    (2..4).for_each(|id| node.voted(view, id));
+                    node.view_failed(view);
+                    (0..4).for_each(|id| node.voted_to_skip(view, id));
+                    node.proposed(view);
+                } else {
+                    succeed(node, view, &[0, 1, 2, 3]);
+                }
+                chain.wait(300);
+            }
+            let named = BTreeSet::from_iter(chain.firing().into_iter().flat_map(|it| it.named));
+            assert_eq!(named, BTreeSet::from([3]));
         });
     });
 }
