@@ -96,14 +96,17 @@ impl Served {
         for witness in [Witness::Application, Witness::Adapter] {
             signs.extend([self.failing(witness), self.late(witness)]);
         }
-        // In the first seconds of its series, a group's single delay would be a large share.
+        // In the first seconds of its series, a group's single delay would be a large share. A little later,
+        // it can still be that of an election before the first sample.
         let long = self.windows[1];
-        let known = format!("last_over_time(raft_commit_index[{long}s] offset {}s)", long / 6);
-        let known = self.groups(&known);
+        let [known, settled] = [long / 6, long / 4].map(|age| {
+            self.groups(&format!("last_over_time(raft_commit_index[{long}s] offset {age}s)"))
+        });
         format!(
-            "{} and ({known} unless ({})) or {} and {known} or {}",
+            "{} and ({settled} unless ({}) or {} and {known}) or {} and {known} or {}",
             self.groups(&signs.join(" or ")),
             self.routine(),
+            self.goes_on(),
             self.unanswered(),
             self.all_were_gone(),
         )
@@ -123,24 +126,37 @@ impl Served {
         self.over_group("group", query)
     }
 
-    /// Too many writes or too many reads fail or hang, and not just one.
+    /// Too many writes or too many reads fail or hang, and not just one, nor a few among many other requests.
     fn failing(&self, witness: Witness) -> String {
-        let share = |seconds: u64, least: f64| {
+        let failed = |seconds: u64| {
             let rest = match witness {
                 // A request counts when it becomes overdue, and not again when it fails.
                 Witness::Application => format!("or delta(raft_requests_overdue[{seconds}s]) != 0"),
                 // The errors of a follower or a replaced leader may be redirects.
                 Witness::Adapter => format!(
                     "and ignoring (operation, result) (min_over_time(raft_isr_size[{seconds}s]) > 0 \
-                     unless (raft_serving != 1 and ignoring ({}) raft_serving == 1))",
-                    self.nodes
+                     unless ({}))",
+                    self.replaced()
                 ),
             };
-            let failed = self.over_nodes("sum", &format!("{} > 0 {rest}", witness.failed(seconds)));
-            format!("({failed} > {least}) / {}", self.over_nodes("sum", &witness.ended(seconds)))
+            self.over_nodes("sum", &format!("{} > 0 {rest}", witness.failed(seconds)))
+        };
+        let share = |seconds: u64, least: f64| {
+            format!(
+                "({} > {least}) / {}",
+                failed(seconds),
+                self.over_nodes("sum", &witness.ended(seconds))
+            )
         };
         let [short, long] = self.windows;
-        format!("{} > {SHORT_SHARE} and {} > {LONG_SHARE}", share(short, 0.5), share(long, 1.5))
+        format!(
+            "{} > {SHORT_SHARE} and {} > {LONG_SHARE} \
+             and ({failed} > 10 or {failed} / ignoring (operation) group_left () {} > {SHORT_SHARE})",
+            share(short, 0.5),
+            share(long, 1.5),
+            self.over_group("sum", &witness.ended(long)),
+            failed = failed(long),
+        )
     }
 
     /// Too many requests are late, and not just one. Among few, that takes a larger share.
@@ -263,18 +279,48 @@ impl Served {
         let redirects = format!("{REQUESTS}{{operation=\"write\", result=\"redirected\"}}");
         // A node that waits to be added, and sees only itself, knows nothing about its group.
         let is_group = format!("{} > 1", sum("raft_member + 1"));
-        self.groups(&format!(
-            "({} or {} > 5 and ignoring (operation) ({} == 0 and {is_group})) and {} == 0",
+        let served = format!("changes({REQUESTS}{{result=\"ok\"}}[{short}s])");
+        // One request that hangs counts only if the other operation is not served either.
+        let hanging = format!(
+            "{0} > 1 or {0} and ignoring (operation) {1} == 0",
             sum("raft_requests_overdue > 0"),
+            self.over_group("sum", &served)
+        );
+        self.groups(&format!(
+            "({hanging} or {} > 5 and ignoring (operation) ({} == 0 and {is_group})) and {} == 0",
             sum(&format!("increase({redirects}[{short}s])")),
             sum(&format!("changes(raft_entries_committed_total[{short}s])")),
-            sum(&format!("changes({REQUESTS}{{result=\"ok\"}}[{short}s])")),
+            sum(&served),
         ))
     }
 
+    /// Selects the groups whose leader has failed or delayed requests between its last two samples. An
+    /// election does not keep that up for as long as the alert's hold.
+    fn goes_on(&self) -> String {
+        let ([short, _], latency) = (self.windows, self.latency);
+        let rate = |result: &str| format!("irate({REQUESTS}{{result=\"{result}\"}}[{short}s])");
+        let late = ["", "_bucket"].map(|suffix| {
+            let durations = format!("irate(raft_request_duration_seconds{suffix}[{short}s])");
+            format!("histogram_quantile({}, {durations}) > {latency}", 1.0 - FAILED_SHARE)
+        });
+        self.groups(&format!(
+            "({} > ignoring (result) {FAILED_SHARE} * {} or idelta(raft_requests_overdue[{short}s]) > 0 or {}) \
+             unless ignoring (operation, result) ({})",
+            rate("error"),
+            rate("ok"),
+            late.join(" or "),
+            self.replaced(),
+        ))
+    }
+
+    /// Selects the replicas beside a serving leader.
+    fn replaced(&self) -> String {
+        format!("raft_serving != 1 and ignoring ({}) raft_serving == 1", self.nodes)
+    }
+
     /// Selects the groups whose leader has changed or restarted in the short window, either for the only
-    /// time or in a rolling restart. That restarts no node twice, and has at most one election for each
-    /// voter that was not seen to run throughout.
+    /// time or in a rolling restart. That restarts no node twice, follows no fatal error, and has at most one
+    /// election for each voter that was not seen to run throughout.
     fn routine(&self) -> String {
         let [short, long] = self.windows;
         let elections = |seconds: u64| {
@@ -294,13 +340,14 @@ impl Served {
         let has_led = format!("max_over_time(raft_isr_size[{short}s]) > 0");
         let has_run = format!("raft_running * ({} == bool 0)", restarts(2 * long));
         format!(
-            "({} > 0 or {}) and ({} <= 1 or {} <= {} - {}) unless {}",
+            "({} > 0 or {}) and ({} <= 1 or {} <= {} - {} unless {}) unless {}",
             elections(short),
             self.groups(&format!("{} > 0 and {has_led}", restarts(short))),
             elections(long),
             elections(2 * long),
             self.over_nodes("max", "raft_cluster_size"),
             self.over_nodes("sum", &has_run),
+            self.groups(&format!("max_over_time(raft_failed[{long}s]) > 0")),
             // A clean restart of a process can reset both series.
             self.groups(&format!(
                 "resets(raft_running[{0}s]) > 1 or resets(raft_entries_committed_total[{0}s]) > 1",

@@ -100,14 +100,17 @@ fn split_brain() -> String {
 }
 
 /// Returns the condition that the leader keeps changing while the group's clients suffer. The alerts of
-/// one leader miss that, because it is replaced before their holds have passed.
+/// one leader miss that, because it is replaced before their holds have passed. The nodes are sampled at
+/// different times, which blurs the time served, so the requests decide the close cases if they are reported.
 fn unstable_leader() -> String {
     let nodes = node_labels();
     format!(
         "raft_leader_changes_total{{remainder=\"\"}} - min_over_time(raft_leader_changes_total[1m]) > {changes} \
          and changes(raft_leader_changes_total[15s]) > 0 \
          and ignoring ({nodes}) (({writes}) > {limit} \
-         or sum without ({nodes}) (rate(raft_serving_seconds_total[20s])) < {served})",
+         or {time} < {rarely} or {time} < {served} unless ignoring (operation, result, {nodes}) raft_requests_total > 0)",
+        time = format_args!("sum without ({nodes}) (rate(raft_serving_seconds_total[20s]))"),
+        rarely = 1.0 - 3.0 * FAILED_SHARE,
         changes = 2.0 * LEADER_CHANGES,
         writes = quantile_query("0.99", "raft_write_duration_seconds", "15s"),
         limit = LIMITS.request,

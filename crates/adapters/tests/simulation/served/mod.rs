@@ -46,6 +46,12 @@ fn interruptions_that_clients_hardly_notice_do_not_page() {
     check([1247, 20097, 30014].into_iter());
 }
 
+/// The leaders fail in turn, a fault comes with an election, or the fleet starts just after a single one.
+#[test]
+fn an_election_excuses_only_its_own_cost() {
+    check([100_497, 100_000, 100_123].into_iter());
+}
+
 fn check(seeds: impl Iterator<Item = u64> + Send) {
     let rules = INTERVALS.map(pages::rules);
     let metrics = pages::words(&rules[0]);

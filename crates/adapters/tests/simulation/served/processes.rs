@@ -80,7 +80,7 @@ impl<C: Cluster> Processes<C> {
         present.map(|it| it.fault.kind).collect()
     }
 
-    /// Whether a majority runs, is connected, can write its log, and knows a leader.
+    /// Whether a majority runs, is connected, can write its log, and knows a leader that hears it.
     pub fn has_quorum(&self) -> bool {
         use NodeFault::*;
         let disables = |kind: &Kind| {
@@ -98,8 +98,10 @@ impl<C: Cluster> Processes<C> {
                     )
             )
         };
+        let hears = |id| !self.faults(id).contains(&Kind::Node(CannotReceive));
         let votes = |id: &Id| {
-            !self.faults(*id).iter().any(disables) && self.cluster.leader_known_to(*id).is_some()
+            !self.faults(*id).iter().any(disables)
+                && self.cluster.leader_known_to(*id).is_some_and(hears)
         };
         2 * (1..=self.voters).filter(votes).count() as u64 > self.voters
     }
