@@ -59,6 +59,8 @@ pub(crate) struct Replica {
     /// The changes of leader in the last minute, and whether there was one in the last seconds.
     pub leader_changes: f64,
     pub has_new_leader: bool,
+    /// The highest share of appends that it lost in the last minute to a follower that was briefly silent.
+    pub lost_appends: f64,
     /// The elections that it has begun in the last minute.
     pub elections: f64,
     /// The peers that have recently answered its requests for votes.

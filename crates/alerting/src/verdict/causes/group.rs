@@ -150,9 +150,19 @@ impl<'a> GroupFindings<'a> {
         } else {
             return None;
         };
-        let text =
-            format!("The group keeps holding elections: {problem}, and no node shows a fault.");
-        Some(Finding::without_node(voters[0], ELECTIONS, text))
+        // A fault that comes and goes between the samples leaves only these losses.
+        let (cause, rest) = match voters.iter().map(|it| it.lost_appends).fold(0.0, f64::max) {
+            0.0 => (ELECTIONS, "no node shows a fault".to_owned()),
+            lost => (
+                UNKNOWN,
+                format!(
+                    "the evidence does not show why {} of the appends to a follower have failed",
+                    percent(lost)
+                ),
+            ),
+        };
+        let text = format!("The group keeps holding elections: {problem}, and {rest}.");
+        Some(Finding::without_node(voters[0], cause, text))
     }
 
     /// Returns for how long a problem had lasted when the series of `replica` were taken, if it had

@@ -91,7 +91,11 @@ fn cannot_be_scraped(evidence: &Evidence, process: &Process, id: &str) -> Option
     }
     let failure = process.failure?;
     let is_noticed = |other: &Replica| {
-        let is_heard = other.followers.get(id).is_some_and(|follower| !follower.is_silent());
+        // A new leader counts the silence from its election.
+        let is_heard = other
+            .followers
+            .get(id)
+            .is_some_and(|it| !it.is_silent() && (it.round_trip > 0.0 || !other.has_new_leader));
         // A replica of another cluster may have a visible peer with the same ID.
         let is_own = |peer: &Replica| peer.id == id && !evidence.is_lost(peer);
         (is_heard || (other.follows(id) && other.id != id && !other.is_learner))

@@ -180,12 +180,14 @@ impl Evidence {
         read("count_over_time(up[50s]) - sum_over_time(up[50s]) > 1", |process, _| {
             process.was_lost = true
         })?;
-        // A process that has kept its start time was not down, whatever became of its scrapes.
+        // A process that has kept its start time was not down, whatever became of its scrapes. Nor was one
+        // that was first scraped after a pause.
         let start = "process_start_time_seconds";
         read(
             &format!(
                 "(max_over_time(fleet_target_failure[15s]) == 1 or min_over_time(up[35s]) == 0) \
-                 unless on (instance) ({start} == last_over_time({start}[10m] offset 35s))"
+                 unless on (instance) ({start} == last_over_time({start}[10m] offset 35s) \
+                 or process_paused_seconds_total > {SILENCE})"
             ),
             |process, _| process.was_down = true,
         )?;
@@ -258,6 +260,17 @@ impl Evidence {
         read(&growth("raft_elections_total", "1m"), |replica, _, value| {
             replica.elections += value
         })?;
+        let appends = |result| {
+            format!(
+                "sum without (result) (rate(raft_rpc_requests_total{{rpc=\"append_entries\"{result}}}[1m]))"
+            )
+        };
+        let lost = format!(
+            "({} > 0) / {} > {ERROR_SHARE} and ignoring (follower, peer, rpc) max_over_time(raft_follower_silence_seconds[1m]) > 0.5",
+            appends(", result=\"error\""),
+            appends("")
+        );
+        read(&lost, |replica, _, share| replica.lost_appends = replica.lost_appends.max(share))?;
         let votes = rate("raft_rpc_requests_total{rpc=\"vote\", result=\"ok\"}");
         read(&format!("{votes} > 0"), |replica, labels, _| {
             replica.reaches.insert(label(labels, "peer"));
