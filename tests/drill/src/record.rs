@@ -231,6 +231,14 @@ impl Record {
     /// Whether the sentence's cause holds for its node, or without a node, anywhere.
     pub fn is_true(&self, sentence: &Diagnosis, at: f64) -> bool {
         let named = self.named_by(sentence);
+        let keeps_restarting = |node: &usize| {
+            let starts =
+                self.truths.iter().filter(|it| it.cause == "restarts" && it.nodes.contains(node));
+            starts.filter(|it| (at - 120.0..=at).contains(&it.since)).count() > 1
+        };
+        if sentence.cause == "restarts" && !named.is_empty() && named.iter().all(keeps_restarting) {
+            return true;
+        }
         self.truths.iter().any(|truth| {
             truth.cause == sentence.cause
                 && (truth.since..=truth.until).contains(&at)

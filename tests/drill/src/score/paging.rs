@@ -5,7 +5,7 @@ use crate::clients::Request;
 use crate::generated::NEIGHBOUR;
 use crate::operator::Alert;
 use crate::plan::Kind;
-use crate::record::{Record, Span, bad_periods};
+use crate::record::{Record, Sample, Span, bad_periods};
 use serde::{Deserialize, Serialize};
 
 const MINUTE: f64 = 60.0;
@@ -42,11 +42,9 @@ struct Minute {
     end: f64,
     sent: usize,
     bad: usize,
+    /// Whether over a tenth of its requests were bad.
+    is_bad: bool,
     need: Need,
-}
-
-fn exceeds_a_tenth(bad: usize, sent: usize) -> bool {
-    sent >= MIN_REQUESTS && 10 * bad > sent
 }
 
 fn overlap(a: Span, b: Span) -> bool {
@@ -87,26 +85,36 @@ fn minutes(record: &Record, log: &[Request], no_quorum: &[Span], now: f64) -> Ve
             _ => (0, true),
         };
         let has_quorum = !no_quorum.iter().any(|gap| overlap(*gap, span));
+        // The part of a minute before the log begins counts as served, at the same rate.
+        let logged = (end - log.first().map_or(0.0, |first| first.start())).clamp(STEP, MINUTE);
+        let is_bad = sent >= MIN_REQUESTS && 10 * bad > (sent as f64 * MINUTE / logged) as usize;
         let need = if has_quorum && 100 * (bad - excused) < sent.max(1) {
             // While it lasts, a long election looks like the beginning of an outage.
             if is_short || 100 * bad < sent { Need::Silence } else { Need::Either }
-        } else if exceeds_a_tenth(bad, sent) {
+        } else if is_bad {
             Need::Page
         } else {
             Need::Either
         };
-        Minute { end, sent, bad, need }
+        Minute { end, sent, bad, is_bad, need }
     };
     (0..=(now / STEP) as u32).map(|step| minute(STEP * f64::from(step))).collect()
 }
 
-/// Returns each page, from its notification until that of its end.
+/// Returns each page, from its notification until that of its end, or until the dashboard has no critical
+/// alert. A webhook hears of the end only with the warnings of the same fault.
 fn pages(record: &Record) -> impl Iterator<Item = (Span, &Alert)> {
     let all = record.notifications.iter().enumerate();
     all.filter(|(_, (_, it))| it.is_firing() && it.is_critical()).map(|(index, (at, alert))| {
         let mut later = record.notifications[index..].iter();
         let end = later.find(|(_, other)| other.labels == alert.labels && !other.is_firing());
-        ((*at, end.map_or(f64::INFINITY, |(at, _)| *at)), alert)
+        let has_page = |sample: &&Sample| sample.view.alerts().any(Alert::is_critical);
+        let shown = record.fleet().skip_while(|it| it.at < *at || !has_page(it));
+        let hidden = shown.filter(|it| !has_page(it)).map(|it| it.at).next();
+        (
+            (*at, end.map(|(at, _)| *at).into_iter().chain(hidden).fold(f64::INFINITY, f64::min)),
+            alert,
+        )
     })
 }
 
@@ -147,9 +155,9 @@ impl Score {
         // No other run loses data, and none violates safety.
         let is_exempt = |name: &str| record.kind == Some(Kind::Wipe) && name == "RaftLogsLost";
         let mut allowed_until = f64::NEG_INFINITY;
-        for &Minute { end, sent, bad, need } in minutes {
+        for &Minute { end, sent, bad, is_bad, need } in minutes {
             let evidence = || format!("{bad} of {sent} bad at {:+.0} s", end - record.began);
-            if need != Need::Page && exceeds_a_tenth(bad, sent) {
+            if need != Need::Page && is_bad {
                 self.remarks.insert(Remark::CostlyElection);
             }
             if need == Need::Silence {
