@@ -92,7 +92,7 @@ pub(crate) fn node_labels() -> String {
 impl Served {
     /// Returns a query with one series for each group whose clients suffer.
     pub fn unserved(&self) -> String {
-        let mut signs = vec![self.leaderless(), self.unsteady(), self.paused()];
+        let mut signs = vec![self.leaderless(), self.paused()];
         for witness in [Witness::Application, Witness::Adapter] {
             signs.extend([self.failing(witness), self.late(witness)]);
         }
@@ -107,7 +107,7 @@ impl Served {
             self.groups(&signs.join(" or ")),
             self.routine(),
             self.goes_on(),
-            self.unanswered(),
+            self.groups(&format!("{} or {}", self.unanswered(), self.unsteady())),
             self.all_were_gone(),
         )
     }
@@ -227,9 +227,25 @@ impl Served {
     /// Most voters keep restarting between their commits or are paused, so none may know what that costs.
     fn unsteady(&self) -> String {
         let [short, long] = self.windows;
-        let [lately, restarts] = [short.midpoint(long), short + long]
-            .map(|seconds| format!("resets(raft_entries_committed_total[{seconds}s])"));
-        let nodes = format!("{lately} > 0 and {restarts} > 1 or {}", self.by_pauses(&self.busy()));
+        let keeps = |function: &str, series: &str| {
+            format!(
+                "{function}({series}[{}s]) > 0 and {function}({series}[{}s]) > 1",
+                short.midpoint(long),
+                short + long
+            )
+        };
+        // A counter shows no reset if it is sampled at the same age of each process.
+        let requested =
+            format!("max without (operation, result) (max_over_time({REQUESTS}[{long}s]) > 0)");
+        let nodes = format!(
+            "{} or {} or {}",
+            keeps("resets", "raft_entries_committed_total"),
+            times_replicas(
+                &keeps("changes", "process_start_time_seconds{instance!=\"\"}"),
+                &requested
+            ),
+            self.by_pauses(&self.busy())
+        );
         let voters = format!("max_over_time(raft_cluster_size[{short}s])");
         format!("2 * {} > {}", self.over_nodes("count", &nodes), self.over_nodes("max", &voters))
     }
