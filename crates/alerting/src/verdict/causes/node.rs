@@ -367,12 +367,20 @@ fn is_slower_than_peers(evidence: &Evidence, replica: &Replica) -> Option<Verdic
     let members = evidence.members(replica.group);
     let compare = |stage: &str, of: fn(&Replica) -> &Operations| {
         let own = of(replica).steady_median;
-        let peers = members.clone().filter(|peer| peer.id != replica.id);
+        // A peer that was stuck has had other batches.
+        let peers = members.clone().filter(|peer| peer.id != replica.id && !peer.was_stalled);
         let usual = mean(peers.map(|peer| of(peer).median).filter(|median| *median > 0.0))?;
         let time = |stage: &str| replica.writes.stages.get(stage).copied().unwrap_or_default();
         let all = time("log_write") + time("replication") + time("apply");
+        // A few milliseconds do not explain commits that are late.
+        let may_explain = |leader: &&Replica| {
+            leader.median_commit < evidence.limits.request.max(2.0 * PEER_RATIO * own)
+        };
         let is_waited_for = time(stage) > WAITED_SHARE * all
-            || members.clone().any(|leader| waits_for(leader, &replica.id, own));
+            || members
+                .clone()
+                .filter(may_explain)
+                .any(|leader| waits_for(leader, &replica.id, own));
         (own > PEER_RATIO * usual && is_waited_for).then(|| {
             format!(
                 "{}, against {} on its peers, and writes wait for that",
