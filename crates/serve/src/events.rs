@@ -88,9 +88,18 @@ impl EventLog {
 
     /// Appends the events of one rule evaluation. Wakes the subscribers if an event stream or a
     /// dashboard is open.
-    pub(super) fn publish(&self, changes: Vec<String>, generation: Option<LazyEvent>) {
+    pub(super) fn publish<T>(
+        &self,
+        changes: &[T],
+        format: fn(&T) -> String,
+        generation: Option<LazyEvent>,
+    ) {
+        // The others would leave the ring before any stream could read them.
+        let skipped = changes.len().saturating_sub(MAX_RULE_EVENTS);
+        let changes = Vec::from_iter(changes[skipped..].iter().map(format));
         let mut inner = self.inner.lock();
         inner.evaluation_start = inner.next_sequence;
+        inner.next_sequence += skipped as u64;
         for text in changes {
             let sequence_number = inner.next_sequence;
             inner.push(format!("id: {}-{sequence_number}\n{text}", self.run_id));

@@ -80,14 +80,13 @@ impl EvaluationSubscriber for EventLog {
     /// Publishes an `alert` event for each state change in one evaluation of the rules, and a
     /// `generation` event with the sequence number of the evaluated snapshot, if there was one.
     fn on_evaluation(&self, evaluated: &EvaluationEvent<'_>) {
-        let changes = evaluated.evaluation.transitions.iter().map(alert_event).collect();
         let now_ms = evaluated.now_ms;
         let generation = evaluated.generation.map(|number| -> LazyEvent {
             Box::new(move || {
                 event("generation", object! { "generation": number, "at": rfc3339(now_ms) })
             })
         });
-        self.publish(changes, generation);
+        self.publish(&evaluated.evaluation.transitions, alert_event, generation);
     }
 }
 
