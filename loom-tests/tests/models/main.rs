@@ -6,6 +6,7 @@ compile_error!("run the models with `cargo test -p loom-tests [FILTER]`, without
 
 mod binding;
 mod causality;
+mod consensus;
 mod expiry;
 mod fork_gate;
 mod groups;

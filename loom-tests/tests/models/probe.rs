@@ -9,7 +9,7 @@ use tachometer_kernel::probe::{
 };
 use tachometer_kernel::ring::Ring;
 
-fn spawn<S: 'static, T: 'static>(
+pub fn spawn<S: 'static, T: 'static>(
     shared: &Arc<S>,
     body: impl FnOnce(&S) -> T + 'static,
 ) -> JoinHandle<T> {

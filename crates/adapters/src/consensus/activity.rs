@@ -1,11 +1,11 @@
 //! What one task of a Raft node is doing. The task says so with plain stores, and any thread can
 //! read it.
 
+use super::sync::probe::{self, Loan};
+use super::sync::{AtomicU64, Mutex, Published};
 use super::{Instant, Span, now};
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
-use tachometer_engine::adapter::probe::{self, Loan, Published};
-use tachometer_support::sync::Mutex;
 
 /// A [`probe::BusyClock`] for instants and spans.
 #[derive(Debug, Default)]
@@ -44,6 +44,11 @@ impl BusyClock {
 }
 
 /// The operations of one kind that a task has in progress.
+///
+/// # Correctness
+///
+/// **An operation is never given the start of an earlier one**, which would show idle time as a stall. A
+/// reader gets `count` first; see [`Published`].
 #[derive(Debug, Default)]
 pub(crate) struct InProgress {
     count: Published,
@@ -73,8 +78,12 @@ impl InProgress {
     }
 }
 
-/// The start of one operation that can end on any thread. It is a single word that publishes nothing, and
-/// only the winner of its compare-and-swap frees it, so all accesses are relaxed.
+/// The start of one operation that can end on any thread.
+///
+/// # Correctness
+///
+/// **The slot shows its holder's start until that holder frees it.** A claim is a compare-and-swap from zero,
+/// so no other succeeds in between. The word publishes nothing, so all accesses are relaxed.
 #[derive(Debug, Default)]
 pub(crate) struct Slot(AtomicU64);
 
@@ -102,6 +111,11 @@ impl Slot {
 
 /// Shows that a task is in a call, without a reading of the clock. The age of a call is counted from
 /// when a reader first saw it.
+///
+/// # Correctness
+///
+/// **Two calls are never taken for a long one.** They have different beats, and a reader notes the time after
+/// it has seen a beat, but measures up to a time before it sees that beat again.
 #[derive(Debug, Default)]
 #[repr(C)]
 pub(crate) struct Calls {

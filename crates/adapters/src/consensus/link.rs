@@ -4,9 +4,10 @@
 //! A follower's *silence* is the leader's [running time](super::presence) since the last response.
 //! An idle leader waits for nothing, so the silence is that of a [`SilenceClock`].
 
+use super::tally::{Least, Tally};
 use super::timeline::{MIN_QUORUM_WAIT_NS, QuorumWait};
 use super::{Instant, MS, RunningTime, Span};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 use tachometer_catalogue::raft::RaftConditionMetrics;
 use tachometer_engine::adapter::probe::{Published, SilenceClock};
@@ -20,12 +21,9 @@ const GRACE: Duration = Duration::from_secs(1);
 /// How long a round trip stays exported if no other is measured.
 const ROUND_TRIP_VALIDITY_NS: u64 = 5_000 * MS;
 
-/// The value of `fastest_ns` if no round trip has been measured.
-const NONE: u64 = u64::MAX;
-
 /// The link from a leader to one follower.
 ///
-/// The plain atomics are relaxed, because each stands alone.
+/// The flags are relaxed, because each stands alone.
 #[repr(C, align(64))]
 pub(crate) struct Link {
     silence: SilenceClock,
@@ -33,12 +31,12 @@ pub(crate) struct Link {
     /// Whether the follower has not responded for too many ticks, if the node counts those.
     pub is_late: AtomicBool,
     /// The fastest round trip since the series were last set.
-    fastest_ns: AtomicU64,
+    fastest_ns: Least,
     /// The highest index that the follower has acknowledged to this leader, and when it did.
     acked_index: Published,
     acked_at: Published,
     /// The time that commits have waited for the follower since the series were last set.
-    quorum_wait_ns: AtomicU64,
+    quorum_wait_ns: Tally,
     /// The totals of each kind of [`Traffic`], if one task counts them all.
     traffic: [Published; 4],
     series: Mutex<Option<Series>>,
@@ -66,10 +64,10 @@ impl Link {
             silence: SilenceClock::new(running.0, Span::of(GRACE).0),
             is_voter: AtomicBool::new(false),
             is_late: AtomicBool::new(true),
-            fastest_ns: AtomicU64::new(NONE),
+            fastest_ns: Least::default(),
             acked_index: Published::default(),
             acked_at: Published::default(),
-            quorum_wait_ns: AtomicU64::new(0),
+            quorum_wait_ns: Tally::default(),
             traffic: Default::default(),
             series: Mutex::default(),
         }
@@ -123,9 +121,7 @@ impl Link {
 
     #[inline]
     pub fn on_round_trip(&self, duration_ns: u64) {
-        if duration_ns < self.fastest_ns.load(Relaxed) {
-            self.fastest_ns.fetch_min(duration_ns, Relaxed);
-        }
+        self.fastest_ns.offer(duration_ns);
     }
 
     /// Returns the highest index that the follower has acknowledged, or 0.
@@ -146,7 +142,7 @@ impl Link {
     /// Sets the series of the follower `name`, which has a `silence` if this node leads it. The series
     /// are registered once it does.
     pub fn publish(&self, metrics: &RaftConditionMetrics, name: &str, silence: Option<Duration>) {
-        let fastest_ns = take(&self.fastest_ns, NONE);
+        let fastest_ns = self.fastest_ns.take();
         let mut series = self.series.lock();
         if series.is_none() && silence.is_none() {
             return;
@@ -158,21 +154,18 @@ impl Link {
             quorum_wait: metrics.quorum_wait.member([name]),
         });
         series.silence.set(silence.unwrap_or_default().as_secs_f64());
-        if let waited_ns @ 1.. = take(&self.quorum_wait_ns, 0) {
+        if let waited_ns @ 1.. = self.quorum_wait_ns.take() {
             series.quorum_wait.add(waited_ns);
         }
-        if silence.is_some() && fastest_ns != NONE {
+        if silence.is_some()
+            && let Some(fastest_ns) = fastest_ns
+        {
             series.round_trip.set(fastest_ns as f64 / 1e9);
             series.measured_at = Stamp::now();
         } else if silence.is_none() || series.measured_at.elapsed_ns() > ROUND_TRIP_VALIDITY_NS {
             series.round_trip.set(0.0);
         }
     }
-}
-
-/// Empties `word`, without writing to it if it is `empty` already.
-fn take(word: &AtomicU64, empty: u64) -> u64 {
-    if word.load(Relaxed) == empty { empty } else { word.swap(empty, Relaxed) }
 }
 
 /// Charges `wait` to the follower whose acknowledgement completed the quorum.
@@ -197,6 +190,6 @@ pub(crate) fn charge_quorum_wait<'a>(
     // The commit can be much later than the acknowledgement, if the leader itself was busy.
     let waited_ns = (at - since).ns();
     if waited_ns >= MIN_QUORUM_WAIT_NS {
-        link.quorum_wait_ns.fetch_add(waited_ns.min(duration_ns), Relaxed);
+        link.quorum_wait_ns.add(waited_ns.min(duration_ns));
     }
 }

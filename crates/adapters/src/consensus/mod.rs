@@ -64,6 +64,10 @@ pub(crate) mod replica;
 mod requests;
 pub(crate) mod sampling;
 pub(crate) mod stages;
+#[cfg(test)]
+pub(crate) mod stress;
+pub(crate) mod sync;
+pub(crate) mod tally;
 mod time;
 pub(crate) mod timeline;
 mod validator;

@@ -2,9 +2,10 @@
 
 use super::state::ProbeState;
 use crate::consensus::sampling::Kind;
+use crate::consensus::tally::Tally;
 use crate::consensus::timeline::{AppendNumber, Timeline};
 use crate::consensus::{Instant, now};
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Once};
 use std::time::Duration;
 use tachometer_engine::adapter::probe::Loan;
@@ -28,7 +29,7 @@ pub(crate) struct Flushes {
     /// Whether the node does nothing else until an append is durable, as openraft 0.9 does.
     pub blocks_node: bool,
     /// The flushes that were dropped since the last one began. Any thread adds to this.
-    dropped: AtomicU32,
+    dropped: Tally,
     timeline: Arc<Timeline>,
     in_progress: Operations,
     durations: Histogram,
@@ -51,7 +52,7 @@ impl Flushes {
             timeline,
             in_progress,
             durations,
-            dropped: AtomicU32::new(0),
+            dropped: Tally::default(),
             warning: Once::new(),
         }
     }
@@ -74,19 +75,19 @@ impl Flushes {
 
     /// Called when a node starts. The flushes that ended with its predecessor were no mistake.
     pub fn forget_dropped(&self) {
-        self.dropped.store(0, Relaxed);
+        self.dropped.take();
     }
 
     /// The time until the drop is not recorded, because it would make a disk look fast that was never timed.
     #[cold]
     fn report_dropped(&self) {
-        self.timeline.recorder.dropped_timings.add(self.dropped.swap(0, Relaxed).into());
+        self.timeline.recorder.dropped_timings.add(self.dropped.take());
         self.timeline.sampling.on_trouble();
         self.warning.call_once(|| {
             let message = "an append to the Raft log is not timed, because its `Appending` was dropped; unless \
                            the append has failed, call `Appending::durable` when its entries are durable";
-log_message(Level::Warn, message.to_owned());
-});
+            log_message(Level::Warn, message.to_owned());
+        });
     }
 
     pub fn oldest_age(&self) -> Duration {
@@ -113,7 +114,7 @@ impl AppendTimer {
     pub fn start(&mut self) -> Appending {
         let Some(flushes) = &self.flushes else { return Appending(None) };
         flushes.set_timed_by_log(true);
-        if flushes.dropped.load(Relaxed) > 0 {
+        if flushes.dropped.peek() > 0 {
             flushes.report_dropped();
         }
         let started = now();
@@ -190,7 +191,7 @@ impl Drop for Flush {
         }
         if !self.is_recorded {
             self.release_node(now);
-            self.flushes.dropped.fetch_add(1, Relaxed);
+            self.flushes.dropped.add(1);
         }
     }
 }

@@ -174,8 +174,9 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
         if !self.indexes.is_empty() {
             let last_index = self.indexes.end - 1;
             // Entries without commands, such as a new leader's first entry, are not writes.
-            let direct =
-                shared.direct_writes.on_applied(last_index, own_commands, &timeline.recorder);
+            let direct = shared.direct_writes.on_applied(last_index, own_commands, |direct| {
+                timeline.recorder.count(Outcome::Ok, direct)
+            });
             if timeline.has_led()
                 && let Some(parts) = timeline.on_applied(self.indexes.clone(), now)
                 && direct > 0

@@ -9,6 +9,7 @@
 
 mod calls;
 mod contents;
+mod direct_writes;
 mod ending;
 mod flushes;
 mod gauges;

@@ -2,6 +2,7 @@
 //! metrics, members, elections, and positions in the log.
 
 use super::NodeId;
+use super::direct_writes::DirectWrites;
 use super::ending::Lives;
 use super::flushes::Flushes;
 use super::indexes::Indexes;
@@ -9,7 +10,6 @@ use super::pulse::Pulse;
 use super::ticker::Ticker;
 use super::updater::GaugeUpdates;
 use super::votes::Votes;
-use super::writes::DirectWrites;
 use crate::consensus::Reads;
 use crate::consensus::members::{Roles, count_changes};
 use crate::consensus::operations::{LOG_WRITE, SNAPSHOT_BUILD};

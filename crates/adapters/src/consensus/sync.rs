@@ -1,0 +1,7 @@
+//! All that the probe's own protocols synchronize with. `loom-tests/tests/models/consensus.rs` compiles
+//! their files with loom's types in place of this module.
+
+pub(crate) use arc_swap::ArcSwap;
+pub(crate) use std::sync::atomic::AtomicU64;
+pub(crate) use tachometer_engine::adapter::probe::{self, Published};
+pub(crate) use tachometer_support::sync::Mutex;

@@ -1,0 +1,186 @@
+//! Models of the protocols in the consensus probe itself. This module compiles their files, and stands in
+//! for their parent module.
+
+#![allow(dead_code, reason = "the adapters use more of these files")]
+
+#[path = "../../../crates/adapters/src/consensus/activity.rs"]
+mod activity;
+#[path = "../../../crates/adapters/src/openraft_common/direct_writes.rs"]
+mod direct_writes;
+#[path = "../../../crates/adapters/src/consensus/open.rs"]
+mod open;
+pub mod sync;
+#[path = "../../../crates/adapters/src/consensus/tally.rs"]
+pub mod tally;
+
+mod condition {
+    pub const STALL_LIMIT: std::time::Duration = std::time::Duration::from_secs(3);
+}
+
+use crate::probe::spawn;
+use crate::{models, mutation_tests};
+use activity::{Calls, InProgress, Slot};
+use direct_writes::DirectWrites;
+use loom_tests::{Kind, Process, SCALARS, Start, Thread, assert_reachable, finish};
+use open::Open;
+use std::cell::Cell;
+use std::sync::Arc;
+use std::time::Duration;
+use sync::Mutation::{self, Split, Unordered};
+use sync::{MUTATION, Published};
+use tally::{Least, Tally};
+
+/// Times are in seconds.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Instant(u64);
+pub struct Span(u64);
+
+impl std::ops::Sub for Instant {
+    type Output = Span;
+
+    fn sub(self, earlier: Instant) -> Span {
+        Span(self.0.saturating_sub(earlier.0))
+    }
+}
+
+impl Span {
+    fn duration(self) -> Duration {
+        Duration::from_secs(self.0)
+    }
+}
+
+thread_local! {
+    static NOW: Cell<u64> = const { Cell::new(0) };
+}
+
+fn now() -> Instant {
+    Instant(NOW.get())
+}
+
+fn with(mutation: Mutation, model: fn()) {
+    struct Restore;
+    impl Drop for Restore {
+        fn drop(&mut self) {
+            MUTATION.set(None);
+        }
+    }
+    let _restore = Restore;
+    MUTATION.set(Some(mutation));
+    model();
+}
+
+fn contested_tally() {
+    let tally = Arc::new(Tally::default());
+    let threads = [1, 2].map(|amount| spawn(&tally, move |tally| tally.add(amount)));
+    let first = spawn(&tally, Tally::take).join().unwrap();
+    threads.into_iter().for_each(|thread| thread.join().unwrap());
+    assert_eq!(first + tally.take(), 3, "miscounted");
+    assert_reachable("a take is between the additions", first == 1);
+}
+
+/// A write is committed, counted and skipped, while the collector takes the tally and a cut.
+fn skipped_write() {
+    let (mut process, [writes]) = Process::new(SCALARS, [Kind::Counter]);
+    let words = Arc::new((Published::default(), Tally::default()));
+    let shared = words.clone();
+    let thread = Thread::new(&mut process, Start::Warm).spawn(move || {
+        shared.0.set(1);
+        writes.increment();
+        shared.1.add(1);
+    });
+    loom::thread::yield_now();
+    let estimated = words.1.take();
+    assert!(estimated <= words.0.get(), "out of order");
+    assert!(process.cut().is_complete());
+    assert!(estimated <= process.value(writes), "out of order");
+    assert_reachable("the write is taken", estimated == 1);
+    finish(thread);
+}
+
+fn round_trips() {
+    let least = Arc::new(Least::default());
+    let threads = [1, 2].map(|value| spawn(&least, move |least| least.offer(value)));
+    let first = spawn(&least, Least::take).join().unwrap();
+    threads.into_iter().for_each(|thread| thread.join().unwrap());
+    assert!([first, least.take()].contains(&Some(1)), "the fastest is lost");
+}
+
+/// One flush comes and goes, while another begins and hangs.
+fn flushes() {
+    NOW.set(10);
+    let slot = Arc::new(Slot::default());
+    let quick = spawn(&slot, |slot| slot.claim(Instant(1)).then(|| slot.free()));
+    let has_slot = spawn(&slot, |slot| slot.claim(Instant(2))).join().unwrap();
+    quick.join().unwrap();
+    let expected = if has_slot { (1, Duration::from_secs(8)) } else { (0, Duration::ZERO) };
+    assert_eq!(slot.read(), expected, "a hang is hidden");
+    assert_reachable("the slot is taken", !has_slot);
+}
+
+/// A request begins and hangs, during two snapshots between which another one ends.
+fn hanging_request() {
+    NOW.set(0);
+    let open = Arc::new(Open::new(()));
+    let (quick, client) = (open.start(), spawn(&open, Open::start));
+    assert_eq!(open.count_overdue(), 0);
+    drop(quick);
+    assert_eq!(open.count_overdue(), 0);
+    let hung = client.join().unwrap();
+    assert_eq!(open.count_overdue(), 0);
+    NOW.set(4);
+    let _young = open.start();
+    assert_eq!(open.count_overdue(), 1, "a hang is hidden");
+    drop(hung);
+    assert_eq!(open.count_overdue(), 0);
+}
+
+/// A batch has a wrapped and a direct command. Its client is answered early, and writes again.
+fn mixed_writes() {
+    let writes = Arc::new(DirectWrites::default());
+    writes.on_proposed(1);
+    writes.on_applying();
+    let client = spawn(&writes, |writes| {
+        writes.on_answered(Some(1), 1);
+        writes.on_proposed(1);
+    });
+    let first = spawn(&writes, |writes| writes.on_applied(2, 2, drop)).join().unwrap();
+    client.join().unwrap();
+    assert_eq!(first + writes.on_applied(3, 1, drop), 1, "miscounted");
+    assert_reachable("the direct command is counted late", first == 0);
+}
+
+/// After a long idle time, an operation and a call begin while their ages are read.
+fn work_after_idleness() {
+    NOW.set(1);
+    let work = Arc::new((InProgress::default(), Calls::default()));
+    work.1.begin();
+    work.1.read();
+    work.1.end();
+    NOW.set(100);
+    let reader = spawn(&work, |work| (work.0.read(), work.1.read()));
+    work.0.set(1, Some(now()));
+    work.1.begin();
+    let ((count, age), call) = reader.join().unwrap();
+    assert!(age.max(call.unwrap_or_default()).is_zero(), "idle time was counted");
+    assert_reachable("both are seen", count == 1 && call.is_some());
+}
+
+models! {
+    a_tally_is_taken_once: 3, contested_tally();
+    an_estimate_is_not_ahead_of_its_count_or_index: 2, skipped_write();
+    the_fastest_round_trip_is_kept: 3, round_trips();
+    a_flush_keeps_its_slot: 3, flushes();
+    a_request_that_hangs_becomes_overdue: 3, hanging_request();
+    only_direct_commands_are_counted: 3, mixed_writes();
+    new_work_is_not_old: 3, work_after_idleness();
+}
+
+mutation_tests! {
+    fails_if_a_tally_is_not_atomic: None, "miscounted", 3, with(Split, contested_tally);
+    fails_if_a_tally_is_not_released: None, "out of order", 2, with(Unordered, skipped_write);
+    fails_if_an_offer_is_not_atomic: None, "is lost", 3, with(Split, round_trips);
+    fails_if_a_claim_is_not_atomic: None, "is hidden", 3, with(Split, flushes);
+    fails_if_a_request_is_counted_late: None, "is hidden", 3, with(Split, hanging_request);
+    fails_if_taking_commands_is_not_atomic: None, "miscounted", 3, with(Split, mixed_writes);
+    fails_if_a_start_is_not_released: PublishedStore, "idle time", 3, work_after_idleness();
+}
