@@ -10,7 +10,7 @@ use tachometer::facade::openraft::SAMPLE_EVERY;
 use super::{Descriptor, Flags, RunContext, SampledLatency, System, Tasks};
 use crate::alerts;
 use crate::cli::{RaftArgs, RunArgs};
-use crate::raft::arrivals::SAMPLED_ONE_IN;
+use crate::raft::arrivals::{SAMPLED_ONE_IN, commands_per_stamp};
 use crate::raft::cluster::Cluster;
 use crate::raft::config::{ClusterConfig, NODES};
 use crate::raft::groups::{self, Groups};
@@ -24,6 +24,7 @@ use crate::text::format_integer;
 const COMMIT: &str = "proposal to commit, sampled";
 const CLIENT_WRITE: &str = "client write, sampled";
 const LOG_APPEND: &str = "log append, sampled";
+const BATCH: &str = "commands a commit";
 const APPLY: &str = "apply, sampled";
 const APPEND_ENTRIES: &str = "append_entries call, sampled";
 
@@ -40,7 +41,7 @@ const ROWS: &[RowSpec] = &[
     ("snapshot taken", "raft_snapshot_create_duration_seconds", &[]),
     ("snapshot installed", "raft_snapshot_apply_duration_seconds", &[]),
     ("snapshot size", "raft_snapshot_size_bytes", &[]),
-    ("commands a commit", "raft_commit_batch_entries", &[]),
+    (BATCH, "raft_commit_batch_entries", &[]),
 ];
 
 impl Flags for RaftArgs {
@@ -49,10 +50,22 @@ impl Flags for RaftArgs {
     }
 
     fn sampled(&self, mut latencies: Vec<SampledLatency>) -> Vec<SampledLatency> {
+        if self.sampled_timing {
+            let rows =
+                [("log append", LOG_APPEND), ("apply", APPLY), ("commands per commit", BATCH)];
+            latencies.extend(rows.map(|(latency, row)| SampledLatency {
+                latency,
+                one_in: NonZeroU32::MIN,
+                row: Some(row),
+            }));
+        }
         // The share depends on the rate, and this is the least.
         for latency in latencies.iter_mut().filter(|it| self.sampled_timing && it.one_in.get() == 1)
         {
-            latency.one_in = SAMPLED_ONE_IN;
+            latency.one_in = match latency.row {
+                Some(COMMIT | CLIENT_WRITE) => commands_per_stamp(self.run.clients, self.run.rate),
+                _ => SAMPLED_ONE_IN,
+            };
         }
         latencies
     }
@@ -193,7 +206,9 @@ fn config(args: &RaftArgs, metrics: Option<&Registry>, sample_every: NonZeroU32)
         metrics: metrics.cloned(),
         parent_folder: args.folder.clone(),
         sample_every,
-        sampled_timing: args.sampled_timing,
+        sampled_timing: args
+            .sampled_timing
+            .then(|| commands_per_stamp(args.run.clients, args.run.rate)),
         follower_delay: args.slow_follower,
         ..ClusterConfig::new(args.log)
     }

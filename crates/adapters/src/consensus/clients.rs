@@ -237,18 +237,18 @@ impl Drop for PendingRead {
         if is_ok && sampling.skip(Kind::Read, total_ns, 1, now) {
             return;
         }
-        group.record(durations, total_ns);
         if !is_ok {
+            group.record(durations, total_ns);
             return sampling.on_trouble();
         }
-        let stages = self.confirmed.map_or([0; 2], |confirmed| {
-            let quorum_ns = (confirmed - self.arrived).ns().min(total_ns);
-            group.add(&series.stages[0], quorum_ns);
-            group.add(&series.stages[1], total_ns - quorum_ns);
-            [quorum_ns, total_ns - quorum_ns]
-        });
-        if sampling.is_attached(Kind::Read) {
-            sampling.on_recorded(Kind::Read, total_ns, &stages, 1, now);
+        let quorum_ns = self.confirmed.map(|at| (at - self.arrived).ns().min(total_ns));
+        let stages = quorum_ns.map_or([0; 2], |quorum_ns| [quorum_ns, total_ns - quorum_ns]);
+        if !sampling.is_enabled() || sampling.must_record(Kind::Read, total_ns, &stages, 1, now) {
+            group.record(durations, total_ns);
+            if quorum_ns.is_some() {
+                group.add(&series.stages[0], stages[0]);
+                group.add(&series.stages[1], stages[1]);
+            }
         }
     }
 }

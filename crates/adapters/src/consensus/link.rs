@@ -35,10 +35,12 @@ pub(crate) struct Link {
     /// The highest index that the follower has acknowledged to this leader, and when it did.
     acked_index: Published,
     acked_at: Published,
-    /// The time that commits have waited for the follower since the series were last set.
-    quorum_wait_ns: Tally,
+    /// The leader's kinds of [`Traffic`] that are not in their counters yet, if any task may count them.
+    pub tallies: [Tally; 3],
     /// The totals of each kind of [`Traffic`], if one task counts them all.
     traffic: [Published; 4],
+    /// The time that commits have waited for the follower since the series were last set.
+    quorum_wait_ns: Tally,
     series: Mutex<Option<Series>>,
 }
 
@@ -69,6 +71,7 @@ impl Link {
             acked_at: Published::default(),
             quorum_wait_ns: Tally::default(),
             traffic: Default::default(),
+            tallies: Default::default(),
             series: Mutex::default(),
         }
     }

@@ -3,8 +3,8 @@
 use super::RunningTime;
 use super::append_history::AppendHistory;
 use super::link::{Link, Traffic};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Once, Weak};
 use std::time::Duration;
 use tachometer_catalogue::raft::{NodeState, PeerMetrics, RaftConditionMetrics, RaftMetrics, Rpc};
 use tachometer_engine::adapter::Amendments;
@@ -33,6 +33,8 @@ pub(crate) struct Peer {
     progress: Mutex<Progress>,
     /// The link's traffic that has been added to the counters.
     counted: Mutex<[u64; 4]>,
+    /// Adds the peer to the [`TalliedPeers`].
+    listing: Once,
 }
 
 /// The progress of a follower when the gauges were last set.
@@ -67,6 +69,7 @@ impl Member {
                 is_our_follower: AtomicBool::new(false),
                 progress: Mutex::default(),
                 counted: Mutex::default(),
+                listing: Once::new(),
             })
         })
     }
@@ -133,6 +136,14 @@ impl Peer {
         ]
     }
 
+    fn count_tallies(&self) {
+        for (counter, tally) in self.traffic_counters().iter().zip(&self.link.tallies) {
+            if let amount @ 1.. = tally.take() {
+                counter.add(amount);
+            }
+        }
+    }
+
     /// Amends the series that follow from the peer's progress.
     pub fn amend(&self, amendments: &mut Amendments) {
         let PeerMetrics { matched_index, lag_entries, lag_seconds, entries_replicated, .. } =
@@ -195,5 +206,36 @@ impl Peer {
         self.metrics.matched_index.set(matched as f64);
         self.metrics.lag_entries.set(lag as f64);
         self.metrics.lag_seconds.set(age.as_secs_f64());
+    }
+}
+
+impl Drop for Peer {
+    fn drop(&mut self) {
+        self.count_tallies();
+    }
+}
+
+/// The peers whose requests are in the tallies of their links, if the node has sampled timing.
+///
+/// The tallies are taken after the cut, and effects before their causes. So a snapshot has no duration without
+/// its response, and no response without its request.
+#[derive(Debug, Default)]
+pub(crate) struct TalliedPeers(Mutex<Vec<Weak<Member>>>);
+
+impl TalliedPeers {
+    pub fn add(&self, member: &Arc<Member>) {
+        member.as_peer().listing.call_once(|| {
+            let mut all = self.0.lock();
+            all.retain(|member| member.strong_count() > 0);
+            all.push(Arc::downgrade(member));
+        });
+    }
+
+    /// Brings each counter up to date, and then passes it to `counted`.
+    pub fn count(&self, mut counted: impl FnMut(&Counter)) {
+        for member in self.0.lock().iter().filter_map(Weak::upgrade) {
+            member.as_peer().count_tallies();
+            member.as_peer().traffic_counters().into_iter().for_each(&mut counted);
+        }
     }
 }

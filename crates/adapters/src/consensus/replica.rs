@@ -17,7 +17,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_catalogue::raft::{NodeState, RaftMetrics, Rpc};
-use tachometer_engine::adapter::{add_weak_collector, giving_way, wall_time};
+use tachometer_engine::adapter::{add_amending_collector, giving_way, wall_time};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{Error, Registry, Stamp, Unregister as _, WeakRegistry};
 use tachometer_support::sync::Mutex;
@@ -129,7 +129,13 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
             .map(|it| sampling.enable(it))
         {
             Ok(true) => {
-                _ = add_weak_collector(&registry, &self.timeline, |it| it.sampling.collect())
+                let collect = |it: &Timeline| {
+                    it.sampling.collect();
+                    true
+                };
+                _ = add_amending_collector(&registry, &self.timeline, collect, |it, amendments| {
+                    it.peers.count(|counter| amendments.counter(counter))
+                });
             }
             Ok(false) => return,
             Err(error) => {
@@ -160,6 +166,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
     }
 
     pub fn unregister(&self) {
+        self.timeline.peers.count(|_| ());
         self.timeline.sampling.unregister();
         self.metrics.unregister();
         self.operations.unregister();

@@ -199,14 +199,14 @@ impl Drop for PendingRequest {
         let (now, sampling, group) = (now(), &series.timeline.sampling, tachometer_engine::group());
         group.add(&series.results[self.reply as usize], 1);
         match self.reply {
-            Reply::Served => sampling.record_in(
-                &group,
+            Reply::Served if sampling.is_enabled() => sampling.record_or_skip(
                 series.kind,
                 &series.durations,
                 (now - *arrived).ns(),
                 1,
                 now,
             ),
+            Reply::Served => group.record(&series.durations, (now - *arrived).ns()),
             Reply::Failed => sampling.on_trouble(),
             Reply::Redirected | Reply::Ignored => {}
         }

@@ -1,34 +1,35 @@
-//! Sampled timing: a busy node records ordinary durations only in short windows, and counts the others.
+//! Sampled timing: a busy node looks at ordinary durations only in short windows, and counts the others.
 //!
 //! Reading the clock costs much less than recording, so every operation still has its duration. It is
 //! *skipped* if it ends between two windows and is below the *limit* of its kind. Before each snapshot,
-//! the collector records the skipped operations with the values that the windows have had below the
-//! limit. So the count of a histogram is exact, as is everything from the limit on.
+//! the collector records all operations below the limit, with the values that the windows have
+//! had. So the count of a histogram is exact, as is everything from the limit on.
 //!
-//! The windows are a function of the time alone (see [`Gate`]). They need no thread, are the same for all
-//! tasks, and do not depend on the load.
+//! The windows are a function of the time alone (see [`Windows`]), and need no thread. The first hook after
+//! a window notes when the next one begins, so a skipped operation costs two comparisons and an addition.
 //!
-//! # Concurrency
+//! # Correctness
 //!
-//! This is no protocol: all accesses are relaxed, and no word publishes another. An operation is either
-//! recorded or added to `skipped`, which the collector swaps, so it counts once whichever gate it has
-//! read. A stale gate, or a sample that is read while it changes, only alters the estimate.
+//! **Each operation counts once, and never before its causes.** It is either recorded or added to a
+//! [`Tally`], whichever settings it has read. Those publish nothing, so they are relaxed. A stale setting,
+//! or a sample that is read while it changes, only alters the estimate.
 
-mod gate;
 mod sample;
+mod windows;
 
+use super::tally::Tally;
 use super::{Instant, MS, STALL_NS, now};
-use gate::Gate;
 use sample::{Distribution, Sample};
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use tachometer_engine::{Counter, Group, Histogram};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
+use tachometer_engine::{Counter, Histogram};
 use tachometer_support::sync::Mutex;
+use windows::Windows;
 
 /// The shortest time from which a rate and a limit are derived.
 const MIN_INTERVAL_NS: u64 = 500 * MS;
 
-/// A histogram that can be sampled. Those that followers use come first, and share a cache line.
+/// A histogram that can be sampled.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Kind {
     Append,
@@ -46,22 +47,21 @@ const KINDS: usize = Kind::Read as usize + 1;
 
 /// The sampling of one node. It records everything until a kind is [attached](Sampling::attach).
 #[derive(Debug, Default)]
-#[repr(C)]
+#[repr(C, align(64))]
 pub(crate) struct Sampling {
-    tallies: [Tally; KINDS],
+    // The first cache line changes only once per window.
+    /// No window begins before this instant.
+    next_window: AtomicU64,
+    /// The least value of each kind that is never skipped.
+    limits: [AtomicU32; KINDS],
+    is_enabled: AtomicBool,
     enabled: OnceLock<Box<Enabled>>,
-}
-
-/// All that a skipped operation touches.
-#[derive(Debug, Default)]
-struct Tally {
-    /// The bits of a [`Gate`], or 0 if the kind is not attached.
-    gate: AtomicU64,
-    skipped: AtomicU64,
+    skipped: [Tally; KINDS],
 }
 
 #[derive(Debug)]
 struct Enabled {
+    windows: Windows,
     /// Whether anything has stalled or failed in this interval.
     is_troubled: AtomicBool,
     samples: [Sample; KINDS],
@@ -92,108 +92,135 @@ impl Sampling {
     pub fn enable(&self, estimated: Counter) -> bool {
         let (is_troubled, samples, targets) = Default::default();
         let state = Mutex::new(State { interval_start: now(), targets });
-        self.enabled.set(Box::new(Enabled { is_troubled, samples, estimated, state })).is_ok()
+        let windows = Windows::default();
+        windows.set_spacing(None);
+        self.is_enabled.store(true, Relaxed);
+        self.enabled
+            .set(Box::new(Enabled { windows, is_troubled, samples, estimated, state }))
+            .is_ok()
     }
 
     /// Lets `kind` be sampled, if sampling is enabled.
     pub fn attach(&self, kind: Kind, histogram: &Histogram, stages: &[Counter]) {
         let Some(enabled) = self.enabled.get() else { return };
-        enabled.state.lock().targets[kind as usize].get_or_insert_with(|| {
-            self.tallies[kind as usize].gate.store(Gate::new(None, 0).0, Relaxed);
-            Target {
-                histogram: histogram.clone(),
-                stages: stages.to_vec(),
-                limit: 0,
-                earlier: Distribution::default(),
-            }
+        enabled.state.lock().targets[kind as usize].get_or_insert_with(|| Target {
+            histogram: histogram.clone(),
+            stages: stages.to_vec(),
+            limit: 0,
+            earlier: Distribution::default(),
         });
     }
 
     #[inline(always)]
-    fn gate(&self, kind: Kind) -> Gate {
-        Gate(self.tallies[kind as usize].gate.load(Relaxed))
+    fn limit(&self, kind: Kind) -> u64 {
+        self.limits[kind as usize].load(Relaxed).into()
     }
 
     #[inline(always)]
-    pub fn is_attached(&self, kind: Kind) -> bool {
-        self.gate(kind).0 != 0
+    pub fn is_enabled(&self) -> bool {
+        self.is_enabled.load(Relaxed)
     }
 
     /// Returns `true` while operations of this kind may be skipped.
     #[inline(always)]
     pub fn is_active(&self, kind: Kind) -> bool {
-        self.gate(kind).limit() > 0
+        self.limit(kind) > 0
     }
 
     /// Records or skips `count` operations that end `now`.
     #[inline(always)]
     pub fn record(&self, kind: Kind, histogram: &Histogram, value: u64, count: u64, now: Instant) {
-        if !self.is_attached(kind) || self.admit(kind, value, count, now) {
+        if !self.is_enabled() {
             histogram.record_n(value, count);
+        } else {
+            self.record_or_skip(kind, histogram, value, count, now);
         }
     }
 
-    /// Like [`Sampling::record`], but faster while a `group` is open.
+    /// Like [`Sampling::record`], but with less code and slower unless it skips.
     #[inline(always)]
-    pub fn record_in(
+    pub fn record_or_skip(
         &self,
-        group: &Group,
         kind: Kind,
         histogram: &Histogram,
         value: u64,
         count: u64,
         now: Instant,
     ) {
-        if !self.is_attached(kind) || self.admit(kind, value, count, now) {
-            group.record_n(histogram, value, count);
-        }
-    }
-
-    /// Returns `true` if the caller has to record the operations. This is inline, because a call would miss the
-    /// instruction cache.
-    #[inline(always)]
-    fn admit(&self, kind: Kind, value: u64, count: u64, now: Instant) -> bool {
-        let is_recorded = !self.skip(kind, value, count, now);
-        if is_recorded {
-            self.on_recorded(kind, value, &[], count, now);
-        }
-        is_recorded
-    }
-
-    /// Skips `count` operations that end `now`, if it may. Otherwise, it does nothing and returns `false`.
-    /// The caller then records them, and calls [`Sampling::on_recorded`].
-    #[inline(always)]
-    pub fn skip(&self, kind: Kind, value: u64, count: u64, now: Instant) -> bool {
-        let gate = self.gate(kind);
-        let is_skipped = value < gate.limit() && gate.window(now).is_none();
-        if is_skipped {
-            self.tallies[kind as usize].skipped.fetch_add(count, Relaxed);
-        }
-        is_skipped
-    }
-
-    /// Takes note of recorded operations, whose `value` may be divided into `stages`.
-    #[inline(always)]
-    pub fn on_recorded(&self, kind: Kind, value: u64, stages: &[u64], count: u64, now: Instant) {
-        if value >= STALL_NS || self.gate(kind).window(now).is_some() {
-            self.add_to_sample(kind, value, stages, count, now);
+        if !self.skip(kind, value, count, now) {
+            self.record_unskipped(kind, histogram, value, count, now);
         }
     }
 
     #[cold]
     #[inline(never)]
-    fn add_to_sample(&self, kind: Kind, value: u64, stages: &[u64], count: u64, now: Instant) {
-        let gate = self.gate(kind);
+    fn record_unskipped(
+        &self,
+        kind: Kind,
+        histogram: &Histogram,
+        value: u64,
+        count: u64,
+        now: Instant,
+    ) {
+        if self.must_record(kind, value, &[], count, now) {
+            histogram.record_n(value, count);
+        }
+    }
+
+    /// Skips `count` operations that end `now`, if it may. Otherwise, it does nothing and returns `false`.
+    /// The caller then asks [`Sampling::must_record`].
+    #[inline(always)]
+    pub fn skip(&self, kind: Kind, value: u64, count: u64, now: Instant) -> bool {
+        let is_skipped = value < self.limit(kind) && self.window(now).is_none();
+        if is_skipped {
+            self.skipped[kind as usize].add(count);
+        }
+        is_skipped
+    }
+
+    /// Returns the start of the window that is open at `now`, if any.
+    #[inline(always)]
+    fn window(&self, now: Instant) -> Option<Instant> {
+        if now.0 < self.next_window.load(Relaxed) { None } else { self.find_window(now) }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn find_window(&self, now: Instant) -> Option<Instant> {
+        let start = self.enabled.get()?.windows.next(now);
+        if start > now {
+            self.next_window.store(start.0, Relaxed);
+        }
+        (start <= now).then_some(start)
+    }
+
+    /// Takes note of operations that were not skipped, whose `value` may be divided into `stages`. Returns `false`
+    /// if the collector records them, which spares a window the cache misses of the histograms.
+    #[cold]
+    #[inline(never)]
+    pub fn must_record(
+        &self,
+        kind: Kind,
+        value: u64,
+        stages: &[u64],
+        count: u64,
+        now: Instant,
+    ) -> bool {
+        let limit = self.limit(kind);
         if value >= STALL_NS {
             self.on_trouble();
-        } else if let (Some(window), Some(enabled)) = (gate.window(now), self.enabled.get()) {
+        } else if let (Some(window), Some(enabled)) = (self.window(now), self.enabled.get()) {
             let sample = &enabled.samples[kind as usize];
-            sample.add(window, value, count);
+            sample.add(window.0, value, count);
             // The stages of a slow operation say nothing about those of the skipped ones.
-            if !stages.is_empty() && (value < gate.limit() || gate.limit() == 0) {
+            if !stages.is_empty() && (value < limit || limit == 0) {
                 sample.add_stages(value, stages, count);
             }
         }
+        if value < limit {
+            self.skipped[kind as usize].add(count);
+        }
+        value >= limit
     }
 
     /// Called when something has stalled or failed. Nothing is skipped until an interval has been calm.
@@ -202,48 +229,47 @@ impl Sampling {
         let Some(enabled) = self.enabled.get() else { return };
         if !enabled.is_troubled.load(Relaxed) {
             enabled.is_troubled.store(true, Relaxed);
-            for tally in &self.tallies {
-                tally.gate.fetch_and(Gate::WITHOUT_LIMIT, Relaxed);
-            }
+            self.limits.iter().for_each(|limit| limit.store(0, Relaxed));
         }
     }
 
-    /// Records the skipped operations, and adapts the gates. Called before each metrics snapshot.
+    /// Records the skipped operations, and adapts the settings. Called before each metrics snapshot.
     pub fn collect(&self) {
         let Some(enabled) = self.enabled.get() else { return };
         let (State { interval_start, targets }, now) = (&mut *enabled.state.lock(), now());
         let interval_ns = now.abs_diff(*interval_start).ns();
         let is_over = interval_ns >= MIN_INTERVAL_NS;
         let is_troubled = is_over && enabled.is_troubled.swap(false, Relaxed);
-        for ((tally, sample), target) in self.tallies.iter().zip(&enabled.samples).zip(targets) {
+        let mut spacing = None;
+        for (kind, (sample, target)) in enabled.samples.iter().zip(targets).enumerate() {
             let Some(target) = target else { continue };
-            let (skipped, seen) = (tally.skipped.swap(0, Relaxed), sample.read());
+            let (skipped, seen) = (self.skipped[kind].take(), sample.read());
             if skipped > 0 {
                 let known =
                     if seen.count_below(target.limit) > 0 { &seen } else { &target.earlier };
-                known.record(skipped, target, gate::mix(now.0));
+                known.record(skipped, target, windows::mix(now.0));
                 enabled.estimated.add(skipped);
             }
             if is_over {
-                let gate = Gate(tally.gate.load(Relaxed));
-                let one_in = gate.next_one_in(sample.restart(), interval_ns);
+                let current = self.limits[kind].load(Relaxed).into();
+                let one_in = enabled.windows.spacing_for(sample.restart(), interval_ns);
                 if one_in.is_some() {
                     sample.keep_values();
                 }
                 // The interval after a troubled one has to be calm.
-                let limit = seen.limit(gate.limit()).filter(|_| one_in.is_some() && !is_troubled);
+                let limit = seen.limit(current).filter(|_| one_in.is_some() && !is_troubled);
                 if let Some(limit) = limit {
                     target.limit = limit;
                     target.earlier = seen;
+                    spacing = spacing.into_iter().chain(one_in).min();
                 }
-                tally.gate.store(
-                    Gate::new(one_in.filter(|_| limit.is_some()), limit.unwrap_or(0)).0,
-                    Relaxed,
-                );
+                self.limits[kind].store(limit.unwrap_or(0) as u32, Relaxed);
             }
         }
         if is_over {
             *interval_start = now;
+            enabled.windows.set_spacing(spacing);
+            self.next_window.store(0, Relaxed);
         }
     }
 

@@ -209,10 +209,10 @@ impl Timing {
         Some(Timing { start: at, log, ..self })
     }
 
-    /// Tells `sampling` that this timing has been recorded for `commands`.
+    /// See [`Sampling::must_record`].
     #[inline(always)]
-    pub fn add_to_sample(self, sampling: &Sampling, commands: u64, now: Instant) {
-        sampling.on_recorded(Kind::Write, self.total(), &self.nanos, commands, now);
+    pub fn must_record(self, sampling: &Sampling, commands: u64, now: Instant) -> bool {
+        sampling.must_record(Kind::Write, self.total(), &self.nanos, commands, now)
     }
 
     #[inline(always)]

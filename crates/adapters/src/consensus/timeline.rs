@@ -19,6 +19,7 @@ mod marks;
 pub(crate) use log_writer::LogWriter;
 
 use super::activity::{BusyClock, Calls, InProgress, Slot};
+use super::member::TalliedPeers;
 use super::presence::Presence;
 use super::sampling::{Kind, Sampling};
 use super::stages::{Moment, Timing, Write, WriteRecorder};
@@ -31,7 +32,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
 use tachometer_catalogue::raft::Outcome;
 use tachometer_engine::adapter::Ring;
-use tachometer_engine::adapter::probe::{Growing, Record};
+use tachometer_engine::adapter::probe::{Growing, Published, Record};
 
 /// The number of batches that can wait for their commit or their apply, for each size of the rings.
 const MAX_PENDING: [u64; 5] = [16, 64, 256, 1_024, 4_096];
@@ -50,25 +51,30 @@ const MIN_LISTED_FAILURE_NS: u64 = MS;
 /// The value of a field that holds no number.
 const NONE: u64 = u64::MAX;
 
-/// The timeline of one node. A follower of openraft uses only its first two cache lines.
+/// The timeline of one node.  What each entry changes is apart from what it only reads.
 #[derive(Debug)]
 #[repr(C, align(128))]
 pub(crate) struct Timeline {
     pub log_writes: InProgress,
-    pub applies: InProgress,
 
     /// Runs while the node is blocked in its log. It need only run on a leader.
     pub log: BusyClock,
-    /// Runs while the state machine has entries to apply. It need only run on a leader.
-    pub machine: BusyClock,
+
     /// The background flush that began while no other was in progress.
     pub flush: Slot,
+    /// The last index and the commit index of an openraft node. Only the log's task writes them.
+    pub last_index: Published,
+    pub commit_index: Published,
+    /// Runs while the state machine has entries to apply. It need only run on a leader.
+    pub machine: BusyClock,
+    pub applies: InProgress,
+    pub sampling: Sampling,
     has_led: AtomicBool,
     /// Set by a client whose marks were overwritten before it ran.
     is_too_small: AtomicBool,
     /// Whether clients end their own writes.
     has_clients: AtomicBool,
-    pub sampling: Sampling,
+
     pub presence: Presence,
     /// The turn of the loop that is in progress.
     pub turn: InProgress,
@@ -88,6 +94,7 @@ pub(crate) struct Timeline {
     /// The first size is allocated when the node first leads.
     marks: Growing<Marks, { MAX_PENDING.len() }>,
     pub recorder: WriteRecorder,
+    pub peers: TalliedPeers,
 }
 
 /// Identifies a marked append, so that it can be reported as durable.
@@ -110,6 +117,9 @@ impl Timeline {
             log: BusyClock::default(),
             machine: BusyClock::default(),
             flush: Slot::default(),
+            last_index: Published::default(),
+            commit_index: Published::default(),
+            peers: TalliedPeers::default(),
             has_led: AtomicBool::new(false),
             sampling: Sampling::default(),
             calls: Calls::default(),
@@ -247,7 +257,7 @@ impl Timeline {
         parts: impl IntoIterator<Item = (Instant, u64)>,
         commands: Option<u64>,
     ) {
-        if self.sampling.is_attached(Kind::Write) {
+        if self.sampling.is_enabled() {
             return self.on_sampled_write(index, proposed, arrived, parts, commands);
         }
         let (recorder, timing) = (&self.recorder, self.time_write(index, proposed, arrived, now()));
@@ -274,7 +284,9 @@ impl Timeline {
     ) {
         let (recorder, now, mut earliest, mut timing) = (&self.recorder, now(), arrived, None);
         // Count first, so that the histogram is never ahead.
-        recorder.count(Outcome::Ok, commands.unwrap_or(0));
+        if let Some(commands) = commands {
+            recorder.count(Outcome::Ok, commands);
+        }
         for (at, count) in parts {
             if commands.is_none() {
                 recorder.count(Outcome::Ok, count);
@@ -294,8 +306,9 @@ impl Timeline {
     #[cold]
     fn record_sampled_part(&self, arrived: Instant, timing: &Timing, commands: u64, now: Instant) {
         let timing = self.recorder.since(arrived, *timing);
-        self.recorder.record().add(&timing, commands);
-        timing.add_to_sample(&self.sampling, commands, now);
+        if timing.must_record(&self.sampling, commands, now) {
+            self.recorder.record().add(&timing, commands);
+        }
     }
 
     /// Counts and lists a client's write that has failed or was cancelled.

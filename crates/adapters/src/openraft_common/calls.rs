@@ -2,7 +2,7 @@
 
 use super::NodeId;
 use super::state::ProbeState;
-use crate::consensus::link::Link;
+use crate::consensus::link::{Link, Traffic};
 use crate::consensus::member::{Member, Peer};
 use crate::consensus::sampling::Kind;
 use crate::consensus::timeline::Timeline;
@@ -42,6 +42,7 @@ pub(crate) struct Request {
 impl<Id: NodeId, K> Connection<Id, K> {
     pub fn new(state: &Arc<ProbeState<Id, K>>, target: &Id) -> Self {
         let member = state.replica.peer(target);
+        state.replica.timeline.peers.add(&member);
         let Peer { metrics, link, .. } = member.as_peer();
         Connection {
             state: state.clone(),
@@ -76,6 +77,10 @@ impl<Id, K> Connection<Id, K> {
     /// Counts an append-entries request with `bytes` of entries.
     #[inline]
     pub fn count_append_sent(&self, bytes: u64) {
+        if self.timeline.sampling.is_enabled() {
+            self.link.tallies[Traffic::Sent as usize].add(1);
+            return self.link.tallies[Traffic::SentBytes as usize].add(bytes);
+        }
         if bytes == 0 {
             return self.appends_sent.inc();
         }
@@ -102,14 +107,14 @@ impl<Id, K> Connection<Id, K> {
         let running = self.running(now);
         let duration_ns = (running - request.started).ns();
         if request.rpc == Rpc::AppendEntries && request.is_timed && result.is_ok() {
-            self.appends_succeeded.inc();
-            self.timeline.sampling.record(
-                Kind::RoundTrip,
-                &self.append_durations,
-                duration_ns,
-                1,
-                now,
-            );
+            let (sampling, durations) = (&self.timeline.sampling, &self.append_durations);
+            if sampling.is_enabled() {
+                self.link.tallies[Traffic::Succeeded as usize].add(1);
+                sampling.record_or_skip(Kind::RoundTrip, durations, duration_ns, 1, now);
+            } else {
+                self.appends_succeeded.inc();
+                durations.record(duration_ns);
+            }
             self.link.on_response(running);
             self.link.on_round_trip(duration_ns);
         } else {
@@ -132,7 +137,11 @@ impl<Id, K> Connection<Id, K> {
             }
             Ok(_) => self.timeline.recorder.dropped_timings.inc(),
         }
-        counters.ok.inc();
+        if request.rpc == Rpc::AppendEntries && self.timeline.sampling.is_enabled() {
+            self.link.tallies[Traffic::Succeeded as usize].add(1);
+        } else {
+            counters.ok.inc();
+        }
         self.link.on_response(running);
     }
 

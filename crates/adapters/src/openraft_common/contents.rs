@@ -33,9 +33,11 @@ pub(crate) fn knows_sizes<K: 'static>(bytes: impl FnOnce() -> u64) -> bool {
 }
 
 /// Records the commit latency of the commands in one committed entry. The observations form one
-/// [`Group`], so they appear in the same metrics snapshot.
+/// [`Group`], so they appear in the same metrics snapshot, unless the probe has sampled timing.
 pub struct Commit<'a> {
-    group: Group,
+    /// `None` while most observations are skipped.
+    group: Option<Group>,
+    is_sampled: bool,
     latency: &'a Histogram,
     sampling: &'a Sampling,
     now: Stamp,
@@ -44,7 +46,8 @@ pub struct Commit<'a> {
 impl<'a> Commit<'a> {
     #[inline]
     pub(super) fn new(latency: &'a Histogram, sampling: &'a Sampling, now: Stamp) -> Self {
-        Self { group: tachometer_engine::group(), latency, sampling, now }
+        let group = (!sampling.is_active(Kind::Commit)).then(tachometer_engine::group);
+        Self { group, is_sampled: sampling.is_enabled(), latency, sampling, now }
     }
 
     /// Records the latency of commands that were proposed at the time `at`. `commands` is the
@@ -52,7 +55,12 @@ impl<'a> Commit<'a> {
     #[inline]
     pub fn proposed_at(&self, at: Stamp, commands: u64) {
         let (latency_ns, now) = (self.now.ns_since(at), Instant::of(self.now));
-        self.sampling.record_in(&self.group, Kind::Commit, self.latency, latency_ns, commands, now);
+        match &self.group {
+            Some(group) if !self.is_sampled => group.record_n(self.latency, latency_ns, commands),
+            _ => {
+                self.sampling.record_or_skip(Kind::Commit, self.latency, latency_ns, commands, now)
+            }
+        }
     }
 }
 

@@ -5,10 +5,10 @@
 //! upper bounds of the other indexes and of the counts, so exporting the newest values keeps those in
 //! order. They are read again after the cut, and [amend](Amendments) the snapshot.
 
+use crate::consensus::timeline::Timeline;
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 use tachometer_catalogue::raft::RaftMetrics;
-use tachometer_engine::adapter::probe::Published;
 use tachometer_engine::adapter::{Amendments, attached};
 use tachometer_engine::{Counter, Gauge, Registry};
 use tachometer_support::sync::Mutex;
@@ -20,13 +20,9 @@ pub(crate) type CountedIndex = Arc<Mutex<u64>>;
 #[derive(Default)]
 struct CountedIndexes(Mutex<HashMap<usize, Weak<Mutex<u64>>>>);
 
-#[repr(C)]
 pub(crate) struct Indexes {
-    // Only the log's task writes these.
-    pub last: Published,
-    committed: Published,
-    /// The highest `committed` so far, which does not fall when the node restarts.
-    highest_committed: Published,
+    /// Holds the two indexes, in a cache line that the hooks write anyway.
+    timeline: Arc<Timeline>,
 
     state: Mutex<State>,
     nodes: Arc<CountedIndexes>,
@@ -39,6 +35,8 @@ pub(crate) struct Indexes {
 struct State {
     /// The index up to which this probe has counted commits. A node that restarts reports them again.
     counted: u64,
+    /// The highest commit index before the last start of a node.
+    earlier_committed: u64,
     /// `None` while the gauges are not updated.
     reported: Option<Reported>,
 }
@@ -51,13 +49,10 @@ pub(crate) struct Reported {
 }
 
 impl Indexes {
-    pub fn new(registry: &Registry, metrics: &RaftMetrics) -> Indexes {
-        let (last, committed, highest_committed, state) = Default::default();
+    pub fn new(registry: &Registry, metrics: &RaftMetrics, timeline: Arc<Timeline>) -> Indexes {
         Indexes {
-            last,
-            committed,
-            highest_committed,
-            state,
+            timeline,
+            state: Mutex::default(),
             nodes: attached(registry, "", CountedIndexes::default),
             last_log_index: metrics.last_log_index.clone(),
             commit_index: metrics.commit_index.clone(),
@@ -67,19 +62,19 @@ impl Indexes {
 
     /// Called when a node starts, which may have lost the log of its predecessor.
     pub fn on_started(&self, last: u64) {
-        self.committed.set(self.committed.get().min(last));
-        self.last.set(last);
+        self.restore_committed(self.timeline.commit_index.get().min(last));
+        self.timeline.last_index.set(last);
     }
 
-    #[inline]
-    pub fn set_committed(&self, index: u64) {
-        self.committed.set(index);
-        self.highest_committed.set(self.highest_committed().max(index));
+    /// Sets the commit index of a node that starts, which may be below that of its predecessor.
+    pub fn restore_committed(&self, index: u64) {
+        raise(&mut self.state.lock().earlier_committed, self.timeline.commit_index.get());
+        self.timeline.commit_index.set(index);
     }
 
-    #[inline]
+    /// Unlike the commit index, this does not fall when the node restarts.
     pub fn highest_committed(&self) -> u64 {
-        self.highest_committed.get()
+        self.state.lock().earlier_committed.max(self.timeline.commit_index.get())
     }
 
     /// Leaves the entries up to `index` out of the count of commits.
@@ -116,7 +111,9 @@ impl Indexes {
     }
 
     pub fn amend(&self, amendments: &mut Amendments) {
-        let State { counted, reported: Some(reported) } = &mut *self.state.lock() else { return };
+        let State { counted, reported: Some(reported), .. } = &mut *self.state.lock() else {
+            return;
+        };
         self.export(reported, counted);
         amendments.counter(&self.entries_committed);
         amendments.gauge(&self.commit_index);
@@ -124,9 +121,10 @@ impl Indexes {
     }
 
     fn export(&self, reported: &Reported, counted: &mut u64) -> u64 {
-        let committed = self.committed.get().max(reported.committed);
+        let committed = self.timeline.commit_index.get().max(reported.committed);
         // A snapshot, or an append during a pause, extends the log unseen.
-        self.last_log_index.set(self.last.get().max(reported.last).max(committed) as f64);
+        self.last_log_index
+            .set(self.timeline.last_index.get().max(reported.last).max(committed) as f64);
         self.commit_index.set(committed as f64);
         let new = raise(counted, committed).min(raise(&mut reported.counted.lock(), committed));
         self.entries_committed.add(new);

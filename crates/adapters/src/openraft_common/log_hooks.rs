@@ -110,7 +110,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     /// Called at startup with the commit index that the log has saved.
     pub fn on_commit_index_read(&self, index: u64) {
         if let Some(shared) = &self.shared {
-            shared.indexes.set_committed(index);
+            shared.indexes.restore_committed(index);
         }
     }
 
@@ -118,7 +118,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     #[inline]
     pub fn on_committed(&mut self, index: u64) -> Option<LogCall<'_, Id, K>> {
         let shared = self.shared.as_deref()?;
-        shared.indexes.set_committed(index);
+        shared.replica.timeline.commit_index.set(index);
         if shared.is_paused() {
             self.writer.forget_from(0);
             return None;
@@ -185,7 +185,8 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     pub fn on_truncated(&mut self, from: u64) {
         if let Some(shared) = &self.shared {
             shared.replica.append_history.lock().truncate(from);
-            shared.indexes.last.set(shared.indexes.last.get().min(from.saturating_sub(1)));
+            let last = &shared.replica.timeline.last_index;
+            last.set(last.get().min(from.saturating_sub(1)));
             self.writer.forget_from(from);
         }
     }
@@ -256,7 +257,7 @@ impl<Id: NodeId, K> Append<'_, Id, K> {
         let Append { call: LogCall(shared), started, entry_count, is_leader, .. } = self;
         let (replica, timeline) = (&shared.replica, &shared.replica.timeline);
         if let Some(first) = self.first_index {
-            shared.indexes.last.set(first + entry_count - 1);
+            timeline.last_index.set(first + entry_count - 1);
         }
         let durable_at = (!shared.flushes.is_timed_by_log()).then(now);
         if let Some(durable_at) = durable_at {

@@ -204,9 +204,8 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
             let count = so_far.saturating_sub(recorded);
             recorded += count;
             if count > 0 && !sampling.skip(Kind::Write, timing.total(), count, now) {
-                recording.add(&timing, count);
-                if sampling.is_attached(Kind::Write) {
-                    timing.add_to_sample(sampling, count, now);
+                if !sampling.is_enabled() || timing.must_record(sampling, count, now) {
+                    recording.add(&timing, count);
                 }
                 recorder.list(&timing, indexes.end - 1);
             }

@@ -14,12 +14,17 @@ use crate::consensus::Reads;
 use crate::consensus::members::{Roles, count_changes};
 use crate::consensus::operations::{LOG_WRITE, SNAPSHOT_BUILD};
 use crate::consensus::replica::Replica;
+use crate::consensus::sampling::Kind;
+use crate::consensus::tally::Tally;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use tachometer_catalogue::raft::SnapshotTrigger;
 use tachometer_engine::adapter::{add_amending_collector, add_weak_collector};
 use tachometer_engine::{Collector, Error, Registry};
 use tachometer_support::sync::Mutex;
+
+/// The requests of further leaders are counted directly, which is slower.
+const TALLIED_LEADERS: usize = 6;
 
 /// The state of one probe. `K` is the application's implementation of `Contents`.
 ///
@@ -35,7 +40,7 @@ pub(crate) struct ProbeState<Id, K> {
     /// Whether the application reports its reads. Relaxed, like `is_paused`.
     pub has_reads: AtomicBool,
     pub flushes: Arc<Flushes>,
-    pub indexes: Arc<Indexes>,
+
     pub node: Id,
     pub contents: K,
     pub votes: Votes,
@@ -60,6 +65,9 @@ pub(crate) struct ProbeState<Id, K> {
     /// Copies the metrics that the node reports into the gauges.
     pub gauge_updates: Arc<GaugeUpdates>,
     pub pulse: Arc<Pulse>,
+    pub indexes: Arc<Indexes>,
+    /// The first leaders of this node, and their requests that sampled timing has yet to count.
+    received: [(OnceLock<Id>, Tally); TALLIED_LEADERS],
     /// Read the operations, run `gauge_updates` and `pulse`, count the slowest write, and amend `indexes`.
     collectors: [Collector; 5],
 }
@@ -84,7 +92,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let pulse = Arc::new(Pulse::new(replica.condition.metrics.loop_silence.clone()));
         // A write can end after its node, so this does not depend on the updater.
         let slowest = add_weak_collector(registry, &timeline, |it| it.recorder.publish_slowest());
-        let indexes = Arc::new(Indexes::new(registry, &replica.metrics));
+        let indexes = Arc::new(Indexes::new(registry, &replica.metrics, timeline.clone()));
         Ok(Self {
             replica,
             flushes: Arc::new(Flushes::new(flush_blocks_node, timeline, log_writes, durations)),
@@ -95,6 +103,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             has_proposal_times,
             has_reads: AtomicBool::new(false),
             votes: Votes::default(),
+            received: Default::default(),
             direct_writes: DirectWrites::default(),
             lives: Mutex::default(),
             has_started: AtomicBool::new(false),
@@ -160,8 +169,28 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     pub fn on_append_received(&self, leader: &Id) {
         if *leader != self.node {
             self.votes.end_pre_vote();
-            if !self.replica.members.count_append_from(leader) {
-                self.replica.members.count_first_append_from(leader, &self.replica.peer(leader));
+            if self.replica.timeline.sampling.is_active(Kind::Append)
+                && let Some((_, tally)) =
+                    self.received.iter().find(|(id, _)| id.get() == Some(leader))
+            {
+                tally.add(1);
+            } else if !self.replica.members.count_append_from(leader) {
+                self.on_new_leader(leader);
+            }
+        }
+    }
+
+    #[cold]
+    fn on_new_leader(&self, leader: &Id) {
+        self.replica.members.count_first_append_from(leader, &self.replica.peer(leader));
+        _ = self.received.iter().any(|(id, _)| id.get_or_init(|| leader.clone()) == leader);
+    }
+
+    /// Adds the tallied requests to their counters.
+    pub(super) fn count_received(&self) {
+        for (id, tally) in &self.received {
+            if let (requests @ 1.., Some(id)) = (tally.take(), id.get()) {
+                self.replica.peer(id).as_peer().metrics.append_entries_received.add(requests);
             }
         }
     }

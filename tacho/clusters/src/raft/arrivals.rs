@@ -2,11 +2,19 @@
 
 use std::num::NonZeroU32;
 
+use super::config::MAX_COMMANDS_PER_ENTRY;
 use super::types::Command;
 use crate::clock::Stamp;
 
-/// While its leader samples, a client timestamps one command in this many.
+/// A node that samples looks at no fewer than one in this many of its operations.
 pub const SAMPLED_ONE_IN: NonZeroU32 = NonZeroU32::new(32).unwrap();
+
+/// Returns for how many commands a client takes one timestamp while its leader samples. A batch needs about
+/// one, and has the commands of half of the clients, unless those have a fixed `rate`.
+pub fn commands_per_stamp(clients: usize, rate: Option<NonZeroU32>) -> NonZeroU32 {
+    let batch = if rate.is_some() { 0 } else { (clients / 2).min(MAX_COMMANDS_PER_ENTRY) };
+    NonZeroU32::new(batch as u32).map_or(SAMPLED_ONE_IN, |batch| batch.max(SAMPLED_ONE_IN))
+}
 
 /// The commands that a timestamp stands for.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -49,11 +57,19 @@ impl Gatherer {
     #[inline]
     pub fn gather(&mut self, commands: &mut [Command], now: Stamp) {
         let mut stamped = 0;
-        for position in 0..commands.len() {
-            if commands[position].proposed_at != Stamp::NONE {
-                commands[stamped].proposed_at =
-                    std::mem::replace(&mut commands[position].proposed_at, Stamp::NONE);
-                stamped += 1;
+        for start in (0..commands.len()).step_by(8) {
+            let bits = |eight: &[Command; 8]| {
+                eight.iter().fold(0, |bits, it| bits | it.proposed_at.to_bits())
+            };
+            if commands[start..].first_chunk().map(bits) == Some(Stamp::NONE.to_bits()) {
+                continue;
+            }
+            for position in start..commands.len().min(start + 8) {
+                if commands[position].proposed_at != Stamp::NONE {
+                    commands[stamped].proposed_at =
+                        std::mem::replace(&mut commands[position].proposed_at, Stamp::NONE);
+                    stamped += 1;
+                }
             }
         }
         match commands.get_mut(stamped / 2) {

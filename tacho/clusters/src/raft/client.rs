@@ -15,7 +15,6 @@ use tokio::time::{Instant, Sleep};
 
 use tachometer::Sampler;
 
-use super::arrivals::SAMPLED_ONE_IN;
 use super::router::{Endpoint, Router};
 use super::types::{Command, Value};
 use crate::clock::Stamp;
@@ -119,10 +118,10 @@ impl Client {
     }
 
     /// Makes a client that would time every command time fewer while its leader samples.
-    pub(super) fn sample_with_leader(mut self) -> Self {
+    pub(super) fn sample_with_leader(mut self, one_in: NonZeroU32) -> Self {
         if matches!(self.timing, Timing::Always) {
             self.timing =
-                Timing::WithLeader { sampler: Sampler::one_in(SAMPLED_ONE_IN), is_sampling: false };
+                Timing::WithLeader { sampler: Sampler::one_in(one_in), is_sampling: false };
         }
         self
     }

@@ -63,7 +63,7 @@ impl Cluster {
                 None => Storage::in_memory(),
             };
             let probe = match &config.metrics {
-                Some(registry) if config.sampled_timing => {
+                Some(registry) if config.sampled_timing.is_some() => {
                     NodeProbe::register_sampled(registry, &config.group_name(), id)
                 }
                 Some(registry) => {
@@ -112,7 +112,10 @@ impl Cluster {
     pub fn client(&self) -> Client {
         let sample_every = self.config.metrics.as_ref().map(|_| self.config.sample_every);
         let client = Client::new(self.router.clone(), sample_every);
-        if self.config.sampled_timing { client.sample_with_leader() } else { client }
+        match self.config.sampled_timing {
+            Some(one_in) => client.sample_with_leader(one_in),
+            None => client,
+        }
     }
 
     /// Pauses or resumes recording metrics for entries and RPCs. tachometer's threads keep running.

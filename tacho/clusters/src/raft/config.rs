@@ -76,8 +76,8 @@ pub struct ClusterConfig {
     pub reports_requests: bool,
     /// One in this many commands is timed from its proposal to its commit.
     pub sample_every: NonZeroU32,
-    /// Whether the probes use sampled timing.
-    pub sampled_timing: bool,
+    /// If set, the probes use sampled timing, during which clients time one command in this many.
+    pub sampled_timing: Option<NonZeroU32>,
     pub snapshot_after_entries: u64,
     pub snapshot_after_bytes: u64,
     /// The delay of each append request to one follower: the node whose ID follows the leader's,
@@ -95,7 +95,7 @@ impl ClusterConfig {
             metrics: Some(Registry::new()),
             reports_requests: true,
             sample_every: DEFAULT_SAMPLE_EVERY,
-            sampled_timing: false,
+            sampled_timing: None,
             snapshot_after_entries: SNAPSHOT_AFTER_ENTRIES,
             snapshot_after_bytes: SNAPSHOT_AFTER_BYTES,
             follower_delay: None,

@@ -216,7 +216,7 @@ impl Node {
         }
         if self.timeline.has_led() {
             let indexes = first..index.saturating_add(1);
-            if is_timed && self.timeline.sampling.is_attached(Kind::Write) {
+            if is_timed && self.timeline.sampling.is_enabled() {
                 self.end_writes::<true>(indexes, now, true);
             } else {
                 self.end_writes::<false>(indexes, now, is_timed);
@@ -263,11 +263,10 @@ impl Node {
                 // An entry has no times of its own if the marks were full.
                 let timing = part.proposed(*at, *log).unwrap_or_else(|| Timing::unknown(*at, now));
                 let timing = recorder.since(*arrived, timing);
-                recording.add(&timing, end - indexes.start);
-                recorder.list(&timing, end - 1);
-                if IS_SAMPLED {
-                    timing.add_to_sample(&timeline.sampling, end - indexes.start, now);
+                if !IS_SAMPLED || timing.must_record(&timeline.sampling, end - indexes.start, now) {
+                    recording.add(&timing, end - indexes.start);
                 }
+                recorder.list(&timing, end - 1);
             }
             indexes.start = end;
             if indexes.is_empty() {

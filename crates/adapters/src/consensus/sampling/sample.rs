@@ -5,9 +5,10 @@
 
 use super::Target;
 use crate::consensus::stages::STAGES;
+use crate::consensus::sync::Published;
+use crate::consensus::tally::Tally;
 use crate::consensus::{MS, STALL_NS};
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 const BUCKETS: usize = bucket_of(STALL_NS) + 1;
 
@@ -36,27 +37,26 @@ fn scale(value: u64, part: u64, whole: u64, offset: u64) -> u64 {
 
 #[derive(Debug, Default)]
 pub(super) struct Sample {
-    last_window: AtomicU64,
-    /// The number of windows with operations.
-    windows: AtomicU64,
+    last_window: Published,
+    /// The number of windows with operations. Threads that race can count one twice.
+    windows: Tally,
     /// The latest value and the count of each bucket. The collector allocates them once the rate is high.
-    buckets: OnceLock<Box<[[AtomicU64; 2]]>>,
+    buckets: OnceLock<Box<[(Published, Tally)]>>,
     /// The time in each stage, and the time of those operations that is in no stage.
-    stages: [AtomicU64; STAGES + 1],
+    stages: [Tally; STAGES + 1],
 }
 
 impl Sample {
     /// `value` is below [`STALL_NS`].
     pub fn add(&self, window: u64, value: u64, count: u64) {
-        if self.last_window.load(Relaxed) != window
-            && self.last_window.swap(window, Relaxed) != window
-        {
-            self.windows.fetch_add(1, Relaxed);
+        if self.last_window.get() != window {
+            self.last_window.set(window);
+            self.windows.add(1);
         }
         if let Some(buckets) = self.buckets.get() {
-            let [latest, total] = &buckets[bucket_of(value)];
-            latest.store(value, Relaxed);
-            total.fetch_add(count, Relaxed);
+            let (latest, total) = &buckets[bucket_of(value)];
+            latest.set(value);
+            total.add(count);
         }
     }
 
@@ -65,35 +65,35 @@ impl Sample {
         for (sum, nanos) in
             self.stages.iter().zip(stages.iter().chain([&rest])).filter(|it| *it.1 > 0)
         {
-            sum.fetch_add(nanos.wrapping_mul(count), Relaxed);
+            sum.add(nanos.wrapping_mul(count));
         }
     }
 
     pub fn keep_values(&self) {
-        let bucket = |bucket| [least_value(bucket), 0].map(AtomicU64::new);
+        let bucket = |bucket| {
+            let latest = Published::default();
+            latest.set(least_value(bucket));
+            (latest, Tally::default())
+        };
         self.buckets.get_or_init(|| (0..BUCKETS).map(bucket).collect());
     }
 
-    fn used_buckets(&self) -> impl Iterator<Item = &[AtomicU64; 2]> {
-        self.buckets.get().into_iter().flatten().filter(|[_, count]| count.load(Relaxed) > 0)
+    fn used_buckets(&self) -> impl Iterator<Item = &(Published, Tally)> {
+        self.buckets.get().into_iter().flatten().filter(|(_, count)| count.peek() > 0)
     }
 
     pub fn read(&self) -> Distribution {
-        let values =
-            self.used_buckets().map(|[value, count]| (value.load(Relaxed), count.load(Relaxed)));
-        Distribution {
-            values: values.collect(),
-            stages: self.stages.each_ref().map(|sum| sum.load(Relaxed)),
-        }
+        let values = self.used_buckets().map(|(value, count)| (value.get(), count.peek()));
+        Distribution { values: values.collect(), stages: self.stages.each_ref().map(Tally::peek) }
     }
 
     /// Empties the sample, and returns its number of windows.
     pub fn restart(&self) -> u64 {
         self.used_buckets()
-            .map(|[_, count]| count)
+            .map(|(_, count)| count)
             .chain(&self.stages)
-            .for_each(|word| word.store(0, Relaxed));
-        self.windows.swap(0, Relaxed)
+            .for_each(|word| _ = word.take());
+        self.windows.take()
     }
 }
 
@@ -126,8 +126,11 @@ impl Distribution {
     /// Returns the limit that follows the `current` one, which is 0 if nothing is skipped. Returns `None`
     /// unless this has values below both.
     pub fn limit(&self, current: u64) -> Option<u64> {
+        // A sample seldom has the highest ordinary values, so the limit falls slowly.
+        let lowest = bucket_of(current).saturating_sub(1);
         let current = if current == 0 { STALL_NS } else { current };
         let bucket = (bucket_of(self.percentile(98)?) + 1 + MARGIN)
+            .max(lowest)
             .min(bucket_of((MEDIANS * self.percentile(50)?).max(HARMLESS_NS)))
             .min(bucket_of(current) + MARGIN);
         (self.count_below(current) > 0).then(|| least_value(bucket).min(STALL_NS))
