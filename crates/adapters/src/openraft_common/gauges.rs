@@ -49,7 +49,6 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         move || {
             let Some(state) = state.upgrade() else { return false };
             let report = read();
-            state.count_received();
             let failure =
                 report.failure.or(state.lives.lock().has_panicked.then_some(Failure::Other));
             state.replica.set_failure(failure);
@@ -84,9 +83,6 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 
     pub(super) fn publish_stopped(&self) {
-        // No updater will count the requests that still arrive.
-        self.replica.timeline.sampling.on_trouble();
-        self.count_received();
         self.votes.on_stopped();
         self.pulse.stop();
         self.indexes.freeze();

@@ -72,7 +72,7 @@ impl Cluster {
         };
         let probes: Result<Vec<Probe>, _> = (1..=REPLICAS).map(probe).collect();
         let probes = probes.context("the replicas' metrics cannot be registered")?;
-        let switch = Arc::new(Switch::new(Members::new(), &probes));
+        let switch = Switch::new(Members::new(), &probes);
         let confirmations = Arc::<Confirmations>::default();
         let replica =
             |(id, probe)| ReplicaState::new(id, switch.clone(), confirmations.clone(), probe);

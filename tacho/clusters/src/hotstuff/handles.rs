@@ -23,19 +23,21 @@ labels! {
     }
 }
 
-/// The handles of one replica.
+/// The handles of one replica. Most hooks need only the first two fields.
 #[derive(Debug)]
+#[repr(C)]
 pub struct Handles {
     /// Whether recording is paused.
     pub is_paused: AtomicBool,
+    /// `None` while the replica is stopped. hotstuff_rs has several threads, which share it.
+    pub validator: Mutex<Option<Validator>>,
     pub metrics: HotStuffMetrics,
     /// Records the commit duration of each block, and lists the slowest blocks by height.
     pub block_stages: Stages<BlockStage>,
-    /// `None` while the replica is stopped. hotstuff_rs has several threads, which share it.
-    pub validator: Mutex<Option<Validator>>,
+
     /// The series for each other replica, by its position.
     peers: [Option<PeerMetrics>; REPLICAS as usize],
-    registry: Registry,
+    pub registry: Registry,
     id: ReplicaId,
 }
 

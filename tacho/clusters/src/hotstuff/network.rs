@@ -11,10 +11,12 @@
 //! timeout votes, because that certificate crashes a replica that rejoins ("non-increasing view").
 //! Lagging replicas instead learn the view from the advance-view messages that all replicas send.
 
+mod traffic;
+
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use borsh::{BorshDeserialize, BorshSerialize};
@@ -27,10 +29,12 @@ use hotstuff_rs::types::data_types::CryptoHash;
 use hotstuff_rs::types::update_sets::ValidatorSetUpdates;
 use hotstuff_rs::types::validator_set::ValidatorSet;
 use parking_lot::{Mutex, RwLock};
+use tachometer::Collector;
 use tachometer::catalogue::hotstuff2::Connection::{Inbound, Outbound};
 use tachometer::catalogue::hotstuff2::Disconnection::{Closed, Shutdown};
 use tachometer::catalogue::hotstuff2::{ConnectionError, Message as MessageKind};
 
+use self::traffic::Traffic;
 use super::config::{Members, REPLICAS, ReplicaId, position};
 use super::links::{LinkEvent, Links};
 use super::priority;
@@ -70,6 +74,9 @@ struct Port {
     is_muted: AtomicBool,
     is_byzantine: AtomicBool,
     links: Mutex<Links>,
+    /// By the position of the peer.
+    sent: [Traffic; REPLICAS as usize],
+    received: [Traffic; REPLICAS as usize],
     /// Records the replica's metrics.
     probe: Probe,
 }
@@ -86,6 +93,8 @@ pub struct Switch {
     ports: Vec<Port>,
     /// The latency of every message, in milliseconds.
     delay_ms: AtomicU64,
+    /// Publishes the traffic, if there are metrics.
+    collector: Option<Collector>,
 }
 
 impl fmt::Debug for Switch {
@@ -96,9 +105,15 @@ impl fmt::Debug for Switch {
 
 impl Switch {
     /// Creates a network with one replica for each of `probes`, numbered from 1.
-    pub fn new(members: Members, probes: &[Probe]) -> Self {
+    pub fn new(members: Members, probes: &[Probe]) -> Arc<Self> {
         let ports = probes.iter().map(|probe| Port { probe: probe.clone(), ..Port::default() });
-        Self { members, ports: ports.collect(), delay_ms: AtomicU64::new(0) }
+        Arc::new_cyclic(|switch: &Weak<Self>| {
+            let switch = switch.clone();
+            let publish = move || switch.upgrade().iter().for_each(|it| it.publish_traffic());
+            let collector =
+                probes.iter().find_map(Probe::registry).map(|it| it.add_collector(publish));
+            Self { members, ports: ports.collect(), delay_ms: AtomicU64::new(0), collector }
+        })
     }
 
     pub fn members(&self) -> &Members {
@@ -303,10 +318,7 @@ impl Endpoint {
     fn transmit(&self, to: ReplicaId, kind: MessageKind, bytes: &Arc<[u8]>) {
         let probe = self.probe();
         let count = |len: usize| {
-            probe.record_peer(to, |peer| {
-                peer.sent(kind).inc();
-                peer.bytes_sent.add(len as u64);
-            });
+            probe.record(|_| self.switch.port(self.id).sent[position(to)].count(kind, len));
         };
         let payload = Payload::Message(kind, bytes.clone());
         if let Err(error) = self.switch.deliver(self.id, to, payload, || count(bytes.len())) {
@@ -319,9 +331,8 @@ impl Endpoint {
     /// Decodes a message from `origin`, and records what it shows.
     fn decode(&self, origin: ReplicaId, kind: MessageKind, bytes: &[u8]) -> Option<Message> {
         let (members, probe) = (&self.switch.members, self.probe());
-        probe.record_peer(origin, |peer| {
-            peer.received(kind).inc();
-            peer.bytes_received.add(bytes.len() as u64);
+        probe.record(|_| {
+            self.switch.port(self.id).received[position(origin)].count(kind, bytes.len())
         });
         let message = Message::try_from_slice(bytes).ok()?;
         if probe.is_recording() {

@@ -74,9 +74,16 @@ impl Claim {
     }
 }
 
+/// What is kept of a [`PhaseCertificate`], without an allocation.
+#[derive(PartialEq)]
+struct Certificate {
+    claim: Claim,
+    signatures: [Option<SignatureBytes>; REPLICAS as usize],
+}
+
 /// Returns whether more than two thirds of the voting power has signed `certificate`.
-fn is_valid(certificate: &PhaseCertificate, members: &Members) -> bool {
-    let claim = Claim::of_certificate(certificate);
+fn is_valid(certificate: &Certificate, members: &Members) -> bool {
+    let claim = certificate.claim;
     let mut signed_power = 0;
     for ((signer, power), signature) in (1..).zip(VOTING_POWERS).zip(certificate.signatures.iter())
     {
@@ -89,16 +96,44 @@ fn is_valid(certificate: &PhaseCertificate, members: &Members) -> bool {
     3 * signed_power > 2 * VOTING_POWERS.iter().sum::<u64>()
 }
 
-fn keep<T>(recent: &mut VecDeque<T>, item: T) {
-    recent.truncate(KEPT_PER_SENDER - 1);
-    recent.push_front(item);
+/// The latest items from one sender, newest first. Each is stored with the highest view before it, so that a
+/// search for the current view ends at once.
+struct Recent<T> {
+    highest_view: u64,
+    items: VecDeque<(u64, T)>,
+}
+
+impl<T> Default for Recent<T> {
+    fn default() -> Self {
+        Self { highest_view: 0, items: VecDeque::new() }
+    }
+}
+
+impl<T> Recent<T> {
+    fn keep(&mut self, view: ViewNumber, item: T) {
+        self.items.truncate(KEPT_PER_SENDER - 1);
+        self.items.push_front((self.highest_view, item));
+        self.highest_view = self.highest_view.max(view.int());
+    }
+
+    /// Returns all items of `view`, and possibly others.
+    fn around(&self, view: ViewNumber) -> impl Iterator<Item = &T> {
+        self.items.iter().scan(self.highest_view, move |highest, (earlier, item)| {
+            (*highest >= view.int()).then(|| {
+                *highest = *earlier;
+                item
+            })
+        })
+    }
 }
 
 /// The recent claims and certificates from each sender, indexed by its ID minus 1.
 #[derive(Default)]
 pub(super) struct Witness {
-    claims: [VecDeque<Claim>; REPLICAS as usize],
-    certificates: [VecDeque<PhaseCertificate>; REPLICAS as usize],
+    claims: [Recent<Claim>; REPLICAS as usize],
+    certificates: [Recent<Certificate>; REPLICAS as usize],
+    /// The claim of the last certificate, if no other contradicts it. Its copies need no search.
+    undisputed: Option<Claim>,
 }
 
 impl Witness {
@@ -134,13 +169,13 @@ impl Witness {
 
     fn examine_claim(&mut self, sender: ReplicaId, claim: Claim, probe: &Probe) {
         let earlier = &mut self.claims[sender as usize - 1];
-        if earlier.contains(&claim) {
+        if earlier.around(claim.step.view).any(|other| *other == claim) {
             return;
         }
-        if earlier.iter().any(|other| other.contradicts(&claim)) {
+        if earlier.around(claim.step.view).any(|other| other.contradicts(&claim)) {
             probe.report(|it| it.misbehaved(position(sender), Equivocation));
         }
-        keep(earlier, claim);
+        earlier.keep(claim.step.view, claim);
     }
 
     fn examine_vote(
@@ -152,7 +187,11 @@ impl Witness {
     ) {
         let claim = Claim::of_vote(vote);
         let as_proposal = Claim { step: Step { phase: None, ..claim.step }, ..claim };
-        let is_disputed = self.claims.iter().flatten().any(|other| other.contradicts(&as_proposal));
+        let is_disputed = self
+            .claims
+            .iter()
+            .flat_map(|it| it.around(vote.view))
+            .any(|other| other.contradicts(&as_proposal));
         if is_disputed && !claim.is_signed(members, sender, &vote.signature) {
             probe.report(|it| it.misbehaved(position(sender), InvalidSignature));
         } else {
@@ -167,17 +206,23 @@ impl Witness {
         members: &Members,
         probe: &Probe,
     ) {
-        if certificate.is_genesis_pc()
-            || self.certificates[sender as usize - 1].contains(certificate)
-        {
+        if certificate.is_genesis_pc() {
             return;
         }
-        let claim = Claim::of_certificate(certificate);
-        let earlier = || self.certificates.iter().flatten();
-        let is_rival = |other: &&PhaseCertificate| Claim::of_certificate(other).contradicts(&claim);
-        let is_same = |other: &&PhaseCertificate| Claim::of_certificate(other) == claim;
-        if earlier().any(|other| is_rival(&other)) {
-            if !is_valid(certificate, members) {
+        let (claim, view) = (Claim::of_certificate(certificate), certificate.view);
+        let mut signatures = certificate.signatures.iter();
+        let certificate =
+            Certificate { claim, signatures: std::array::from_fn(|_| *signatures.next()?) };
+        if self.certificates[sender as usize - 1].around(view).any(|it| *it == certificate) {
+            return;
+        }
+        let earlier = || self.certificates.iter().flat_map(|it| it.around(view));
+        let is_rival = |other: &&Certificate| other.claim.contradicts(&claim);
+        let is_same = |other: &&Certificate| other.claim == claim;
+        let has_rival = self.undisputed != Some(claim) && earlier().any(|other| is_rival(&other));
+        self.undisputed = (!has_rival).then_some(claim);
+        if has_rival {
+            if !is_valid(&certificate, members) {
                 return probe.report(|it| it.misbehaved(position(sender), InvalidCertificate));
             }
             // Several peers relay each certificate, and only the first copy is counted.
@@ -187,7 +232,7 @@ impl Witness {
                 probe.report(|it| it.safety_violated(SafetyViolation::ConflictingCertificate));
             }
         }
-        keep(&mut self.certificates[sender as usize - 1], certificate.clone());
+        self.certificates[sender as usize - 1].keep(view, certificate);
     }
 }
 

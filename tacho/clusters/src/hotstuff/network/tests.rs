@@ -27,7 +27,7 @@ fn test_network() -> TestNetwork {
         Engine::builder().registry(&registry).manual(&clock).start().expect("the engine starts");
     let probe = |id| Probe::register(&registry, id).expect("the metrics register");
     let probes: Vec<Probe> = (1..=REPLICAS).map(probe).collect();
-    let switch = Arc::new(Switch::new(Members::new(), &probes));
+    let switch = Switch::new(Members::new(), &probes);
     let endpoints = (1..=REPLICAS).map(|id| switch.connect(id)).collect();
     TestNetwork { engine, switch, endpoints }
 }

@@ -89,6 +89,15 @@ impl Probe {
         self.active_handles().and_then(|handles| handles.peer(id)).map(updates);
     }
 
+    /// Returns the series about the replica `id`, even during a pause.
+    pub(super) fn peer(&self, id: ReplicaId) -> Option<&PeerMetrics> {
+        self.handles.as_ref()?.peer(id)
+    }
+
+    pub(super) fn registry(&self) -> Option<&Registry> {
+        self.handles.as_ref().map(|handles| &handles.registry)
+    }
+
     /// A transaction was validated. One in [`VALIDATION_SAMPLE_EVERY`] is timed.
     pub fn transaction_validated(&self, validity: Validity, started_at: Stamp) {
         self.record(|HotStuffMetrics { state, .. }| {
