@@ -130,6 +130,7 @@ impl<S: System> Session<'_, S> {
     /// Starts a cluster, profiles it and stops it.
     async fn run(&mut self, metrics: Option<&Registry>, time: Duration) -> anyhow::Result<Run> {
         let (system, load) = start_and_warm_up::<S>(self.args, metrics, self.sample_every).await?;
+        tokio::time::sleep(self.args.settling_time()).await;
         let run = self.profile(&load, time, metrics.is_some()).await;
         load.stop().await;
         let check_result = system.check().await;

@@ -7,6 +7,7 @@ use std::fmt;
 use std::future::Future;
 use std::num::NonZeroU32;
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::Serialize;
 pub use tacho_clusters::context::{RunContext, Tasks, Ticker};
@@ -67,6 +68,11 @@ pub trait Flags {
     /// Adjusts the result of [`System::sampled_latencies`] to these flags.
     fn sampled(&self, latencies: Vec<SampledLatency>) -> Vec<SampledLatency> {
         latencies
+    }
+
+    /// Returns for how long after the warm-up the cost of metrics still changes.
+    fn settling_time(&self) -> Duration {
+        Duration::ZERO
     }
 }
 

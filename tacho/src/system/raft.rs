@@ -10,7 +10,7 @@ use tachometer::facade::openraft::SAMPLE_EVERY;
 use super::{Descriptor, Flags, RunContext, SampledLatency, System, Tasks};
 use crate::alerts;
 use crate::cli::{RaftArgs, RunArgs};
-use crate::raft::arrivals::{SAMPLED_ONE_IN, commands_per_stamp};
+use crate::raft::arrivals::{SAMPLED_ONE_IN, commands_per_stamp, stamps_per_latency};
 use crate::raft::cluster::Cluster;
 use crate::raft::config::{ClusterConfig, NODES};
 use crate::raft::groups::{self, Groups};
@@ -59,15 +59,22 @@ impl Flags for RaftArgs {
                 row: Some(row),
             }));
         }
+        let stamps = commands_per_stamp(self.run.clients, self.run.rate);
         // The share depends on the rate, and this is the least.
         for latency in latencies.iter_mut().filter(|it| self.sampled_timing && it.one_in.get() == 1)
         {
             latency.one_in = match latency.row {
-                Some(COMMIT | CLIENT_WRITE) => commands_per_stamp(self.run.clients, self.run.rate),
+                Some(COMMIT) => stamps,
+                Some(CLIENT_WRITE) => stamps.saturating_mul(stamps_per_latency(stamps)),
                 _ => SAMPLED_ONE_IN,
             };
         }
         latencies
+    }
+
+    fn settling_time(&self) -> Duration {
+        // Sampling begins after two snapshots under load.
+        Duration::from_secs(if self.sampled_timing { 2 } else { 0 })
     }
 
     fn setup(&self) -> Setup {

@@ -16,6 +16,12 @@ pub fn commands_per_stamp(clients: usize, rate: Option<NonZeroU32>) -> NonZeroU3
     NonZeroU32::new(batch as u32).map_or(SAMPLED_ONE_IN, |batch| batch.max(SAMPLED_ONE_IN))
 }
 
+/// Returns for how many timestamps a client then records one latency of its own. Large batches mean a rate at
+/// which far fewer are enough.
+pub fn stamps_per_latency(commands_per_stamp: NonZeroU32) -> NonZeroU32 {
+    commands_per_stamp.div_ceil(SAMPLED_ONE_IN)
+}
+
 /// The commands that a timestamp stands for.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Weight {
@@ -104,5 +110,15 @@ mod tests {
         };
         assert_eq!(arrivals([3, 0, 0, 7, 0], 10), [(3, 3), (7, 2)]);
         assert_eq!(arrivals([0; 5], 20), [(17, 5)]);
+    }
+
+    #[test]
+    fn a_timestamp_is_found_anywhere_in_a_batch() {
+        for position in 0..20 {
+            let mut commands = [Command { proposed_at: Stamp::NONE, key: 0, value: [0; 16] }; 20];
+            commands[position].proposed_at = Stamp::from_bits(3);
+            Gatherer::default().gather(&mut commands, Stamp::from_bits(10));
+            assert_eq!(commands[0].proposed_at.to_bits(), 3);
+        }
     }
 }

@@ -15,6 +15,7 @@ use tokio::time::{Instant, Sleep};
 
 use tachometer::Sampler;
 
+use super::arrivals::stamps_per_latency;
 use super::router::{Endpoint, Router};
 use super::types::{Command, Value};
 use crate::clock::Stamp;
@@ -49,7 +50,8 @@ enum Timing {
     Sampled(Sampler),
     /// Every command is timed, except while the leader samples.
     WithLeader {
-        sampler: Sampler,
+        stamps: Sampler,
+        latencies: Sampler,
         is_sampling: bool,
     },
 }
@@ -63,22 +65,20 @@ impl Timing {
         }
     }
 
-    /// Returns the number of commands that the next one stands for, which is 0 if it is not timed.
+    /// If the next command gets a timestamp, returns how often the client records its latency, which can be never.
     #[inline]
-    fn next_weight(&mut self, leader: Option<&Endpoint>) -> u64 {
-        let draw =
-            |sampler: &mut Sampler| sampler.draw().map_or(0, |weight| u64::from(weight.get()));
+    fn next_weight(&mut self, leader: Option<&Endpoint>) -> Option<u64> {
+        let draw = |sampler: &mut Sampler| sampler.draw().map(|weight| u64::from(weight.get()));
         match self {
-            Self::Never => 0,
-            Self::Always => 1,
+            Self::Never => None,
+            Self::Always => Some(1),
             Self::Sampled(sampler) => draw(sampler),
-            Self::WithLeader { sampler, is_sampling } => {
-                let weight = if *is_sampling { draw(sampler) } else { 1 };
+            Self::WithLeader { stamps, latencies, is_sampling } => {
+                let weight =
+                    if *is_sampling { draw(stamps)? * draw(latencies).unwrap_or(0) } else { 1 };
                 // Asking for every command would contend for the leader's cache line.
-                if weight > 0 {
-                    *is_sampling = leader.is_some_and(|leader| leader.probe.is_sampling());
-                }
-                weight
+                *is_sampling = leader.is_some_and(|leader| leader.probe.is_sampling());
+                Some(weight)
             }
         }
     }
@@ -120,8 +120,11 @@ impl Client {
     /// Makes a client that would time every command time fewer while its leader samples.
     pub(super) fn sample_with_leader(mut self, one_in: NonZeroU32) -> Self {
         if matches!(self.timing, Timing::Always) {
-            self.timing =
-                Timing::WithLeader { sampler: Sampler::one_in(one_in), is_sampling: false };
+            self.timing = Timing::WithLeader {
+                stamps: Sampler::one_in(one_in),
+                latencies: Sampler::one_in(stamps_per_latency(one_in)),
+                is_sampling: false,
+            };
         }
         self
     }
@@ -151,10 +154,11 @@ impl Client {
         let mut retries = 0;
         loop {
             if let Some(revision) =
-                self.attempt(key, value, weight > 0, overdue, &mut first_proposed_at).await
+                self.attempt(key, value, weight.is_some(), overdue, &mut first_proposed_at).await
             {
                 let _section = enter_hook();
                 if first_proposed_at != Stamp::NONE
+                    && let Some(weight @ 1..) = weight
                     && let Some(leader) = &self.leader
                 {
                     leader.probe.write_finished(first_proposed_at, weight);
