@@ -3,7 +3,7 @@
 use super::open::Open;
 use super::sampling::Kind;
 use super::timeline::Timeline;
-use super::{Instant, now};
+use super::{Instant, STALL_NS, now};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -19,7 +19,7 @@ pub enum Reply {
     Served,
     /// The client gets an error that is not its own fault, such as a timeout or a full disk.
     Failed,
-    /// The client is told to try another node.
+    /// The client is told to try another node. If it has waited for 50 ms or more, that duration is recorded.
     Redirected,
     /// The request says nothing about the group: the client has made a mistake, or the node that
     /// forwarded the request reports it.
@@ -208,6 +208,10 @@ impl Drop for PendingRequest {
             ),
             Reply::Served => group.record(&series.durations, (now - *arrived).ns()),
             Reply::Failed => sampling.on_trouble(),
+            Reply::Redirected if (now - *arrived).ns() >= STALL_NS => {
+                group.record(&series.durations, (now - *arrived).ns());
+                sampling.on_trouble();
+            }
             Reply::Redirected | Reply::Ignored => {}
         }
     }

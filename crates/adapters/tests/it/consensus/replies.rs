@@ -56,6 +56,21 @@ fn each_request_counts_once_however_it_ends() {
 }
 
 #[test]
+fn only_a_slow_redirect_has_a_duration() {
+    run_isolated(|| {
+        Lab::run(|lab| {
+            let requests = Probe::register(&lab.registry).unwrap().requests();
+            for millis in [49, 2_500] {
+                requests.write(|| lab.wait(millis), |()| Reply::Redirected);
+            }
+            let durations =
+                lab.engine.refresh().histogram("raft_request_duration_seconds").unwrap();
+            assert_eq!((durations.count(), durations.sum()), (1, 2_500_000_000));
+        });
+    });
+}
+
+#[test]
 fn failures_on_a_follower_page_and_its_redirects_do_not() {
     type Answer = fn(&Requests);
     let cases: [(Answer, bool); 5] = [
