@@ -180,14 +180,19 @@ pub(crate) fn charge_quorum_wait<'a>(
     let voters = links.filter(|link| link.is_voter.load(Relaxed));
     let acked_at =
         |link: &Link| (link.acknowledged() >= index).then(|| Instant(link.acked_at.get()));
-    let (needed, mut last) = (voters.clone().count().div_ceil(2), None);
+    let (mut count, mut acked, mut last) = (0_usize, 0, None);
     for link in voters.clone() {
-        let Some(at) = acked_at(link).filter(|at| last.is_none_or(|(last, _)| *at >= last)) else {
-            continue;
-        };
-        if voters.clone().filter_map(acked_at).filter(|other| *other < at).count() < needed {
-            last = Some((at, link));
+        count += 1;
+        if let Some(at) = acked_at(link) {
+            acked += 1;
+            last = last.filter(|(last, _)| *last > at).or(Some((at, link)));
         }
+    }
+    let needed = count.div_ceil(2);
+    if acked > needed {
+        let times = voters.filter_map(|link| Some((acked_at(link)?, link)));
+        let was_needed = |at| times.clone().filter(|(other, _)| *other < at).count() < needed;
+        last = times.clone().filter(|(at, _)| was_needed(*at)).max_by_key(|(at, _)| *at);
     }
     let Some((at, link)) = last else { return };
     // The commit can be much later than the acknowledgement, if the leader itself was busy.

@@ -3,6 +3,7 @@
 use super::RunningTime;
 use super::append_history::AppendHistory;
 use super::link::{Link, Traffic};
+use super::tally::Tally;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Once, Weak};
 use std::time::Duration;
@@ -12,14 +13,17 @@ use tachometer_engine::{Counter, Gauge, Stamp};
 use tachometer_support::sync::Mutex;
 
 /// The series of one member, which can be this node.
+#[repr(C)]
 pub(crate) struct Member {
+    /// The member's requests that are not in their counter yet; see [`TalliedPeers`].
+    pub received: Tally,
+    /// The metrics of calls to the member. Unset for this node itself.
+    pub peer: std::sync::OnceLock<Box<Peer>>,
     state: Gauge,
     /// 1 if the member is the leader, otherwise 0.
     leader_partitions: Gauge,
     /// 1 if the member is a follower, otherwise 0.
     follower_partitions: Gauge,
-    /// The metrics of calls to the member. Unset for this node itself.
-    pub peer: std::sync::OnceLock<Box<Peer>>,
 }
 
 /// The series and the replication progress of a member other than this node.
@@ -55,6 +59,7 @@ impl Member {
             leader_partitions: metrics.leader_partitions.member([name]),
             follower_partitions: metrics.follower_partitions.member([name]),
             peer: std::sync::OnceLock::new(),
+            received: Tally::default(),
         }
     }
 
@@ -78,6 +83,16 @@ impl Member {
     #[inline]
     pub fn as_peer(&self) -> &Peer {
         self.peer.get().expect("`Replica::peer` registers the peer")
+    }
+
+    fn count_tallies(&self) {
+        let Some(peer) = self.peer.get() else { return };
+        let tallies = peer.link.tallies.iter().chain([&self.received]);
+        for (counter, tally) in peer.traffic_counters().iter().zip(tallies) {
+            if let amount @ 1.. = tally.take() {
+                counter.add(amount);
+            }
+        }
     }
 
     /// Sets the gauges of the member's state.
@@ -134,14 +149,6 @@ impl Peer {
             &metrics.append_entries_sent,
             &metrics.append_entries_received,
         ]
-    }
-
-    fn count_tallies(&self) {
-        for (counter, tally) in self.traffic_counters().iter().zip(&self.link.tallies) {
-            if let amount @ 1.. = tally.take() {
-                counter.add(amount);
-            }
-        }
     }
 
     /// Amends the series that follow from the peer's progress.
@@ -209,13 +216,13 @@ impl Peer {
     }
 }
 
-impl Drop for Peer {
+impl Drop for Member {
     fn drop(&mut self) {
         self.count_tallies();
     }
 }
 
-/// The peers whose requests are in the tallies of their links, if the node has sampled timing.
+/// The peers whose requests are in tallies, if the node has sampled timing.
 ///
 /// The tallies are taken after the cut, and effects before their causes. So a snapshot has no duration without
 /// its response, and no response without its request.
@@ -234,7 +241,7 @@ impl TalliedPeers {
     /// Brings each counter up to date, and then passes it to `counted`.
     pub fn count(&self, mut counted: impl FnMut(&Counter)) {
         for member in self.0.lock().iter().filter_map(Weak::upgrade) {
-            member.as_peer().count_tallies();
+            member.count_tallies();
             member.as_peer().traffic_counters().into_iter().for_each(&mut counted);
         }
     }

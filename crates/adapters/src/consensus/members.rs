@@ -4,11 +4,11 @@
 use super::link::charge_quorum_wait;
 use super::member::{Member, Peer};
 use super::timeline::QuorumWait;
-use arc_swap::{ArcSwap, ArcSwapOption};
+use arc_swap::ArcSwap;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Once};
 use tachometer_catalogue::raft::{ConfigChange, RaftMetrics};
-use tachometer_engine::Counter;
+
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_support::sync::Mutex;
 
@@ -17,10 +17,7 @@ use tachometer_support::sync::Mutex;
 pub(crate) const MAX_UNLISTED: usize = 16;
 
 /// The known members of this node's Raft group.
-#[repr(C)]
 pub(crate) struct Members<Id> {
-    /// The sender of the last append-entries request, and its counter. A search would take several cache misses.
-    last_sender: ArcSwapOption<(Id, Counter)>,
     /// Searched linearly, because a group has few members. Reading it takes no lock.
     list: ArcSwap<Vec<(Id, Arc<Member>)>>,
     /// Held while `list` is replaced.
@@ -30,12 +27,7 @@ pub(crate) struct Members<Id> {
 
 impl<Id> Default for Members<Id> {
     fn default() -> Self {
-        Self {
-            last_sender: ArcSwapOption::empty(),
-            list: ArcSwap::default(),
-            changing: Mutex::default(),
-            warning: Once::new(),
-        }
+        Self { list: ArcSwap::default(), changing: Mutex::default(), warning: Once::new() }
     }
 }
 
@@ -52,23 +44,13 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
         member
     }
 
-    /// Counts an append-entries request from `sender`. Returns `false` unless that is the last sender.
-    #[inline]
-    pub fn count_append_from(&self, sender: &Id) -> bool {
-        self.last_sender
+    /// Returns the member `id` without locking, if its peer is registered.
+    pub fn peer(&self, id: &Id) -> Option<Arc<Member>> {
+        self.list
             .load()
-            .as_deref()
-            .filter(|(id, _)| id == sender)
-            .map(|(_, it)| it.inc())
-            .is_some()
-    }
-
-    /// Counts a request from a new `sender`. The reference to its `member` keeps it from being removed meanwhile.
-    #[cold]
-    pub fn count_first_append_from(&self, sender: &Id, member: &Arc<Member>) {
-        let received = &member.as_peer().metrics.append_entries_received;
-        received.inc();
-        self.last_sender.store(Some(Arc::new((sender.clone(), received.clone()))));
+            .iter()
+            .find(|it| it.0 == *id && it.1.peer.get().is_some())
+            .map(|it| it.1.clone())
     }
 
     /// Returns all members.
@@ -119,7 +101,6 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
         if is_changed {
             self.list
                 .store(Arc::new(list.iter().filter(|entry| !has_left(entry)).cloned().collect()));
-            self.last_sender.store(None);
         }
         is_changed
     }

@@ -148,6 +148,7 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
     }
 }
 
+#[inline]
 fn count_rejection<C: RaftTypeConfig, K>(
     shared: &ProbeState<C::NodeId, K>,
     response: &StreamResponse<C>,

@@ -50,6 +50,7 @@ struct Shared<Id, K> {
     records: Ring<3>,
 }
 
+#[inline]
 fn end_of(last_index: Option<u64>) -> u64 {
     last_index.map_or(0, |index| index.saturating_add(1))
 }

@@ -102,7 +102,7 @@ impl<Id, K> Connection<Id, K> {
     }
 
     /// Records the result of `request`. A duration is recorded only if the request succeeded.
-    #[inline]
+    #[inline(always)]
     pub fn finish(&self, request: Request, result: Result<(), RpcError>, now: Instant) {
         let running = self.running(now);
         let duration_ns = (running - request.started).ns();

@@ -11,20 +11,17 @@ use super::ticker::Ticker;
 use super::updater::GaugeUpdates;
 use super::votes::Votes;
 use crate::consensus::Reads;
+use crate::consensus::member::Member;
 use crate::consensus::members::{Roles, count_changes};
 use crate::consensus::operations::{LOG_WRITE, SNAPSHOT_BUILD};
 use crate::consensus::replica::Replica;
-use crate::consensus::sampling::Kind;
-use crate::consensus::tally::Tally;
+
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use tachometer_catalogue::raft::SnapshotTrigger;
 use tachometer_engine::adapter::{add_amending_collector, add_weak_collector};
 use tachometer_engine::{Collector, Error, Registry};
 use tachometer_support::sync::Mutex;
-
-/// The requests of further leaders are counted directly, which is slower.
-const TALLIED_LEADERS: usize = 6;
 
 /// The state of one probe. `K` is the application's implementation of `Contents`.
 ///
@@ -46,6 +43,8 @@ pub(crate) struct ProbeState<Id, K> {
     pub votes: Votes,
 
     pub direct_writes: DirectWrites,
+    /// The first leaders that this node has heard from. Finding any other takes several cache misses.
+    leaders: [OnceLock<(Id, Weak<Member>)>; 6],
 
     // Written for each entry.
     pub replica: Replica<Id>,
@@ -66,8 +65,7 @@ pub(crate) struct ProbeState<Id, K> {
     pub gauge_updates: Arc<GaugeUpdates>,
     pub pulse: Arc<Pulse>,
     pub indexes: Arc<Indexes>,
-    /// The first leaders of this node, and their requests that sampled timing has yet to count.
-    received: [(OnceLock<Id>, Tally); TALLIED_LEADERS],
+
     /// Read the operations, run `gauge_updates` and `pulse`, count the slowest write, and amend `indexes`.
     collectors: [Collector; 5],
 }
@@ -103,7 +101,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             has_proposal_times,
             has_reads: AtomicBool::new(false),
             votes: Votes::default(),
-            received: Default::default(),
+            leaders: Default::default(),
+
             direct_writes: DirectWrites::default(),
             lives: Mutex::default(),
             has_started: AtomicBool::new(false),
@@ -169,29 +168,26 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     pub fn on_append_received(&self, leader: &Id) {
         if *leader != self.node {
             self.votes.end_pre_vote();
-            if self.replica.timeline.sampling.is_active(Kind::Append)
-                && let Some((_, tally)) =
-                    self.received.iter().find(|(id, _)| id.get() == Some(leader))
+            let is_tallied = self.replica.timeline.sampling.is_enabled();
+            match self
+                .leaders
+                .iter()
+                .find_map(|it| it.get().filter(|it| it.0 == *leader)?.1.upgrade())
             {
-                tally.add(1);
-            } else if !self.replica.members.count_append_from(leader) {
-                self.on_new_leader(leader);
+                Some(member) if is_tallied => member.received.add(1),
+                Some(member) => member.as_peer().metrics.append_entries_received.inc(),
+                None => self.on_other_leader(leader),
             }
         }
     }
 
     #[cold]
-    fn on_new_leader(&self, leader: &Id) {
-        self.replica.members.count_first_append_from(leader, &self.replica.peer(leader));
-        _ = self.received.iter().any(|(id, _)| id.get_or_init(|| leader.clone()) == leader);
-    }
-
-    /// Adds the tallied requests to their counters.
-    pub(super) fn count_received(&self) {
-        for (id, tally) in &self.received {
-            if let (requests @ 1.., Some(id)) = (tally.take(), id.get()) {
-                self.replica.peer(id).as_peer().metrics.append_entries_received.add(requests);
-            }
+    fn on_other_leader(&self, leader: &Id) {
+        let member = self.replica.members.peer(leader).unwrap_or_else(|| self.replica.peer(leader));
+        member.as_peer().metrics.append_entries_received.inc();
+        if let Some(free) = self.leaders.iter().find(|it| it.get().is_none()) {
+            self.replica.timeline.peers.add(&member);
+            _ = free.set((leader.clone(), Arc::downgrade(&member)));
         }
     }
 

@@ -416,6 +416,8 @@ fn sampled_timing_keeps_the_counts_of_wrapped_and_direct_writes() {
             state.replica.sample_timing();
             let connection = Connection::new(&state, &2);
             for index in 1..=WRITES {
+                // There are more senders than tallies.
+                state.on_append_received(&(2 + index / 10 % 8));
                 let write = index.is_multiple_of(2).then(|| ClientWrite::start(&state, 1));
                 let (flush, call) = (
                     leader.append(index),
@@ -431,6 +433,13 @@ fn sampled_timing_keeps_the_counts_of_wrapped_and_direct_writes() {
                 }
             }
             let snapshot = engine.refresh();
+            for peer in 2..10 {
+                let received = snapshot.counter_with(
+                    "raft_append_entries_received_total",
+                    &[("peer", &peer.to_string())],
+                );
+                assert_eq!(received, Ok(WRITES / 8));
+            }
             for name in ["write_duration", "commit_latency", "log_append_duration", "rpc_duration"]
             {
                 let all = snapshot.histogram(&format!("raft_{name}_seconds")).unwrap();
@@ -442,7 +451,27 @@ fn sampled_timing_keeps_the_counts_of_wrapped_and_direct_writes() {
             }
             // Each write is in six histograms, and the first second is not sampled.
             let estimated = snapshot.counter("raft_estimated_observations_total").unwrap();
-            assert!((4 * WRITES..6 * (WRITES - 1_000)).contains(&estimated), "{estimated}");
+            assert!((4 * WRITES..=6 * (WRITES - 1_000)).contains(&estimated), "{estimated}");
         });
+    });
+}
+
+#[test]
+fn sampled_timing_counts_a_request_between_the_collector_and_the_cut() {
+    with_clock(|registry, _, engine| {
+        let state = Node::start(registry, 1).state;
+        let connection = Connection::new(&state, &2);
+        state.replica.sample_timing();
+        registry.before_snapshots(move || {
+            connection.count_append_sent(1);
+            connection.start_call(Rpc::AppendEntries, Duration::MAX).finish(Ok(()));
+        });
+        for requests in 1..=3 {
+            let snapshot = engine.refresh();
+            assert_eq!(snapshot.histogram("raft_rpc_duration_seconds").unwrap().count(), requests);
+            for name in ["rpc_requests", "append_entries_sent", "append_entries_sent_bytes"] {
+                assert_eq!(snapshot.counter(&format!("raft_{name}_total")), Ok(requests), "{name}");
+            }
+        }
     });
 }

@@ -4,7 +4,7 @@ use super::marks::{Commit, Marks};
 use super::{AppendNumber, MAX_PENDING, MIN_QUORUM_WAIT_NS, NONE, QuorumWait, Timeline};
 use crate::consensus::Instant;
 use crate::consensus::queue::Queue;
-use crate::consensus::stages::Moment;
+use crate::consensus::stages::{Moment, Write};
 use std::ops::Range;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -15,6 +15,8 @@ pub(crate) struct LogWriter {
     uncommitted: Queue<Batch>,
     /// The index at which an append would continue the marked ones.
     next_index: Option<u64>,
+    /// A slow append that is durable, and since when. Its entries may be committed one by one.
+    durable: Option<(u64, Moment)>,
 }
 
 #[derive(Debug)]
@@ -116,6 +118,21 @@ impl LogWriter {
         self.uncommitted.front().is_some_and(|batch| batch.indexes.start <= index)
     }
 
+    /// Returns the moment from which `append` has waited for nothing but its replication.
+    #[inline(always)]
+    fn replicated_from(&mut self, timeline: &Timeline, append: u64) -> Option<Moment> {
+        if let Some((number, durable)) = self.durable
+            && number == append
+        {
+            return Some(durable);
+        }
+        let Write { appended, durable, .. } =
+            timeline.marks.get()?.write(append, Moment::default())?;
+        self.durable =
+            (appended.at..Instant::NEVER).contains(&durable.at).then_some((append, durable));
+        Some(self.durable.map_or(appended, |_| durable))
+    }
+
     /// Called when the entries up to `index` are committed. Calls `record` with each commit latency
     /// in nanoseconds, and the number of entries that had it. Returns the wait of the last entry,
     /// unless that is shorter than [`MIN_QUORUM_WAIT_NS`].
@@ -145,7 +162,7 @@ impl LogWriter {
                 None => timeline.recorder.dropped_timings.inc(),
             }
         }
-        let since = timeline.marks.get()?.replicated_from(last?)?;
+        let since = self.replicated_from(timeline, last?)?;
         let [time, log, _, delay] = since.until(moment);
         let duration_ns = (time - log).saturating_sub(delay).ns();
         (duration_ns >= MIN_QUORUM_WAIT_NS).then_some(QuorumWait {

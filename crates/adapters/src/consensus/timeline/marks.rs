@@ -55,13 +55,6 @@ impl Marks {
         Marks { max_pending, appends, durable, commits }
     }
 
-    /// Returns the moment from which `append` has waited for nothing but its replication.
-    #[inline(always)]
-    pub fn replicated_from(&self, append: u64) -> Option<Moment> {
-        let Write { appended, durable, .. } = self.write(append, Moment::default())?;
-        Some(if (appended.at..Instant::NEVER).contains(&durable.at) { durable } else { appended })
-    }
-
     /// Returns a write that was proposed when `append` began, and committed and applied at `step`.
     #[inline(always)]
     pub fn write(&self, append: u64, step: Moment) -> Option<Write> {
