@@ -88,9 +88,8 @@ fn skipped_write() {
         writes.increment();
         shared.1.add(1);
     });
-    loom::thread::yield_now();
-    let estimated = words.1.take();
-    assert!(estimated <= words.0.get(), "out of order");
+    let (estimated, index) = spawn(&words, |words| (words.1.take(), words.0.get())).join().unwrap();
+    assert!(estimated <= index, "out of order");
     assert!(process.cut().is_complete());
     assert!(estimated <= process.value(writes), "out of order");
     assert_reachable("the write is taken", estimated == 1);
