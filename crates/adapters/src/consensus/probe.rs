@@ -281,7 +281,7 @@ impl Probe {
     /// Makes a busy node cheaper, by estimating the ordinary values in its histograms from a sample. This
     /// applies to all clones of the probe, and to the handles that it has returned.
     ///
-    /// From about 350 operations of one kind per second on, their durations are recorded in short windows
+    /// From about 300 operations of one kind per second on, their durations are recorded in short windows
     /// at irregular intervals, and weighted. Counters, gauges and the counts of histograms stay exact. So
     /// does any duration that is over both 1 ms and four times the recent median. After a failure, or a
     /// duration of 50 ms or more, everything is recorded until a whole snapshot interval has been calm.
