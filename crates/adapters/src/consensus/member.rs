@@ -3,8 +3,9 @@
 use super::RunningTime;
 use super::append_history::AppendHistory;
 use super::link::{Link, Traffic};
-use std::sync::Arc;
+use super::tally::Tally;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Once, Weak};
 use std::time::Duration;
 use tachometer_catalogue::raft::{NodeState, PeerMetrics, RaftConditionMetrics, RaftMetrics, Rpc};
 use tachometer_engine::adapter::Amendments;
@@ -12,14 +13,17 @@ use tachometer_engine::{Counter, Gauge, Stamp};
 use tachometer_support::sync::Mutex;
 
 /// The series of one member, which can be this node.
+#[repr(C)]
 pub(crate) struct Member {
+    /// The member's requests that are not in their counter yet; see [`TalliedPeers`].
+    pub received: Tally,
+    /// The metrics of calls to the member. Unset for this node itself.
+    pub peer: std::sync::OnceLock<Box<Peer>>,
     state: Gauge,
     /// 1 if the member is the leader, otherwise 0.
     leader_partitions: Gauge,
     /// 1 if the member is a follower, otherwise 0.
     follower_partitions: Gauge,
-    /// The metrics of calls to the member. Unset for this node itself.
-    pub peer: std::sync::OnceLock<Box<Peer>>,
 }
 
 /// The series and the replication progress of a member other than this node.
@@ -33,6 +37,8 @@ pub(crate) struct Peer {
     progress: Mutex<Progress>,
     /// The link's traffic that has been added to the counters.
     counted: Mutex<[u64; 4]>,
+    /// Adds the peer to the [`TalliedPeers`].
+    listing: Once,
 }
 
 /// The progress of a follower when the gauges were last set.
@@ -53,6 +59,7 @@ impl Member {
             leader_partitions: metrics.leader_partitions.member([name]),
             follower_partitions: metrics.follower_partitions.member([name]),
             peer: std::sync::OnceLock::new(),
+            received: Tally::default(),
         }
     }
 
@@ -67,6 +74,7 @@ impl Member {
                 is_our_follower: AtomicBool::new(false),
                 progress: Mutex::default(),
                 counted: Mutex::default(),
+                listing: Once::new(),
             })
         })
     }
@@ -75,6 +83,16 @@ impl Member {
     #[inline]
     pub fn as_peer(&self) -> &Peer {
         self.peer.get().expect("`Replica::peer` registers the peer")
+    }
+
+    fn count_tallies(&self) {
+        let Some(peer) = self.peer.get() else { return };
+        let tallies = peer.link.tallies.iter().chain([&self.received]);
+        for (counter, tally) in peer.traffic_counters().iter().zip(tallies) {
+            if let amount @ 1.. = tally.take() {
+                counter.add(amount);
+            }
+        }
     }
 
     /// Sets the gauges of the member's state.
@@ -195,5 +213,36 @@ impl Peer {
         self.metrics.matched_index.set(matched as f64);
         self.metrics.lag_entries.set(lag as f64);
         self.metrics.lag_seconds.set(age.as_secs_f64());
+    }
+}
+
+impl Drop for Member {
+    fn drop(&mut self) {
+        self.count_tallies();
+    }
+}
+
+/// The peers whose requests are in tallies, if the node has sampled timing.
+///
+/// The tallies are taken after the cut, and effects before their causes. So a snapshot has no duration without
+/// its response, and no response without its request.
+#[derive(Debug, Default)]
+pub(crate) struct TalliedPeers(Mutex<Vec<Weak<Member>>>);
+
+impl TalliedPeers {
+    pub fn add(&self, member: &Arc<Member>) {
+        member.as_peer().listing.call_once(|| {
+            let mut all = self.0.lock();
+            all.retain(|member| member.strong_count() > 0);
+            all.push(Arc::downgrade(member));
+        });
+    }
+
+    /// Brings each counter up to date, and then passes it to `counted`.
+    pub fn count(&self, mut counted: impl FnMut(&Counter)) {
+        for member in self.0.lock().iter().filter_map(Weak::upgrade) {
+            member.count_tallies();
+            member.as_peer().traffic_counters().into_iter().for_each(&mut counted);
+        }
     }
 }

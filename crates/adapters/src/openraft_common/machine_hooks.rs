@@ -174,8 +174,9 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
         if !self.indexes.is_empty() {
             let last_index = self.indexes.end - 1;
             // Entries without commands, such as a new leader's first entry, are not writes.
-            let direct =
-                shared.direct_writes.on_applied(last_index, own_commands, &timeline.recorder);
+            let direct = shared.direct_writes.on_applied(last_index, own_commands, |direct| {
+                timeline.recorder.count(Outcome::Ok, direct)
+            });
             if timeline.has_led()
                 && let Some(parts) = timeline.on_applied(self.indexes.clone(), now)
                 && direct > 0
@@ -203,9 +204,8 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
             let count = so_far.saturating_sub(recorded);
             recorded += count;
             if count > 0 && !sampling.skip(Kind::Write, timing.total(), count, now) {
-                recording.add(&timing, count);
-                if sampling.is_attached(Kind::Write) {
-                    timing.add_to_sample(sampling, count, now);
+                if !sampling.is_enabled() || timing.must_record(sampling, count, now) {
+                    recording.add(&timing, count);
                 }
                 recorder.list(&timing, indexes.end - 1);
             }

@@ -2,6 +2,7 @@
 //! metrics, members, elections, and positions in the log.
 
 use super::NodeId;
+use super::direct_writes::DirectWrites;
 use super::ending::Lives;
 use super::flushes::Flushes;
 use super::indexes::Indexes;
@@ -9,11 +10,12 @@ use super::pulse::Pulse;
 use super::ticker::Ticker;
 use super::updater::GaugeUpdates;
 use super::votes::Votes;
-use super::writes::DirectWrites;
 use crate::consensus::Reads;
+use crate::consensus::member::Member;
 use crate::consensus::members::{Roles, count_changes};
 use crate::consensus::operations::{LOG_WRITE, SNAPSHOT_BUILD};
 use crate::consensus::replica::Replica;
+
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use tachometer_catalogue::raft::SnapshotTrigger;
@@ -35,12 +37,14 @@ pub(crate) struct ProbeState<Id, K> {
     /// Whether the application reports its reads. Relaxed, like `is_paused`.
     pub has_reads: AtomicBool,
     pub flushes: Arc<Flushes>,
-    pub indexes: Arc<Indexes>,
+
     pub node: Id,
     pub contents: K,
     pub votes: Votes,
 
     pub direct_writes: DirectWrites,
+    /// The first leaders that this node has heard from. Finding any other takes several cache misses.
+    leaders: [OnceLock<(Id, Weak<Member>)>; 6],
 
     // Written for each entry.
     pub replica: Replica<Id>,
@@ -60,6 +64,8 @@ pub(crate) struct ProbeState<Id, K> {
     /// Copies the metrics that the node reports into the gauges.
     pub gauge_updates: Arc<GaugeUpdates>,
     pub pulse: Arc<Pulse>,
+    pub indexes: Arc<Indexes>,
+
     /// Read the operations, run `gauge_updates` and `pulse`, count the slowest write, and amend `indexes`.
     collectors: [Collector; 5],
 }
@@ -84,7 +90,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let pulse = Arc::new(Pulse::new(replica.condition.metrics.loop_silence.clone()));
         // A write can end after its node, so this does not depend on the updater.
         let slowest = add_weak_collector(registry, &timeline, |it| it.recorder.publish_slowest());
-        let indexes = Arc::new(Indexes::new(registry, &replica.metrics));
+        let indexes = Arc::new(Indexes::new(registry, &replica.metrics, timeline.clone()));
         Ok(Self {
             replica,
             flushes: Arc::new(Flushes::new(flush_blocks_node, timeline, log_writes, durations)),
@@ -95,6 +101,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             has_proposal_times,
             has_reads: AtomicBool::new(false),
             votes: Votes::default(),
+            leaders: Default::default(),
+
             direct_writes: DirectWrites::default(),
             lives: Mutex::default(),
             has_started: AtomicBool::new(false),
@@ -160,9 +168,26 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     pub fn on_append_received(&self, leader: &Id) {
         if *leader != self.node {
             self.votes.end_pre_vote();
-            if !self.replica.members.count_append_from(leader) {
-                self.replica.members.count_first_append_from(leader, &self.replica.peer(leader));
+            let is_tallied = self.replica.timeline.sampling.is_enabled();
+            match self
+                .leaders
+                .iter()
+                .find_map(|it| it.get().filter(|it| it.0 == *leader)?.1.upgrade())
+            {
+                Some(member) if is_tallied => member.received.add(1),
+                Some(member) => member.as_peer().metrics.append_entries_received.inc(),
+                None => self.on_other_leader(leader),
             }
+        }
+    }
+
+    #[cold]
+    fn on_other_leader(&self, leader: &Id) {
+        let member = self.replica.members.peer(leader).unwrap_or_else(|| self.replica.peer(leader));
+        member.as_peer().metrics.append_entries_received.inc();
+        if let Some(free) = self.leaders.iter().find(|it| it.get().is_none()) {
+            self.replica.timeline.peers.add(&member);
+            _ = free.set((leader.clone(), Arc::downgrade(&member)));
         }
     }
 
