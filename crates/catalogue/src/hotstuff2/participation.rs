@@ -1,7 +1,7 @@
 //! Whether the chain commits, and which validators take part. `facade::consensus::Validator` judges
 //! both in views, so these alerts suit any block time.
 
-use super::MAX_VALIDATORS;
+use super::{ConsensusMetrics, MAX_VALIDATORS};
 use crate::served::node_labels;
 use std::time::Duration;
 use tachometer_engine::Combine::{Max, Min};
@@ -81,7 +81,7 @@ const RESTARTING: &str = "hotstuff_own_state and changes(hotstuff_committed_heig
 bundle! {
     /// The progress of a BFT chain and the participation of its validators, as one node sees them.
     #[non_exhaustive]
-    pub struct ParticipationMetrics("hotstuff_", "HotStuff-2 participation") {
+    pub struct ParticipationMetrics("hotstuff_", "HotStuff-2 participation"; beside ConsensusMetrics) {
         "Chain":
         /// Time since this node last committed a block, or since it started.
         pub commit_age: Gauge = "commit_age_seconds", unit(Unit::Seconds)

@@ -327,7 +327,7 @@ bundle! {
                    .summary("The clients of the Raft group are not served")
                    .description("Over a twentieth of the group's recent writes or reads have failed, were late or hang.")
                    .action("Check the other alerts of this group, and the errors in the application's log."));
-        /// Time that the application took to serve a request.
+        /// Time that the application took to serve a request, or to redirect one after 50 ms or more.
         pub request_duration: Family<Histogram, 1> = "request_duration_seconds", unit(Unit::Nanoseconds), keys(["operation"])
             => asks("How long do clients wait?"), titled("Request latency");
         /// Requests that have been in progress for over 3 s.

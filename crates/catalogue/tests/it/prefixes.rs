@@ -57,6 +57,7 @@ fn no_rule_template_or_panel_keeps_the_default_prefix() {
         default_names(&others),
         [
             "raft_commit_index",
+            "raft_running",
             "process_start_time_seconds",
             "process_paused_seconds_total",
             "process_pauses_total",

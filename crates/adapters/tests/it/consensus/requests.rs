@@ -45,7 +45,7 @@ fn writes_that_time_out_in_a_queue_page() {
         Lab::run(|lab| {
             let probe = Probe::register(&lab.registry).unwrap();
             let (mut node, writes) = (lab.leader(&probe), probe.writes());
-            for index in 1..=200 {
+            for index in 1..=260 {
                 drop(writes.start().waited(Duration::from_secs(1)));
                 lab.replicate(&mut node, index, [1, 1, 1]);
                 lab.beat(&mut node, &[2, 3]);
