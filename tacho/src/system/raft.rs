@@ -10,7 +10,7 @@ use tachometer::facade::openraft::SAMPLE_EVERY;
 use super::{Descriptor, Flags, RunContext, SampledLatency, System, Tasks};
 use crate::alerts;
 use crate::cli::{RaftArgs, RunArgs};
-use crate::raft::arrivals::{SAMPLED_ONE_IN, commands_per_stamp, stamps_per_latency};
+use crate::raft::arrivals::{commands_per_stamp, stamps_per_latency};
 use crate::raft::cluster::Cluster;
 use crate::raft::config::{ClusterConfig, NODES};
 use crate::raft::groups::{self, Groups};
@@ -24,7 +24,7 @@ use crate::text::format_integer;
 const COMMIT: &str = "proposal to commit, sampled";
 const CLIENT_WRITE: &str = "client write, sampled";
 const LOG_APPEND: &str = "log append, sampled";
-const BATCH: &str = "commands a commit";
+
 const APPLY: &str = "apply, sampled";
 const APPEND_ENTRIES: &str = "append_entries call, sampled";
 
@@ -41,7 +41,7 @@ const ROWS: &[RowSpec] = &[
     ("snapshot taken", "raft_snapshot_create_duration_seconds", &[]),
     ("snapshot installed", "raft_snapshot_apply_duration_seconds", &[]),
     ("snapshot size", "raft_snapshot_size_bytes", &[]),
-    (BATCH, "raft_commit_batch_entries", &[]),
+    ("commands a commit", "raft_commit_batch_entries", &[]),
 ];
 
 impl Flags for RaftArgs {
@@ -50,15 +50,6 @@ impl Flags for RaftArgs {
     }
 
     fn sampled(&self, mut latencies: Vec<SampledLatency>) -> Vec<SampledLatency> {
-        if self.sampled_timing {
-            let rows =
-                [("log append", LOG_APPEND), ("apply", APPLY), ("commands per commit", BATCH)];
-            latencies.extend(rows.map(|(latency, row)| SampledLatency {
-                latency,
-                one_in: NonZeroU32::MIN,
-                row: Some(row),
-            }));
-        }
         let stamps = commands_per_stamp(self.run.clients, self.run.rate);
         // The share depends on the rate, and this is the least.
         for latency in latencies.iter_mut().filter(|it| self.sampled_timing && it.one_in.get() == 1)
@@ -66,7 +57,7 @@ impl Flags for RaftArgs {
             latency.one_in = match latency.row {
                 Some(COMMIT) => stamps,
                 Some(CLIENT_WRITE) => stamps.saturating_mul(stamps_per_latency(stamps)),
-                _ => SAMPLED_ONE_IN,
+                _ => latency.one_in,
             };
         }
         latencies

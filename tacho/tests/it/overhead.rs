@@ -48,9 +48,7 @@ fn sampled_timing_counts_every_commit_and_is_named_in_the_summary() {
     let summary: Value = serde_json::from_str(&out).unwrap();
     let rows = summary["distributions"].as_array().unwrap();
     let commit = rows.iter().find(|row| row["name"] == "proposal to commit, sampled").unwrap();
-    for row in rows.iter().filter(|row| row["name"].as_str().unwrap().ends_with(", sampled")) {
-        assert_eq!(row["one_in"], 32, "{row}");
-    }
+    assert_eq!(commit["one_in"], 32, "{out}");
     // A deposed leader answers its last writes without recording their commits.
     let leaders = rows.iter().find(|row| row["name"] == "election").map(|row| &row["count"]);
     assert!(

@@ -1,25 +1,27 @@
-//! Sampled timing: a busy node looks at ordinary durations only in short windows, and counts the others.
+//! Sampled timing: a busy node follows ordinary operations only in short windows, and counts the others.
 //!
 //! Reading the clock costs much less than recording, so every operation still has its duration. It is
-//! *skipped* if it ends between two windows and is below the *limit* of its kind. Before each snapshot,
-//! the collector records all operations below the limit, with the values that the windows have
-//! had. So the count of a histogram is exact, as is everything from the limit on.
+//! [`Skipped`] if that is below the *limit* of its kind, and the collector records it before the next
+//! snapshot. So the count of a histogram is exact, as is everything from the limit on. The windows show
+//! where the limit belongs, and how the skipped time divides into stages.
 //!
 //! The windows are a function of the time alone (see [`Windows`]), and need no thread. The first hook after
 //! a window notes when the next one begins, so a skipped operation costs two comparisons and an addition.
 //!
 //! # Correctness
 //!
-//! **Each operation counts once, and never before its causes.** It is either recorded or added to a
-//! [`Tally`], whichever settings it has read. Those publish nothing, so they are relaxed. A stale setting,
-//! or a sample that is read while it changes, only alters the estimate.
+//! **Each operation counts once, and never before the counters and indexes that precede it.** It is either
+//! recorded or added to a [tally](super::tally), whichever settings it has read. Those publish nothing, so
+//! they are relaxed. A stale setting, or a sample that is read while it changes, only alters the estimate.
+//! The tallies are taken before the cut, so there is no order between the counts of two histograms.
 
 mod sample;
+mod skipped;
 mod windows;
 
-use super::tally::Tally;
 use super::{Instant, MS, STALL_NS, now};
 use sample::{Distribution, Sample};
+use skipped::Skipped;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
 use tachometer_engine::{Counter, Histogram};
@@ -55,8 +57,9 @@ pub(crate) struct Sampling {
     /// The least value of each kind that is never skipped.
     limits: [AtomicU32; KINDS],
     is_enabled: AtomicBool,
+    /// The collector allocates these once the rate is high.
+    skipped: OnceLock<Box<[Skipped; KINDS]>>,
     enabled: OnceLock<Box<Enabled>>,
-    skipped: [Tally; KINDS],
 }
 
 #[derive(Debug)]
@@ -81,9 +84,7 @@ struct Target {
     histogram: Histogram,
     /// The counters whose sum is that of the histogram.
     stages: Vec<Counter>,
-    /// The last limit below which operations were skipped.
-    limit: u64,
-    /// The sample from which that limit was derived. It stands in if the windows catch nothing.
+    /// The sample from which the last limit was derived. It stands in if the windows catch nothing.
     earlier: Distribution,
 }
 
@@ -106,7 +107,6 @@ impl Sampling {
         enabled.state.lock().targets[kind as usize].get_or_insert_with(|| Target {
             histogram: histogram.clone(),
             stages: stages.to_vec(),
-            limit: 0,
             earlier: Distribution::default(),
         });
     }
@@ -171,11 +171,12 @@ impl Sampling {
     /// The caller then asks [`Sampling::must_record`].
     #[inline(always)]
     pub fn skip(&self, kind: Kind, value: u64, count: u64, now: Instant) -> bool {
-        let is_skipped = value < self.limit(kind) && self.window(now).is_none();
-        if is_skipped {
-            self.skipped[kind as usize].add(count);
-        }
-        is_skipped
+        value < self.limit(kind) && self.window(now).is_none() && self.tally(kind, value, count)
+    }
+
+    #[inline(always)]
+    fn tally(&self, kind: Kind, value: u64, count: u64) -> bool {
+        self.skipped.get().inspect(|all| all[kind as usize].add(value, count)).is_some()
     }
 
     /// Returns the start of the window that is open at `now`, if any.
@@ -217,10 +218,7 @@ impl Sampling {
                 sample.add_stages(value, stages, count);
             }
         }
-        if value < limit {
-            self.skipped[kind as usize].add(count);
-        }
-        value >= limit
+        !(value < limit && self.tally(kind, value, count))
     }
 
     /// Called when something has stalled or failed. Nothing is skipped until an interval has been calm.
@@ -243,12 +241,13 @@ impl Sampling {
         let mut spacing = None;
         for (kind, (sample, target)) in enabled.samples.iter().zip(targets).enumerate() {
             let Some(target) = target else { continue };
-            let (skipped, seen) = (self.skipped[kind].take(), sample.read());
-            if skipped > 0 {
-                let known =
-                    if seen.count_below(target.limit) > 0 { &seen } else { &target.earlier };
-                known.record(skipped, target, windows::mix(now.0));
-                enabled.estimated.add(skipped);
+            let seen = sample.read();
+            if let Some(skipped) = self.skipped.get() {
+                let group = tachometer_engine::group();
+                if let (count @ 1.., sum) = skipped[kind].record(&target.histogram, &group) {
+                    seen.divide(sum, target, &group);
+                    group.add(&enabled.estimated, count);
+                }
             }
             if is_over {
                 let current = self.limits[kind].load(Relaxed).into();
@@ -258,8 +257,8 @@ impl Sampling {
                 }
                 // The interval after a troubled one has to be calm.
                 let limit = seen.limit(current).filter(|_| one_in.is_some() && !is_troubled);
-                if let Some(limit) = limit {
-                    target.limit = limit;
+                if limit.is_some() {
+                    self.skipped.get_or_init(Box::default);
                     target.earlier = seen;
                     spacing = spacing.into_iter().chain(one_in).min();
                 }

@@ -443,11 +443,8 @@ fn sampled_timing_keeps_the_counts_of_wrapped_and_direct_writes() {
             for name in ["write_duration", "commit_latency", "log_append_duration", "rpc_duration"]
             {
                 let all = snapshot.histogram(&format!("raft_{name}_seconds")).unwrap();
-                assert_eq!(
-                    (all.count(), all.sum()),
-                    (WRITES, u128::from(WRITES) * 1_000_000),
-                    "{name}"
-                );
+                assert_eq!(all.count(), WRITES, "{name}");
+                assert!((all.sum() / u128::from(WRITES)).abs_diff(1_000_000) < 1_000, "{name}");
             }
             // Each write is in six histograms, and the first second is not sampled.
             let estimated = snapshot.counter("raft_estimated_observations_total").unwrap();

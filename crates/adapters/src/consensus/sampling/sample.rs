@@ -1,7 +1,5 @@
-//! What the windows of one interval have seen, and how that stands in for the skipped operations.
-//!
-//! A sample has eight buckets for each power of two. A bucket keeps its count and its latest value, so
-//! every estimate is a value that has really occurred.
+//! What the windows of one interval have seen: the stages, and the values in eight buckets for each power
+//! of two.
 
 use super::Target;
 use crate::consensus::stages::STAGES;
@@ -9,6 +7,7 @@ use crate::consensus::sync::Published;
 use crate::consensus::tally::Tally;
 use crate::consensus::{MS, STALL_NS};
 use std::sync::OnceLock;
+use tachometer_engine::Group;
 
 const BUCKETS: usize = bucket_of(STALL_NS) + 1;
 
@@ -30,9 +29,9 @@ fn least_value(bucket: usize) -> u64 {
     ((bucket - 8 * shift) as u64) << shift
 }
 
-/// Returns `value * part / whole`, after adding `offset` to the product.
-fn scale(value: u64, part: u64, whole: u64, offset: u64) -> u64 {
-    ((u128::from(value) * u128::from(part) + u128::from(offset)) / u128::from(whole.max(1))) as u64
+/// Returns `value * part / whole`.
+fn scale(value: u64, part: u64, whole: u64) -> u64 {
+    (u128::from(value) * u128::from(part) / u128::from(whole.max(1))) as u64
 }
 
 #[derive(Debug, Default)]
@@ -40,8 +39,8 @@ pub(super) struct Sample {
     last_window: Published,
     /// The number of windows with operations. Threads that race can count one twice.
     windows: Tally,
-    /// The latest value and the count of each bucket. The collector allocates them once the rate is high.
-    buckets: OnceLock<Box<[(Published, Tally)]>>,
+    /// The count of each bucket. The collector allocates them once the rate is high.
+    buckets: OnceLock<Box<[Tally]>>,
     /// The time in each stage, and the time of those operations that is in no stage.
     stages: [Tally; STAGES + 1],
 }
@@ -54,9 +53,7 @@ impl Sample {
             self.windows.add(1);
         }
         if let Some(buckets) = self.buckets.get() {
-            let (latest, total) = &buckets[bucket_of(value)];
-            latest.set(value);
-            total.add(count);
+            buckets[bucket_of(value)].add(count);
         }
     }
 
@@ -70,29 +67,24 @@ impl Sample {
     }
 
     pub fn keep_values(&self) {
-        let bucket = |bucket| {
-            let latest = Published::default();
-            latest.set(least_value(bucket));
-            (latest, Tally::default())
-        };
-        self.buckets.get_or_init(|| (0..BUCKETS).map(bucket).collect());
+        self.buckets.get_or_init(|| (0..BUCKETS).map(|_| Tally::default()).collect());
     }
 
-    fn used_buckets(&self) -> impl Iterator<Item = &(Published, Tally)> {
-        self.buckets.get().into_iter().flatten().filter(|(_, count)| count.peek() > 0)
+    fn buckets(&self) -> impl Iterator<Item = &Tally> {
+        self.buckets.get().into_iter().flatten()
     }
 
     pub fn read(&self) -> Distribution {
-        let values = self.used_buckets().map(|(value, count)| (value.get(), count.peek()));
+        let values = (0..BUCKETS)
+            .map(least_value)
+            .zip(self.buckets().map(Tally::peek))
+            .filter(|it| it.1 > 0);
         Distribution { values: values.collect(), stages: self.stages.each_ref().map(Tally::peek) }
     }
 
     /// Empties the sample, and returns its number of windows.
     pub fn restart(&self) -> u64 {
-        self.used_buckets()
-            .map(|(_, count)| count)
-            .chain(&self.stages)
-            .for_each(|word| _ = word.take());
+        self.buckets().chain(&self.stages).for_each(|word| _ = word.take());
         self.windows.take()
     }
 }
@@ -114,12 +106,12 @@ impl Distribution {
         })
     }
 
-    pub fn count_below(&self, limit: u64) -> u64 {
+    fn count_below(&self, limit: u64) -> u64 {
         self.ranks(limit).last().map_or(0, |(_, rank)| rank)
     }
 
     fn percentile(&self, percent: u64) -> Option<u64> {
-        let wanted = scale(self.count_below(u64::MAX), percent, 100, 0);
+        let wanted = scale(self.count_below(u64::MAX), percent, 100);
         self.ranks(u64::MAX).find(|(_, rank)| *rank > wanted).map(|(value, _)| value)
     }
 
@@ -136,19 +128,8 @@ impl Distribution {
         (self.count_below(current) > 0).then(|| least_value(bucket).min(STALL_NS))
     }
 
-    /// Records `count` operations that are distributed like the values below the target's limit. The
-    /// shares are rounded by `random`, so that small counts do not favor any value.
-    pub fn record(&self, count: u64, target: &Target, random: u64) {
-        let (all, group) = (self.count_below(target.limit).max(1), tachometer_engine::group());
-        let (mut recorded, mut sum) = (0, 0_u64);
-        for (value, rank) in self.ranks(target.limit) {
-            let share = scale(count, rank, all, random % all) - recorded;
-            if share > 0 {
-                group.record_n(&target.histogram, value, share);
-                recorded += share;
-                sum = sum.wrapping_add(value.wrapping_mul(share));
-            }
-        }
+    /// Adds `sum` to the stages of `target`, in the proportions that the windows have seen.
+    pub fn divide(&self, sum: u64, target: &Target, group: &Group) {
         // A sample that was read during its first operation has no stages yet.
         let stages =
             if self.stages == [0; STAGES + 1] { target.earlier.stages } else { self.stages };
@@ -156,7 +137,7 @@ impl Distribution {
             (stages.into_iter().fold(0, u64::saturating_add), 0_u64, 0);
         for (counter, nanos) in target.stages.iter().zip(stages) {
             so_far = so_far.saturating_add(nanos);
-            let total = scale(sum, so_far, all, 0);
+            let total = scale(sum, so_far, all);
             group.add(counter, total - std::mem::replace(&mut added, total));
         }
     }

@@ -19,7 +19,7 @@ const MIN_ONE_IN: u64 = 8;
 const MAX_ONE_IN: u64 = 32;
 
 /// Returns 32 bits that each depend on all of `value`.
-pub(super) fn mix(value: u64) -> u64 {
+fn mix(value: u64) -> u64 {
     const GOLDEN: u64 = 0x9E37_79B9_7F4A_7C15;
     let product = value.wrapping_mul(GOLDEN);
     (product ^ product >> 32).wrapping_mul(GOLDEN) >> 32

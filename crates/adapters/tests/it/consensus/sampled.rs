@@ -209,6 +209,27 @@ fn quantiles_and_stages_are_close_for_each_pattern_of_stalls() {
 }
 
 #[test]
+fn a_burst_between_the_windows_keeps_its_weight() {
+    run_isolated(|| {
+        Pair::run(1, true, |mut pair| {
+            for _ in 0..8 {
+                let burst =
+                    pair.each(|it| Vec::from_iter((0..1_500).map(|_| it.requests.start_write())));
+                pair.stall(2);
+                burst.into_iter().flatten().for_each(|request| request.reply(Reply::Served));
+                pair.load(1, |_| ());
+            }
+            let snapshots = pair.refresh();
+            assert!(snapshots[1].counter(ESTIMATED).unwrap() > 4 * pair.index);
+            let [full, sampled] = snapshots.map(|it| {
+                it.histogram("raft_request_duration_seconds").unwrap().quantile(0.5).unwrap()
+            });
+            assert!(full.abs_diff(sampled) < full / 20, "{sampled} for {full}");
+        });
+    });
+}
+
+#[test]
 fn every_slow_write_is_recorded_and_listed_with_its_stages() {
     run_isolated(|| {
         for has_clients in [false, true] {
