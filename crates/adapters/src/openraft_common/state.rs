@@ -16,12 +16,16 @@ use crate::consensus::members::{Roles, count_changes};
 use crate::consensus::operations::{LOG_WRITE, SNAPSHOT_BUILD};
 use crate::consensus::replica::Replica;
 
+use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use tachometer_catalogue::raft::SnapshotTrigger;
 use tachometer_engine::adapter::{add_amending_collector, add_weak_collector};
 use tachometer_engine::{Collector, Error, Registry};
 use tachometer_support::sync::Mutex;
+
+/// A bare `OnceLock` would make the probes unwind safe only if `Id` is `UnwindSafe` too.
+type KnownLeader<Id> = AssertUnwindSafe<OnceLock<(Id, Weak<Member>)>>;
 
 /// The state of one probe. `K` is the application's implementation of `Contents`.
 ///
@@ -44,7 +48,7 @@ pub(crate) struct ProbeState<Id, K> {
 
     pub direct_writes: DirectWrites,
     /// The first leaders that this node has heard from. Finding any other takes several cache misses.
-    leaders: [OnceLock<(Id, Weak<Member>)>; 6],
+    leaders: [KnownLeader<Id>; 6],
 
     // Written for each entry.
     pub replica: Replica<Id>,
