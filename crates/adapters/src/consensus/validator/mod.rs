@@ -23,6 +23,9 @@ use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{Error, Registry, Unregister as _};
 use views::Views;
 
+/// The most blocks of an epoch that a node commits after the next has begun.
+const TRAILING_COMMITS: u64 = 64;
+
 /// Reports what one node of a BFT chain sees. `docs/bft.md` has a complete example.
 ///
 /// ```
@@ -54,7 +57,7 @@ pub struct Validator {
     views: Views,
     progress: Progress,
     height: Option<u64>,
-    /// Once an epoch has restarted the views, a height below this one restarts the heights.
+    /// The height at which an epoch restarted the views, until it is clear whether the heights restart too.
     restart_height: Option<u64>,
     /// When the first of the consecutive failed views timed out.
     failing_since: Option<Duration>,
@@ -205,12 +208,11 @@ impl Validator {
     }
 
     /// Reports that this node has committed one block. A `height` that has not risen is ignored, unless
-    /// an epoch has restarted the views since.
+    /// an epoch has just restarted both the views and the heights.
     pub fn committed(&mut self, height: u64) {
-        let restarts = Some(height) < self.restart_height;
-        if restarts {
-            self.restart_height = Some(height);
-        }
+        let may_be_new = self.views.current().is_some_and(|view| height <= view.saturating_add(1));
+        let restarts = Some(height) < self.restart_height && may_be_new;
+        self.restart_height.take_if(|it| restarts || height.saturating_sub(*it) > TRAILING_COMMITS);
         if Some(height) > self.height || restarts {
             self.height = Some(height);
             self.consensus.committed_height.set(height as f64);

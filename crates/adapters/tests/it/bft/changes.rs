@@ -203,6 +203,21 @@ fn heights_restart_after_an_idle_time_and_the_last_commits_of_an_epoch() {
 }
 
 #[test]
+fn an_old_commit_is_ignored_if_only_the_views_have_restarted() {
+    run_isolated(|| {
+        Chain::run(small(1), |chain| {
+            succeed(&mut chain.nodes[0], 100, &[0, 1, 2, 3]);
+            begin_epoch(chain, 30);
+            for view in 1..=200 {
+                chain.nodes[0].view_began(view, 1, TIMEOUT);
+                [100 + view, 99].into_iter().for_each(|it| chain.nodes[0].committed(it));
+            }
+            assert_eq!(chain.engine.refresh().counter("hotstuff_blocks_committed_total"), Ok(201));
+        });
+    });
+}
+
+#[test]
 fn a_late_proposal_is_the_fault_of_its_leader_and_not_of_those_who_skip() {
     run_isolated(|| {
         Chain::run(small(1), |chain| {
