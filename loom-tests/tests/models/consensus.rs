@@ -139,7 +139,7 @@ fn mixed_writes() {
     writes.on_proposed(1);
     writes.on_applying();
     let client = spawn(&writes, |writes| {
-        writes.on_answered(Some(1), 1);
+        writes.on_answered(Some(1), 1, |_| panic!("miscounted"));
         writes.on_proposed(1);
     });
     let first = spawn(&writes, |writes| writes.on_applied(2, 2, drop)).join().unwrap();

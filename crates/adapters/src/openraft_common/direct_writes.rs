@@ -22,7 +22,8 @@ const ELECTED: u64 = u64::MAX - 1;
 ///   the end of its batch finds `own_batch_end` at `u64::MAX` or at that end, and takes nothing.
 ///
 /// The tally does not say whose commands it holds. A direct command that is applied while a wrapped one
-/// waits is counted only when that one is applied, and not at all if that one is refused.
+/// waits is counted only when that one is applied or answered, and not at all if that one is cancelled and
+/// then lost in an election.
 #[derive(Debug)]
 pub(crate) struct DirectWrites {
     /// The index from which on the entries are this node's writes. Relaxed: only the log's task
@@ -111,6 +112,12 @@ impl DirectWrites {
             return 0;
         }
         self.own_batch_end.store(last_index, Ordering::Relaxed);
+        self.take(commands, count)
+    }
+
+    /// Takes `commands` from the tally. Those that it lacks are direct.
+    #[inline]
+    fn take(&self, commands: u64, count: impl FnOnce(u64)) -> u64 {
         let direct = commands - self.wrapped_commands.take_up_to(commands);
         if direct > 0 && !self.is_counted_by_application.load(Ordering::Relaxed) {
             count(direct);
@@ -124,12 +131,13 @@ impl DirectWrites {
         self.wrapped_commands.add(commands);
     }
 
-    /// Called when openraft answers the wrapper, with the write's `index` unless it was refused.
+    /// Called when openraft answers the wrapper, with the write's `index` unless it was refused. Passes the
+    /// direct commands that were taken for this write's to `count`.
     #[inline]
-    pub fn on_answered(&self, index: Option<u64>, commands: u64) {
+    pub fn on_answered(&self, index: Option<u64>, commands: u64, count: impl FnOnce(u64)) {
         // The hooks do not count what is applied under another leader or during a pause.
         if index.is_none_or(|index| index > self.own_batch_end.load(Ordering::Relaxed)) {
-            self.wrapped_commands.take_up_to(commands);
+            self.take(commands, count);
         }
     }
 }

@@ -10,6 +10,7 @@ use super::state::ProbeState;
 use crate::consensus::now;
 use crate::consensus::stages::Moment;
 use crate::consensus::timeline::Timeline;
+use tachometer_catalogue::raft::Outcome;
 
 /// A client's write in progress. It is counted when it is dropped, so that a cancelled write counts
 /// as an error.
@@ -38,13 +39,19 @@ impl<'a> ClientWrite<'a> {
     #[inline]
     pub fn succeeded(mut self, index: u64) {
         self.index = Some(index);
-        self.direct_writes.on_answered(Some(index), self.commands);
+        self.on_answered();
     }
 
     /// Ends a write for which openraft has returned an error. Unlike a cancelled write, it is not
     /// going to be applied under this leader.
     pub fn refused(self) {
-        self.direct_writes.on_answered(None, self.commands);
+        self.on_answered();
+    }
+
+    #[inline]
+    fn on_answered(&self) {
+        let count = |direct| self.timeline.recorder.count(Outcome::Ok, direct);
+        self.direct_writes.on_answered(self.index, self.commands, count);
     }
 }
 
@@ -69,6 +76,15 @@ mod tests {
     use tachometer_support::sync::Mutex;
 
     #[test]
+    fn a_direct_command_beside_a_refused_one_is_counted() {
+        let (writes, mut direct) = (DirectWrites::default(), 0);
+        writes.on_proposed(2);
+        writes.on_applied(1, 1, |commands| direct += commands);
+        writes.on_answered(None, 2, |commands| direct += commands);
+        assert_eq!(direct, 1);
+    }
+
+    #[test]
     fn only_direct_commands_are_counted_while_several_threads_propose() {
         let (writes, machine) = (DirectWrites::default(), Mutex::new((0, 0)));
         let write = |_| {
@@ -80,7 +96,7 @@ mod tests {
                 writes.on_applied(*index, 3, |commands| *direct += commands);
                 *index
             };
-            writes.on_answered(Some(index), 2);
+            writes.on_answered(Some(index), 2, |commands| machine.lock().1 += commands);
         };
         race(write, std::thread::yield_now);
         assert_eq!(*machine.lock(), (ROUNDS, ROUNDS));
