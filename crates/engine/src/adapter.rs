@@ -17,7 +17,6 @@ pub use crate::record::current_trace::{
 };
 pub use crate::record::family::lookup::record_duration_with_exemplar;
 pub use crate::record::lease::{Lease, LeasedBuckets};
-
 pub use crate::record::stages::list_if_slow;
 pub use crate::registry::amendments::{Amendments, add_amending_collector};
 pub use crate::registry::attached::attached;

@@ -15,6 +15,7 @@
 //! they are relaxed. A stale setting, or a sample that is read while it changes, only alters the estimate.
 //! The tallies are taken before the cut, so there is no order between the counts of two histograms.
 
+mod buckets;
 mod sample;
 mod skipped;
 mod windows;

@@ -6,8 +6,8 @@ use super::config::MAX_COMMANDS_PER_ENTRY;
 use super::types::Command;
 use crate::clock::Stamp;
 
-/// A node that samples looks at no fewer than one in this many of its operations.
-pub const SAMPLED_ONE_IN: NonZeroU32 = NonZeroU32::new(32).unwrap();
+/// The fewest commands for one timestamp while a leader samples.
+const SAMPLED_ONE_IN: NonZeroU32 = NonZeroU32::new(32).unwrap();
 
 /// Returns for how many commands a client takes one timestamp while its leader samples. A batch needs about
 /// one, and has the commands of half of the clients, unless those have a fixed `rate`.

@@ -9,7 +9,7 @@ use crate::consensus::{MS, STALL_NS};
 use std::sync::OnceLock;
 use tachometer_engine::Group;
 
-const BUCKETS: usize = bucket_of(STALL_NS) + 1;
+const BUCKETS: usize = Buckets::of(STALL_NS) + 1;
 
 /// The limit is at least this many buckets, or about a fifth, above the 98th percentile. It also rises by
 /// at most this in each interval, because one window can catch all the writes that waited for a stall.
@@ -19,15 +19,7 @@ const MARGIN: usize = 2;
 const MEDIANS: u64 = 4;
 const HARMLESS_NS: u64 = MS;
 
-const fn bucket_of(value: u64) -> usize {
-    let shift = (value | 8).ilog2() - 3;
-    (8 * shift as u64 + (value >> shift)) as usize
-}
-
-fn least_value(bucket: usize) -> u64 {
-    let shift = (bucket / 8).saturating_sub(1);
-    ((bucket - 8 * shift) as u64) << shift
-}
+type Buckets = super::buckets::Buckets<8>;
 
 /// Returns `value * part / whole`.
 fn scale(value: u64, part: u64, whole: u64) -> u64 {
@@ -53,7 +45,7 @@ impl Sample {
             self.windows.add(1);
         }
         if let Some(buckets) = self.buckets.get() {
-            buckets[bucket_of(value)].add(count);
+            buckets[Buckets::of(value)].add(count);
         }
     }
 
@@ -76,7 +68,7 @@ impl Sample {
 
     pub fn read(&self) -> Distribution {
         let values = (0..BUCKETS)
-            .map(least_value)
+            .map(Buckets::least_value)
             .zip(self.buckets().map(Tally::peek))
             .filter(|it| it.1 > 0);
         Distribution { values: values.collect(), stages: self.stages.each_ref().map(Tally::peek) }
@@ -119,13 +111,13 @@ impl Distribution {
     /// unless this has values below both.
     pub fn limit(&self, current: u64) -> Option<u64> {
         // A sample seldom has the highest ordinary values, so the limit falls slowly.
-        let lowest = bucket_of(current).saturating_sub(1);
+        let lowest = Buckets::of(current).saturating_sub(1);
         let current = if current == 0 { STALL_NS } else { current };
-        let bucket = (bucket_of(self.percentile(98)?) + 1 + MARGIN)
+        let bucket = (Buckets::of(self.percentile(98)?) + 1 + MARGIN)
             .max(lowest)
-            .min(bucket_of((MEDIANS * self.percentile(50)?).max(HARMLESS_NS)))
-            .min(bucket_of(current) + MARGIN);
-        (self.count_below(current) > 0).then(|| least_value(bucket).min(STALL_NS))
+            .min(Buckets::of((MEDIANS * self.percentile(50)?).max(HARMLESS_NS)))
+            .min(Buckets::of(current) + MARGIN);
+        (self.count_below(current) > 0).then(|| Buckets::least_value(bucket).min(STALL_NS))
     }
 
     /// Adds `sum` to the stages of `target`, in the proportions that the windows have seen.
@@ -150,8 +142,8 @@ mod tests {
     #[test]
     fn each_bucket_ends_where_the_next_begins() {
         for bucket in 1..BUCKETS {
-            let least = least_value(bucket);
-            assert_eq!([least - 1, least].map(bucket_of), [bucket - 1, bucket]);
+            let least = Buckets::least_value(bucket);
+            assert_eq!([least - 1, least].map(Buckets::of), [bucket - 1, bucket]);
         }
     }
 }

@@ -6,18 +6,10 @@ use crate::consensus::STALL_NS;
 use crate::consensus::tally::Tally;
 use tachometer_engine::{Group, Histogram};
 
-const fn bucket_of(value: u64) -> usize {
-    let shift = (value | 16).ilog2() - 4;
-    (16 * shift as u64 + (value >> shift)) as usize
-}
-
-fn middle(bucket: usize) -> u64 {
-    let shift = (bucket / 16).saturating_sub(1);
-    (2 * (bucket - 16 * shift) as u64 + 1) << shift >> 1
-}
+type Buckets = super::buckets::Buckets<16>;
 
 #[derive(Debug)]
-pub(super) struct Skipped([Tally; bucket_of(STALL_NS) + 1]);
+pub(super) struct Skipped([Tally; Buckets::of(STALL_NS) + 1]);
 
 impl Default for Skipped {
     fn default() -> Skipped {
@@ -29,15 +21,15 @@ impl Skipped {
     /// `value` is below [`STALL_NS`].
     #[inline(always)]
     pub fn add(&self, value: u64, count: u64) {
-        self.0[bucket_of(value)].add(count);
+        self.0[Buckets::of(value)].add(count);
     }
 
     /// Moves the operations into `histogram`, and returns their count and their sum.
     pub fn record(&self, histogram: &Histogram, group: &Group) -> (u64, u64) {
         let counts = self.0.iter().map(Tally::take).enumerate().filter(|(_, count)| *count > 0);
         counts.fold((0, 0), |(all, sum): (u64, u64), (bucket, count)| {
-            group.record_n(histogram, middle(bucket), count);
-            (all.wrapping_add(count), sum.wrapping_add(middle(bucket).wrapping_mul(count)))
+            group.record_n(histogram, Buckets::middle(bucket), count);
+            (all.wrapping_add(count), sum.wrapping_add(Buckets::middle(bucket).wrapping_mul(count)))
         })
     }
 }
@@ -49,7 +41,7 @@ mod tests {
     #[test]
     fn the_middle_of_a_bucket_is_close_to_its_values() {
         for value in (0..5_000).chain((5_000..STALL_NS).step_by(997)) {
-            assert!(middle(bucket_of(value)).abs_diff(value) <= value / 32, "{value}");
+            assert!(Buckets::middle(Buckets::of(value)).abs_diff(value) <= value / 32, "{value}");
         }
     }
 }
