@@ -17,6 +17,8 @@ use tachometer_support::thresholds::{DEFAULT_LATENCY, FAILED_SHARE};
 
 const LONG_SHARE: f64 = FAILED_SHARE / 2.0;
 const SHORT_SHARE: f64 = 0.01;
+/// If the winner has lacked a quorum for more seconds, an election was not routine.
+const LONGEST_ELECTION: f64 = 6.0;
 
 const REQUESTS: &str = "raft_requests_total";
 /// The labels that a replica shares with its process.
@@ -303,9 +305,11 @@ impl Served {
             self.over_group("sum", &served)
         );
         self.groups(&format!(
-            "({hanging} or {} > 5 and ignoring (operation) ({} == 0 and {is_group})) and {} == 0",
+            "({hanging} or {} > 5 and ignoring (operation) (({} == 0 or {}) and {is_group})) and {} == 0",
             sum(&format!("increase({redirects}[{short}s])")),
             sum(&format!("changes(raft_entries_committed_total[{short}s])")),
+            // Entries may be the writes of a leader whose requests are not seen.
+            sum("raft_serving == 1 and ignoring (operation) raft_requests_overdue"),
             sum(&served),
         ))
     }
@@ -354,7 +358,13 @@ impl Served {
             )
         };
         let has_led = format!("max_over_time(raft_isr_size[{short}s]) > 0");
-        let has_run = format!("raft_running * ({} == bool 0)", restarts(2 * long));
+        // A fleet that starts while a node is down sees only the refused scrapes of that restart.
+        let has_run = format!(
+            "0 * raft_running and on (instance) max_over_time(fleet_target_failure[{}s]) == 1 \
+             or raft_running * ({} == bool 0)",
+            2 * long,
+            restarts(2 * long),
+        );
         format!(
             "({} > 0 or {}) and ({} <= 1 or {} <= {} - {} unless {}) unless {}",
             elections(short),
@@ -366,7 +376,8 @@ impl Served {
             self.groups(&format!("max_over_time(raft_failed[{long}s]) > 0")),
             // A clean restart of a process can reset both series.
             self.groups(&format!(
-                "resets(raft_running[{0}s]) > 1 or resets(raft_entries_committed_total[{0}s]) > 1",
+                "resets(raft_running[{0}s]) > 1 or resets(raft_entries_committed_total[{0}s]) > 1 \
+                 or max_over_time(raft_quorum_absent_seconds[{long}s]) > {LONGEST_ELECTION} and raft_serving == 1",
                 short + long,
             )),
         )

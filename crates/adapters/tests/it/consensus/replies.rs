@@ -106,6 +106,26 @@ fn failures_on_a_follower_page_and_its_redirects_do_not() {
 }
 
 #[test]
+fn redirects_that_reach_no_leader_page_although_entries_commit() {
+    run_isolated(|| {
+        Lab::run(|lab| {
+            let probes = ["1", "2"]
+                .map(|id| Probe::register(&lab.registry.scope([("server", id)]).unwrap()).unwrap());
+            let requests = probes.each_ref().map(Probe::requests);
+            let (mut leader, mut follower) = (lab.leader(&probes[0]), probes[1].start(2));
+            follower.set_members(&[&[1, 2, 3]], &[]);
+            follower.set_role(1, Role::Follower(1));
+            for index in 1..=500 {
+                lab.replicate(&mut leader, index, [0; 3]);
+                requests[1].start_write().reply(Reply::Redirected);
+                lab.beat(&mut leader, &[2, 3]);
+            }
+            lab.assert_fired(&["RaftClientsUnserved"]);
+        });
+    });
+}
+
+#[test]
 fn an_election_costs_the_time_by_which_it_delays_the_next_append() {
     run_isolated(|| {
         Lab::run(|lab| {
