@@ -88,6 +88,7 @@ pub fn is_about_safety(alert: &str) -> bool {
 
 /// Whether no threshold can stand in for the alert with this name.
 pub fn is_irreplaceable(alert: &str) -> bool {
-    let declared = [crate::hotstuff2::IRREPLACEABLE, crate::node::IRREPLACEABLE];
+    let declared =
+        [crate::raft::IRREPLACEABLE, crate::hotstuff2::IRREPLACEABLE, crate::node::IRREPLACEABLE];
     is_about_safety(alert) || declared.iter().any(|names| names.contains(&alert))
 }

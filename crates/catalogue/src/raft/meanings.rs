@@ -2,6 +2,10 @@
 
 use crate::meaning::{Meaning, Topic};
 
+/// No threshold would report these outages.
+pub(crate) const IRREPLACEABLE: &[&str] =
+    &["RaftClusterDown", "RaftClientsUnserved", "RaftNoQuorum"];
+
 pub(crate) const MEANINGS: &[Meaning] = &[
     ("RaftClusterDown", Topic::Roster, None),
     ("RaftClientsUnserved", Topic::Clients, Some(|limits| limits.request)),

@@ -153,6 +153,18 @@ fn a_threshold_moves_the_limit_of_its_alert_and_leaves_safety_alone() {
 }
 
 #[test]
+fn a_lost_quorum_pages_beside_an_unrelated_threshold() {
+    let registry = Registry::new();
+    let condition = RaftConditionMetrics::register(&registry).unwrap();
+    let (builder, clock) = manual_builder(&registry);
+    let monitor = builder.config_file(config_file("quorum", "alerts.cpu = 0.9")).start().unwrap();
+    condition.quorum_absent.set(10.0);
+    advance(&monitor, &clock, 10);
+    assert_eq!(firing(&monitor), ["RaftNoQuorum"]);
+    assert_eq!(expressions(&monitor, "RaftClientsUnserved").len(), 1);
+}
+
+#[test]
 fn a_halt_pages_beside_thresholds_once_it_exceeds_the_block_time() {
     let registry = Registry::new();
     let blocks = HotStuffMetrics::register(&registry).unwrap().consensus.blocks_committed;
