@@ -1,11 +1,11 @@
 //! Explains why the clients of a group suffer, by the symptom that their requests show.
 
-use super::cause::{DISK, STATE_MACHINE, UNKNOWN};
+use super::cause::{DISK, DOWN, RESTARTS, STATE_MACHINE, UNKNOWN};
 use super::evidence::Replica;
 use super::finding::Strength::{Slow, Undecided};
 use super::finding::{Finding, duration, percent};
 use super::group::GroupFindings;
-use super::symptom::Symptom;
+use super::symptom::{Symptom, lingering};
 use tachometer_support::thresholds::ERROR_SHARE;
 
 impl GroupFindings<'_> {
@@ -23,8 +23,18 @@ impl GroupFindings<'_> {
             (with(|it| it.failed_requests > ERROR_SHARE), with(|it| it.late_requests > 0.0));
         let affected = if failing.is_empty() { &late } else { &failing };
         let of_group = self.explain(Symptom::Consensus, leader);
-        if affected.is_empty() || self.serving.is_none() || self.is_saturated {
+        if self.serving.is_none() || self.is_saturated {
             return of_group;
+        }
+        if affected.is_empty() {
+            // A follower that is down holds no request up.
+            let is_tolerated = leader.leader_changes == 0.0
+                && self.fault_of_quorum(leader).is_none()
+                && of_group.as_ref().is_some_and(|it| [DOWN, RESTARTS].contains(&it.cause));
+            return match is_tolerated {
+                true => Some(lingering(leader, "Requests have lately failed or been late")),
+                false => of_group,
+            };
         }
 
         // The group tolerates the faults of its other nodes, once the election that they cost is over and

@@ -362,7 +362,7 @@ pub(crate) fn waits_for(leader: &Replica, id: &str, seconds: f64) -> bool {
 }
 
 /// Finds appends or applies that take several times as long as those of the node's peers, and in which
-/// writes spend their time. The alert `RaftNodeSlowerThanPeers` has the same conditions.
+/// writes spend their time. This is stricter than the alert `RaftNodeSlowerThanPeers`.
 fn is_slower_than_peers(evidence: &Evidence, replica: &Replica) -> Option<Verdict> {
     let members = evidence.members(replica.group);
     let compare = |stage: &str, of: fn(&Replica) -> &Operations| {

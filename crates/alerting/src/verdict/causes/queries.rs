@@ -67,6 +67,12 @@ fn rate_of(part: &str, histogram: &str) -> String {
     recent(|window| rate_in(part, histogram, window))
 }
 
+/// Returns a query for the share of errors, by peer, among the requests whose `rpc` passes `test`.
+fn error_share(test: &str, rate: &str, window: &str) -> String {
+    let sum = format!("sum without (rpc, result) ({rate}(raft_rpc_requests_total{{rpc{test}");
+    format!("{sum}, result=\"error\"}}[{window}]) > 0) / {sum}}}[{window}]))")
+}
+
 impl Evidence {
     /// Calls `set` with each sample of a query and the process that it is about.
     fn of_process(
@@ -260,15 +266,10 @@ impl Evidence {
         read(&growth("raft_elections_total", "1m"), |replica, _, value| {
             replica.elections += value
         })?;
-        let appends = |result| {
-            format!(
-                "sum without (result) (rate(raft_rpc_requests_total{{rpc=\"append_entries\"{result}}}[1m]))"
-            )
-        };
         let lost = format!(
-            "({} > 0) / {} > {ERROR_SHARE} and ignoring (follower, peer, rpc) max_over_time(raft_follower_silence_seconds[1m]) > 0.5",
-            appends(", result=\"error\""),
-            appends("")
+            r#"{} > {ERROR_SHARE} and ignoring (follower) label_replace({}, "peer", "$1", "follower", "(.*)")"#,
+            error_share("=\"append_entries\"", "rate", "1m"),
+            "max_over_time(raft_follower_silence_seconds[1m]) > 0.5",
         );
         read(&lost, |replica, _, share| replica.lost_appends = replica.lost_appends.max(share))?;
         let votes = rate("raft_rpc_requests_total{rpc=\"vote\", result=\"ok\"}");
@@ -470,15 +471,9 @@ impl Evidence {
             |follower, _| follower.needs_snapshot = true,
         )?;
         // A snapshot can fail for many reasons besides the network.
-        let error_share = |rate: &str, window: &str| {
-            let requests = "raft_rpc_requests_total{rpc!=\"install_snapshot\"";
-            format!(
-                "sum without (rpc, result) ({rate}({requests}, result=\"error\"}}[{window}]) > 0) \
-                 / sum without (rpc, result) ({rate}({requests}}}[{window}]))"
-            )
-        };
+        let share = |rate, window| error_share("!=\"install_snapshot\"", rate, window);
         // A lossy link can go without errors from one sample to the next.
-        let (latest, recent) = (error_share("irate", "2m"), error_share("rate", "5s"));
+        let (latest, recent) = (share("irate", "2m"), share("rate", "5s"));
         read(&format!("{latest} > {ERROR_SHARE} or {recent}"), |follower, value| {
             follower.error_share = value
         })?;

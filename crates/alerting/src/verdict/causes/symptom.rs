@@ -66,7 +66,7 @@ fn unexplained(replica: &Replica, symptom: &str) -> Finding {
 }
 
 /// Like [`unexplained`], for an alert that may have outlasted its cause. Any other finding says more.
-fn lingering(replica: &Replica, symptom: &str) -> Finding {
+pub(super) fn lingering(replica: &Replica, symptom: &str) -> Finding {
     Finding { strength: Undecided, ..unexplained(replica, symptom) }
 }
 
@@ -230,7 +230,7 @@ impl GroupFindings<'_> {
 
     /// Returns a fault that delays every confirmation of `replica`'s leader: one of that leader, or of
     /// so many followers that no majority is without one.
-    fn fault_of_quorum(&self, replica: &Replica) -> Option<&Finding> {
+    pub fn fault_of_quorum(&self, replica: &Replica) -> Option<&Finding> {
         let leader = self.replicas.values().copied().find(|other| replica.follows(&other.id));
         let leader = leader.unwrap_or(replica);
         let ids = leader.followers.keys();

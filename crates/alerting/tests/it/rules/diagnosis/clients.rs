@@ -78,3 +78,18 @@ fn a_flood_of_requests_is_not_blamed_on_the_log_writes_that_share_its_executor()
         assert_eq!(fleet.diagnoses(), [expected]);
     }
 }
+
+#[test]
+fn a_page_that_outlasts_its_errors_is_not_blamed_on_a_stopped_follower() {
+    let fleet = Fleet::new(3);
+    fleet.nodes[2].raft.running.set(0.0);
+    for (seconds, errors) in [(40, 2), (20, 0)] {
+        fleet.run(seconds, [true, false], |nodes| {
+            nodes[0].condition.requests.at(["write", "ok"]).add(2);
+            nodes[0].condition.requests.at(["write", "error"]).add(errors);
+        });
+        let mut diagnoses = fleet.diagnoses();
+        diagnoses.sort();
+        assert_eq!(diagnoses, ["- - unknown", "3 n3 down"]);
+    }
+}
