@@ -27,6 +27,15 @@ fn group_key<'a>(labels: &'a Labels, roles: &Roles) -> Key<'a> {
     labels.iter().filter(|(name, _)| !is_identity(name) && !roles.is_node(name)).collect()
 }
 
+/// Returns the IDs that each replica lists.
+fn members(states: &Samples) -> HashMap<Key<'_>, BTreeSet<&str>> {
+    let mut members: HashMap<_, BTreeSet<_>> = HashMap::new();
+    for (labels, _) in states {
+        members.entry(replica_key(labels)).or_default().insert(id_of(labels));
+    }
+    members
+}
+
 /// The replicas, with or without current series, and the roles that the operator has given.
 pub(super) struct Inference<'a> {
     pub replicas: Vec<&'a Labels>,
@@ -53,10 +62,26 @@ impl<'a> Inference<'a> {
         others.filter(|name| self.given.leaves_open(name)).collect()
     }
 
-    /// Whether memberships can change the result.
-    pub fn needs_memberships(&self, roles: &Roles) -> bool {
+    /// Whether memberships beyond those in `states` can change the result.
+    pub fn needs_memberships(&self, roles: &Roles, states: &Samples) -> bool {
+        let may_divide =
+            |name| PLACES.contains(&name) && members(states).len() < self.replicas.len();
         self.replicas.iter().any(|it| id_of(it) != id_of(self.replicas[0]))
-            && self.varying().into_iter().any(|name| !roles.is_node(name))
+            && self.varying().into_iter().any(|name| !roles.is_node(name) || may_divide(name))
+    }
+
+    /// Whether each `place` of a group has a membership of its own, which shares no ID with the others.
+    fn have_own_members(&self, roles: &Roles, place: &str, states: &Samples) -> bool {
+        let mut places: HashMap<_, HashMap<_, BTreeSet<_>>> = HashMap::new();
+        for (labels, _) in states {
+            let of_group = places.entry(group_key(labels, roles)).or_default();
+            of_group.entry(labels.get(place)).or_default().insert(id_of(labels));
+        }
+        places.values().any(|group| group.len() > 1)
+            && places.values().all(|group| {
+                let mut seen = HashSet::new();
+                group.values().all(|ids| ids.len() > 1 && ids.iter().all(|id| seen.insert(id)))
+            })
     }
 
     /// Returns the roles, and a sentence about labels that remain undecided. `states` are the samples of
@@ -74,6 +99,7 @@ impl<'a> Inference<'a> {
                 self.repeated_ids(&roles) > 1
                     && self.repeated_ids(&divided) == 0
                     && self.groups(&divided).values().all(|ids| ids.len() > 1)
+                    || self.have_own_members(&roles, place, states)
             };
             if earlier.cluster.contains(place) || varying.contains(place) && holds_clusters() {
                 roles = divided;
@@ -127,10 +153,7 @@ impl<'a> Inference<'a> {
 
     /// Returns the sets of labels that keep replicas from their missing members, the smallest first.
     fn separators(&self, roles: &Roles, states: &Samples) -> Vec<BTreeSet<&'a str>> {
-        let mut members: HashMap<_, BTreeSet<_>> = HashMap::new();
-        for (labels, _) in states {
-            members.entry(replica_key(labels)).or_default().insert(id_of(labels));
-        }
+        let members = members(states);
         if members.is_empty() {
             return Vec::new();
         }
@@ -180,6 +203,34 @@ fn is_of_process(replicas: &[&Labels], name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn zones_hold_clusters_if_their_memberships_are_disjoint() {
+        let all = ["1", "2", "3", "4"].map(|id| {
+            Labels::new([
+                ("zone", if id < "3" { "a" } else { "b" }),
+                ("instance", id),
+                ("node", id),
+            ])
+        });
+        // In the last two, the group has moved to the second zone, or that has seceded.
+        for (of_a, of_b, is_node) in
+            [("12", "345", false), ("1234", "1234", true), ("34", "34", true), ("1234", "34", true)]
+        {
+            let lists = all.iter().zip([of_a, of_a, of_b, of_b]);
+            let states = lists.flat_map(|(it, ids)| {
+                ids.chars().map(|id| (it.with("node", &id.to_string()), 1.0))
+            });
+            let given = &Roles::default();
+            let inference = Inference { replicas: all.iter().collect(), given };
+            assert!(inference.needs_memberships(given, &Vec::new()));
+            assert_eq!(
+                inference.roles(given, &states.collect()).0.is_node("zone"),
+                is_node,
+                "{of_a}"
+            );
+        }
+    }
 
     /// In each site, the two clusters have different IDs, and so look like parts of one.
     #[test]

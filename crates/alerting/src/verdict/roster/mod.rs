@@ -71,10 +71,13 @@ impl Roster {
         run: Run<'_>,
     ) -> Result<Roster, QueryError> {
         let inference = Inference { replicas: identities.iter().chain(absent).collect(), given };
-        let states =
-            if inference.needs_memberships(given) { run("raft_node_state")? } else { Vec::new() };
+        let states = if inference.needs_memberships(given, &Vec::new()) {
+            run("raft_node_state")?
+        } else {
+            Vec::new()
+        };
         let (roles, ambiguity) = inference.roles(&self.roles, &states);
-        let needs_memberships = inference.needs_memberships(&roles);
+        let needs_memberships = inference.needs_memberships(&roles, &states);
         Ok(Roster { ambiguity, needs_memberships, ..Roster::of(identities, roles) })
     }
 
