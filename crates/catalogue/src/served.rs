@@ -298,11 +298,17 @@ impl Served {
         // A node that waits to be added, and sees only itself, knows nothing about its group.
         let is_group = format!("{} > 1", sum("raft_member + 1"));
         let served = format!("changes({REQUESTS}{{result=\"ok\"}}[{short}s])");
-        // One request that hangs counts only if the other operation is not served either.
+        // One request that hangs, or a few reads in a group that hardly has any, count only if the other
+        // operation is not served either.
+        let ever = format!("{REQUESTS}{{result=\"ok\"}}");
         let hanging = format!(
-            "{0} > 1 or {0} and ignoring (operation) {1} == 0",
-            sum("raft_requests_overdue > 0"),
-            self.over_group("sum", &served)
+            "{overdue} > 10 or {overdue} > 1 and ({} or {} / ignoring (operation) group_left () {} > {SHORT_SHARE}) \
+             or {overdue} and ignoring (operation) {} == 0",
+            sum("raft_requests_overdue{operation=\"write\"}"),
+            sum(&format!("{ever} + ignoring (result) raft_requests_overdue")),
+            self.over_group("sum", &ever),
+            self.over_group("sum", &served),
+            overdue = sum("raft_requests_overdue > 0"),
         );
         self.groups(&format!(
             "({hanging} or {} > 5 and ignoring (operation) (({} == 0 or {}) and {is_group})) and {} == 0",

@@ -150,14 +150,14 @@ fn an_election_costs_the_time_by_which_it_delays_the_next_append() {
 #[test]
 fn an_election_hides_no_outage_and_stray_reads_are_none() {
     run_isolated(|| {
-        for (failing, lost_reads) in [(400..590, 0), (0..0, 1), (0..0, 2)] {
+        for (failing, lost_reads) in [(400..590, 0), (0..0, 1), (0..0, 2), (0..0, 3)] {
             Lab::run(|lab| {
                 let probe = Probe::register(&lab.registry).unwrap();
                 let (mut leader, requests) = (lab.leader(&probe), probe.requests());
                 for index in 1..=800 {
                     match (index, lost_reads) {
                         (450, 0) => leader.set_role(2, Role::Leader),
-                        (400, 1) => std::mem::forget(requests.start_read()),
+                        (400, 1) | (400..=402, 3) => std::mem::forget(requests.start_read()),
                         (400 | 500, 2) => requests.start_read().reply(Reply::Failed),
                         _ => {}
                     }
