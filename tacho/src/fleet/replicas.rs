@@ -219,9 +219,11 @@ fn read<'a>(
             continue;
         }
         let target = targets.entry(instance).or_default();
+        // A target's own label `node` displaces that of its series.
+        let id = label("exported_node").or(label("node"));
         match name {
             "raft_node_info" => {
-                target.ids.extend(label("node"));
+                target.ids.extend(id);
                 target.cluster = cluster_labels
                     .iter()
                     .filter_map(|name| Some((name.clone(), label(name)?.to_owned())))
@@ -231,8 +233,8 @@ fn read<'a>(
             "hotstuff_own_state" => target.is_member = Some(true),
             "raft_member" => *target.is_member.get_or_insert(false) |= value == 1.0,
             _ => {
-                target.members.extend(label("node"));
-                target.voters.extend(label("node").filter(|_| voter_states.contains(&value)));
+                target.members.extend(id);
+                target.voters.extend(id.filter(|_| voter_states.contains(&value)));
             }
         }
     }
@@ -277,6 +279,19 @@ mod tests {
     use std::time::Duration;
     use tachometer::Unregister as _;
     use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics};
+
+    #[test]
+    fn the_label_node_of_a_target_is_not_its_id() {
+        let registry = Registry::new();
+        let scope = registry
+            .scope([("instance", "a"), ("node", "worker"), ("exported_node", "1")])
+            .unwrap();
+        let _gauges = ["raft_node_info", "raft_node_state"]
+            .map(|name| scope.gauge(name, "Help.").inspect(|gauge| gauge.set(1.0)).unwrap());
+        let snapshot = test_support::manual_engine(&registry).refresh();
+        let target = &read(&snapshot, &[], &[])["a"];
+        assert_eq!([&target.ids, &target.voters], [&BTreeSet::from(["1"]); 2]);
+    }
 
     #[test]
     fn a_target_is_redundant_while_another_voter_can_be_scraped() {

@@ -47,18 +47,19 @@ export function factsQuery(prefix, hasMedian) {
   const stalled = `${prefix}loop_stalled_seconds > 0`;
   // Only the terms of leaders count, because a candidate that is cut off raises its term without deposing anyone.
   const terms = `(${prefix}current_term and ${leading})`;
-  const places = PLACES.join(", ");
+  const node = "node, exported_node";
+  const places = [...PLACES, "node"].join(", ");
   const facts = {
-    id: `count by (${process}, node) (${prefix}node_info)`,
+    id: `count by (${process}, ${node}) (${prefix}node_info)`,
     replicas: `count(${prefix}running)`,
     groups: `count by (${process}) (${prefix}running)`,
     running: `max by (${process}) (${prefix}running)`,
     failed: `max by (${process}) (${prefix}failed)`,
     // A node that is starting or has stopped reports that no node has a role, which says nothing about the others.
-    roles: `count_values by (${process}, node) ("role", ${prefix}node_state unless `
-      + `(${prefix}node_state == 0 and ignoring (node) ${prefix}current_leader < 0))`,
+    roles: `count_values by (${process}, ${node}) ("role", ${prefix}node_state unless `
+      + `(${prefix}node_state == 0 and ignoring (${node}) ${prefix}current_leader < 0))`,
     // An export of only the worst groups has the roles of those groups, but counts the leaders of all.
-    leads: `sum by (${process}, node) (${prefix}leader_partitions)`,
+    leads: `sum by (${process}, ${node}) (${prefix}leader_partitions)`,
     leading: `count by (${process}) (${leading})`,
     deposed: `count by (${process}) (${terms} < ignoring (${places}) group_left () max without (${places}) ${terms} `
       + `or (${stalled} and ${leading}))`,
@@ -109,7 +110,10 @@ function stateOfRoles(roles) {
  * @returns {Member[]}
  */
 export function membersOf(result) {
-  const facts = result.map(({ metric, value }) => ({ labels: metric, value: Number(value[1]) })).filter(({ value }) => !Number.isNaN(value));
+  // A target's own label `node` displaces that of its series.
+  /** @type {Fact[]} */
+  const facts = result.map(({ metric, value }) => ({ labels: { ...metric, node: metric.exported_node ?? metric.node }, value: Number(value[1]) }))
+    .filter(({ value }) => !Number.isNaN(value));
   /** @param {string} name */
   const all = (name) => facts.filter(({ labels }) => labels[FACT] === name);
   const targets = new Map(all("target").map(({ labels }) => [labels.instance, labels.node]));

@@ -6,6 +6,7 @@
 //! the wait, and no other cause is likely.
 
 use super::finding::duration;
+use crate::verdict::roster::id_of;
 use tachometer_engine::SlowOperation;
 use tachometer_query::{Labels, METRIC_NAME, MatchOp, Matcher, QueryError, Source, is_stale};
 use tachometer_support::thresholds::PEER_RATIO;
@@ -125,7 +126,8 @@ impl Write<'_> {
     /// the same IDs, so this is the only node that shares the most labels with the leader.
     fn labels_of_node(&self, id: &str) -> Result<Option<Labels>, QueryError> {
         let group = self.leader.get("group").unwrap_or_default();
-        let mut nodes = self.read(NODE_INFO, [("node", id), ("group", group)])?;
+        let mut nodes = self.read(NODE_INFO, [("group", group)])?;
+        nodes.retain(|node| id_of(&node.labels) == id);
         let shared = |node: &Reading| {
             node.labels.iter().filter(|(name, value)| self.leader.get(name) == Some(value)).count()
         };
@@ -138,7 +140,8 @@ impl Write<'_> {
     fn describe_disk(&self, follower: &Labels) -> Result<Option<String>, QueryError> {
         let read = |name| {
             // The series have the label `node` only if the application's scope adds it.
-            let labels = follower.iter().filter(|(name, _)| *name != "node");
+            let labels =
+                follower.iter().filter(|(name, _)| !["node", "exported_node"].contains(name));
             let mut all = self.read(name, labels)?;
             all.retain(|one| {
                 one.labels.get("node").is_none_or(|id| follower.get("node") == Some(id))
