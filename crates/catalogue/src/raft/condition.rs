@@ -18,6 +18,9 @@ use tachometer_support::thresholds::{
 
 const LIMITS: Latencies = Latencies::DEFAULT;
 
+/// Each node's ID in the label `follower`. A target's own label `node` displaces that of its series.
+const ID_AS_FOLLOWER: &str = r#"label_replace(label_replace(raft_node_info, "follower", "$1", "node", "(.*)"), "follower", "$1", "exported_node", "(.+)")"#;
+
 /// Restricts `condition` to the replicas whose group is not known to have a serving leader.
 pub(crate) fn unless_served(condition: &str) -> String {
     format!("{condition} unless ignoring ({}) raft_serving == 1", node_labels())
@@ -71,7 +74,7 @@ fn often_unavailable() -> String {
 /// Returns the condition that a node has no log, in a group that had members and has none now. A new
 /// cluster looks the same, so the alert reads its own series to outlast the range. One former member of
 /// several does not suffice, because a node that is being replaced may see only itself. A node that still
-/// replays its log has NaN for its term, or does not run yet.
+/// replays its log has NaN for its term, or does not run yet. A spare beside absent members is in a minority.
 fn logs_lost() -> String {
     let nodes = node_labels();
     format!(
@@ -79,7 +82,7 @@ fn logs_lost() -> String {
          unless ignoring ({nodes}) (raft_member == 1 or raft_current_term != raft_current_term \
          or raft_running == 0 and raft_current_term == 0)) \
          and ignoring (alertname, alertstate, component, severity, {nodes}) \
-         (count without ({nodes}) (max_over_time(raft_member[10m]) == 1) > 1 \
+         (count without ({nodes}) (max_over_time(raft_member[10m]) == 1) > 1 < 2 * count without ({nodes}) (raft_member == 0) \
          or max without ({nodes}) (max_over_time(raft_cluster_size[10m]) and max_over_time(raft_member[10m]) == 1) == 1 \
          or last_over_time(ALERTS{{alertname=\"RaftLogsLost\"}}[10m]))"
     )
@@ -89,13 +92,12 @@ fn logs_lost() -> String {
 /// follower. If any ID occurs twice, the nodes are those of several groups.
 fn split_brain() -> String {
     let nodes = node_labels();
-    let id_as_follower = r#"label_replace(label_replace(raft_node_info, "follower", "$1", "node", "(.*)"), "follower", "$1", "exported_node", "(.+)")"#;
     let serves = "(raft_serving == 1 and rate(raft_serving_seconds_total[10s]) > 0)";
     let ids = format!("count without (exported_node, {nodes})");
     format!(
-        "count without (follower) ({ids} ({id_as_follower} and ignoring (follower, node, exported_node) {serves}) \
+        "count without (follower) ({ids} ({ID_AS_FOLLOWER} and ignoring (follower, node, exported_node) {serves}) \
          and {ids} (raft_follower_silence_seconds > 10 and ignoring (follower) {serves})) \
-         unless ignoring (follower) {ids} ({id_as_follower}) > 1"
+         unless ignoring (follower) {ids} ({ID_AS_FOLLOWER}) > 1"
     )
 }
 
@@ -144,16 +146,15 @@ fn slower_than_peers() -> String {
     let stages =
         "rate(raft_write_stage_seconds_total{stage=~\"log_write|replication|apply\"}[15s])";
     let waits = "rate(raft_quorum_wait_seconds_total[15s])";
-    let others = nodes.strip_suffix(", node").unwrap_or(&nodes);
+
     format!(
         "{own} > {least} and {own} * ignoring ({nodes}) group_left () (count without ({nodes}) ({own}) - 1 + {PEER_RATIO}) \
          > ignoring ({nodes}) group_left () {PEER_RATIO} * sum without ({nodes}) ({own}) \
          and ignoring ({nodes}) count without ({nodes}) ({own}) > 1 \
          and ({stages} > ignoring (stage) group_left () {WAITED_SHARE} * sum without (stage) ({stages}) \
          or {AWAITED_SHARE} * {own} < ignoring (stage, {nodes}) group_left () max without ({nodes}) (({commit}) > 0) \
-         and ignoring (stage, node) (raft_node_info and ignoring (follower, {others}) label_replace(\
-         {waits} > ignoring (follower) group_left () {WAITED_SHARE} * sum without (follower) ({waits}), \
-         \"node\", \"$1\", \"follower\", \"(.*)\")))",
+         and ignoring (stage, follower, node, exported_node) ({ID_AS_FOLLOWER} and ignoring (exported_node, {nodes}) \
+         {waits} > ignoring (follower) group_left () {WAITED_SHARE} * sum without (follower) ({waits})))",
         least = LIMITS.noticeable,
         commit = quantile_query("0.5", "raft_commit_latency_seconds", "15s"),
     )

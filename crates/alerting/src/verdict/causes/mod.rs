@@ -264,7 +264,9 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
     let mut explained = Vec::new();
     for &alert in alerts {
         // An alert with the labels of a process alone also matches a replica that has no others.
-        let is_of_replica = is_of_nodes(alert) && !is_of_process(alert);
+        let is_of_lost =
+            topic_of(alert) == Some(Topic::Roster) && process_for(evidence, alert).is_some();
+        let is_of_replica = is_of_nodes(alert) && !is_of_process(alert) && !is_of_lost;
         let finding = match evidence.replica_of(alert).filter(|_| is_of_replica) {
             Some(replica) if replica.chain.is_some() => chains
                 .entry(replica.group)

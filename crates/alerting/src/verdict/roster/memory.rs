@@ -5,6 +5,7 @@
 
 use super::roles::Roles;
 use crate::verdict::Run;
+use tachometer_catalogue::raft::NodeState;
 use tachometer_query::{Labels, QueryError};
 use tachometer_support::labels::GROUP_LABELS;
 
@@ -77,12 +78,17 @@ pub(crate) fn rules(scraper: Scraper) -> String {
             let is_kept = format!("({earlier} > time() - {seconds} or {earlier} and {target} up)");
             (earlier, is_kept, format!("on ({node}) raft_commit_index"))
         }
-        Scraper::Fleet => (
-            format!("last_over_time({KNOWN}[10m])"),
-            "on (instance) fleet_target_up".to_owned(),
-            "on (instance) (process_start_time_seconds or on (instance) raft_commit_index)"
-                .to_owned(),
-        ),
+        Scraper::Fleet => {
+            let earlier = format!("last_over_time({KNOWN}[10m])");
+            // Targets that replace all others of their cluster must come to run Raft.
+            let is_kept = format!(
+                "({earlier} and on (instance) fleet_target_up or {earlier} and on ({cluster}) \
+                 (process_start_time_seconds{{cluster!=\"\", instance!=\"\"}} unless on ({cluster}) raft_commit_index))"
+            );
+            let sign_of_life =
+                "on (instance) (process_start_time_seconds or on (instance) raft_commit_index)";
+            (earlier, is_kept, sign_of_life.to_owned())
+        }
     };
 
     // A process that exports only its worst groups is remembered by their remainder.
@@ -136,6 +142,18 @@ pub(crate) fn rules(scraper: Scraper) -> String {
         ),
         Scraper::Fleet => (String::new(), " unless on (instance) fleet_target_stale == 1"),
     };
+    // A node without a vote does not miss a quorum. Its group has lost a member if one no longer shows a
+    // membership, which a removed node still does. The alert reads its own series to outlast the range.
+    let bystanders = format!(
+        "(raft_member == 0 unless hotstuff_own_state or raft_node_state == {} and raft_node_info)",
+        NodeState::Learner.value()
+    );
+    let replica = "ignoring (node, exported_node)";
+    let without_voters = format!(
+        "group by ({group}) ({bystanders} and {replica} {running}) unless on ({group}) ({running} unless {replica} {bystanders}) \
+         and on ({group}) (max_over_time(raft_member[10m]) == 1 unless (raft_cluster_size > 0 and {running}) \
+         and on ({node}, {groups}) ({known}{is_unreported}) or ALERTS{{alertname=\"RaftClusterDown\", alertstate=\"firing\"}})"
+    );
     format!(
         r#"
 groups:
@@ -149,12 +167,12 @@ groups:
     expr: >-
       group by ({cluster}) ({known}{is_unreported}) unless on ({cluster}) {running}
       or (group by ({group}) ({known} unless {KNOWN}{{{ungrouped}}}) unless on ({group}) {started} or {labelled})
-      and on ({cluster}) {running}
+      and on ({cluster}) {running} or {without_voters}
     for: 10s
     labels: {{severity: critical, component: consensus}}
     annotations:
       summary: All nodes of the Raft cluster are gone
-      description: Every node of this cluster or group is down, has left service discovery or no longer runs Raft.
+      description: Every voter of this cluster or group is down, has left service discovery or no longer runs Raft.
       action: >-
         Check that the nodes are running, and that they can be scraped. If the cluster was removed or
         relabelled on purpose, remove its targets. In Prometheus, also silence this alert for {MEMORY_HOURS} hours.

@@ -31,6 +31,10 @@ enum Fate {
     Leaves,
     /// It begins to lead a membership of its own.
     Secedes,
+    /// Its node runs without a membership, as in a replay of its log.
+    Recovers,
+    IsRemoved,
+    BecomesLearner,
 }
 use Fate::*;
 
@@ -75,21 +79,29 @@ impl World {
             let (serves, since) =
                 (id == 1 && fate == Runs || fate == Secedes, (time - CHANGE) as f64);
             add(&format!("node_info node={id}"), 1.0);
-            for name in [
-                "member",
-                "commit_index",
-                "current_term",
-                "log_append_duration_seconds_bucket le=+Inf",
-            ] {
+            add("member", (!matches!(fate, Recovers | IsRemoved)).into());
+            for name in
+                ["commit_index", "current_term", "log_append_duration_seconds_bucket le=+Inf"]
+            {
                 add(name, 1.0);
             }
-            add("cluster_size", if fate == Secedes { 1.0 } else { 3.0 });
+            add(
+                "cluster_size",
+                match fate {
+                    Recovers => 0.0,
+                    Secedes => 1.0,
+                    _ => 3.0,
+                },
+            );
             add("running", (fate != Stops).into());
             add("serving", serves.into());
             add("serving_seconds_total", if serves { time as f64 } else { 0.0 });
             add("quorum_absent_seconds", if fate == IsCutOff { since } else { 0.0 });
             for member in (1..=3).filter(|member| fate != Secedes || *member == id) {
-                add(&format!("node_state node={member}"), 3.0);
+                add(
+                    &format!("node_state node={member}"),
+                    if fates[member - 1] == BecomesLearner { 4.0 } else { 3.0 },
+                );
                 if serves && member != id {
                     let silence = if fates[member - 1] == Runs { 0.0 } else { since };
                     add(&format!("follower_silence_seconds follower={member}"), silence);
@@ -139,7 +151,11 @@ impl World {
         let pages = pages.map(|(_, name, alert)| {
             assert_eq!(alert.state, AlertState::Firing, "{alert:?}");
             let text = alert.annotations.get("diagnosis").unwrap_or_default();
-            assert!(!text.contains("its Raft node is not") || text.starts_with("All 3"), "{text}");
+            let is_running = |(series, samples): (&String, &BTreeMap<i64, f64>)| {
+                series.contains("=raft_running instance=n") && samples.get(&END) == Some(&1.0)
+            };
+            let is_of_all = text.contains("its Raft node is not") && !self.1.iter().any(is_running);
+            assert!(!is_of_all || text.starts_with("All 3"), "{text}");
             let is_prod = alert.labels.iter().any(|(_, value)| value == "prod");
             let cause = alert.annotations.get("diagnosis_cause").unwrap_or("-");
             format!("{name}{} {cause}", if is_prod { " prod" } else { "" })
@@ -222,6 +238,34 @@ fn a_live_cluster_hides_no_dead_one() {
             );
             assert_eq!(world.faults(), ["all down"], "{labels} {fate:?} {scraper:?}");
         }
+    }
+}
+
+#[test]
+fn nodes_without_a_vote_hide_no_outage() {
+    for scraper in SCRAPERS {
+        let pages = |fates| World::new(scraper).group("instance=n#", "", fates).pages().concat();
+        for bystander in [Recovers, IsRemoved, BecomesLearner] {
+            for fate in [HangsAtStart, Stops, Recovers] {
+                let fates = [fate, fate, bystander];
+                let page =
+                    if fate == Recovers { "RaftClusterDown" } else { "RaftClusterDown down" };
+                assert!(pages(fates).contains(page), "{fates:?} {scraper:?}");
+            }
+            assert_eq!(pages([Runs, Runs, bystander]), "");
+        }
+        assert!(!pages([IsRemoved; 3]).contains("RaftClusterDown"));
+    }
+}
+
+#[test]
+fn targets_that_replace_a_cluster_must_run_raft() {
+    for (cluster, pages) in [("prod", &["RaftClusterDown prod -"][..]), ("other", &[])] {
+        let world = World::new(Scraper::Fleet).group("instance=old# cluster=prod", "", [Leaves; 3]);
+        let mut world =
+            world.group(&format!("instance=new# cluster={cluster}"), "", [HangsAtStart; 3]);
+        world.1.retain(|series, _| !series.contains("=new") || !series.contains("=raft_"));
+        assert_eq!(world.pages(), pages);
     }
 }
 
