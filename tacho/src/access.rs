@@ -85,7 +85,7 @@ pub struct Access {
     #[arg(default_value = "30s", default_value_if("config", ArgPredicate::IsPresent, None))]
     pub timeout: Option<Duration>,
 
-    /// Configuration file whose `backend` keys under [history] name the server. A flag takes the
+    /// Configuration file whose `history.backend` keys name the server. A flag takes the
     /// place of its key.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
