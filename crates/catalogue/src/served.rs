@@ -383,7 +383,8 @@ impl Served {
             // A clean restart of a process can reset both series.
             self.groups(&format!(
                 "resets(raft_running[{0}s]) > 1 or resets(raft_entries_committed_total[{0}s]) > 1 \
-                 or max_over_time(raft_quorum_absent_seconds[{long}s]) > {LONGEST_ELECTION} and raft_serving == 1",
+                 or max_over_time(raft_quorum_absent_seconds[{long}s]) > {LONGEST_ELECTION} \
+                 and raft_leaderless_seconds_total - min_over_time(raft_leaderless_seconds_total[{long}s]) > {LONGEST_ELECTION} and raft_serving == 1",
                 short + long,
             )),
         )

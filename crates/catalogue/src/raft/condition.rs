@@ -82,7 +82,8 @@ fn logs_lost() -> String {
          unless ignoring ({nodes}) (raft_member == 1 or raft_current_term != raft_current_term \
          or raft_running == 0 and raft_current_term == 0)) \
          and ignoring (alertname, alertstate, component, severity, {nodes}) \
-         (count without ({nodes}) (max_over_time(raft_member[10m]) == 1) > 1 < 2 * count without ({nodes}) (raft_member == 0) \
+         (count without ({nodes}) (max_over_time(raft_member[10m]) == 1) > 1 \
+         unless 2 * count without ({nodes}) (raft_member == 0) <= max without ({nodes}) (max_over_time(raft_cluster_size[10m])) \
          or max without ({nodes}) (max_over_time(raft_cluster_size[10m]) and max_over_time(raft_member[10m]) == 1) == 1 \
          or last_over_time(ALERTS{{alertname=\"RaftLogsLost\"}}[10m]))"
     )

@@ -4,7 +4,7 @@ use crate::meaning::{Meaning, Topic};
 
 /// No threshold would report these outages.
 pub(crate) const IRREPLACEABLE: &[&str] =
-    &["RaftClusterDown", "RaftClientsUnserved", "RaftNoQuorum"];
+    &["RaftClusterDown", "RaftClientsUnserved", "RaftNoQuorum", "RaftLogsLost"];
 
 pub(crate) const MEANINGS: &[Meaning] = &[
     ("RaftClusterDown", Topic::Roster, None),

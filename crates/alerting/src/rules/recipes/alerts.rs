@@ -174,12 +174,12 @@ impl AlertConfig {
         !is_irreplaceable(rule)
     }
 
-    /// Removes the rules that thresholds [replace](Self::replaces).
+    /// Removes the alerts that thresholds [replace](Self::replaces). The others may read recorded series.
     #[doc(hidden)]
     pub fn remove_replaced(built_in: &mut Vec<RuleFile>) {
         for file in &mut *built_in {
             for group in &mut file.groups {
-                group.rules.retain(|rule| !AlertConfig::replaces(&rule.name));
+                group.rules.retain(|rule| !rule.is_alert || !AlertConfig::replaces(&rule.name));
             }
             file.groups.retain(|group| !group.rules.is_empty());
         }

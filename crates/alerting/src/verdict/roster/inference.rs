@@ -65,23 +65,27 @@ impl<'a> Inference<'a> {
     /// Whether memberships beyond those in `states` can change the result.
     pub fn needs_memberships(&self, roles: &Roles, states: &Samples) -> bool {
         let may_divide =
-            |name| PLACES.contains(&name) && members(states).len() < self.replicas.len();
+            |name| PLACES.contains(&name) && Self::are_disjoint(roles, name, states).is_none();
         self.replicas.iter().any(|it| id_of(it) != id_of(self.replicas[0]))
             && self.varying().into_iter().any(|name| !roles.is_node(name) || may_divide(name))
     }
 
-    /// Whether each `place` of a group has a membership of its own, which shares no ID with the others.
-    fn have_own_members(&self, roles: &Roles, place: &str, states: &Samples) -> bool {
-        let mut places: HashMap<_, HashMap<_, BTreeSet<_>>> = HashMap::new();
-        for (labels, _) in states {
-            let of_group = places.entry(group_key(labels, roles)).or_default();
-            of_group.entry(labels.get(place)).or_default().insert(id_of(labels));
+    /// Whether the memberships in the `place`s of a group share no ID, or `None` if no group has
+    /// memberships in two.
+    fn are_disjoint(roles: &Roles, place: &str, states: &Samples) -> Option<bool> {
+        let mut groups: HashMap<Key<'_>, HashMap<_, BTreeSet<_>>> = HashMap::new();
+        for (mut labels, ids) in members(states).into_iter().filter(|(_, ids)| ids.len() > 1) {
+            let place = labels.iter().copied().find(|(name, _)| *name == place);
+            labels.retain(|(name, _)| !roles.is_node(name));
+            groups.entry(labels).or_default().entry(place).or_default().extend(ids);
         }
-        places.values().any(|group| group.len() > 1)
-            && places.values().all(|group| {
+        let spread = groups.values().filter(|places| places.len() > 1);
+        spread
+            .map(|places| {
                 let mut seen = HashSet::new();
-                group.values().all(|ids| ids.len() > 1 && ids.iter().all(|id| seen.insert(id)))
+                places.values().flatten().all(|id| seen.insert(id))
             })
+            .min()
     }
 
     /// Returns the roles, and a sentence about labels that remain undecided. `states` are the samples of
@@ -99,9 +103,14 @@ impl<'a> Inference<'a> {
                 self.repeated_ids(&roles) > 1
                     && self.repeated_ids(&divided) == 0
                     && self.groups(&divided).values().all(|ids| ids.len() > 1)
-                    || self.have_own_members(&roles, place, states)
             };
-            if earlier.cluster.contains(place) || varying.contains(place) && holds_clusters() {
+            let varies = varying.contains(place);
+            let is_divided =
+                match varies.then(|| Self::are_disjoint(&roles, place, states)).flatten() {
+                    Some(are_disjoint) if self.repeated_ids(&roles) == 0 => are_disjoint,
+                    _ => earlier.cluster.contains(place) || varies && holds_clusters(),
+                };
+            if is_divided {
                 roles = divided;
             }
         }
@@ -213,22 +222,22 @@ mod tests {
                 ("node", id),
             ])
         });
-        // In the last two, the group has moved to the second zone, or that has seceded.
-        for (of_a, of_b, is_node) in
-            [("12", "345", false), ("1234", "1234", true), ("34", "34", true), ("1234", "34", true)]
-        {
-            let lists = all.iter().zip([of_a, of_a, of_b, of_b]);
-            let states = lists.flat_map(|(it, ids)| {
+        let mut roles = Roles::default();
+        for (lists, is_node) in [
+            ("12 12 3 4", true), // Two nodes wait to be added.
+            ("12 12 345 345", false),
+            ("1234 1234 1234 1234", true),
+            ("34 34 34 34", true),     // The group has moved.
+            ("1234 1234 34 34", true), // A zone has seceded.
+        ] {
+            let states = all.iter().zip(lists.split(' ')).flat_map(|(it, ids)| {
                 ids.chars().map(|id| (it.with("node", &id.to_string()), 1.0))
             });
             let given = &Roles::default();
             let inference = Inference { replicas: all.iter().collect(), given };
             assert!(inference.needs_memberships(given, &Vec::new()));
-            assert_eq!(
-                inference.roles(given, &states.collect()).0.is_node("zone"),
-                is_node,
-                "{of_a}"
-            );
+            roles = inference.roles(&roles, &states.collect()).0;
+            assert_eq!(roles.is_node("zone"), is_node, "{lists}");
         }
     }
 

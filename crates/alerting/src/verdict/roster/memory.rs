@@ -13,6 +13,9 @@ use tachometer_support::labels::GROUP_LABELS;
 /// value of 0 means that it was removed.
 pub(crate) const KNOWN: &str = "raft:node_known:timestamp_seconds";
 
+/// Is 1 for each of those that had a vote in the last membership that it has reported.
+const VOTER: &str = "raft:node_known:voter";
+
 /// How long a node is remembered after it has left service discovery, because it may have been
 /// removed on purpose. A node is remembered for as long as it is a target.
 pub(crate) const MEMORY_HOURS: u64 = 24;
@@ -70,24 +73,30 @@ pub(crate) fn rules(scraper: Scraper) -> String {
     let known = format!("({KNOWN} > 0)");
     // Only these labels are on both `up` and the series, because a node may set the others itself.
     let target = "on (job, instance)";
+    // The replicas that run without a vote, and so miss no quorum.
+    let bystanders = format!(
+        "(raft_running == 1 and ignoring (node, exported_node) \
+         (raft_member == 0 unless hotstuff_own_state or raft_node_state == {} and raft_node_info))",
+        NodeState::Learner.value()
+    );
     // The range bridges a restart of the scraper.
-    let (earlier, is_kept, sign_of_life) = match scraper {
+    let range = if scraper == Scraper::Fleet { "10m" } else { "1h" };
+    let earlier = format!("last_over_time({KNOWN}[{range}])");
+    let (is_kept, sign_of_life) = match scraper {
         Scraper::Prometheus => {
-            let earlier = format!("last_over_time({KNOWN}[1h])");
             let seconds = MEMORY_HOURS * 3_600;
             let is_kept = format!("({earlier} > time() - {seconds} or {earlier} and {target} up)");
-            (earlier, is_kept, format!("on ({node}) raft_commit_index"))
+            (is_kept, format!("on ({node}) raft_commit_index"))
         }
         Scraper::Fleet => {
-            let earlier = format!("last_over_time({KNOWN}[10m])");
-            // Targets that replace all others of their cluster must come to run Raft.
+            // Targets that replace all others of their cluster must come to have a voter.
             let is_kept = format!(
                 "({earlier} and on (instance) fleet_target_up or {earlier} and on ({cluster}) \
-                 (process_start_time_seconds{{cluster!=\"\", instance!=\"\"}} unless on ({cluster}) raft_commit_index))"
+                 (process_start_time_seconds{{cluster!=\"\", instance!=\"\"}} unless on ({cluster}) (raft_commit_index unless {bystanders})))"
             );
             let sign_of_life =
                 "on (instance) (process_start_time_seconds or on (instance) raft_commit_index)";
-            (earlier, is_kept, sign_of_life.to_owned())
+            (is_kept, sign_of_life.to_owned())
         }
     };
 
@@ -117,8 +126,11 @@ pub(crate) fn rules(scraper: Scraper) -> String {
     // Samples with their own timestamps outlast a failed scrape. Only an adapter is sure to set
     // `raft_running`. One of several groups may be stopped on purpose, once it has run.
     let exporting = format!("(raft_commit_index unless on ({node}) up == 0)");
-    let running = format!("({exporting} unless (raft_running == 0 and raft_member))");
-    let started = format!("({running} or {exporting} and raft_current_term > 0)");
+    // Bystanders count only while their group is being formed, or if its voters were never scraped.
+    let counted = format!("{exporting} unless ({bystanders} and on ({group}) {VOTER} == 1)");
+    let stopped = "raft_running == 0 and raft_member";
+    let running = format!("({counted} unless ({stopped}))");
+    let started = format!("({counted} unless ({stopped} unless raft_current_term > 0))");
     // Three dead targets that share a label without a role are taken for a cluster.
     let labelled = format!(
         "count without ({nodes}) (up == 0 and {target} ({known} and on ({group}) {started})) > 2 \
@@ -142,18 +154,6 @@ pub(crate) fn rules(scraper: Scraper) -> String {
         ),
         Scraper::Fleet => (String::new(), " unless on (instance) fleet_target_stale == 1"),
     };
-    // A node without a vote does not miss a quorum. Its group has lost a member if one no longer shows a
-    // membership, which a removed node still does. The alert reads its own series to outlast the range.
-    let bystanders = format!(
-        "(raft_member == 0 unless hotstuff_own_state or raft_node_state == {} and raft_node_info)",
-        NodeState::Learner.value()
-    );
-    let replica = "ignoring (node, exported_node)";
-    let without_voters = format!(
-        "group by ({group}) ({bystanders} and {replica} {running}) unless on ({group}) ({running} unless {replica} {bystanders}) \
-         and on ({group}) (max_over_time(raft_member[10m]) == 1 unless (raft_cluster_size > 0 and {running}) \
-         and on ({node}, {groups}) ({known}{is_unreported}) or ALERTS{{alertname=\"RaftClusterDown\", alertstate=\"firing\"}})"
-    );
     format!(
         r#"
 groups:
@@ -162,12 +162,16 @@ groups:
   - record: {KNOWN}
     expr: >-
       time() * {seen} or 0 * ({removed} or {relabelled}) or {earlier} > 0 and {is_kept}
-      or time() * ({lately}){node_down}
+      or time() * ({lately})
+  - record: {VOTER}
+    expr: >-
+      (0 * group by ({node}, {groups}) ({bystanders} and raft_cluster_size > 0)
+      or group by ({node}, {groups}) (raft_member == 1) or last_over_time({VOTER}[{range}])) and {known}{node_down}
   - alert: RaftClusterDown
     expr: >-
       group by ({cluster}) ({known}{is_unreported}) unless on ({cluster}) {running}
       or (group by ({group}) ({known} unless {KNOWN}{{{ungrouped}}}) unless on ({group}) {started} or {labelled})
-      and on ({cluster}) {running} or {without_voters}
+      and on ({cluster}) {running}
     for: 10s
     labels: {{severity: critical, component: consensus}}
     annotations:

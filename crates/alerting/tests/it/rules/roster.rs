@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tachometer::query::{STALE, Settings};
+use tachometer::rules::recipes::AlertConfig;
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
 use tachometer::{catalogue, declare::Bundle};
 use tachometer_alerting::rules::built_in::{Scraper, fix_roles, record_roles, roster_rules};
@@ -256,6 +257,26 @@ fn nodes_without_a_vote_hide_no_outage() {
         }
         assert!(!pages([IsRemoved; 3]).contains("RaftClusterDown"));
     }
+}
+
+#[test]
+fn a_spare_does_not_keep_a_removed_group_expected() {
+    for (fate, page) in [(Unregisters, ""), (Leaves, ""), (HangsAtStart, "RaftClusterDown down")] {
+        let mut world =
+            World::new(Scraper::Fleet).group("instance=n#", "group=g", [fate, fate, Recovers]);
+        world
+            .1
+            .iter_mut()
+            .filter(|it| it.0.contains("=n3"))
+            .for_each(|it| *it.1 = it.1.split_off(&CHANGE));
+        assert_eq!(world.pages().concat(), page, "{fate:?}");
+    }
+}
+
+#[test]
+fn thresholds_leave_the_memory_of_the_nodes() {
+    let world = World::new(Scraper::Fleet).group("instance=n#", "", [HangsAtStart; 3]);
+    assert_eq!(world.pages_with(AlertConfig::remove_replaced), ["RaftClusterDown down"]);
 }
 
 #[test]
