@@ -335,7 +335,7 @@ impl<'a> GroupFindings<'a> {
                     "Node {name} has trouble reaching {nodes} {ids}, and the evidence does not show which side is at fault."
                 ),
             ),
-            Some(_) if leader.is_serving && leader.has_only_slow_links => (
+            Some(_) if are_all && leader.is_serving && leader.has_only_slow_links => (
                 NETWORK,
                 format!(
                     "The links between the nodes have always been slow: the leader sees {problem}; if that is normal, raise the expected latency."
@@ -375,7 +375,7 @@ impl<'a> GroupFindings<'a> {
         }
         // Only a good link to another node shows that the leader's end works.
         let has_problem = |id: &String| self.link_problem(leader, id).is_some();
-        if running.is_some() && !follower.is_silent() && leader.followers.keys().all(has_problem) {
+        if replica.is_some() && !follower.is_silent() && leader.followers.keys().all(has_problem) {
             return self.suspect_leader(leader, &[id], false);
         }
         let loop_silence =

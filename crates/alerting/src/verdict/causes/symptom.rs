@@ -1,7 +1,7 @@
 //! Chooses, among the findings about a group, the one that explains a symptom.
 
 use super::cause::{CPU, DISK, SPLIT_BRAIN, STATE_MACHINE, UNKNOWN};
-use super::evidence::{Replica, SILENCE, TIME_TO_SHOW, dominant};
+use super::evidence::{Operations, Replica, SILENCE, TIME_TO_SHOW, dominant};
 use super::finding::Strength::{Gone, Recovered, Slow, Undecided};
 use super::finding::{Finding, Node, duration};
 use super::group::GroupFindings;
@@ -178,7 +178,14 @@ impl GroupFindings<'_> {
             stage => stage,
         };
         let slow_turns = self.slow_turns(leader);
-        if let Some(finding) = stage.and_then(|stage| self.occasionally_slow(leader, stage)) {
+        // Some stage is the longest of fast writes too, and a queue makes writes wait for fast applies. A
+        // flush may not be timed.
+        let is_slow = |it: &Operations| it.longest > 0.0 || it.slow > 0.0 || slow_turns.is_some();
+        let measured = stage.filter(|stage| match *stage {
+            "apply" if leader.applies.median > 0.0 => is_slow(&leader.applies),
+            _ => is_slow(&leader.appends) || leader.writes.slow > 0.0,
+        });
+        if let Some(finding) = measured.and_then(|stage| self.occasionally_slow(leader, stage)) {
             // A turn that both appends and applies can end up in either stage.
             return slow_turns.unwrap_or(finding);
         }

@@ -356,3 +356,13 @@ fn the_end_of_a_long_stall_is_not_an_overload() {
         assert!(!fleet.sentences().contains("overloaded"), "{}", fleet.sentences());
     }
 }
+
+#[test]
+fn a_state_machine_with_fast_applies_is_not_called_slow() {
+    let fleet = Fleet::new(3);
+    fleet.run(30, [true; 2], |nodes| {
+        nodes.iter().for_each(|node| node.raft.apply_duration.record(MS));
+        write(&nodes[0], &[(WriteStage::Apply, 400)]);
+    });
+    assert_eq!(fleet.diagnoses(), ["- - unknown"]);
+}
