@@ -272,9 +272,12 @@ impl Served {
     fn all_were_gone(&self) -> String {
         let (long, start) = (self.windows[1], "process_start_time_seconds");
         let [half, most] = [long / 2, long * 3 / 4].map(|it| it.max(self.windows[0]));
+        // They may be gone again before the alert's hold has passed.
+        let last = |series: &str| format!("last_over_time({series}[{}s])", self.windows[0]);
+        let voters = last("raft_cluster_size");
         let starts = times_replicas(
-            &format!("{start}{{instance!=\"\"}} and changes({start}[{most}s]) > 0"),
-            "(raft_cluster_size > 1) ^ 0",
+            &format!("{} and changes({start}{{instance!=\"\"}}[{most}s]) > 0", last(start)),
+            &format!("({voters} > 1) ^ 0"),
         );
         let missed = format!(
             "(1 - min by (instance) (avg_over_time(fleet_target_up[{half}s]) < 1)) \
@@ -285,8 +288,8 @@ impl Served {
         format!(
             "{} >= {} and {}",
             self.over_nodes("count", &gone),
-            self.over_nodes("max", "raft_cluster_size"),
-            self.groups(&format!("{REQUESTS} > 0")),
+            self.over_nodes("max", &voters),
+            self.groups(&format!("{} > 0", last(REQUESTS))),
         )
     }
 

@@ -28,34 +28,20 @@ impl GroupFindings<'_> {
         }
         if affected.is_empty() {
             // A follower that is down holds no request up.
-            let is_tolerated = leader.leader_changes == 0.0
-                && self.fault_of_quorum(leader).is_none()
-                && of_group.as_ref().is_some_and(|it| [DOWN, RESTARTS].contains(&it.cause));
-            return match is_tolerated {
-                true => Some(lingering(leader, "Requests have lately failed or been late")),
-                false => of_group,
+            let is_steady = leader.leader_changes == 0.0 && self.fault_of_quorum(leader).is_none();
+            let is_tolerated = |it: &Finding| {
+                is_steady && [DOWN, RESTARTS].contains(&it.cause) || self.is_slight(it)
             };
+            return (of_group.filter(|it| !is_tolerated(it)))
+                .or_else(|| Some(lingering(leader, "Requests have lately failed or been late")));
         }
-
         // The group tolerates the faults of its other nodes, once the election that they cost is over and
         // no request still waits for the old leader.
         let is_in_transit =
             leader.has_new_leader || leader.leader_changes > 0.0 && !late.is_empty();
         let own = [&leader].into_iter().chain(affected).filter_map(|it| self.faulty.get(&*it.id));
         let mut suspects = own.chain(of_group.as_ref().filter(|_| is_in_transit));
-        // Storage that is only slower than that of its peers makes no request fail or late.
-        let is_beyond_limits = |finding: &Finding| {
-            let replica = finding.node.as_ref().and_then(|node| self.replicas.get(&*node.id));
-            replica.is_some_and(|it| {
-                it.appends.slow > 0.0 || it.applies.slow > 0.0 || !it.stalled.is_empty()
-            })
-        };
-        let explains = |it: &&Finding| match it.strength {
-            Undecided => false,
-            Slow => ![DISK, STATE_MACHINE].contains(&it.cause) || is_beyond_limits(it),
-            _ => true,
-        };
-        if let Some(finding) = suspects.find(explains) {
+        if let Some(finding) = suspects.find(|it| it.strength != Undecided && !self.is_slight(it)) {
             return Some(finding.clone());
         }
         let worst = |of: fn(&Replica) -> f64| affected.iter().map(|it| of(it)).fold(0.0, f64::max);
@@ -69,5 +55,15 @@ impl GroupFindings<'_> {
             Vec::from_iter(affected.iter().map(|it| &*it.id)).join(", "),
         );
         Some(Finding::without_node(leader, UNKNOWN, text))
+    }
+
+    /// Storage that is only slower than that of its peers makes no request fail or late.
+    fn is_slight(&self, finding: &Finding) -> bool {
+        let replica = finding.node.as_ref().and_then(|node| self.replicas.get(&*node.id));
+        finding.strength == Slow
+            && [DISK, STATE_MACHINE].contains(&finding.cause)
+            && replica.is_none_or(|it| {
+                it.appends.slow == 0.0 && it.applies.slow == 0.0 && it.stalled.is_empty()
+            })
     }
 }
