@@ -283,8 +283,9 @@ impl Served {
             "(1 - min by (instance) (avg_over_time(fleet_target_up[{half}s]) < 1)) \
              * on (instance) group_right () raft_cluster_size > 1.1 unless raft_cluster_size offset {most}s"
         );
-        let spread = self.over_nodes("stddev", &starts);
-        let gone = format!("{starts} and ignoring ({}) {spread} < 0.5 or {missed}", self.nodes);
+        // This limit means under 0.7 s from one start to the next.
+        let spread = ["stddev", "count"].map(|it| self.over_nodes(it, &starts)).join(" / ");
+        let gone = format!("{starts} and ignoring ({}) {spread} < 0.2 or {missed}", self.nodes);
         format!(
             "{} >= {} and {}",
             self.over_nodes("count", &gone),
