@@ -121,11 +121,12 @@ fn targets_without_a_test_binary_have_no_unit_tests() {
     }
 }
 
-/// Reads the median time of one step of the application benchmark, in nanoseconds, from a file of
+/// Reads the median time of one step of the application benchmark, in nanoseconds, from its
 /// raw results: first that of all rounds, and then that of each. Subtracts the row `nothing`, which
 /// is the overhead of timing.
-fn median_steps(file: &str, scenario: &str, library: &str) -> Vec<u64> {
-    let results = read(Path::new(env!("CARGO_MANIFEST_DIR")).join("benches/results").join(file));
+fn median_steps(scenario: &str, library: &str) -> Vec<u64> {
+    let results =
+        read(Path::new(env!("CARGO_MANIFEST_DIR")).join("benches/results/application.txt"));
     let medians = |library: &str| {
         let rows = results.lines().filter_map(|line| {
             line.strip_prefix(scenario)?.trim_start().strip_prefix(&format!("{library}  "))
@@ -141,18 +142,15 @@ fn median_steps(file: &str, scenario: &str, library: &str) -> Vec<u64> {
 
 #[test]
 fn the_chart_shows_the_raw_results() {
-    /// For each library: the label of its bar, its file of results, and its name in that file.
-    const LIBRARIES: [(&str, &str, &str); 4] = [
-        ("tachometer", "application.txt", "tachometer"),
-        ("prometheus", "application.txt", "prometheus"),
-        ("metrics", "application-others.txt", "metrics"),
-        ("OpenTelemetry", "application-others.txt", "opentelemetry_sdk, bound"),
+    /// For each library: the label of its bar, and its name in the results.
+    const LIBRARIES: [(&str, &str); 4] = [
+        ("tachometer", "tachometer"),
+        ("prometheus", "prometheus"),
+        ("metrics", "metrics"),
+        ("OpenTelemetry", "opentelemetry_sdk, bound"),
     ];
     let scenarios = [("warm", "Warm caches"), ("cold", "Cold caches")].map(|(scenario, title)| {
-        (
-            title,
-            LIBRARIES.map(|(name, file, library)| (name, median_steps(file, scenario, library))),
-        )
+        (title, LIBRARIES.map(|(name, library)| (name, median_steps(scenario, library))))
     });
     let longest = scenarios.iter().flat_map(|(_, bars)| bars).map(|bar| bar.1[0]).max().unwrap();
     let mut lines = vec![
@@ -162,8 +160,8 @@ fn the_chart_shows_the_raw_results() {
     for (top, (title, bars)) in [24, 168].into_iter().zip(scenarios) {
         lines.push(format!(r#"<text x="12" y="{top}" font-weight="bold">{title}: median time per step (lower is better)</text>"#));
         for (y, (name, steps)) in (top + 12..).step_by(26).zip(bars) {
-            // All positions are in pixels. Bars start at 130, and the longest is 460 wide.
-            let width = steps[0] * 460 / longest;
+            // All positions are in pixels. Bars start at 130, and the longest is 420 wide.
+            let width = steps[0] * 420 / longest;
             let (baseline, end) = (y + 15, width + 136);
             let color = if name == "tachometer" { "#1f6feb" } else { "#9aa4b1" };
             lines.push(format!(r#"<text x="120" y="{baseline}" text-anchor="end">{name}</text>"#));
