@@ -325,7 +325,8 @@ impl Served {
     }
 
     /// Selects the groups whose leader has failed or delayed requests between its last two samples. An
-    /// election does not keep that up for as long as the alert's hold.
+    /// election does not keep that up for as long as the alert's hold. Those of a quick rolling restart can, so
+    /// the samples after a restart do not count.
     fn goes_on(&self) -> String {
         let ([short, _], latency) = (self.windows, self.latency);
         let rate = |result: &str| format!("irate({REQUESTS}{{result=\"{result}\"}}[{short}s])");
@@ -333,13 +334,18 @@ impl Served {
             let durations = format!("irate(raft_request_duration_seconds{suffix}[{short}s])");
             format!("histogram_quantile({}, {durations}) > {latency}", 1.0 - FAILED_SHARE)
         });
+        // With `>= 0`, the rule engine would wait for a full window.
+        let commits = format!("idelta(raft_entries_committed_total[{short}s])");
+        let no_restart = format!("{} + 1 > 0", self.over_nodes("min", &commits));
         self.groups(&format!(
             "({} > ignoring (result) {FAILED_SHARE} * {} or idelta(raft_requests_overdue[{short}s]) > 0 or {}) \
-             unless ignoring (operation, result) ({})",
+             unless ignoring (operation, result) ({}) \
+             and ignoring (operation, result, {}) {no_restart}",
             rate("error"),
             rate("ok"),
             late.join(" or "),
             self.replaced(),
+            self.nodes,
         ))
     }
 

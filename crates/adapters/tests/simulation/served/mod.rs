@@ -52,10 +52,10 @@ fn an_election_excuses_only_its_own_cost() {
     check([100_497, 100_000, 100_123].into_iter());
 }
 
-/// The fleet starts during a rolling restart, or restarts take the quorum because another node is paused.
+/// A rolling restart begins before the fleet or is quick, or restarts take the quorum beside a paused node.
 #[test]
 fn restarts_are_routine_while_they_leave_a_quorum() {
-    check([200_320, 200_350].into_iter());
+    check([200_320, 300_473, 200_350].into_iter());
 }
 
 fn check(seeds: impl Iterator<Item = u64> + Send) {
