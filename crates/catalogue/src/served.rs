@@ -334,8 +334,10 @@ impl Served {
             let durations = format!("irate(raft_request_duration_seconds{suffix}[{short}s])");
             format!("histogram_quantile({}, {durations}) > {latency}", 1.0 - FAILED_SHARE)
         });
+        // The mapping of another system may lack the counter.
+        let commits =
+            format!("idelta(raft_entries_committed_total[{short}s]) or raft_commit_index");
         // With `>= 0`, the rule engine would wait for a full window.
-        let commits = format!("idelta(raft_entries_committed_total[{short}s])");
         let no_restart = format!("{} + 1 > 0", self.over_nodes("min", &commits));
         self.groups(&format!(
             "({} > ignoring (result) {FAILED_SHARE} * {} or idelta(raft_requests_overdue[{short}s]) > 0 or {}) \
@@ -393,8 +395,8 @@ impl Served {
             // A clean restart of a process can reset both series.
             self.groups(&format!(
                 "resets(raft_running[{0}s]) > 1 or resets(raft_entries_committed_total[{0}s]) > 1 \
-                 or max_over_time(raft_quorum_absent_seconds[{long}s]) > {LONGEST_ELECTION} \
-                 and raft_leaderless_seconds_total - min_over_time(raft_leaderless_seconds_total[{long}s]) > {LONGEST_ELECTION} and raft_serving == 1",
+                 or raft_leaderless_seconds_total - min_over_time(raft_leaderless_seconds_total[{long}s]) > {LONGEST_ELECTION} \
+                 and max_over_time(raft_quorum_absent_seconds[{long}s]) > {LONGEST_ELECTION} and raft_serving == 1",
                 short + long,
             )),
         )
