@@ -148,6 +148,17 @@ fn mixed_writes() {
     assert_reachable("the direct command is counted late", first == 0);
 }
 
+/// A follower drops a cancelled command while another is proposed, which it then applies as the leader.
+fn lost_write() {
+    let writes = Arc::new(DirectWrites::default());
+    writes.on_proposed(1);
+    writes.on_ended(1);
+    let client = spawn(&writes, |writes| writes.on_proposed(1));
+    spawn(&writes, DirectWrites::on_following).join().unwrap();
+    client.join().unwrap();
+    assert_eq!(writes.on_applied(2, 2, drop), 1, "miscounted");
+}
+
 /// After a long idle time, an operation and a call begin while their ages are read.
 fn work_after_idleness() {
     NOW.set(1);
@@ -171,6 +182,7 @@ models! {
     a_flush_keeps_its_slot: 3, flushes();
     a_request_that_hangs_becomes_overdue: 3, hanging_request();
     only_direct_commands_are_counted: 3, mixed_writes();
+    a_follower_drops_only_cancelled_commands: 3, lost_write();
     new_work_is_not_old: 3, work_after_idleness();
 }
 
@@ -181,5 +193,6 @@ mutation_tests! {
     fails_if_a_claim_is_not_atomic: None, "is hidden", 3, with(Split, flushes);
     fails_if_a_request_is_counted_late: None, "is hidden", 3, with(Split, hanging_request);
     fails_if_taking_commands_is_not_atomic: None, "miscounted", 3, with(Split, mixed_writes);
+    fails_if_dropping_commands_is_not_atomic: None, "miscounted", 3, with(Split, lost_write);
     fails_if_a_start_is_not_released: PublishedStore, "idle time", 3, work_after_idleness();
 }

@@ -31,7 +31,7 @@ fn a_tally_is_taken_once_and_after_its_cause() {
     race(
         |_| [&cause, &effect].iter().for_each(|it| it.add(1)),
         || {
-            taken += effect.take_up_to(2) + effect.take();
+            taken += effect.take();
             assert!(taken <= cause.peek());
         },
     );

@@ -30,12 +30,6 @@ impl Tally {
     pub fn take(&self) -> u64 {
         if self.peek() == 0 { 0 } else { self.0.swap(0, Acquire) }
     }
-
-    #[inline]
-    pub fn take_up_to(&self, most: u64) -> u64 {
-        let take = |sum: u64| (sum > 0).then(|| sum.saturating_sub(most));
-        self.0.fetch_update(Acquire, Relaxed, take).map_or(0, |sum| sum.min(most))
-    }
 }
 
 /// The least value since the last take.

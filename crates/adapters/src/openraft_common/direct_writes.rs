@@ -1,7 +1,6 @@
 //! Tells the writes that bypass the wrapper of `Raft` from those that pass through it.
 
 use crate::consensus::sync::AtomicU64;
-use crate::consensus::tally::Tally;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -9,17 +8,21 @@ use std::sync::atomic::{AtomicBool, Ordering};
 const NOT_LEADING: u64 = u64::MAX;
 /// The value of `DirectWrites::blank_index` between an election and the leader's first entry.
 const ELECTED: u64 = u64::MAX - 1;
+/// One in the upper half of `DirectWrites::wrapped_commands`.
+const WAITING: u64 = 1 << 32;
 
 /// Finds the direct writes of a node.
 ///
 /// # Correctness
 ///
 /// Whoever asks about an entry has received it through one of openraft's channels, after the stores that
-/// concern that entry. So only `wrapped_commands` is contested.
+/// concern that entry. So only `wrapped_commands` is contested, and each change of it is one
+/// read-modify-write.
 ///
-/// - **A wrapped command is not also counted as direct.** It is in that [`Tally`] before it is proposed.
-/// - **It leaves the tally once:** with its batch, or else when its write ends. A response that overtakes
-///   the end of its batch finds `own_batch_end` at `u64::MAX` or at that end, and takes nothing.
+/// - **A wrapped command is not also counted as direct.** It is in the tally before it is proposed, and a
+///   follower, which refuses new commands, drops only those for which nobody waits.
+/// - **It leaves the tally once:** with its batch, with its answer, or else when the node follows. A response
+///   that overtakes the end of its batch finds `own_batch_end` at `u64::MAX` or at that end, and takes nothing.
 ///
 /// The tally does not say whose commands it holds. A direct command that is applied while a wrapped one
 /// waits is counted only when that one is applied or answered, and not at all if that one is cancelled and
@@ -32,9 +35,9 @@ pub(crate) struct DirectWrites {
     /// The index of the blank entry that began the node's last term as the leader. Relaxed, like
     /// `first_index`.
     blank_index: AtomicU64,
-    /// The commands that the wrapper has proposed, and that this node may still apply as the
-    /// leader.
-    wrapped_commands: Tally,
+    /// The lower half is the tally: the commands that the wrapper has proposed, and that this node may still
+    /// apply as the leader. The upper half has those whose callers still wait. Relaxed: it publishes nothing.
+    wrapped_commands: AtomicU64,
     /// The end of the last batch in which this node applied its clients' commands as the leader, or
     /// `u64::MAX` during such a batch. Relaxed: a response reaches the wrapper through a channel.
     own_batch_end: AtomicU64,
@@ -47,7 +50,7 @@ impl Default for DirectWrites {
         DirectWrites {
             first_index: AtomicU64::new(NOT_LEADING),
             blank_index: AtomicU64::new(NOT_LEADING),
-            wrapped_commands: Tally::default(),
+            wrapped_commands: AtomicU64::new(0),
             own_batch_end: AtomicU64::new(0),
             is_counted_by_application: AtomicBool::new(false),
         }
@@ -118,17 +121,42 @@ impl DirectWrites {
     /// Takes `commands` from the tally. Those that it lacks are direct.
     #[inline]
     fn take(&self, commands: u64, count: impl FnOnce(u64)) -> u64 {
-        let direct = commands - self.wrapped_commands.take_up_to(commands);
+        let direct =
+            commands.saturating_sub(self.subtract(|word| commands.min(word % WAITING)) % WAITING);
         if direct > 0 && !self.is_counted_by_application.load(Ordering::Relaxed) {
             count(direct);
         }
         direct
     }
 
+    /// Subtracts an `amount` from `wrapped_commands`, and returns its previous value.
+    #[inline]
+    fn subtract(&self, amount: impl Fn(u64) -> u64) -> u64 {
+        let change = |word| Some(word - amount(word)).filter(|new| *new != word);
+        self.wrapped_commands
+            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, change)
+            .unwrap_or_else(|word| word)
+    }
+
+    /// Called when a follower has applied a batch. Drops the cancelled commands from the tally.
+    #[inline]
+    pub fn on_following(&self) {
+        // The node may have been elected during the batch.
+        if self.first_index.load(Ordering::Relaxed) == NOT_LEADING {
+            self.subtract(|word| (word % WAITING).saturating_sub(word / WAITING));
+        }
+    }
+
     /// Called before the wrapper proposes `commands`.
     #[inline]
     pub fn on_proposed(&self, commands: u64) {
-        self.wrapped_commands.add(commands);
+        self.wrapped_commands.fetch_add(commands.wrapping_mul(WAITING + 1), Ordering::Relaxed);
+    }
+
+    /// Called last for each proposal, whether it was answered or cancelled.
+    #[inline]
+    pub fn on_ended(&self, commands: u64) {
+        self.wrapped_commands.fetch_sub(commands.wrapping_mul(WAITING), Ordering::Relaxed);
     }
 
     /// Called when openraft answers the wrapper, with the write's `index` unless it was refused. Passes the

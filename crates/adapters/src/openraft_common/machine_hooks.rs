@@ -177,6 +177,9 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
             let direct = shared.direct_writes.on_applied(last_index, own_commands, |direct| {
                 timeline.recorder.count(Outcome::Ok, direct)
             });
+            if !self.is_leader {
+                shared.direct_writes.on_following();
+            }
             if timeline.has_led()
                 && let Some(parts) = timeline.on_applied(self.indexes.clone(), now)
                 && direct > 0

@@ -155,6 +155,27 @@ fn a_wrapped_write_that_ends_under_another_leader_or_in_a_pause_hides_no_direct_
 }
 
 #[test]
+fn cancelled_writes_that_an_election_has_lost_hide_no_later_ones() {
+    with_clock(|registry, _, engine| {
+        let mut node = Node::start(registry, 1);
+        let state = Arc::clone(&node.state);
+        (0..100).for_each(|_| drop(ClientWrite::start(&state, 1)));
+        let waiting = ClientWrite::start(&state, 1);
+        node.log.on_vote_saved(Vote { term: 2, candidate: Some(2), is_committed: true });
+        drop(node.append(1));
+        node.commit_and_apply(1);
+        waiting.refused();
+        node.win_election(3);
+        // Entry 2 is blank.
+        for index in 2..=12 {
+            drop(node.append(index));
+            node.commit_and_apply(index);
+        }
+        assert_eq!(writes(engine), 10);
+    });
+}
+
+#[test]
 #[cfg_attr(not(debug_assertions), ignore = "locks are counted only in debug builds")]
 fn the_hooks_of_a_write_neither_lock_nor_allocate() {
     test_support::run_isolated(|| {

@@ -58,7 +58,8 @@ impl<'a> ClientWrite<'a> {
 impl Drop for ClientWrite<'_> {
     #[inline]
     fn drop(&mut self) {
-        let ClientWrite { timeline, proposed, commands, index, .. } = *self;
+        let ClientWrite { timeline, proposed, commands, index, direct_writes } = *self;
+        direct_writes.on_ended(commands);
         let (arrived, proposed) = (proposed.at, Some(proposed));
         match index {
             Some(index) => {
@@ -97,8 +98,9 @@ mod tests {
                 *index
             };
             writes.on_answered(Some(index), 2, |commands| machine.lock().1 += commands);
+            writes.on_ended(2);
         };
-        race(write, std::thread::yield_now);
+        race(write, || writes.on_following());
         assert_eq!(*machine.lock(), (ROUNDS, ROUNDS));
     }
 }

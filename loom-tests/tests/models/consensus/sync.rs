@@ -68,6 +68,10 @@ impl AtomicU64 {
         self.fetch_update(order, Relaxed, |it| Some(it + value)).unwrap()
     }
 
+    pub fn fetch_sub(&self, value: u64, order: Ordering) -> u64 {
+        self.fetch_update(order, Relaxed, |it| Some(it - value)).unwrap()
+    }
+
     pub fn fetch_min(&self, value: u64, order: Ordering) -> u64 {
         self.fetch_update(order, Relaxed, |it| Some(it.min(value))).unwrap()
     }
