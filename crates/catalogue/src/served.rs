@@ -337,8 +337,7 @@ impl Served {
         // The mapping of another system may lack the counter.
         let commits =
             format!("idelta(raft_entries_committed_total[{short}s]) or raft_commit_index");
-        // With `>= 0`, the rule engine would wait for a full window.
-        let no_restart = format!("{} + 1 > 0", self.over_nodes("min", &commits));
+        let no_restart = format!("{} >= 0", self.over_nodes("min", &commits));
         self.groups(&format!(
             "({} > ignoring (result) {FAILED_SHARE} * {} or idelta(raft_requests_overdue[{short}s]) > 0 or {}) \
              unless ignoring (operation, result) ({}) \

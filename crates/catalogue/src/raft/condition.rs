@@ -147,7 +147,6 @@ fn slower_than_peers() -> String {
     let stages =
         "rate(raft_write_stage_seconds_total{stage=~\"log_write|replication|apply\"}[15s])";
     let waits = "rate(raft_quorum_wait_seconds_total[15s])";
-
     format!(
         "{own} > {least} and {own} * ignoring ({nodes}) group_left () (count without ({nodes}) ({own}) - 1 + {PEER_RATIO}) \
          > ignoring ({nodes}) group_left () {PEER_RATIO} * sum without ({nodes}) ({own}) \

@@ -372,7 +372,7 @@ impl Analysis<'_> {
 fn call(name: &str, mut arguments: Bias) -> Bias {
     let measure = match name {
         "rate" | "irate" | "increase" | "sum_over_time" | "count_over_time" => Measure::Amount,
-        "delta" | "idelta" | "deriv" => Measure::Difference,
+        "delta" | "deriv" => Measure::Difference,
         "changes" => Measure::Changes,
         "absent" | "absent_over_time" => return arguments.negated(),
         "histogram_count" | "histogram_sum" => return arguments,

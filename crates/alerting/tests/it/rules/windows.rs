@@ -167,6 +167,7 @@ fn other_alerts_fire_as_soon_as_their_expression_holds() {
         "increase(work_total[1h]) != 0",
         "1 / rate(work_total[1h]) < 10",
         "-delta(height[1h]) < -100",
+        "idelta(height[1h]) >= 0",
         "rate(errors_total[1h]) / rate(work_total[1h]) > 0.05",
         "1 - rate(errors_total[1h]) / (rate(work_total[1h]) > 0) < 0.95",
         "rate(errors_total[1h]) > 0.05 * rate(work_total[1h])",
