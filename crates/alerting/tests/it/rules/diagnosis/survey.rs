@@ -3,7 +3,7 @@
 use super::{Fleet, MS};
 use std::time::Duration;
 use tachometer::Unregister as _;
-use tachometer::catalogue::raft::WriteStage;
+use tachometer::catalogue::raft::{NodeState, WriteStage};
 use tachometer::query::{STALE, Settings};
 use tachometer::rules::{RuleFile, RuleSettings, Rules};
 use tachometer_alerting::rules::status::{Survey, survey};
@@ -146,6 +146,21 @@ fn a_dead_node_is_found_in_its_own_cluster_whatever_the_names_of_the_others() {
             assert_eq!(faults(&survey), [expected], "{label}");
             assert_eq!(survey.faults[0].cluster, [(label.to_owned(), "staging".to_owned())]);
         }
+    }
+}
+
+#[test]
+fn dead_voters_are_found_beside_a_learner_or_a_spare() {
+    let learner = ("raft_node_state", "4", NodeState::Learner.value());
+    for role in [learner, ("raft_member", "", 0.0)] {
+        let mut source = scraped(MemorySource::default(), &[], 1);
+        for (name, node, value) in [("up", "", 1.0), ("raft_node_info", "4", 1.0), role] {
+            let samples = Vec::from_iter((0..=20).map(|step| (step * 15_000, value)));
+            source =
+                source.with(&[("__name__", name), ("instance", "n4"), ("node", node)], &samples);
+        }
+        let survey = survey(&source, 300_000, &Settings::default(), None, &[]).unwrap();
+        assert_eq!(faults(&survey), ["1 down", "2 down", "3 down"], "{role:?}");
     }
 }
 
