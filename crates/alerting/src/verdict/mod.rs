@@ -27,7 +27,7 @@ pub(crate) type Samples = Vec<(Labels, f64)>;
 /// Runs a query.
 pub(crate) type Run<'a> = &'a mut dyn FnMut(&str) -> Result<Samples, QueryError>;
 
-/// How often a roster with nodes is read while no alert needs a diagnosis.
+/// How often the roster is read while no alert needs a diagnosis.
 const REVIEW_MS: u64 = 10_000;
 
 /// What the rule engine keeps between evaluations.
@@ -51,9 +51,8 @@ impl Verdict {
 
     /// Updates the roster and what is unchecked, if that is due.
     pub fn review(&mut self, reading: &mut Reading<'_>) {
-        let awaits_nodes = self.reader.roster.identities.is_empty() && !reading.source.evaluates();
-        let interval_ms = if awaits_nodes { 1_000 } else { REVIEW_MS };
-        if self.reviewed_ms.is_some_and(|ms| reading.now_ms.abs_diff(ms) < interval_ms) {
+        let is_recent = self.reviewed_ms.is_some_and(|ms| reading.now_ms.abs_diff(ms) < REVIEW_MS);
+        if is_recent && !self.reader.sees_first_nodes(reading) {
             return;
         }
         self.reviewed_ms = Some(reading.now_ms);

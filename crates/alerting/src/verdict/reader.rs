@@ -102,6 +102,13 @@ impl Reader {
         }
     }
 
+    /// Whether the roster is empty although there are nodes now. A server is not asked.
+    pub fn sees_first_nodes(&mut self, reading: &mut Reading<'_>) -> bool {
+        self.roster.identities.is_empty()
+            && !reading.source.evaluates()
+            && self.of_all.run(reading, IDENTITIES).is_ok_and(|found| !found.is_empty())
+    }
+
     /// Brings the roster up to date.
     pub fn read_roster(&mut self, reading: &mut Reading<'_>) -> Result<Arc<Roster>, QueryError> {
         let outcome = self.of_all.evaluate(reading, IDENTITIES)?;

@@ -35,6 +35,7 @@ use chain::ChainFindings;
 use evidence::{Evidence, Process};
 use finding::{Finding, Node, Strength, Subject};
 use group::GroupFindings;
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, HashMap};
 use symptom::Symptom;
 use tachometer_catalogue::meaning::{Topic, topic};
@@ -263,9 +264,9 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
     let (mut groups, mut chains) = (BTreeMap::new(), BTreeMap::new());
     let mut explained = Vec::new();
     for &alert in alerts {
+        let process = LazyCell::new(|| process_for(evidence, alert));
         // An alert with the labels of a process alone also matches a replica that has no others.
-        let is_of_lost =
-            topic_of(alert) == Some(Topic::Roster) && process_for(evidence, alert).is_some();
+        let is_of_lost = topic_of(alert) == Some(Topic::Roster) && process.is_some();
         let is_of_replica = is_of_nodes(alert) && !is_of_process(alert) && !is_of_lost;
         let finding = match evidence.replica_of(alert).filter(|_| is_of_replica) {
             Some(replica) if replica.chain.is_some() => chains
@@ -278,9 +279,7 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
                 .entry(replica.group)
                 .or_insert_with(|| GroupFindings::new(evidence, replica.group))
                 .explain(Symptom::of(alert), replica),
-            None => {
-                process_for(evidence, alert).and_then(|it| node::of_process(evidence, it, None))
-            }
+            None => process.and_then(|it| node::of_process(evidence, it, None)),
         };
         explained.extend(finding.map(|finding| (alert, finding)));
     }

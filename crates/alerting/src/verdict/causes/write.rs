@@ -6,7 +6,7 @@
 //! the wait, and no other cause is likely.
 
 use super::finding::duration;
-use crate::verdict::roster::id_of;
+use crate::verdict::roster::{id_of, is_identity};
 use tachometer_engine::SlowOperation;
 use tachometer_query::{Labels, METRIC_NAME, MatchOp, Matcher, QueryError, Source, is_stale};
 use tachometer_support::thresholds::PEER_RATIO;
@@ -140,8 +140,7 @@ impl Write<'_> {
     fn describe_disk(&self, follower: &Labels) -> Result<Option<String>, QueryError> {
         let read = |name| {
             // The series have the label `node` only if the application's scope adds it.
-            let labels =
-                follower.iter().filter(|(name, _)| !["node", "exported_node"].contains(name));
+            let labels = follower.iter().filter(|(name, _)| !is_identity(name));
             let mut all = self.read(name, labels)?;
             all.retain(|one| {
                 one.labels.get("node").is_none_or(|id| follower.get("node") == Some(id))

@@ -42,7 +42,7 @@ pub(crate) struct Roster {
 }
 
 /// Whether the label `name` is on `raft_node_info`, but not on all other series of a replica.
-fn is_identity(name: &str) -> bool {
+pub(crate) fn is_identity(name: &str) -> bool {
     [METRIC_NAME, "node", "exported_node"].contains(&name)
 }
 
