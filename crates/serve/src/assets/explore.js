@@ -58,7 +58,8 @@ export function explore(place, remove, onNew) {
       const { data } = found;
       if (state.query.trim() !== text) return;
       const count = data.resultType === "vector" ? data.result.length : 1;
-      const isChart = data.resultType === "scalar" || (data.resultType === "vector" && count > 0 && !data.result[0].histogram);
+      // Series that have ended still have a past.
+      const isChart = data.resultType === "scalar" || (data.resultType === "vector" && !data.result[0]?.histogram);
       const isCells = data.resultType === "vector" && count > 0 && data.result[0].histogram;
       const close = make("button", { type: "button", class: "close", onclick: () => { input.value = ""; change({ query: "" }); } }, "Close");
       const heading = make("p", { class: "found", role: "status" }, `${count} ${count === 1 ? "series" : "series"}`, close);

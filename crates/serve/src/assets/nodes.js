@@ -70,7 +70,9 @@ export const causeName = (node) => node.replace(/^replica(?= )/, labelName("repl
 export function nodesOf(labels) {
   const [own, other] = [REPORTERS, PEERS].map((names) => names.find((name) => labels[name]));
   const word = own === "replica" ? labelName(own) : "node";
-  const id = own ? labels[own] : reporterId(labels);
+  // On Kubernetes, a target's label `node` names its machine.
+  const isMachine = own === "node" && ids.has(labels.instance) && ![...ids.values()].includes(labels.node);
+  const id = own && !isMachine ? labels[own] : reporterId(labels);
   const reporter = [id && `${word} ${id}`, labels.instance].filter(Boolean).join(" on ");
   return { reporter, peer: other ? `${word} ${labels[other]}` : "" };
 }

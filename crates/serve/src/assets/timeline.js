@@ -3,7 +3,7 @@
 import { timeAxis } from "./chart.js";
 import { colour } from "./dom.js";
 import { clock } from "./format.js";
-import { reporterId } from "./nodes.js";
+import { PLACES, reporterId } from "./nodes.js";
 
 const LANE = 22;
 /** The width of the column of lane names, in pixels. It fits the longest name, except on a phone. */
@@ -29,7 +29,7 @@ const DARK = new Set(["role-leader", "good", "warn", "bad"]);
 const NUMBERS = /(^|_)(term|view|epoch|round)$/;
 const CHANGES = /(^|_)(leader_changes|view_changes|view_timeouts|elections)_total$/;
 /** Labels by which replicas differ. What they agree on is one lane. */
-const REPLICAS = "replica, node, instance, validator";
+const REPLICAS = [...PLACES, "node", "validator"].join(", ");
 
 /** What of a bundle belongs onto a timeline beside its states: expressions of numbers that rise, and of counters of changes. */
 export function companions(bundle) {
@@ -55,7 +55,10 @@ export function oneRowPerNode(rows, badness) {
   if (!rows.every(({ labels }) => labels.node) || !rows.some(({ labels }) => reporterId(labels))) return rows;
   const subjects = new Map();
   for (const row of rows) {
-    const { replica, instance, ...labels } = row.labels;
+    // A target's own label `node` displaces that of its series.
+    const { exported_node: id, ...labels } = row.labels;
+    labels.node = id ?? labels.node;
+    for (const name of PLACES) delete labels[name];
     const key = JSON.stringify([row.target, Object.entries(labels).sort()]);
     if (!subjects.has(key)) subjects.set(key, { ...row, key, labels, own: [], others: [] });
     subjects.get(key)[reporterId(row.labels) === labels.node ? "own" : "others"].push(row);

@@ -153,7 +153,31 @@ fn a_fleet_has_a_row_for_each_node_even_if_it_is_dead() {
     });
     save_screenshot(&browser, "fleet.png");
     check_phone_layout(&browser, "fleet-phone.png");
+    browser.run("location.hash = new URLSearchParams({ q: 'raft_running{instance=\"n3\"}' })");
+    browser.wait("the past of the dead node", |browser| {
+        scroll_to(browser, "#answer");
+        browser.text("#answer:has(canvas) .found").filter(|text| text.starts_with("0 series"))
+    });
     assert_eq!(browser.console_errors(), [""; 0]);
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn nodes_keep_their_ids_if_their_targets_have_a_node_label() {
+    let process = serve(&Registry::new());
+    let browser = Browser::start(1440, 1000);
+    browser.go(&process.url());
+    let script = "return Promise.all(['members', 'nodes', 'timeline'].map((name) => import(`/page/${name}.js`))).then((modules) => {
+        const { membersOf, learnIds, nodesOf, oneRowPerNode } = Object.assign({}, ...modules);
+        const ids = ['1', '2'];
+        const target = (id) => ({ instance: `n${id}`, node: `worker-${id}` });
+        const facts = ids.flatMap((id) => [{ ...target(id), fact: 'id', exported_node: id }, { instance: `n${id}`, fact: 'running' }]);
+        learnIds(membersOf(facts.map((metric) => ({ metric, value: [0, '1'] }))));
+        const rows = ids.flatMap((id) => ids.map((other) => ({ labels: { ...target(id), exported_node: other }, values: [id] })));
+        return [nodesOf(target('2')).reporter, ...oneRowPerNode(rows, Number).map(({ labels, values }) => [labels, values])];
+    })";
+    let expected = json!(["node 2 on n2", [{ "node": "1" }, ["1"]], [{ "node": "2" }, ["2"]]]);
+    assert_eq!(browser.run(script), expected);
 }
 
 #[test]
