@@ -10,7 +10,8 @@ use serde_json::json;
 use crate::browser::driver::Browser;
 use crate::browser::{
     LATENCY, LIGHT_LOAD, TIMELINE, check_elections, check_latency, check_phone_layout,
-    check_query_box, pixels, save_screenshot, set_theme, wait_for_panels, wait_for_state,
+    check_query_box, pixels_between, save_screenshot, scroll_to, set_theme, wait_for_panels,
+    wait_for_state,
 };
 use crate::common::running::{BUILT_IN_RULES, Cluster, election_rule};
 use test_support::servers::Server;
@@ -90,10 +91,15 @@ fn dashboard_works_with_a_prometheus_backend() {
     check_latency(&browser);
     // The heat map must also work with classic buckets from the text format.
     browser.wait("cells of a heat map", |browser| {
-        (pixels(browser, LATENCY, "heat-hot") > 10).then_some(())
+        scroll_to(browser, LATENCY);
+        // The marks of the quantiles can cover the hottest cell.
+        (pixels_between(browser, LATENCY, ["heat-cold", "heat-hot"]) > 10).then_some(())
     });
     check_elections(&browser);
-    assert!(browser.count(&format!("{TIMELINE} canvas")) == 1);
+    browser.wait("one timeline", |browser| {
+        scroll_to(browser, TIMELINE);
+        (browser.count(&format!("{TIMELINE} canvas")) == 1).then_some(())
+    });
     save_screenshot(&browser, "backend-light.png");
     set_theme(&browser, "dark");
     save_screenshot(&browser, "backend-dark.png");
@@ -117,20 +123,22 @@ fn dashboard_works_with_a_prometheus_backend() {
     wait_for_panels(&browser);
     let count =
         || ["/api/v1/query_range", "/api/v1/query"].map(|path| request_count(&prometheus, path));
-    browser.wait("all ranges", |browser| {
-        (browser.count(".panel:not([aria-busy=false])") == 0).then_some(())
+    // A late update or a new metric rightly reloads the panels.
+    browser.wait("two updates with instant queries and without ranges", |browser| {
+        (browser.count(".panel:not([aria-busy=false])") == 0).then_some(())?;
+        let [ranges_before, instants_before] = count();
+        std::thread::sleep(Duration::from_secs(11));
+        let [ranges_after, instants_after] = count();
+        (ranges_after == ranges_before && instants_after > instants_before).then_some(())
     });
-    let [ranges_before, instants_before] = count();
-    std::thread::sleep(Duration::from_secs(11));
-    let [ranges_after, instants_after] = count();
-    assert_eq!(ranges_after - ranges_before, 0.0, "ranges");
-    assert!(instants_after > instants_before, "the latest values are queried");
     wait_for_state(&browser, "live");
-    assert_eq!(browser.count("#nodes tbody tr"), 3, "{:?}", browser.text("#nodes"));
+    // After a scrape that has timed out, Prometheus has no nodes until the next.
+    browser.wait("three nodes", |browser| (browser.count("#nodes tbody tr") == 3).then_some(()));
 
     drop(prometheus);
     wait_for_state(&browser, "stale");
-    let banner = browser.text("#stale").expect("a banner");
-    assert!(banner.contains("cannot be reached"), "{banner}");
+    browser.wait("a banner", |browser| {
+        browser.text("#stale").filter(|text| text.contains("cannot be reached"))
+    });
     assert!(browser.count(".panel canvas") >= 6, "the panels keep their data");
 }

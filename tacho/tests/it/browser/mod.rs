@@ -88,15 +88,22 @@ fn decode_base64(base64: &str) -> Vec<u8> {
 
 /// Counts the pixels in a panel's canvas that are close to the colour of the CSS variable `name`.
 fn pixels(browser: &Browser, panel: &str, name: &str) -> u64 {
+    pixels_between(browser, panel, [name; 2])
+}
+
+/// Counts the nearly opaque pixels that are close to a blend of two such colours, with more of the second.
+fn pixels_between(browser: &Browser, panel: &str, names: [&str; 2]) -> u64 {
     let script = format!(
         "const canvas = document.querySelector('{panel} canvas'); if (!canvas) return 0;
-         const text = getComputedStyle(document.documentElement).getPropertyValue('--{name}').trim();
-         const wanted = Number.parseInt(text.slice(1), 16);
-         const parts = [wanted >> 16, wanted >> 8 & 255, wanted & 255];
+         const [from, to] = {names:?}.map((name) => {{
+           const wanted = Number.parseInt(getComputedStyle(document.documentElement).getPropertyValue(`--${{name}}`).trim().slice(1), 16);
+           return [wanted >> 16, wanted >> 8 & 255, wanted & 255];
+         }});
+         const blends = [0.7, 0.8, 0.9, 1].map((share) => from.map((part, index) => part + share * (to[index] - part)));
          const {{ data }} = canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height);
          let found = 0;
          for (let at = 0; at < data.length; at += 4)
-           if (data[at + 3] > 200 && parts.every((part, index) => Math.abs(part - data[at + index]) < 12)) found += 1;
+           if (data[at + 3] > 200 && blends.some((parts) => parts.every((part, index) => Math.abs(part - data[at + index]) < 12))) found += 1;
          return found"
     );
     browser.run(&script).as_u64().expect("a number")
@@ -111,13 +118,11 @@ fn check_elections(browser: &Browser) {
     });
     assert!(event.contains('→'), "{event}");
     // The canvas must also show each node's role, and a mark at the election.
-    browser.wait("the mark of an election", |browser| {
-        (pixels(browser, TIMELINE, "mark") > 20).then_some(())
+    browser.wait("the roles and the mark of an election", |browser| {
+        scroll_to(browser, TIMELINE);
+        let colours = [("mark", 20), ("role-leader", 100), ("role-follower", 100)];
+        colours.iter().all(|(name, least)| pixels(browser, TIMELINE, name) > *least).then_some(())
     });
-    assert!(
-        pixels(browser, TIMELINE, "role-leader") > 100
-            && pixels(browser, TIMELINE, "role-follower") > 100
-    );
     let alert = |kind: &str| format!(".alert[data-alert=ElectionHeld][data-kind={kind}]");
     browser.wait("an alert that fires", |browser| browser.text(&alert("firing")));
     let resolved =
