@@ -47,7 +47,7 @@ pub(crate) struct Evaluator<'a> {
     pub(crate) size_check: SizeCheck,
     /// The highest memory use and point count so far, measured after each node is evaluated.
     pub(crate) size: Size,
-    /// The elapsed time of `settings.clock` at which the evaluation times out.
+    /// The elapsed time of the request's clock at which the evaluation times out.
     pub(crate) deadline: Duration,
     /// The units of work done so far; see [`Evaluator::count_work`].
     pub(crate) work: u64,
@@ -77,7 +77,7 @@ impl<'a> Evaluator<'a> {
             request: request.clone(),
             size_check: SizeCheck::Unknown,
             size: Size::default(),
-            deadline: settings.deadline(),
+            deadline: request.deadline_after(settings.time_limit),
             work: 0,
         }
     }

@@ -60,7 +60,7 @@ impl Request {
     /// has no strong reference.
     pub fn new(settings: Settings, max_bytes: usize, client: Option<Weak<()>>) -> Rc<Request> {
         Rc::new(Request {
-            deadline: settings.deadline(),
+            deadline: settings.clock.elapsed().saturating_add(settings.time_limit),
             settings,
             max_bytes: Cell::new(max_bytes),
             client,
@@ -130,6 +130,12 @@ impl Request {
     /// Returns the settings that the request started with.
     pub fn settings(&self) -> &Settings {
         &self.settings
+    }
+
+    /// Returns the deadline of an evaluation that starts now. Its own settings may have a clock with
+    /// another origin.
+    pub(crate) fn deadline_after(&self, timeout: Duration) -> Duration {
+        self.settings.clock.elapsed().saturating_add(timeout)
     }
 
     /// Returns the time until the request times out.

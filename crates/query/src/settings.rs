@@ -109,11 +109,6 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// Returns the deadline of an evaluation that starts now, as an elapsed time of `clock`.
-    pub(crate) fn deadline(&self) -> Duration {
-        self.clock.elapsed().saturating_add(self.time_limit)
-    }
-
     pub(crate) fn is_prometheus_2(&self) -> bool {
         !self.left_open
     }

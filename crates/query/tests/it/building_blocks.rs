@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_engine::{HistogramSnapshot, Precision, Unit};
+use tachometer_engine::{HistogramSnapshot, ManualClock, Precision, Unit};
 use tachometer_query::calendar::{parse_rfc3339, rfc3339, rfc3339_millis};
 use tachometer_query::duration::{format, parse};
 use tachometer_query::literal::unquote;
@@ -48,6 +48,27 @@ fn arc_forwards_source_methods() {
         assert!(matches!(result, Answer::Scalar { value: 7.0, .. }) && source.evaluates());
         assert!(source.select(&[], 0, 0).is_err());
     }
+}
+
+#[test]
+fn a_query_inside_a_source_is_timed_by_the_clock_of_its_request() {
+    /// Runs a query with its own settings, and so with a new clock.
+    struct Derived;
+    impl Source for Derived {
+        fn select(
+            &self,
+            _: &[Matcher],
+            _: i64,
+            _: i64,
+        ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
+            let query = Query::parse("sum_over_time((vector(1) + vector(1))[1h:1s])")?;
+            query.instant(self, 0, &Settings::default()).map(|_| Vec::new())
+        }
+    }
+    let clock = ManualClock::at(Duration::ZERO);
+    clock.advance(Duration::from_secs(3_600));
+    let settings = Settings { clock: Arc::new(clock), ..Settings::default() };
+    assert_eq!(Query::parse("derived").unwrap().instant(&Derived, 0, &settings).err(), None);
 }
 
 #[test]
