@@ -48,7 +48,8 @@ pub(super) fn unchecked(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, Qu
         (
             // Only a probe has the first series, and can be given requests.
             format!(
-                "group {nodes} (raft_loop_stalled_seconds unless ignoring (operation) raft_requests_overdue)"
+                "group {nodes} (raft_loop_stalled_seconds unless ignoring (operation) raft_requests_overdue \
+                 unless raft_running == 0)"
             ),
             "a node does not report its requests, so errors and queues outside Raft are not checked. \
              Wrap its handlers with Probe::requests, which records raft_requests_total.",

@@ -38,6 +38,12 @@ fn what_cannot_be_checked_is_listed_without_a_warning() {
     assert_eq!(unchecked(&fleet), [false; 3]);
     fleet.nodes[0].condition.serving.set(f64::NAN);
     assert_eq!(unchecked(&fleet), [false, false, true]);
+
+    // A node that has stopped may have dropped its requests.
+    let fleet = Fleet::new(3);
+    fleet.nodes[..2].iter().for_each(|node| node.condition.requests_overdue.at(["write"]).set(0.0));
+    fleet.nodes[2].raft.running.set(0.0);
+    assert_eq!(unchecked(&fleet), [false; 3]);
 }
 
 #[test]
