@@ -154,9 +154,24 @@ fn lost_write() {
     writes.on_proposed(1);
     writes.on_ended(1);
     let client = spawn(&writes, |writes| writes.on_proposed(1));
-    spawn(&writes, DirectWrites::on_following).join().unwrap();
+    spawn(&writes, |writes| writes.on_following(0)).join().unwrap();
     client.join().unwrap();
     assert_eq!(writes.on_applied(2, 2, drop), 1, "miscounted");
+}
+
+/// A former leader is elected again while it applies its successor's entry.
+fn second_term() {
+    let writes = Arc::new(DirectWrites::default());
+    writes.on_appended(1, true);
+    writes.on_appended(2, false);
+    let log = spawn(&writes, |writes| writes.on_appended(3, true));
+    let machine = spawn(&writes, |writes| {
+        assert!(!writes.contains(2), "miscounted");
+        writes.on_following(3);
+    });
+    log.join().unwrap();
+    machine.join().unwrap();
+    assert!(writes.contains(3), "miscounted");
 }
 
 /// After a long idle time, an operation and a call begin while their ages are read.
@@ -183,6 +198,7 @@ models! {
     a_request_that_hangs_becomes_overdue: 3, hanging_request();
     only_direct_commands_are_counted: 3, mixed_writes();
     a_follower_drops_only_cancelled_commands: 3, lost_write();
+    only_own_entries_are_counted: 3, second_term();
     new_work_is_not_old: 3, work_after_idleness();
 }
 
@@ -194,5 +210,7 @@ mutation_tests! {
     fails_if_a_request_is_counted_late: None, "is hidden", 3, with(Split, hanging_request);
     fails_if_taking_commands_is_not_atomic: None, "miscounted", 3, with(Split, mixed_writes);
     fails_if_dropping_commands_is_not_atomic: None, "miscounted", 3, with(Split, lost_write);
+    fails_if_closing_a_term_is_not_atomic: None, "miscounted", 3, with(Split, second_term);
+    fails_if_a_term_is_not_released: None, "miscounted", 3, with(Unordered, second_term);
     fails_if_a_start_is_not_released: PublishedStore, "idle time", 3, work_after_idleness();
 }

@@ -4,8 +4,8 @@ use crate::consensus::sync::AtomicU64;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// The value of `DirectWrites::first_index` while the node does not append as the leader.
-const NOT_LEADING: u64 = u64::MAX;
+/// The value of `DirectWrites::end_index` while the node appends as the leader.
+const LEADING: u64 = u64::MAX;
 /// The value of `DirectWrites::blank_index` between an election and the leader's first entry.
 const ELECTED: u64 = u64::MAX - 1;
 /// One in the upper half of `DirectWrites::wrapped_commands`.
@@ -16,9 +16,10 @@ const WAITING: u64 = 1 << 32;
 /// # Correctness
 ///
 /// Whoever asks about an entry has received it through one of openraft's channels, after the stores that
-/// concern that entry. So only `wrapped_commands` is contested, and each change of it is one
-/// read-modify-write.
+/// concern that entry. Each change of `wrapped_commands` is one read-modify-write.
 ///
+/// - **Another leader's entry is not counted.** The node's own entries end before its first append as a
+///   follower. A new term releases its end after its first index, so that end is not seen with an older one.
 /// - **A wrapped command is not also counted as direct.** It is in the tally before it is proposed, and a
 ///   follower, which refuses new commands, drops only those for which nobody waits.
 /// - **It leaves the tally once:** with its batch, with its answer, or else when the node follows. A response
@@ -29,16 +30,17 @@ const WAITING: u64 = 1 << 32;
 /// then lost in an election.
 #[derive(Debug)]
 pub(crate) struct DirectWrites {
-    /// The index from which on the entries are this node's writes. Relaxed: only the log's task
-    /// writes it, and the entries reach the state machine through a channel.
+    /// The index from which on the entries are this node's writes.
     first_index: AtomicU64,
-    /// The index of the blank entry that began the node's last term as the leader. Relaxed, like
-    /// `first_index`.
+    /// The end of those entries, or 0 if none is left to apply. The next leader may still commit them.
+    end_index: AtomicU64,
+    /// The index of the blank entry that began the node's last term as the leader. Relaxed: only the
+    /// log's task writes it.
     blank_index: AtomicU64,
     /// The lower half is the tally: the commands that the wrapper has proposed, and that this node may still
-    /// apply as the leader. The upper half has those whose callers still wait. Relaxed: it publishes nothing.
+    /// apply as its own. The upper half has those whose callers still wait. Relaxed: it publishes nothing.
     wrapped_commands: AtomicU64,
-    /// The end of the last batch in which this node applied its clients' commands as the leader, or
+    /// The end of the last batch in which this node applied its clients' commands, or
     /// `u64::MAX` during such a batch. Relaxed: a response reaches the wrapper through a channel.
     own_batch_end: AtomicU64,
     /// Whether the application may count direct writes itself. Relaxed: it is set at startup.
@@ -48,8 +50,9 @@ pub(crate) struct DirectWrites {
 impl Default for DirectWrites {
     fn default() -> DirectWrites {
         DirectWrites {
-            first_index: AtomicU64::new(NOT_LEADING),
-            blank_index: AtomicU64::new(NOT_LEADING),
+            first_index: AtomicU64::new(0),
+            end_index: AtomicU64::new(0),
+            blank_index: AtomicU64::new(u64::MAX),
             wrapped_commands: AtomicU64::new(0),
             own_batch_end: AtomicU64::new(0),
             is_counted_by_application: AtomicBool::new(false),
@@ -65,7 +68,8 @@ impl DirectWrites {
     /// Returns `true` if this node appended the entry at `index` for a client.
     #[inline]
     pub fn contains(&self, index: u64) -> bool {
-        index >= self.first_index.load(Ordering::Relaxed)
+        index < self.end_index.load(Ordering::Acquire)
+            && index >= self.first_index.load(Ordering::Relaxed)
             && index != self.blank_index.load(Ordering::Relaxed)
     }
 
@@ -81,21 +85,26 @@ impl DirectWrites {
         if self.blank_index.load(Ordering::Relaxed) == ELECTED {
             self.blank_index.store(first_index, Ordering::Relaxed);
         }
-        if is_leader == (self.first_index.load(Ordering::Relaxed) == NOT_LEADING) {
-            let first_index = if is_leader { first_index } else { NOT_LEADING };
+        let end = self.end_index.load(Ordering::Relaxed);
+        if is_leader && end != LEADING {
             self.first_index.store(first_index, Ordering::Relaxed);
+            self.end_index.swap(LEADING, Ordering::Release);
+        } else if !is_leader && first_index < end {
+            self.end_index.fetch_min(first_index, Ordering::Relaxed);
         }
     }
 
-    /// Called for an append during a pause. Its entries may be blank, or another leader's.
+    /// Called when the entries so far are no longer known to be clients' writes: at a start, before a snapshot
+    /// is installed, and for an append during a pause.
     #[inline]
-    pub fn on_unseen_append(&self) {
-        self.on_appended(NOT_LEADING, false);
+    pub fn forget_entries(&self) {
+        self.on_appended(0, false);
     }
 
     /// Returns how many of the entries at `indexes` this node appended for clients.
     pub fn count_in(&self, indexes: Range<u64>) -> u64 {
-        let own = indexes.start.max(self.first_index.load(Ordering::Relaxed))..indexes.end;
+        let end = indexes.end.min(self.end_index.load(Ordering::Acquire));
+        let own = indexes.start.max(self.first_index.load(Ordering::Relaxed))..end;
         let has_blank = own.contains(&self.blank_index.load(Ordering::Relaxed));
         own.end.saturating_sub(own.start) - u64::from(has_blank)
     }
@@ -138,11 +147,14 @@ impl DirectWrites {
             .unwrap_or_else(|word| word)
     }
 
-    /// Called when a follower has applied a batch. Drops the cancelled commands from the tally.
+    /// Called while the node does not lead, and has applied at least the entries before `applied_end`. Once none
+    /// of its own is left, this drops the cancelled commands from the tally.
     #[inline]
-    pub fn on_following(&self) {
-        // The node may have been elected during the batch.
-        if self.first_index.load(Ordering::Relaxed) == NOT_LEADING {
+    pub fn on_following(&self, applied_end: u64) {
+        let close = |end| (1..=applied_end).contains(&end).then_some(0);
+        if let Ok(_) | Err(0) =
+            self.end_index.fetch_update(Ordering::Relaxed, Ordering::Relaxed, close)
+        {
             self.subtract(|word| (word % WAITING).saturating_sub(word / WAITING));
         }
     }
@@ -163,7 +175,7 @@ impl DirectWrites {
     /// direct commands that were taken for this write's to `count`.
     #[inline]
     pub fn on_answered(&self, index: Option<u64>, commands: u64, count: impl FnOnce(u64)) {
-        // The hooks do not count what is applied under another leader or during a pause.
+        // The hooks do not count forgotten entries, or what is applied during a pause.
         if index.is_none_or(|index| index > self.own_batch_end.load(Ordering::Relaxed)) {
             self.take(commands, count);
         }

@@ -60,7 +60,9 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
 
     /// Starts the installation of a Raft snapshot. Pass the result to `on_install_ended`.
     pub fn start_install(&self) -> Option<Operation<'_>> {
-        Some(self.shared.as_ref()?.replica.operations.tracker(SNAPSHOT_INSTALL).start())
+        let shared = self.shared.as_ref()?;
+        shared.direct_writes.forget_entries();
+        Some(shared.replica.operations.tracker(SNAPSHOT_INSTALL).start())
     }
 
     /// Starts the creation of a Raft snapshot, before its builder is requested.
@@ -141,15 +143,19 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
     ) {
         let shared = self.shared;
         self.indexes = if self.indexes.is_empty() { index } else { self.indexes.start }..index + 1;
-        if self.is_leader {
-            let commands = commands(&shared.contents);
-            self.commands += commands;
-            if commands > 0 && shared.direct_writes.contains(index) {
-                if self.own_commands == 0 {
-                    shared.direct_writes.on_applying();
-                }
-                self.own_commands += commands;
+        let is_own = shared.direct_writes.contains(index);
+        if !is_own && !self.is_leader {
+            return;
+        }
+        let commands = commands(&shared.contents);
+        if is_own && commands > 0 {
+            if self.own_commands == 0 {
+                shared.direct_writes.on_applying();
             }
+            self.own_commands += commands;
+        }
+        if self.is_leader {
+            self.commands += commands;
             if shared.has_proposal_times {
                 let commit = Commit::new(
                     &shared.replica.metrics.commit_latency,
@@ -177,15 +183,15 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
             let direct = shared.direct_writes.on_applied(last_index, own_commands, |direct| {
                 timeline.recorder.count(Outcome::Ok, direct)
             });
-            if !self.is_leader {
-                shared.direct_writes.on_following();
-            }
             if timeline.has_led()
                 && let Some(parts) = timeline.on_applied(self.indexes.clone(), now)
                 && direct > 0
                 && replica.writes.get().is_none()
             {
                 self.time_direct_writes(parts, direct, now);
+            }
+            if !self.is_leader {
+                shared.direct_writes.on_following(self.indexes.end);
             }
         }
         if commands > 0 {

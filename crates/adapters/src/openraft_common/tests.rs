@@ -172,6 +172,30 @@ fn cancelled_writes_that_an_election_has_lost_hide_no_later_ones() {
             node.commit_and_apply(index);
         }
         assert_eq!(writes(engine), 10);
+
+        // This time, it catches up with a snapshot.
+        drop(ClientWrite::start(&state, 1));
+        node.log.on_vote_saved(Vote { term: 4, candidate: Some(2), is_committed: true });
+        drop(node.machine.start_install());
+        node.win_election(5);
+        for index in 20..=21 {
+            drop(node.append(index));
+            node.commit_and_apply(index);
+        }
+        assert_eq!(writes(engine), 11);
+    });
+}
+
+#[test]
+fn direct_writes_that_the_next_leader_commits_are_counted() {
+    with_clock(|registry, _, engine| {
+        let mut node = Node::start(registry, 1);
+        (1..=5).for_each(|index| drop(node.append(index)));
+        node.log.on_vote_saved(Vote { term: 2, candidate: Some(2), is_committed: true });
+        // The new leader replaces the last two.
+        (4..=6).for_each(|index| drop(node.append(index)));
+        (1..=6).for_each(|index| node.commit_and_apply(index));
+        assert_eq!(writes(engine), 3);
     });
 }
 

@@ -116,6 +116,9 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let (replica, is_for_this_node) = (&self.replica, candidate.as_ref() == Some(&self.node));
         self.votes.end_pre_vote();
         self.votes.is_leader.store(is_committed && is_for_this_node, Ordering::Relaxed);
+        if !is_committed {
+            self.direct_writes.on_following(0);
+        }
         if let Some(leader) = candidate.filter(|_| is_committed) {
             replica.metrics.current_term.set(term as f64);
             replica.metrics.current_leader.set(id_as_gauge_value(&leader));

@@ -100,7 +100,7 @@ mod tests {
             writes.on_answered(Some(index), 2, |commands| machine.lock().1 += commands);
             writes.on_ended(2);
         };
-        race(write, || writes.on_following());
+        race(write, || writes.on_following(0));
         assert_eq!(*machine.lock(), (ROUNDS, ROUNDS));
     }
 }
