@@ -21,7 +21,8 @@ const WAITING: u64 = 1 << 32;
 /// - **Another leader's entry is not counted.** The node's own entries end before its first append as a
 ///   follower. A new term releases its end after its first index, so that end is not seen with an older one.
 /// - **A wrapped command is not also counted as direct.** It is in the tally before it is proposed, and a
-///   follower, which refuses new commands, drops only those for which nobody waits.
+///   follower, which refuses new commands, drops only those for which nobody waits. The exception is a
+///   cancelled command that stays in openraft's queue until the node has won an election.
 /// - **It leaves the tally once:** with its batch, with its answer, or else when the node follows. A response
 ///   that overtakes the end of its batch finds `own_batch_end` at `u64::MAX` or at that end, and takes nothing.
 ///
@@ -94,11 +95,16 @@ impl DirectWrites {
         }
     }
 
-    /// Called when the entries so far are no longer known to be clients' writes: at a start, before a snapshot
-    /// is installed, and for an append during a pause.
+    /// Called at a start, and for an append during a pause, whose entries may be blank or another leader's.
+    #[inline]
+    pub fn on_unseen_append(&self) {
+        self.on_appended(0, false);
+    }
+
+    /// Called before a snapshot replaces the log.
     #[inline]
     pub fn forget_entries(&self) {
-        self.on_appended(0, false);
+        self.end_index.store(0, Ordering::Relaxed);
     }
 
     /// Returns how many of the entries at `indexes` this node appended for clients.

@@ -63,7 +63,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         shared.indexes.on_started(last.unwrap_or(0));
         let [start, end] = [purged, last].map(|index| index.map_or(0, |index| index + 1));
         shared.replica.append_history.lock().start_with_entries(start..end, Stamp::now());
-        shared.direct_writes.forget_entries();
+        shared.direct_writes.on_unseen_append();
         shared.direct_writes.on_following(0);
         // A former leader can resume leading without an election.
         self.prepare_to_lead();
@@ -151,7 +151,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     pub fn start_append(&mut self) -> Option<Append<'_, Id, K>> {
         let shared = self.shared.as_deref()?;
         if shared.is_paused() {
-            shared.direct_writes.forget_entries();
+            shared.direct_writes.on_unseen_append();
             return None;
         }
         // Only a leader sends entries, so a node that appends has one.

@@ -133,7 +133,7 @@ pub(crate) struct Apply<'a, Id, K> {
 
 impl<Id: NodeId, K> Apply<'_, Id, K> {
     /// Adds the entry at `index`. `commands` returns the number of commands in the entry, and
-    /// `proposed_at` reports when they were proposed. Both are called only on the leader.
+    /// `proposed_at` reports when they were proposed. That is called only on the leader.
     #[inline]
     pub fn add_entry(
         &mut self,
@@ -190,7 +190,8 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
             {
                 self.time_direct_writes(parts, direct, now);
             }
-            if !self.is_leader {
+            // The node may have been elected during the batch.
+            if !shared.votes.is_leader() {
                 shared.direct_writes.on_following(self.indexes.end);
             }
         }
