@@ -59,10 +59,11 @@ fn check_dashboard_totals(fleet: &Fleet, context: &str) {
         top["entities"][0]["entity"] == "order" && top["entities"][1]["entity"] == "user"
     });
     let path = "/api/v1/dashboard/timeseries?metric=storage_events_total&range=1m";
-    let (status, series) = get_json(fleet, path);
-    assert_eq!(status, 200, "{series}");
-    let points = series["points"].as_array().expect("points");
-    assert!(points.iter().any(|point| point["value"] == 1_234.0), "{context}: {series}");
+    wait_until(&format!("{context}: a time series"), || {
+        let (status, series) = get_json(fleet, path);
+        assert_eq!(status, 200, "{series}");
+        series["points"].as_array().expect("points").iter().any(|point| point["value"] == 1_234.0)
+    });
 }
 
 /// Checks the requests that the dashboard makes: its HTML, bundles, ranges, heat maps and live
@@ -76,9 +77,11 @@ fn check_dashboard_requests(fleet: &Fleet, native: bool) {
             all.iter().any(|bundle| bundle["title"] == *title)
         })
     });
-    let now = fleet_time(fleet);
-    let span = format!("start={}&end={now}&step=5", now - 60.0);
-    let ranges = format!("/api/v1/query_range?query={}&{span}", encoded("count(up)"));
+    let span = || {
+        let now = fleet_time(fleet);
+        format!("start={}&end={now}&step=5", now - 60.0)
+    };
+    let ranges = format!("/api/v1/query_range?query={}&{}", encoded("count(up)"), span());
     let (status, response) = get_json(fleet, &ranges);
     assert_eq!(status, 200, "{response}");
     let values = response["data"]["result"][0]["values"].as_array().expect("values").clone();
@@ -88,13 +91,13 @@ fn check_dashboard_requests(fleet: &Fleet, native: bool) {
     } else {
         "increase(allsource_ingestion_duration_seconds_bucket[30s])"
     };
-    let heatmap_path = format!("/api/v1/heatmap?query={}&quantile=0.99&{span}", encoded(histogram));
+    let heatmap_path = format!("/api/v1/heatmap?query={}&quantile=0.99", encoded(histogram));
     let total_count = |columns: &Value| {
         let columns = columns.as_array().expect("columns").iter();
         columns.filter_map(|column| column["count"].as_f64()).sum::<f64>()
     };
     wait_until("a heat map", || {
-        let (status, response) = get_json(fleet, &heatmap_path);
+        let (status, response) = get_json(fleet, &format!("{heatmap_path}&{}", span()));
         assert_eq!(status, 200, "{response}");
         total_count(&response["data"]["columns"]) > 0.0
     });

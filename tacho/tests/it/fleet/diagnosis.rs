@@ -381,10 +381,18 @@ fn dead_nodes_are_diagnosed_through_a_real_prometheus() {
     let server = super::backend::prometheus(&[&n1.0, &n2.0, &n3.0], false);
     let url = format!("http://{}", server.address);
     let fleet = reading(&url, |_| {});
+    let at = |time: &Value| diagnose(&format!("--prometheus {url} --at {time}"));
     let wait_for_result = |is_expected: &dyn Fn(i32, &Value) -> bool| {
-        wait(|| match diagnose(&format!("--prometheus {url}")) {
-            (code, result) if is_expected(code, &result) => Ok(result["time"].clone()),
-            (_, result) => Err(result.to_string()),
+        wait(|| {
+            let (code, result) = diagnose(&format!("--prometheus {url}"));
+            super::fixtures::wait_for_scrapes_after(&server.address, now() as f64 + 1.0);
+            let is_final = || {
+                let (code, result) = at(&result["time"]);
+                is_expected(code, &result)
+            };
+            (is_expected(code, &result) && is_final())
+                .then(|| result["time"].clone())
+                .ok_or_else(|| result.to_string())
         })
     };
     let before = wait_for_result(&|code, result| code == 0 && result["replicas"] == 3);
@@ -403,7 +411,6 @@ fn dead_nodes_are_diagnosed_through_a_real_prometheus() {
     drop((n1, n2));
     wait_for_health(&fleet, "critical", "RaftClusterDown");
     assert_eq!(diagnose(&format!("--prometheus {url}")).0, 1);
-    let at = |time: &Value| diagnose(&format!("--prometheus {url} --at {time}"));
     assert_eq!(at(&before).0, 0);
     assert_eq!(faults(&at(&during).1), expected);
     fleet.stop();

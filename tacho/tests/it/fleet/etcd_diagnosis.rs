@@ -104,6 +104,7 @@ impl Cluster {
         let time = wait(|| {
             sleep(Duration::from_secs(1));
             let time = unix_time().as_secs_f64().floor() - INTERVAL;
+            super::fixtures::wait_for_scrapes_after(&self.prometheus.address, time);
             for server in &servers {
                 let (code, blamed, report) = diagnose(&format!("{server} --at {time}"));
                 if code != Some(i32::from(!faulty.is_empty())) || blamed != expected {
@@ -261,19 +262,26 @@ fn an_exceeded_quota_pages_until_writes_work_again() {
     for server in servers {
         wait_for_number(&server, "count(etcd_mvcc_db_total_size_in_bytes offset 5s < 1e6)", 3.0);
     }
-    cluster.expect(&[leader], "disk");
+    cluster.expect(&[cluster.leader()], "disk");
     expect_pages(&["RaftWritesFailing"]);
-    let (_, _, report) = diagnose(&format!("--prometheus http://{}", standalone.address));
-    let text = report["faults"][0]["text"].as_str().unwrap_or_default();
-    assert!(text.ends_with("refuses writes because its group has run out of space."), "{report}");
+    wait(|| {
+        let (_, _, report) = diagnose(&format!("--prometheus http://{}", standalone.address));
+        let text = report["faults"][0]["text"].as_str().unwrap_or_default();
+        let is_expected = text.ends_with("refuses writes because its group has run out of space.");
+        is_expected.then_some(()).ok_or_else(|| report.to_string())
+    });
 
     let member = &cluster.members[follower];
-    let mut alarms = member.call("maintenance/alarm", &json!({}));
-    for alarm in alarms["alarms"].as_array_mut().expect("an alarm") {
-        alarm["action"] = json!("DEACTIVATE");
-        member.call("maintenance/alarm", alarm);
-    }
-    assert!(put(member, 4));
+    let mut has_seen_alarm = false;
+    wait_until("the alarm is disarmed", || {
+        let mut alarms = member.call("maintenance/alarm", &json!({}));
+        for alarm in alarms["alarms"].as_array_mut().into_iter().flatten() {
+            has_seen_alarm = true;
+            alarm["action"] = json!("DEACTIVATE");
+            member.call("maintenance/alarm", alarm);
+        }
+        has_seen_alarm && put(member, 4)
+    });
     expect_pages(&[]);
     cluster.expect(&[], "");
     cluster.assert_past_is_unchanged();

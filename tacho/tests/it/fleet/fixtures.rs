@@ -106,3 +106,8 @@ pub fn wait_for_number(fleet: &impl Listening, query: &str, expected: f64) {
         actual => Err(format!("{query} is {actual:?}, not {expected}")),
     });
 }
+
+/// Waits until no scrape in progress can change what `prometheus` has at `time`.
+pub fn wait_for_scrapes_after(prometheus: &impl Listening, time: f64) {
+    wait_for_number(prometheus, &format!("min(timestamp(up)) > bool {time}"), 1.0);
+}
