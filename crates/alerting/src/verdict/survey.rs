@@ -123,7 +123,10 @@ pub fn survey(
         doubts.extend(doubt(&found));
     }
     // A dead process that no visible group knows has been removed, unless all its voters are gone.
-    let voters = evidence.replicas.iter().filter(|it| !it.is_outsider && !it.is_learner);
+    let voters = evidence
+        .replicas
+        .iter()
+        .filter(|it| it.chain.is_some() || !(it.is_outsider || it.is_learner));
     for process in evidence.processes.values().filter(|process| process.is_absent()) {
         if !voters.clone().any(|replica| process.may_know(replica)) {
             findings.extend(of_process(evidence, process, None).map(|finding| (finding, None)));
