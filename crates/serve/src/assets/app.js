@@ -301,7 +301,7 @@ async function build() {
     resetExtent(refit);
     byId("panels").replaceChildren(...layOut(all, place, soon));
     const prefix = all.find(({ raftPrefix }) => typeof raftPrefix === "string")?.raftPrefix;
-    nodeTable = prefix === undefined ? null : new NodeTable(prefix, refit);
+    nodeTable = prefix === undefined ? null : new NodeTable(prefix, refit, reload);
     const totals = nodeTable ? [throughput(prefix)].filter(hasData(known.names)).map(place) : [];
     const states = panelsOf(all).find(({ metric }) => metric === VALIDATOR_STATE && known.names.includes(metric))?.states;
     validatorTable = states?.length ? new ValidatorTable(states) : null;

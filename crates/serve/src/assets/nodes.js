@@ -13,6 +13,20 @@ export const CLUSTERS = ["cluster", "job", "namespace", "region"];
 export const GROUPS = [...CLUSTERS, "group", "shard", "partition"];
 /** Labels in which the replicas of a group can differ. `labels.rs` in the support crate has the same. */
 export const PLACES = ["instance", "exported_instance", "pod", "host", "rack", "zone", "replica", "node_id"];
+/** The places that can also hold a whole cluster. */
+export const SITES = ["zone", "rack"];
+/** The labels of `SITES` that are known to separate clusters. @type {Set<string>} */
+export const clusterSites = new Set();
+
+/** The labels of `PLACES` that do not separate clusters. */
+export const nodePlaces = () => PLACES.filter((name) => !clusterSites.has(name));
+
+/**
+ * Restores a series' own label `node`, which a target's label of that name displaces on Kubernetes.
+ * @param {Labels} labels
+ * @returns {Labels}
+ */
+export const withOwnNode = ({ exported_node: node, ...labels }) => node ? { ...labels, node } : labels;
 
 let isReplicaCalledNode = false;
 /** The ID of the node on each instance that runs only one. @type {Map<string, string>} */

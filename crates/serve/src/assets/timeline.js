@@ -3,7 +3,7 @@
 import { timeAxis } from "./chart.js";
 import { colour } from "./dom.js";
 import { clock } from "./format.js";
-import { PLACES, reporterId } from "./nodes.js";
+import { nodePlaces, reporterId, withOwnNode } from "./nodes.js";
 
 const LANE = 22;
 /** The width of the column of lane names, in pixels. It fits the longest name, except on a phone. */
@@ -28,20 +28,19 @@ const DARK = new Set(["role-leader", "good", "warn", "bad"]);
 
 const NUMBERS = /(^|_)(term|view|epoch|round)$/;
 const CHANGES = /(^|_)(leader_changes|view_changes|view_timeouts|elections)_total$/;
-/** Labels by which replicas differ. What they agree on is one lane. */
-const REPLICAS = [...PLACES, "node", "validator"].join(", ");
+
+/** A target with one lane for all replicas of a group. Its expression follows what is learned about their labels. */
+const ofGroup = ({ title, metric }) => ({
+  title, get expression() { return `max without (${nodePlaces().join(", ")}, node, validator) (${metric})`; },
+});
 
 /** What of a bundle belongs onto a timeline beside its states: expressions of numbers that rise, and of counters of changes. */
 export function companions(bundle) {
   const panels = bundle.sections.flatMap((section) => section.panels).filter((panel) => panel.derived === null);
   const named = (type, pattern) => panels.filter((panel) => panel.type === type && pattern.test(panel.metric));
-  const numbers = named("gauge", NUMBERS).map((panel) => ({
-    title: panel.title, expression: `max without (${REPLICAS}) (${panel.metric})`,
-  }));
+  const numbers = named("gauge", NUMBERS).map(ofGroup);
   // One counter tells it; more would mark the same change twice.
-  const changes = named("counter", CHANGES).sort((a, b) => rank(a.metric) - rank(b.metric)).slice(0, 1).map((panel) => ({
-    title: panel.title, expression: `max without (${REPLICAS}) (${panel.metric})`,
-  }));
+  const changes = named("counter", CHANGES).sort((a, b) => rank(a.metric) - rank(b.metric)).slice(0, 1).map(ofGroup);
   return { numbers, changes };
 }
 
@@ -55,10 +54,8 @@ export function oneRowPerNode(rows, badness) {
   if (!rows.every(({ labels }) => labels.node) || !rows.some(({ labels }) => reporterId(labels))) return rows;
   const subjects = new Map();
   for (const row of rows) {
-    // A target's own label `node` displaces that of its series.
-    const { exported_node: id, ...labels } = row.labels;
-    labels.node = id ?? labels.node;
-    for (const name of PLACES) delete labels[name];
+    const labels = withOwnNode(row.labels);
+    for (const name of nodePlaces()) delete labels[name];
     const key = JSON.stringify([row.target, Object.entries(labels).sort()]);
     if (!subjects.has(key)) subjects.set(key, { ...row, key, labels, own: [], others: [] });
     subjects.get(key)[reporterId(row.labels) === labels.node ? "own" : "others"].push(row);

@@ -182,6 +182,69 @@ fn nodes_keep_their_ids_if_their_targets_have_a_node_label() {
 
 #[test]
 #[ignore = "needs Chromium"]
+fn zones_are_clusters_if_they_have_memberships_of_their_own() {
+    let process = serve(&Registry::new());
+    let browser = Browser::start(1440, 1000);
+    browser.go(&process.url());
+    // A node is written as its zone, its ID and the IDs that it lists. Each case starts with what the last has taught.
+    let script = "return Promise.all(['members', 'timeline'].map((name) => import(`/page/${name}.js`))).then((modules) => {
+        const { learnSites, membersOf, factsQuery, companions, oneRowPerNode } = Object.assign({}, ...modules);
+        const [term] = companions({ sections: [{ panels: [{ derived: null, type: 'gauge', metric: 'term' }] }] }).numbers;
+        return [
+          { name: 'same IDs', nodes: 'a1:12 a2:12 b1:12 b2:12', repeats: 2, clusters: 2, lanes: 4 },
+          { name: 'spread', nodes: 'a1:123 a2:123 b3:123', clusters: 1, lanes: 3 },
+          { name: 'moved', nodes: 'a1:123 a2:123 b2:123 b3:123', repeats: 1, clusters: 1, lanes: 3 },
+          { name: 'two groups', nodes: 'a1:12 b2:12 b1:12 a2:12', clusters: 1, lanes: 2 },
+          { name: 'waiting', nodes: 'a1:12 a2:12 b3:3 b4:4', clusters: 1, lanes: 4 },
+          { name: 'disjoint', nodes: 'a1:12 a2:12 b3:34 b4:34', clusters: 2, lanes: 4 },
+          { name: 'set to node', nodes: 'a1:12 a2:12 b3:34 b4:34', role: 'node', clusters: 1, lanes: 4 },
+          { name: 'set to cluster', nodes: 'a1:1 b1:1', repeats: 1, role: 'cluster', clusters: 2, lanes: 2 },
+        ].filter(({ nodes, repeats = 0, role, clusters, lanes }) => {
+          const facts = nodes.split(' ').flatMap(([zone, replica, , ...ids]) => {
+            const own = [{ fact: 'running' }, { fact: 'id', node: replica }, ...ids.map((node) => ({ fact: 'roles', node, role: '3' }))];
+            return own.map((labels) => ({ ...labels, zone, replica, instance: zone + replica }));
+          });
+          const result = [...facts, { fact: 'setting', label: 'zone', role }].map((metric) => ({ metric, value: [0, '1'] }));
+          learnSites([...result, { metric: { fact: 'repeats' }, value: [0, repeats] }]);
+          const rows = facts.filter(({ fact }) => fact === 'roles').map((labels) => ({ labels, values: [3] }));
+          return new Set(membersOf(result).map(({ cluster }) => cluster)).size !== clusters || oneRowPerNode(rows, Number).length !== lanes
+            || [term.expression, factsQuery('raft_', false)].some((query) => /max without [^)]*zone/.test(query) !== (clusters === 1));
+        }).map(({ name }) => name);
+    })";
+    assert_eq!(browser.run(script), json!([]));
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn a_leader_is_not_deposed_by_that_of_a_cluster_in_another_zone() {
+    let registry = Registry::new();
+    let (mut nodes, mut expected) = (Vec::new(), Vec::new());
+    for (zone, term) in [("a", 1.0), ("b", 2.0)] {
+        for (id, state, leads, lag) in
+            [(1, "leader", "1", "–"), (2, "follower", "0", "2 s"), (3, "follower", "0", "3 s")]
+        {
+            let instance = format!("{zone}{id}");
+            let labels = [("instance", &*instance), ("zone", zone)];
+            let scope = registry.scope(labels).expect("a scope");
+            let node = Node::start(&scope, id);
+            node.raft.current_term.set(term);
+            nodes.push(node);
+            gauges(&scope, "raft_node_info", ["node"]).at([&id.to_string()]).set(1.0);
+            let name = format!("node {id} {instance} · {zone}");
+            expected.push(json!([name, state, leads, lag, format!("{id} ms")]));
+        }
+    }
+    let mut process = serve(&registry);
+    run(&mut process, &nodes, 40);
+    let browser = Browser::start(1440, 1000);
+    browser.go(&process.url());
+    wait_for_nodes(&browser, &json!(expected));
+    let legend = format!("#overview {THROUGHPUT} .legend");
+    wait_for_text(&browser, &legend, "writes20/sfailed writes0/sentries20/s");
+}
+
+#[test]
+#[ignore = "needs Chromium"]
 fn a_chart_is_reloaded_after_its_live_query_has_failed() {
     let registry = Registry::new();
     let (nodes, _up) = fleet(&registry);
