@@ -165,6 +165,21 @@ fn dead_voters_are_found_beside_a_learner_or_a_spare() {
 }
 
 #[test]
+fn a_dead_validator_is_not_also_reported_as_a_node() {
+    let mut source = scraped(MemorySource::default(), &[], 3);
+    let zeros = Vec::from_iter((0..=20).map(|step| (step * 15_000, 0.0)));
+    for instance in ["n1", "n2"] {
+        for name in ["hotstuff_own_state", "raft_member"] {
+            source = source.with(&[("__name__", name), ("instance", instance)], &zeros);
+        }
+    }
+    let survey = survey(&source, 300_000, &Settings::default(), None, &[]).unwrap();
+    assert_eq!(faults(&survey), ["3 down"]);
+    let text = survey.faults[0].diagnosis().text;
+    assert!(text.starts_with("Validator 3"), "{text}");
+}
+
+#[test]
 fn an_alert_says_why_its_diagnosis_failed() {
     let text = "groups: [{name: a, rules: [{record: other, expr: 'vector(1)'}]}, {name: b, interval: 1h, \
                 rules: [{alert: RaftStuck, expr: 'vector(1)', annotations: {description: Stuck.}}]}]";
