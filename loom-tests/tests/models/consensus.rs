@@ -9,6 +9,8 @@ mod activity;
 mod direct_writes;
 #[path = "../../../crates/adapters/src/consensus/open.rs"]
 mod open;
+#[path = "../../../crates/adapters/src/openraft_common/own_entries.rs"]
+mod own_entries;
 pub mod sync;
 #[path = "../../../crates/adapters/src/consensus/tally.rs"]
 pub mod tally;
@@ -23,6 +25,7 @@ use activity::{Calls, InProgress, Slot};
 use direct_writes::DirectWrites;
 use loom_tests::{Kind, Process, SCALARS, Start, Thread, assert_reachable, finish};
 use open::Open;
+use own_entries::OwnEntries;
 use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
@@ -154,24 +157,24 @@ fn lost_write() {
     writes.on_proposed(1);
     writes.on_ended(1);
     let client = spawn(&writes, |writes| writes.on_proposed(1));
-    spawn(&writes, |writes| writes.on_following(0)).join().unwrap();
+    spawn(&writes, |writes| writes.forget_cancelled()).join().unwrap();
     client.join().unwrap();
     assert_eq!(writes.on_applied(2, 2, drop), 1, "miscounted");
 }
 
-/// A former leader is elected again while it applies its successor's entry.
+/// A former leader is elected again while it applies its own entry and its successor's.
 fn second_term() {
-    let writes = Arc::new(DirectWrites::default());
-    writes.on_appended(1, true);
-    writes.on_appended(2, false);
-    let log = spawn(&writes, |writes| writes.on_appended(3, true));
-    let machine = spawn(&writes, |writes| {
-        assert!(!writes.contains(2), "miscounted");
-        writes.on_following(3);
+    let entries = Arc::new(OwnEntries::default());
+    entries.on_appended(1, true);
+    entries.on_appended(2, false);
+    let log = spawn(&entries, |entries| entries.on_appended(3, true));
+    let machine = spawn(&entries, |entries| {
+        assert_eq!(entries.count_in(1..3), 1, "miscounted");
+        entries.on_applied(3);
     });
     log.join().unwrap();
     machine.join().unwrap();
-    assert!(writes.contains(3), "miscounted");
+    assert_eq!(entries.count_in(3..4), 1, "miscounted");
 }
 
 /// After a long idle time, an operation and a call begin while their ages are read.
@@ -210,7 +213,6 @@ mutation_tests! {
     fails_if_a_request_is_counted_late: None, "is hidden", 3, with(Split, hanging_request);
     fails_if_taking_commands_is_not_atomic: None, "miscounted", 3, with(Split, mixed_writes);
     fails_if_dropping_commands_is_not_atomic: None, "miscounted", 3, with(Split, lost_write);
-    fails_if_closing_a_term_is_not_atomic: None, "miscounted", 3, with(Split, second_term);
     fails_if_a_term_is_not_released: None, "miscounted", 3, with(Unordered, second_term);
     fails_if_a_start_is_not_released: PublishedStore, "idle time", 3, work_after_idleness();
 }

@@ -39,7 +39,7 @@ macro_rules! log_methods {
         }
 
         async fn save_vote(&mut self, vote: &Vote<C::NodeId>) -> StorageResult<C, ()> {
-            let call = self.$hooks.start_call();
+            let call = self.$hooks.start_vote();
             self.$inner.save_vote(vote).await?;
             drop(call);
             self.$hooks.on_vote_saved(translate::vote(vote));

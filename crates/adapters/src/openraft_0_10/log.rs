@@ -60,7 +60,7 @@ where
     }
 
     async fn save_vote(&mut self, vote: &C::Vote) -> io::Result<()> {
-        let call = self.hooks.start_call();
+        let call = self.hooks.start_vote();
         self.log.save_vote(vote).await?;
         drop(call);
         self.hooks.on_vote_saved(translate::vote::<C>(vote));

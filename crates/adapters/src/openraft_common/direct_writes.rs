@@ -1,13 +1,8 @@
 //! Tells the writes that bypass the wrapper of `Raft` from those that pass through it.
 
 use crate::consensus::sync::AtomicU64;
-use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// The value of `DirectWrites::end_index` while the node appends as the leader.
-const LEADING: u64 = u64::MAX;
-/// The value of `DirectWrites::blank_index` between an election and the leader's first entry.
-const ELECTED: u64 = u64::MAX - 1;
 /// One in the upper half of `DirectWrites::wrapped_commands`.
 const WAITING: u64 = 1 << 32;
 
@@ -15,29 +10,19 @@ const WAITING: u64 = 1 << 32;
 ///
 /// # Correctness
 ///
-/// Whoever asks about an entry has received it through one of openraft's channels, after the stores that
-/// concern that entry. Each change of `wrapped_commands` is one read-modify-write.
+/// Each change of `wrapped_commands` is one read-modify-write.
 ///
-/// - **Another leader's entry is not counted.** The node's own entries end before its first append as a
-///   follower. A new term releases its end after its first index, so that end is not seen with an older one.
 /// - **A wrapped command is not also counted as direct.** It is in the tally before it is proposed, and a
-///   follower, which refuses new commands, drops only those for which nobody waits. The exception is a
-///   cancelled command that stays in openraft's queue until the node has won an election.
+///   follower drops only those for which nobody waits. This assumes that a follower refuses its queued commands
+///   before it wins an election. A candidate may win first, so it drops none.
 /// - **It leaves the tally once:** with its batch, with its answer, or else when the node follows. A response
 ///   that overtakes the end of its batch finds `own_batch_end` at `u64::MAX` or at that end, and takes nothing.
 ///
 /// The tally does not say whose commands it holds. A direct command that is applied while a wrapped one
-/// waits is counted only when that one is applied or answered, and not at all if that one is cancelled and
-/// then lost in an election.
-#[derive(Debug)]
+/// waits is counted only when that one is applied or answered. If that one is cancelled, nothing shows which
+/// of the two was applied, and it is taken to be the cancelled one.
+#[derive(Debug, Default)]
 pub(crate) struct DirectWrites {
-    /// The index from which on the entries are this node's writes.
-    first_index: AtomicU64,
-    /// The end of those entries, or 0 if none is left to apply. The next leader may still commit them.
-    end_index: AtomicU64,
-    /// The index of the blank entry that began the node's last term as the leader. Relaxed: only the
-    /// log's task writes it.
-    blank_index: AtomicU64,
     /// The lower half is the tally: the commands that the wrapper has proposed, and that this node may still
     /// apply as its own. The upper half has those whose callers still wait. Relaxed: it publishes nothing.
     wrapped_commands: AtomicU64,
@@ -46,19 +31,8 @@ pub(crate) struct DirectWrites {
     own_batch_end: AtomicU64,
     /// Whether the application may count direct writes itself. Relaxed: it is set at startup.
     is_counted_by_application: AtomicBool,
-}
-
-impl Default for DirectWrites {
-    fn default() -> DirectWrites {
-        DirectWrites {
-            first_index: AtomicU64::new(0),
-            end_index: AtomicU64::new(0),
-            blank_index: AtomicU64::new(u64::MAX),
-            wrapped_commands: AtomicU64::new(0),
-            own_batch_end: AtomicU64::new(0),
-            is_counted_by_application: AtomicBool::new(false),
-        }
-    }
+    /// Whether a wrapped write was ever cancelled. Relaxed: it only decides a warning.
+    has_cancelled: AtomicBool,
 }
 
 impl DirectWrites {
@@ -66,53 +40,14 @@ impl DirectWrites {
         self.is_counted_by_application.store(true, Ordering::Relaxed);
     }
 
-    /// Returns `true` if this node appended the entry at `index` for a client.
+    pub fn on_cancelled(&self) {
+        self.has_cancelled.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns `true` if a direct command may be taken for a cancelled one.
     #[inline]
-    pub fn contains(&self, index: u64) -> bool {
-        index < self.end_index.load(Ordering::Acquire)
-            && index >= self.first_index.load(Ordering::Relaxed)
-            && index != self.blank_index.load(Ordering::Relaxed)
-    }
-
-    /// Called when the node has won an election. Its next entry is blank, which `Contents` cannot
-    /// tell if the application has its own entry type.
-    pub fn on_elected(&self) {
-        self.blank_index.store(ELECTED, Ordering::Relaxed);
-    }
-
-    /// Called when the node has appended entries from `first_index` on.
-    #[inline]
-    pub fn on_appended(&self, first_index: u64, is_leader: bool) {
-        if self.blank_index.load(Ordering::Relaxed) == ELECTED {
-            self.blank_index.store(first_index, Ordering::Relaxed);
-        }
-        let end = self.end_index.load(Ordering::Relaxed);
-        if is_leader && end != LEADING {
-            self.first_index.store(first_index, Ordering::Relaxed);
-            self.end_index.swap(LEADING, Ordering::Release);
-        } else if !is_leader && first_index < end {
-            self.end_index.fetch_min(first_index, Ordering::Relaxed);
-        }
-    }
-
-    /// Called at a start, and for an append during a pause, whose entries may be blank or another leader's.
-    #[inline]
-    pub fn on_unseen_append(&self) {
-        self.on_appended(0, false);
-    }
-
-    /// Called before a snapshot replaces the log.
-    #[inline]
-    pub fn forget_entries(&self) {
-        self.end_index.store(0, Ordering::Relaxed);
-    }
-
-    /// Returns how many of the entries at `indexes` this node appended for clients.
-    pub fn count_in(&self, indexes: Range<u64>) -> u64 {
-        let end = indexes.end.min(self.end_index.load(Ordering::Acquire));
-        let own = indexes.start.max(self.first_index.load(Ordering::Relaxed))..end;
-        let has_blank = own.contains(&self.blank_index.load(Ordering::Relaxed));
-        own.end.saturating_sub(own.start) - u64::from(has_blank)
+    pub fn is_ambiguous(&self) -> bool {
+        self.has_cancelled.load(Ordering::Relaxed)
     }
 
     /// Called before the first command of a batch that this node has appended for a client is
@@ -153,16 +88,10 @@ impl DirectWrites {
             .unwrap_or_else(|word| word)
     }
 
-    /// Called while the node does not lead, and has applied at least the entries before `applied_end`. Once none
-    /// of its own is left, this drops the cancelled commands from the tally.
+    /// Drops the cancelled commands from the tally, which the node is not going to apply as its own.
     #[inline]
-    pub fn on_following(&self, applied_end: u64) {
-        let close = |end| (1..=applied_end).contains(&end).then_some(0);
-        if let Ok(_) | Err(0) =
-            self.end_index.fetch_update(Ordering::Relaxed, Ordering::Relaxed, close)
-        {
-            self.subtract(|word| (word % WAITING).saturating_sub(word / WAITING));
-        }
+    pub fn forget_cancelled(&self) {
+        self.subtract(|word| (word % WAITING).saturating_sub(word / WAITING));
     }
 
     /// Called before the wrapper proposes `commands`.

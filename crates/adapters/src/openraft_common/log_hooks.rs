@@ -63,8 +63,9 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         shared.indexes.on_started(last.unwrap_or(0));
         let [start, end] = [purged, last].map(|index| index.map_or(0, |index| index + 1));
         shared.replica.append_history.lock().start_with_entries(start..end, Stamp::now());
-        shared.direct_writes.on_unseen_append();
-        shared.direct_writes.on_following(0);
+        shared.own_entries.on_unseen_append();
+        shared.own_entries.on_applied(0);
+        shared.direct_writes.forget_cancelled();
         // A former leader can resume leading without an election.
         self.prepare_to_lead();
     }
@@ -89,6 +90,12 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     /// Returns `true` if the probe is on and `on_state_read` has not been called yet.
     pub fn is_starting(&self) -> bool {
         self.shared.is_some() && !self.is_state_read
+    }
+
+    /// Starts the call that saves a vote.
+    pub fn start_vote(&self) -> Option<LogCall<'_, Id, K>> {
+        self.shared.as_ref()?.on_saving_vote();
+        self.start_call()
     }
 
     pub fn on_vote_saved(&mut self, vote: Vote<Id>) {
@@ -151,7 +158,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     pub fn start_append(&mut self) -> Option<Append<'_, Id, K>> {
         let shared = self.shared.as_deref()?;
         if shared.is_paused() {
-            shared.direct_writes.on_unseen_append();
+            shared.own_entries.on_unseen_append();
             return None;
         }
         // Only a leader sends entries, so a node that appends has one.
@@ -269,7 +276,7 @@ impl<Id: NodeId, K> Append<'_, Id, K> {
         }
         let Some(first) = self.first_index else { return };
         replica.append_history.append(first, entry_count, self.bytes, started.at.stamp());
-        shared.direct_writes.on_appended(first, is_leader);
+        shared.own_entries.on_appended(first, is_leader);
         if !is_leader {
             return self.writer.on_following();
         }

@@ -4,6 +4,7 @@ use super::NodeId;
 use super::contents::Commit;
 use super::ending::EndGuard;
 use super::state::{ProbeState, state_if_recording};
+use super::writes::count_direct;
 use crate::consensus::members::Roles;
 use crate::consensus::operations::{SNAPSHOT_BUILD, SNAPSHOT_INSTALL};
 use crate::consensus::sampling::Kind;
@@ -61,7 +62,7 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
     /// Starts the installation of a Raft snapshot. Pass the result to `on_install_ended`.
     pub fn start_install(&self) -> Option<Operation<'_>> {
         let shared = self.shared.as_ref()?;
-        shared.direct_writes.forget_entries();
+        shared.own_entries.forget();
         Some(shared.replica.operations.tracker(SNAPSHOT_INSTALL).start())
     }
 
@@ -143,7 +144,7 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
     ) {
         let shared = self.shared;
         self.indexes = if self.indexes.is_empty() { index } else { self.indexes.start }..index + 1;
-        let is_own = shared.direct_writes.contains(index);
+        let is_own = shared.own_entries.count_in(index..index + 1) > 0;
         if !is_own && !self.is_leader {
             return;
         }
@@ -181,7 +182,7 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
             let last_index = self.indexes.end - 1;
             // Entries without commands, such as a new leader's first entry, are not writes.
             let direct = shared.direct_writes.on_applied(last_index, own_commands, |direct| {
-                timeline.recorder.count(Outcome::Ok, direct)
+                count_direct(timeline, &shared.direct_writes, direct)
             });
             if timeline.has_led()
                 && let Some(parts) = timeline.on_applied(self.indexes.clone(), now)
@@ -190,10 +191,8 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
             {
                 self.time_direct_writes(parts, direct, now);
             }
-            // The node may have been elected during the batch.
-            if !shared.votes.is_leader() {
-                shared.direct_writes.on_following(self.indexes.end);
-            }
+            shared.own_entries.on_applied(self.indexes.end);
+            shared.forget_lost_writes();
         }
         if commands > 0 {
             timeline.sampling.record(Kind::Batch, &replica.metrics.commit_batch, commands, 1, now);
@@ -206,11 +205,11 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
     #[inline(never)]
     fn time_direct_writes(&self, parts: Applied<'_>, commands: u64, now: Instant) {
         let Timeline { recorder, sampling, .. } = &*self.shared.replica.timeline;
-        let direct_writes = &self.shared.direct_writes;
-        let all = direct_writes.count_in(self.indexes.clone()).max(1);
+        let own_entries = &self.shared.own_entries;
+        let all = own_entries.count_in(self.indexes.clone()).max(1);
         let (mut recording, mut recorded) = (recorder.record(), 0);
         for (indexes, timing) in parts {
-            let so_far = commands * direct_writes.count_in(self.indexes.start..indexes.end) / all;
+            let so_far = commands * own_entries.count_in(self.indexes.start..indexes.end) / all;
             let count = so_far.saturating_sub(recorded);
             recorded += count;
             if count > 0 && !sampling.skip(Kind::Write, timing.total(), count, now) {

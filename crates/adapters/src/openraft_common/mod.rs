@@ -16,6 +16,7 @@ mod gauges;
 mod indexes;
 mod log_hooks;
 mod machine_hooks;
+mod own_entries;
 mod pulse;
 mod state;
 #[cfg(test)]

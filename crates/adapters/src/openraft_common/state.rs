@@ -6,6 +6,7 @@ use super::direct_writes::DirectWrites;
 use super::ending::Lives;
 use super::flushes::Flushes;
 use super::indexes::Indexes;
+use super::own_entries::OwnEntries;
 use super::pulse::Pulse;
 use super::ticker::Ticker;
 use super::updater::GaugeUpdates;
@@ -47,6 +48,7 @@ pub(crate) struct ProbeState<Id, K> {
     pub votes: Votes,
 
     pub direct_writes: DirectWrites,
+    pub own_entries: OwnEntries,
     /// The first leaders that this node has heard from. Finding any other takes several cache misses.
     leaders: [KnownLeader<Id>; 6],
 
@@ -108,6 +110,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             leaders: Default::default(),
 
             direct_writes: DirectWrites::default(),
+            own_entries: OwnEntries::default(),
             lives: Mutex::default(),
             has_started: AtomicBool::new(false),
             applied_members: Mutex::default(),

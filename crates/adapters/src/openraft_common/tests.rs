@@ -1,3 +1,5 @@
+mod direct_writes;
+
 use super::*;
 use crate::consensus::now;
 use std::sync::Arc;
@@ -43,6 +45,7 @@ impl Node {
 
     fn win_election(&mut self, term: u64) {
         for is_committed in [false, true] {
+            drop(self.log.start_vote());
             self.log.on_vote_saved(Vote { term, candidate: Some(1), is_committed });
         }
     }
@@ -68,20 +71,6 @@ fn with_clock(test: fn(&Registry, &ManualClock, &Engine)) {
 }
 
 #[test]
-fn a_leader_that_is_elected_again_counts_its_earlier_writes_and_no_blank_entry() {
-    with_clock(|registry, _, engine| {
-        let mut leader = Node::start(registry, 1);
-        drop(leader.append(1));
-        leader.win_election(2);
-        for index in 2..=3 {
-            drop(leader.append(index));
-        }
-        (1..=3).for_each(|index| leader.commit_and_apply(index));
-        assert_eq!(writes(engine), 2);
-    });
-}
-
-#[test]
 fn an_append_is_either_timed_or_counted_as_dropped() {
     with_clock(|registry, _, engine| {
         let mut node = Node::start(registry, 1);
@@ -90,112 +79,6 @@ fn an_append_is_either_timed_or_counted_as_dropped() {
         let snapshot = engine.refresh();
         assert_eq!(snapshot.histogram("raft_log_append_duration_seconds").unwrap().count(), 1);
         assert_eq!(snapshot.counter("raft_dropped_timings_total"), Ok(2));
-    });
-}
-
-#[test]
-fn entries_that_another_leader_sent_during_a_pause_are_not_counted() {
-    with_clock(|registry, _, engine| {
-        let mut node = Node::start(registry, 1);
-        drop(node.append(1));
-        node.commit_and_apply(1);
-        node.state.set_paused(true);
-        node.log.on_vote_saved(Vote { term: 2, candidate: Some(2), is_committed: true });
-        assert!(node.log.start_append().is_none());
-        node.state.set_paused(false);
-        node.win_election(3);
-        // Entry 2 is the other leader's, and entry 3 is blank.
-        for index in 3..=4 {
-            drop(node.append(index));
-        }
-        (2..=4).for_each(|index| node.commit_and_apply(index));
-        assert_eq!(writes(engine), 2);
-    });
-}
-
-#[test]
-fn a_wrapped_write_that_ends_under_another_leader_or_in_a_pause_hides_no_direct_write() {
-    with_clock(|registry, _, engine| {
-        let mut node = Node::start(registry, 1);
-        let state = node.state.clone();
-
-        let write = ClientWrite::start(&state, 1);
-        drop(node.append(1));
-        node.log.on_vote_saved(Vote { term: 2, candidate: Some(2), is_committed: true });
-        node.commit_and_apply(1);
-        write.succeeded(1);
-        drop(node.append(2));
-        node.commit_and_apply(2);
-        node.win_election(3);
-        // Entry 3 is blank, and entry 4 is a direct write.
-        for index in 3..=4 {
-            drop(node.append(index));
-            node.commit_and_apply(index);
-        }
-        assert_eq!(writes(engine), 2);
-
-        // As in a pause, the hooks do not see that entry 5 is applied.
-        let write = ClientWrite::start(&state, 1);
-        drop(node.append(5));
-        write.succeeded(5);
-        drop(node.append(6));
-        node.commit_and_apply(6);
-        assert_eq!(writes(engine), 4);
-
-        // A write that is answered before its batch ends counts once, even if a pause begins.
-        let write = ClientWrite::start(&state, 1);
-        drop(node.append(7));
-        let mut apply = node.machine.start_apply().unwrap();
-        apply.add_entry(7, |()| 1, |(), _| ());
-        state.set_paused(true);
-        write.succeeded(7);
-        apply.finish();
-        assert_eq!(writes(engine), 5);
-    });
-}
-
-#[test]
-fn cancelled_writes_that_an_election_has_lost_hide_no_later_ones() {
-    with_clock(|registry, _, engine| {
-        let mut node = Node::start(registry, 1);
-        let state = Arc::clone(&node.state);
-        (0..100).for_each(|_| drop(ClientWrite::start(&state, 1)));
-        let waiting = ClientWrite::start(&state, 1);
-        node.log.on_vote_saved(Vote { term: 2, candidate: Some(2), is_committed: true });
-        drop(node.append(1));
-        node.commit_and_apply(1);
-        waiting.refused();
-        node.win_election(3);
-        // Entry 2 is blank.
-        for index in 2..=12 {
-            drop(node.append(index));
-            node.commit_and_apply(index);
-        }
-        assert_eq!(writes(engine), 10);
-
-        // This time, it catches up with a snapshot.
-        drop(ClientWrite::start(&state, 1));
-        node.log.on_vote_saved(Vote { term: 4, candidate: Some(2), is_committed: true });
-        drop(node.machine.start_install());
-        node.win_election(5);
-        for index in 20..=21 {
-            drop(node.append(index));
-            node.commit_and_apply(index);
-        }
-        assert_eq!(writes(engine), 11);
-    });
-}
-
-#[test]
-fn direct_writes_that_the_next_leader_commits_are_counted() {
-    with_clock(|registry, _, engine| {
-        let mut node = Node::start(registry, 1);
-        (1..=5).for_each(|index| drop(node.append(index)));
-        node.log.on_vote_saved(Vote { term: 2, candidate: Some(2), is_committed: true });
-        // The new leader replaces the last two.
-        (4..=6).for_each(|index| drop(node.append(index)));
-        (1..=6).for_each(|index| node.commit_and_apply(index));
-        assert_eq!(writes(engine), 3);
     });
 }
 

@@ -34,6 +34,8 @@ pub(crate) struct Vote<Id> {
 #[repr(C)]
 pub(crate) struct Votes {
     is_leader: AtomicBool,
+    /// Whether the node has voted for another node, and is not saving a new vote.
+    is_following: AtomicBool,
     /// The time of the last pre-vote, as the bits of a [`Stamp`], or [`NO_PRE_VOTE`] if the node
     /// has heard from a leader since.
     pre_voted_at: AtomicU64,
@@ -45,6 +47,7 @@ impl Default for Votes {
     fn default() -> Self {
         Self {
             is_leader: AtomicBool::new(false),
+            is_following: AtomicBool::new(false),
             pre_voted_at: AtomicU64::new(NO_PRE_VOTE),
             is_behind: AtomicBool::new(false),
         }
@@ -111,19 +114,31 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         }
     }
 
+    /// A follower that has applied all of its own entries has lost or refused any other cancelled write.
+    #[inline]
+    pub fn forget_lost_writes(&self) {
+        if self.votes.is_following.load(Ordering::Relaxed) && self.own_entries.are_applied() {
+            self.direct_writes.forget_cancelled();
+        }
+    }
+
+    /// Called before a vote is saved. A write that arrives from now on may wait until the node leads.
+    pub fn on_saving_vote(&self) {
+        self.forget_lost_writes();
+        self.votes.is_following.store(false, Ordering::Relaxed);
+    }
+
     /// Called when a vote is durable.
     pub fn on_vote_saved(&self, Vote { term, candidate, is_committed }: Vote<Id>) {
         let (replica, is_for_this_node) = (&self.replica, candidate.as_ref() == Some(&self.node));
         self.votes.end_pre_vote();
         self.votes.is_leader.store(is_committed && is_for_this_node, Ordering::Relaxed);
-        if !is_committed {
-            self.direct_writes.on_following(0);
-        }
+        self.votes.is_following.store(!is_for_this_node, Ordering::Relaxed);
         if let Some(leader) = candidate.filter(|_| is_committed) {
             replica.metrics.current_term.set(term as f64);
             replica.metrics.current_leader.set(id_as_gauge_value(&leader));
             if replica.on_leader(term, &leader, is_for_this_node) {
-                self.direct_writes.on_elected();
+                self.own_entries.on_elected();
             }
         } else if !is_for_this_node {
             replica.on_leaderless();

@@ -10,7 +10,24 @@ use super::state::ProbeState;
 use crate::consensus::now;
 use crate::consensus::stages::Moment;
 use crate::consensus::timeline::Timeline;
+use std::sync::Once;
 use tachometer_catalogue::raft::Outcome;
+use tachometer_engine::diagnostics::{Level, log_message};
+
+/// Counts direct `commands` as successful.
+#[inline]
+pub(super) fn count_direct(timeline: &Timeline, writes: &DirectWrites, commands: u64) {
+    static WARNING: Once = Once::new();
+    timeline.recorder.count(Outcome::Ok, commands);
+    if writes.is_ambiguous() {
+        WARNING.call_once(|| {
+            let message = "an openraft node has both cancelled calls of `ProbedRaft::client_write` and writes \
+                           that bypass it, so after an election its successful proposals may be off by as many \
+                           as were cancelled; send all writes one way, or report them with `Probe::writes`";
+            log_message(Level::Warn, message.to_owned());
+        });
+    }
+}
 
 /// A client's write in progress. It is counted when it is dropped, so that a cancelled write counts
 /// as an error.
@@ -22,6 +39,7 @@ pub(crate) struct ClientWrite<'a> {
     proposed: Moment,
     /// The log index of the write, set when it succeeds.
     index: Option<u64>,
+    is_refused: bool,
 }
 
 impl<'a> ClientWrite<'a> {
@@ -33,7 +51,14 @@ impl<'a> ClientWrite<'a> {
         if !timeline.has_clients() {
             timeline.expect_clients();
         }
-        Self { timeline, direct_writes, commands, proposed: timeline.moment(now()), index: None }
+        Self {
+            timeline,
+            direct_writes,
+            commands,
+            proposed: timeline.moment(now()),
+            index: None,
+            is_refused: false,
+        }
     }
 
     #[inline]
@@ -44,13 +69,14 @@ impl<'a> ClientWrite<'a> {
 
     /// Ends a write for which openraft has returned an error. Unlike a cancelled write, it is not
     /// going to be applied under this leader.
-    pub fn refused(self) {
+    pub fn refused(mut self) {
+        self.is_refused = true;
         self.on_answered();
     }
 
     #[inline]
     fn on_answered(&self) {
-        let count = |direct| self.timeline.recorder.count(Outcome::Ok, direct);
+        let count = |direct| count_direct(self.timeline, self.direct_writes, direct);
         self.direct_writes.on_answered(self.index, self.commands, count);
     }
 }
@@ -58,14 +84,19 @@ impl<'a> ClientWrite<'a> {
 impl Drop for ClientWrite<'_> {
     #[inline]
     fn drop(&mut self) {
-        let ClientWrite { timeline, proposed, commands, index, direct_writes } = *self;
+        let ClientWrite { timeline, proposed, commands, index, direct_writes, is_refused } = *self;
         direct_writes.on_ended(commands);
         let (arrived, proposed) = (proposed.at, Some(proposed));
         match index {
             Some(index) => {
                 timeline.on_write_succeeded(index, proposed, arrived, [(arrived, commands)], None)
             }
-            None => timeline.on_write_failed(proposed, arrived, commands),
+            None => {
+                if !is_refused {
+                    direct_writes.on_cancelled();
+                }
+                timeline.on_write_failed(proposed, arrived, commands)
+            }
         }
     }
 }
@@ -100,7 +131,7 @@ mod tests {
             writes.on_answered(Some(index), 2, |commands| machine.lock().1 += commands);
             writes.on_ended(2);
         };
-        race(write, || writes.on_following(0));
+        race(write, || writes.forget_cancelled());
         assert_eq!(*machine.lock(), (ROUNDS, ROUNDS));
     }
 }
