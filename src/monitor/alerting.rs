@@ -91,7 +91,7 @@ impl Alerting {
 
         // The built-in rules are the application's default rules, or else those of the bundles. If
         // rule files replace them, the bundles are watched only to log that. Thresholds leave the alerts
-        // on safety and on the progress of a chain.
+        // on safety and outages.
         let evaluates_built_in = shared.keep_built_in || config.rules.files.is_empty();
         let are_replaced = !shared.keep_built_in && config.has_rules();
         let watches_bundles = default_files.is_none();

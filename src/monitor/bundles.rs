@@ -8,7 +8,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 use tachometer_alerting::rules::recipes::AlertConfig;
 use tachometer_alerting::rules::{RuleFile, Rules};
-use tachometer_engine::declare::Bundle;
+use tachometer_engine::declare::{Bundle, Severity};
 use tachometer_engine::diagnostics::{Condition, Level, Part, log_message};
 use tachometer_engine::runtime::{
     EngineExt as _, EngineHandle, Subscriber, is_registered, spawn_thread,
@@ -200,18 +200,23 @@ impl Reloader {
     /// least one of them.
     fn log_if_not_evaluated(&self, bundle: &Bundle) {
         let is_built_in = BUILT_IN_PREFIXES.iter().any(|name| bundle.prefix().starts_with(name));
+        let keeps_pages = self.bundle_rules.is_some();
         let alerts: BTreeSet<&str> = bundle
             .alerts()
+            .filter(|alert| {
+                !keeps_pages
+                    || AlertConfig::replaces(alert.name, alert.severity >= Severity::Critical)
+            })
             .map(|alert| alert.name)
-            .filter(|name| AlertConfig::replaces(name))
             .collect();
         let is_evaluated = |rules: &Rules| {
             let mut rules = rules.status().flat_map(|(_, group, _)| group.rules());
             rules.any(|rule| alerts.contains(rule.name()))
         };
         if !is_built_in && !alerts.is_empty() && !self.rules.manager.read(is_evaluated) {
+            let others = if keeps_pages { "apart from those on outages and safety, " } else { "" };
             let message = format!(
-                "the alerts of the bundle {:?} are not evaluated, because the rules configured \
+                "{others}the alerts of the bundle {:?} are not evaluated, because the rules configured \
                  under [rules] or [alerts] replace them; to evaluate both, set \
                  `keep_built_in = true` under [rules]",
                 bundle.title()

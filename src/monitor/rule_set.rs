@@ -35,7 +35,10 @@ impl RuleParts {
         let own = self.files.iter().chain(&self.thresholds).chain(&self.app_files);
         let mut files: Vec<_> = own.cloned().collect();
         let mut built_in = self.built_in.clone();
-        if self.keep_built_in {
+        if !self.keep_built_in && self.thresholds.is_some() {
+            AlertConfig::remove_replaced(&mut built_in);
+        }
+        if self.keep_built_in || self.thresholds.is_some() {
             let overridden = remove_overridden(&mut built_in, &files);
             if overridden != self.overridden && !overridden.is_empty() {
                 let names = overridden.join(", ");
@@ -43,8 +46,6 @@ impl RuleParts {
                 log_message(Level::Info, message);
             }
             self.overridden = overridden;
-        } else if self.thresholds.is_some() {
-            AlertConfig::remove_replaced(&mut built_in);
         }
         files.extend(built_in);
         record_roles(&mut files, &self.label_roles);

@@ -86,9 +86,10 @@ pub fn is_about_safety(alert: &str) -> bool {
     matches!(topic(alert), Some(Topic::Safety | Topic::SeveralLeaders))
 }
 
-/// Whether no threshold can stand in for the alert with this name.
-pub fn is_irreplaceable(alert: &str) -> bool {
-    let declared =
-        [crate::raft::IRREPLACEABLE, crate::hotstuff2::IRREPLACEABLE, crate::node::IRREPLACEABLE];
-    is_about_safety(alert) || declared.iter().any(|names| names.contains(&alert))
+/// Whether no threshold can stand in for a bundle's alert with this name. Of those that page, only the
+/// alerts on latency give way to the user's own limits.
+pub fn is_irreplaceable(alert: &str, pages: bool) -> bool {
+    let declared = [crate::hotstuff2::IRREPLACEABLE, crate::node::IRREPLACEABLE];
+    let is_outage = pages && !matches!(topic(alert), Some(Topic::SlowWrites | Topic::SlowReads));
+    is_outage || is_about_safety(alert) || declared.iter().any(|names| names.contains(&alert))
 }

@@ -6,6 +6,7 @@ use super::stored_alerts::StoredAlert;
 use super::template::Template;
 use std::sync::Arc;
 use std::time::Duration;
+use tachometer_engine::declare::Severity;
 use tachometer_query::syntax::{Inspect, Node};
 use tachometer_query::{Labels, METRIC_NAME, Query};
 
@@ -147,6 +148,12 @@ impl Group {
 }
 
 impl Rule {
+    /// Whether the rule's severity is `critical` or higher.
+    pub(crate) fn pages(&self) -> bool {
+        let label = self.labels().find(|(name, _)| *name == "severity");
+        label.and_then(|(_, value)| crate::severity::parse(value)) >= Some(Severity::Critical)
+    }
+
     /// Creates a recording rule without labels.
     pub(crate) fn recording(name: String, query: Query) -> Rule {
         let formatted = query.root().to_string();

@@ -72,14 +72,8 @@ pub(crate) const MEANINGS: &[Meaning] = &[
     ("HotStuff*", Topic::Chain, None),
 ];
 
-/// No threshold shows a halt or an absent validator.
-pub(crate) const IRREPLACEABLE: &[&str] = &[
-    "HotStuffCommitsStalled",
-    "HotStuffChainHalted",
-    "HotStuffOwnValidatorFailing",
-    "HotStuffOwnVotesMissing",
-    "HotStuffValidatorAbsent",
-];
+/// No threshold shows an absent validator.
+pub(crate) const IRREPLACEABLE: &[&str] = &["HotStuffValidatorAbsent"];
 
 /// All metrics of one HotStuff-2 replica. See the module documentation for an example.
 #[derive(Clone, Debug)]

@@ -2,10 +2,6 @@
 
 use crate::meaning::{Meaning, Topic};
 
-/// No threshold would report these outages.
-pub(crate) const IRREPLACEABLE: &[&str] =
-    &["RaftClusterDown", "RaftClientsUnserved", "RaftNoQuorum", "RaftLogsLost"];
-
 pub(crate) const MEANINGS: &[Meaning] = &[
     ("RaftClusterDown", Topic::Roster, None),
     ("RaftClientsUnserved", Topic::Clients, Some(|limits| limits.request)),

@@ -56,7 +56,7 @@ pub use peer::{PeerMetrics, RequestCounters};
 pub(crate) use condition::unless_served;
 use condition::{FOLLOWER_SILENCE, slow_writes_description};
 use labels::NODE_STATES;
-pub(crate) use meanings::{IRREPLACEABLE, MEANINGS};
+pub(crate) use meanings::MEANINGS;
 use std::time::Duration;
 use tachometer_engine::Combine::{Max, Min, Omit, Sum};
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};

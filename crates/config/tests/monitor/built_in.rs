@@ -165,6 +165,27 @@ fn a_lost_quorum_pages_beside_an_unrelated_threshold() {
 }
 
 #[test]
+fn thresholds_leave_each_page_once_except_those_on_latency() {
+    let [all, kept] = ["", "alerts.disk = 0.5"].map(|text| {
+        let registry = Registry::new();
+        let _raft = (RaftMetrics::register(&registry), RaftConditionMetrics::register(&registry));
+        let _others = (HotStuffMetrics::register(&registry), NodeMetrics::register(&registry));
+        let builder = manual_builder(&registry).0.config_file(config_file("pages", text));
+        let mut pages = builder.start().unwrap().rules().unwrap().read(|rules| {
+            let rules = rules.status().flat_map(|(_, group, _)| group.rules());
+            let pages = rules.filter(|rule| rule.labels().any(|it| it == ("severity", "critical")));
+            Vec::from_iter(pages.map(|rule| rule.name().to_owned()))
+        });
+        pages.sort();
+        pages
+    });
+    let (replaced, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|it| !kept.contains(it));
+    // The threshold has a warning of the first name.
+    assert_eq!(replaced, ["NodeDiskFull", "RaftReadsSlow", "RaftWritesSlow"]);
+    assert_eq!(kept, others);
+}
+
+#[test]
 fn a_halt_pages_beside_thresholds_once_it_exceeds_the_block_time() {
     let registry = Registry::new();
     let blocks = HotStuffMetrics::register(&registry).unwrap().consensus.blocks_committed;

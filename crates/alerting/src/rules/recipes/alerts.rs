@@ -170,8 +170,8 @@ impl AlertConfig {
 
     /// Whether thresholds replace the built-in rule with this name, unless `keep_built_in` is set.
     #[doc(hidden)]
-    pub fn replaces(rule: &str) -> bool {
-        !is_irreplaceable(rule)
+    pub fn replaces(rule: &str, pages: bool) -> bool {
+        !is_irreplaceable(rule, pages)
     }
 
     /// Removes the alerts that thresholds [replace](Self::replaces). The others may read recorded series.
@@ -179,7 +179,10 @@ impl AlertConfig {
     pub fn remove_replaced(built_in: &mut Vec<RuleFile>) {
         for file in &mut *built_in {
             for group in &mut file.groups {
-                group.rules.retain(|rule| !rule.is_alert || !AlertConfig::replaces(&rule.name));
+                group.rules.retain(|rule| {
+                    let pages = group.is_from_bundle && rule.pages();
+                    !rule.is_alert || !AlertConfig::replaces(&rule.name, pages)
+                });
             }
             file.groups.retain(|group| !group.rules.is_empty());
         }
