@@ -65,12 +65,19 @@ pub(crate) fn replacement_notice(
     config: &Config,
     shared: &SharedConfig,
     rules: Option<&[RuleFile]>,
-) -> Option<&'static str> {
+) -> Option<String> {
     let has_own_rules = rules.map_or(config.has_rules(), |files| !files.is_empty());
-    (has_own_rules && !shared.keep_built_in).then_some(
-        "your rules replace the built-in alerts, which start the diagnosis; to evaluate both, set \
-         `keep_built_in = true` under [rules], or TACHOMETER_RULES_KEEP_BUILT_IN=true",
-    )
+    let which = if rules.is_none() && config.rules.files.is_empty() {
+        "apart from those on outages and safety"
+    } else {
+        "which start the diagnosis"
+    };
+    (has_own_rules && !shared.keep_built_in).then(|| {
+        format!(
+            "your rules replace the built-in alerts, {which}; to evaluate both, set \
+             `keep_built_in = true` under [rules], or TACHOMETER_RULES_KEEP_BUILT_IN=true",
+        )
+    })
 }
 
 /// Parses the value of `--expected-latency`.

@@ -68,7 +68,7 @@ pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
         Some(location) => terminal::log_line(format_args!("{targets}; dashboard at {location}")),
         None => terminal::log_line(format_args!("{targets}; nothing is served")),
     }
-    if let Some(notice) = fleet.notice {
+    if let Some(notice) = &fleet.notice {
         terminal::log_line(notice);
     }
     let runtime = tokio::runtime::Builder::new_current_thread()
@@ -87,7 +87,7 @@ pub struct Fleet {
     watcher: Option<WatcherHandle>,
     dashboard_location: Option<String>,
     /// Says that the user's rules replace the built-in alerts, if they do.
-    notice: Option<&'static str>,
+    notice: Option<String>,
     sources: Sources,
     monitor: Arc<Monitor>,
 }
