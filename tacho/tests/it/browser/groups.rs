@@ -160,6 +160,7 @@ fn charts_that_add_up_many_groups_read_only_what_is_new_and_keep_the_rest() {
             }
             process.advance(3);
         }
+        process.now()
     };
     run(30, 1);
     let browser = Browser::start(1440, 1000).with_timeout(Duration::from_secs(300));
@@ -175,25 +176,35 @@ fn charts_that_add_up_many_groups_read_only_what_is_new_and_keep_the_rest() {
         }
     };
     wait_for_writes(1.0);
-    // A first update, after which the dashboard knows how far apart the samples are.
-    run(5, 2);
-    wait_for_writes(2.0);
-
     browser.run(
         "const send = fetch;
-         window.spans = [];
+         window.reads = [];
          window.fetch = (url, options) => {
            const query = options.body?.get('query') ?? '';
            if (options.body?.has('start') && /^sum\\((increase.raft_write_duration|rate.raft_proposals)/.test(query)) {
-             spans.push(options.body.get('end') - options.body.get('start'));
+             reads.push({ query, start: Number(options.body.get('start')), end: Number(options.body.get('end')) });
            }
            return send(url, options);
          }",
     );
-    run(5, 4);
-    wait_for_writes(4.0);
-    let spans: Vec<f64> = serde_json::from_value(browser.run("return spans")).expect("numbers");
-    assert!(spans.len() >= 3 && spans.iter().all(|seconds| *seconds <= 15.0), "{spans:?}");
+    // Returns the seconds that each query covered. A figure can be right before its panel has read
+    // the last snapshot, so this waits for both queries of each panel to reach it.
+    let mut update = |writes: u64| -> Vec<f64> {
+        let now = run(5, writes);
+        let script = format!(
+            "const current = new Set(reads.filter(({{ end }}) => end >= {now}).map(({{ query }}) => query));
+             const isBusy = document.querySelector('#overview [aria-busy=true]');
+             return current.size < 4 || isBusy ? null : reads.splice(0).map(({{ start, end }}) => end - start)"
+        );
+        let spans =
+            browser.wait("an update", |browser| serde_json::from_value(browser.run(&script)).ok());
+        wait_for_writes(writes as f64);
+        spans
+    };
+    // After a first update, the dashboard knows how far apart the samples are.
+    update(2);
+    let spans = update(4);
+    assert!(spans.iter().all(|seconds| *seconds <= 15.0), "{spans:?}");
 
     // Forty points back, the charts still have what they read first.
     for panel in [HEAT_MAP, THROUGHPUT] {
