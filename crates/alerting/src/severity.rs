@@ -15,6 +15,12 @@ pub fn parse(label: &str) -> Option<Severity> {
     NAMES.get(rank(label)).map(|row| row.0)
 }
 
+/// Whether `label` stands for `critical` or a higher severity.
+#[cfg(feature = "rules")]
+pub(crate) fn pages(label: &str) -> bool {
+    parse(label) >= Some(Severity::Critical)
+}
+
 /// Returns the usual name of the severity that `label` stands for, or else `label`.
 pub fn usual_name(label: &str) -> &str {
     NAMES.get(rank(label)).map_or(label, |row| row.1)

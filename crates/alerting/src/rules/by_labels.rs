@@ -72,8 +72,6 @@ const THIS_NODE: &str = "this node";
 const PROCESS_LABELS: [&str; 2] = ["instance", "source"];
 /// The values of the `component` label for which one node's fault also affects the other nodes.
 const SHARED_COMPONENTS: [&str; 2] = ["consensus", "network"];
-/// The rank that [`severity_rank`] returns for `critical`.
-const CRITICAL_RANK: usize = 1;
 
 /// The values of [`CLUSTER_LABELS`], and the `instance` label. The second field is empty unless it
 /// is needed to distinguish nodes that have the same name.
@@ -131,9 +129,12 @@ impl<'a> Report<'a> {
     fn has_lost_quorum(&self) -> bool {
         let name = self.labels.get("alertname").unwrap_or_default();
         let is_leaderless = name.ends_with("NoLeader") || name.ends_with("Isolated");
-        let is_critical = self.labels.get("component") == Some("consensus")
-            && severity_rank(self.labels) <= CRITICAL_RANK;
+        let is_critical = self.labels.get("component") == Some("consensus") && self.pages();
         self.accused.is_none() && (is_leaderless || is_critical)
+    }
+
+    fn pages(&self) -> bool {
+        self.labels.get("severity").is_some_and(crate::severity::pages)
     }
 
     /// Whether the alert reports a symptom without accusing a node.
@@ -160,8 +161,7 @@ fn unreachable_processes<'a>(reports: &[Report<'a>]) -> BTreeSet<&'a str> {
     let is_unreachable = |report: &&Report<'_>| {
         report.is_firing
             && report.labels.get("component") == Some("fleet")
-            && (severity_rank(report.labels) <= CRITICAL_RANK
-                || report.labels.get("alertname") == Some("FleetTargetDown"))
+            && (report.pages() || report.labels.get("alertname") == Some("FleetTargetDown"))
     };
     reports.iter().filter(is_unreachable).filter_map(Report::affected_process).collect()
 }

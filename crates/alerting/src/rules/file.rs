@@ -6,7 +6,6 @@ use super::stored_alerts::StoredAlert;
 use super::template::Template;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_engine::declare::Severity;
 use tachometer_query::syntax::{Inspect, Node};
 use tachometer_query::{Labels, METRIC_NAME, Query};
 
@@ -150,8 +149,7 @@ impl Group {
 impl Rule {
     /// Whether the rule's severity is `critical` or higher.
     pub(crate) fn pages(&self) -> bool {
-        let label = self.labels().find(|(name, _)| *name == "severity");
-        label.and_then(|(_, value)| crate::severity::parse(value)) >= Some(Severity::Critical)
+        self.labels().any(|(name, value)| name == "severity" && crate::severity::pages(value))
     }
 
     /// Creates a recording rule without labels.

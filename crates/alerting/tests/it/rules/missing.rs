@@ -109,3 +109,18 @@ fn a_registered_metric_without_series_is_not_reported() {
     });
     drop(errors);
 }
+
+#[test]
+fn a_failing_rule_blinds_the_monitor_only_if_it_pages() {
+    let severities =
+        [("page", true), ("critical", true), ("ERROR", true), ("warning", false), ("odd", false)];
+    for (severity, expected) in severities {
+        // Without their names, both series have the same labels.
+        let rule = serde_json::json!({"alert": "A", "expr": "{__name__=~'a|b'} * 2", "labels": {"severity": severity}});
+        let text = serde_json::json!({"groups": [{"name": "g", "rules": [rule]}]}).to_string();
+        let mut rules =
+            Rules::new([RuleFile::parse("rules.yml", &text).unwrap()], RuleSettings::default());
+        rules.evaluate(60_000, &constant_series(&["a", "b"]));
+        assert_eq!(tachometer_alerting::rules::status::is_blind(&rules), expected, "{severity}");
+    }
+}
