@@ -135,6 +135,17 @@ fn dashboard_works_with_a_prometheus_backend() {
     // After a scrape that has timed out, Prometheus has no nodes until the next.
     browser.wait("three nodes", |browser| (browser.count("#nodes tbody tr") == 3).then_some(()));
 
+    // Stop the server between two updates. If only a part of one fails, those panels show their errors.
+    browser.run(
+        "const parse = JSON.parse;
+         JSON.parse = (text) => {
+           const json = parse(text);
+           if (json.data?.values?.length) window.updatedAt = performance.now();
+           return json;
+         };",
+    );
+    let is_fresh = "return performance.now() - window.updatedAt < 1000 && !document.querySelector('[aria-busy=true]')";
+    browser.wait("an update", |browser| (browser.run(is_fresh) == true).then_some(()));
     drop(prometheus);
     wait_for_state(&browser, "stale");
     browser.wait("a banner", |browser| {

@@ -82,7 +82,9 @@ fn panels_are_drawn_for_every_time_range() {
                 let panel = format!("[data-metric={panel}]");
                 browser.wait(&format!("{panel} of {name}"), |browser| {
                     let is_loaded = browser.count("[aria-busy=true]") == 0;
-                    let is_drawn = browser.count(&format!("{panel}:not(.none) canvas")) == 1;
+                    let is_drawn = browser
+                        .count(&format!("{panel}[data-seconds='{range}']:not(.none) canvas"))
+                        == 1;
                     (is_loaded && is_drawn && pixels(browser, &panel, colour) > min_pixels)
                         .then_some(())
                 });

@@ -50,6 +50,10 @@ fn a_heat_map_of_recurring_stalls_is_wide_uncovered_and_has_their_p99() {
     wait_for_p99(600.0);
     assert_eq!(browser.text(&format!("{WRITES} .at")).as_deref(), Some("Last 10 s"));
 
+    // The columns depend on which updates have arrived, so load all of them.
+    browser.go("about:blank");
+    browser.go(&run(0, 0));
+    wait_for_p99(600.0);
     let width = browser.run(&format!("return document.querySelector('{WRITES} canvas').width"));
     let width = width.as_u64().expect("a number");
     assert!(width > 1440 / 2, "{width}");
