@@ -59,7 +59,9 @@ impl Config {
         }
         Endpoint::from_path(path).filter(|endpoint| match endpoint {
             Endpoint::Rules | Endpoint::Alerts => self.serves_rules() || self.has_backend,
-            Endpoint::Bundles | Endpoint::Heatmap | Endpoint::Live => self.has_dashboard(),
+            Endpoint::Bundles | Endpoint::Heatmap | Endpoint::Live | Endpoint::Roles => {
+                self.has_dashboard()
+            }
             // Clients request the build information before anything else, so it is served even if
             // the listener serves only rules.
             Endpoint::BuildInfo => self.serves_api || self.serves_rules(),

@@ -111,14 +111,18 @@ pub fn fix_roles(files: &mut Vec<RuleFile>, roles: &BTreeMap<String, String>) {
     record_roles(files, roles);
 }
 
-/// Returns the roles that the rules in `groups` record.
 pub(super) fn given_roles(groups: &[GroupState]) -> Roles {
+    Roles::default().with(recorded_roles(groups))
+}
+
+/// Returns the labels and the roles that the rules in `groups` record.
+pub fn recorded_roles(groups: &[GroupState]) -> impl Iterator<Item = (&str, &str)> {
     let rules = groups.iter().flat_map(|state| state.group.rules());
     let roles = rules.filter(|rule| rule.name == ROLE_SERIES).filter_map(|rule| {
         let value = |name: &str| Some(rule.labels().find(|(key, _)| *key == name)?.1);
         value("label").zip(value("role"))
     });
-    Roles::default().with(roles.filter(|(name, role)| crate::check_label_role(name, role).is_ok()))
+    roles.filter(|(name, role)| crate::check_label_role(name, role).is_ok())
 }
 
 /// Applies `roles` to a built-in group. Returns the group as it was, unless it is sure to be unchanged.

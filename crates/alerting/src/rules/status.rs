@@ -11,6 +11,7 @@ pub use crate::rules::rule_state::{GroupState, RuleState};
 pub use crate::rules::stored_alerts::{StoredAlert, file_of_stored_alerts, stored_alerts};
 pub use crate::verdict::causes::Diagnosis;
 pub use crate::verdict::causes::write::explain_write;
+pub use crate::verdict::layout::Layout;
 pub use crate::verdict::pace::is_of_diagnosis;
 pub use crate::verdict::served::MISSING_SERIES;
 pub use crate::verdict::survey::{Fault, Survey, survey};

@@ -11,6 +11,7 @@
 
 pub(crate) mod causes;
 mod examples;
+pub(crate) mod layout;
 pub(crate) mod pace;
 pub(crate) mod reader;
 pub(crate) mod roster;

@@ -9,7 +9,7 @@ use super::causes::evidence::Evidence;
 use super::examples::{self, Place};
 use super::pace::Pace;
 use super::roster::memory;
-use super::roster::roles::Roles;
+use super::roster::roles::{ROLE_SERIES, Roles};
 use crate::binding::{BindingBudget, BindingSlot};
 use crate::verdict::roster::Roster;
 use crate::verdict::roster::relays::{RELAYS, Relays};
@@ -96,6 +96,19 @@ pub(crate) struct Reader {
 }
 
 impl Reader {
+    /// Creates a reader with the roles that the source has recorded, over which the `given` ones take precedence.
+    pub fn with_recorded_roles(
+        reading: &Reading<'_>,
+        given: &[(String, String)],
+    ) -> Result<Reader, QueryError> {
+        let recorded = reading.run(ROLE_SERIES)?;
+        let recorded =
+            recorded.iter().filter_map(|(labels, _)| labels.get("label").zip(labels.get("role")));
+        let recorded = recorded.filter(|(name, role)| crate::check_label_role(name, role).is_ok());
+        let given = given.iter().map(|(name, role)| (&**name, &**role));
+        Ok(Reader { given: Roles::default().with(recorded.chain(given)), ..Reader::default() })
+    }
+
     pub fn configure(&mut self, given: Roles) {
         if given != self.given {
             *self = Reader { given, ..Reader::default() };

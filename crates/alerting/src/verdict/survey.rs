@@ -9,7 +9,6 @@ use super::causes::group::GroupFindings;
 use super::causes::node::of_process;
 use super::reader::{Reader, Reading};
 use super::roster::memory::{MEMORY_HOURS, vanished};
-use super::roster::roles::{ROLE_SERIES, Roles};
 use super::served;
 use crate::binding::BindingBudget;
 use std::cmp::Reverse;
@@ -81,13 +80,7 @@ pub fn survey(
 ) -> Result<Survey, QueryError> {
     let budget = &mut BindingBudget::default();
     let mut reading = Reading { source, bind: None, budget, now_ms: time_ms, settings };
-    let mut reader = Reader::default();
-    let recorded = reading.run(ROLE_SERIES)?;
-    let recorded =
-        recorded.iter().filter_map(|(labels, _)| labels.get("label").zip(labels.get("role")));
-    let recorded = recorded.filter(|(name, role)| crate::check_label_role(name, role).is_ok());
-    let given = label_roles.iter().map(|(name, role)| (&**name, &**role));
-    reader.configure(Roles::default().with(recorded.chain(given)));
+    let mut reader = Reader::with_recorded_roles(&reading, label_roles)?;
     let latency = expected_latency.map(|latency| latency.as_secs_f64());
     reader.read_roster(&mut reading)?;
     let evidence = &reader.read(&mut reading, std::iter::empty(), false, latency)?;

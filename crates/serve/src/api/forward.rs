@@ -57,7 +57,9 @@ fn validate(call: &ApiCall, form: &Form) -> Result<Option<Forwarding>, ApiError>
         Rules => (Shape::Object, RULES_PARAMETERS),
         Alerts => (Shape::Object, &[]),
         // These are computed locally, from fetched samples or from the query text alone.
-        Aggregated | Bundles | Heatmap | Live | FormatQuery | ParseQuery => return Ok(None),
+        Aggregated | Bundles | Heatmap | Live | Roles | FormatQuery | ParseQuery => {
+            return Ok(None);
+        }
         // A Prometheus server has no such endpoints.
         Slowest | Custom => return Ok(None),
     };

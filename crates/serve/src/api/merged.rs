@@ -170,6 +170,10 @@ impl RulesProvider for MergedRules {
         self.local.bound(alert, declared)
     }
 
+    fn label_roles(&self) -> Vec<(String, String)> {
+        self.local.label_roles()
+    }
+
     fn set_url(&self, url: &str) {
         self.local.set_url(url);
     }

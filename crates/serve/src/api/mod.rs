@@ -60,6 +60,8 @@ mod parameters;
 #[cfg(feature = "backend")]
 mod remote;
 #[cfg(all(feature = "history", feature = "rules"))]
+mod roles;
+#[cfg(all(feature = "history", feature = "rules"))]
 mod rules;
 pub(super) mod serialize;
 mod slowest;
@@ -135,6 +137,10 @@ pub(super) trait RulesProvider: Send + Sync {
     /// Returns the bound that a bundle's `alert` has under the expected latency of these rules.
     fn bound(&self, alert: &str, declared: Bound) -> Bound;
 
+    /// Returns the labels to which the operator has given a role, each with that role.
+    #[cfg(all(feature = "history", feature = "rules"))]
+    fn label_roles(&self) -> Vec<(String, String)>;
+
     /// Sets the listener's URL as the base for links to the rules.
     fn set_url(&self, url: &str);
 }
@@ -186,6 +192,9 @@ struct Api {
     /// when it changes.
     started_ms: i64,
     dashboard_cache: live::DashboardCache,
+    /// What the last call of `/page/roles` found.
+    #[cfg(all(feature = "history", feature = "rules"))]
+    layout: tachometer_support::sync::Mutex<tachometer_alerting::rules::status::Layout>,
 }
 
 tachometer_engine::debug! { QueryConfig {} }
@@ -223,6 +232,8 @@ impl QueryConfig {
             health: config.health.clone(),
             started_ms: unix_now().as_millis() as i64,
             dashboard_cache: live::DashboardCache::default(),
+            #[cfg(all(feature = "history", feature = "rules"))]
+            layout: Default::default(),
         })))
     }
 }
@@ -357,6 +368,8 @@ impl Api {
             (Endpoint::Bundles, _) => Ok(self.bundles().to_string()),
             (Endpoint::Heatmap, _) => self.heatmap(context, form),
             (Endpoint::Live, _) => self.dashboard_update(request, context, form),
+            #[cfg(all(feature = "history", feature = "rules"))]
+            (Endpoint::Roles, _) => self.roles(context, form),
             (Endpoint::BuildInfo, _) => to_json(status::build_info()),
             (Endpoint::Config, _) => to_json(self.config()),
             (Endpoint::Flags, _) => to_json(self.flags()),

@@ -8,7 +8,9 @@ use super::{ActiveAlerts, AlertFilter, ApiError, Form, JsonResult, RulesProvider
 use crate::events::{EventLog, LazyEvent};
 use crate::json::{self, Json, Value, list, object, omit_if_none};
 use crate::query_string::excerpt;
-use tachometer_alerting::rules::built_in::{bound_expecting, expected_latency, limit_in_force};
+use tachometer_alerting::rules::built_in::{
+    bound_expecting, expected_latency, limit_in_force, recorded_roles,
+};
 use tachometer_alerting::rules::status::{
     EvaluationEvent, EvaluationSubscriber, Evaluator, GroupState, RuleState, formatted,
 };
@@ -39,6 +41,10 @@ impl RulesProvider for Evaluator {
         let view = self.view();
         let expected = || Some(bound_expecting(alert, declared, expected_latency(&view)?));
         limit_in_force(&view, alert).or_else(expected).unwrap_or(declared)
+    }
+
+    fn label_roles(&self) -> Vec<(String, String)> {
+        recorded_roles(&self.view()).map(|(name, role)| (name.into(), role.into())).collect()
     }
 
     fn warnings(&self) -> JsonResult {

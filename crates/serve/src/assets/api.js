@@ -55,7 +55,7 @@ export function answer(path, parameters = {}, signal = undefined) {
   }
   return new Promise((done, failed) => {
     signal?.addEventListener("abort", () => failed(signal.reason), { once: true });
-    const run = () => exchange(`api/v1/${path}`, form, signal, post).then(done, failed);
+    const run = () => exchange(path.startsWith("page/") ? path : `api/v1/${path}`, form, signal, post).then(done, failed);
     waiting.push({ run, signal, place: placeOf(signal) });
     waiting.sort((a, b) => a.place - b.place);
     next();

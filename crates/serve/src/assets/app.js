@@ -1,6 +1,6 @@
 // The page: asks for the bundles, keeps the stream of ticks, gives each tick to the panels in view, and says how things stand.
 
-import { Live } from "./api.js";
+import { Live, ask } from "./api.js";
 import { ALERTS_PER_RULE, forget, showAlerts, troubled } from "./alerts.js";
 import { describesService, groups, hasData, inventory, layOut, panelsOf } from "./bundles.js";
 import { NodeTable, throughput } from "./cluster.js";
@@ -11,7 +11,7 @@ import { clock, lasting, moment } from "./format.js";
 import { loadGroups, showSearch, startSearch, useBundles } from "./groups.js";
 import { happened } from "./happened.js";
 import { showHealth } from "./health.js";
-import { chooseNodeWord, labelName } from "./nodes.js";
+import { chooseNodeWord, labelName, labelRoles } from "./nodes.js";
 import { Panel, view } from "./panel.js";
 import { showRange, startRange } from "./range.js";
 import { findOperations } from "./slowest.js";
@@ -277,13 +277,34 @@ const layoutOf = (all) => JSON.stringify(all.flatMap((group) => {
 }));
 let layoutTimer = null;
 
-/** Rebuilds the page when bundles or metrics appear, such as a `static` or a fleet's first node. Checks less and less often. */
+/** Why the roles of labels could not be read. */
+const rolesProblem = make("p", { id: "unknown-roles", class: "error", role: "alert", hidden: true });
+
+/** Asks which labels separate clusters, groups and nodes at the end of the time range. Returns the current roles if that fails. */
+async function findRoles({ bundles }) {
+  if (!bundles.some(({ title }) => /^(Raft|HotStuff)/.test(title))) return labelRoles;
+  try {
+    const roles = await ask("page/roles", { time: state.to ?? last.time });
+    rolesProblem.hidden = true;
+    return { ...labelRoles, ...roles };
+  } catch ({ message }) {
+    rolesProblem.hidden = false;
+    say(rolesProblem, `Totals may be wrong, because it is not known which nodes belong together: ${message}`);
+    return labelRoles;
+  }
+}
+
+/**
+ * Rebuilds the page when bundles or metrics appear, such as a `static` or a fleet's first node, or when labels change their roles.
+ * Checks less and less often.
+ */
 function watchLayout(all, pause) {
-  const layout = layoutOf(all);
+  const hasChanged = async (known) => {
+    return layoutOf(groups(known)) !== layoutOf(all) || JSON.stringify(await findRoles(known)) !== JSON.stringify(labelRoles);
+  };
   clearTimeout(layoutTimer);
   layoutTimer = setTimeout(async () => {
-    const current = document.hidden ? layout : await inventory(true).then(groups).then(layoutOf, () => layout);
-    if (current !== layout) { build(); return; }
+    if (!document.hidden && await inventory(true).then(hasChanged).catch(() => false)) { build(); return; }
     if (byId("search").hidden && !document.hidden) loadGroups();
     watchLayout(all, Math.min(2 * pause, 60_000));
   }, pause);
@@ -292,6 +313,7 @@ function watchLayout(all, pause) {
 async function build() {
   try {
     const known = await inventory();
+    Object.assign(labelRoles, await findRoles(known));
     const all = groups(known);
     watchLayout(all, 2000);
     chooseNodeWord(panelsOf(all.filter(describesService)));
@@ -299,9 +321,9 @@ async function build() {
     showFilters();
     for (const element of [...panels.keys()]) remove(element);
     resetExtent(refit);
-    byId("panels").replaceChildren(...layOut(all, place, soon));
+    byId("panels").replaceChildren(rolesProblem, ...layOut(all, place, soon));
     const prefix = all.find(({ raftPrefix }) => typeof raftPrefix === "string")?.raftPrefix;
-    nodeTable = prefix === undefined ? null : new NodeTable(prefix, refit, reload);
+    nodeTable = prefix === undefined ? null : new NodeTable(prefix, refit);
     const totals = nodeTable ? [throughput(prefix)].filter(hasData(known.names)).map(place) : [];
     const states = panelsOf(all).find(({ metric }) => metric === VALIDATOR_STATE && known.names.includes(metric))?.states;
     validatorTable = states?.length ? new ValidatorTable(states) : null;

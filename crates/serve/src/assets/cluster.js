@@ -4,8 +4,8 @@
 import { ask } from "./api.js";
 import { failure, make } from "./dom.js";
 import { inUnit, usualSeverity } from "./format.js";
-import { factsQuery, learnSites, membersOf, replicasOf } from "./members.js";
-import { GROUPS, clusterSites, learnIds } from "./nodes.js";
+import { factsQuery, membersOf, replicasOf } from "./members.js";
+import { labelRoles, learnIds } from "./nodes.js";
 import { filtered } from "./promql.js";
 import { state } from "./state.js";
 import { MANY, RELOAD } from "./worst.js";
@@ -32,7 +32,7 @@ export function throughput(prefix) {
   const writes = (matcher) => `sum(rate(${prefix}proposals_total{${matcher}}[$window]))`;
   const committed = `${prefix}entries_committed_total`;
   /** @param {string} condition */
-  const entries = (condition) => `max by (${[...GROUPS, ...clusterSites].join(", ")}) (rate(${committed}[$window])${condition})`;
+  const entries = (condition) => `max by (${labelRoles.groups.join(", ")}) (rate(${committed}[$window])${condition})`;
   return {
     metric: "throughput", title: "Throughput", question: "How much do all groups write, and do writes fail?",
     kind: "lines", unit: "per_second", thresholds: [], states: [], labels: [], histogram: null, sumOf: committed,
@@ -41,7 +41,7 @@ export function throughput(prefix) {
       { expression: writes('result!="ok"'), legend: "failed writes" },
       // Every node of a group commits the same entries, but a follower that catches up does so faster. Only a leader has
       // replicas in sync.
-      { get expression() { return `sum(${entries(` and ${prefix}isr_size > 0`)} or ${entries("")})`; }, legend: "entries" },
+      { expression: `sum(${entries(` and ${prefix}isr_size > 0`)} or ${entries("")})`, legend: "entries" },
     ],
   };
 }
@@ -99,12 +99,10 @@ export class NodeTable {
   /**
    * @param {string} prefix The prefix of the Raft bundle's metrics.
    * @param {() => void} onNewIds Called when the table has learned which node runs on an instance.
-   * @param {() => void} onNewSites Called when `clusterSites` has changed, and with it the queries of panels.
    */
-  constructor(prefix, onNewIds, onNewSites) {
+  constructor(prefix, onNewIds) {
     this.prefix = prefix;
     this.onNewIds = onNewIds;
-    this.onNewSites = onNewSites;
     /** The time and the filter of the rows. */
     this.shown = "";
     /** The next query starts no earlier than this time of `performance.now()`. */
@@ -137,7 +135,7 @@ export class NodeTable {
     this.draw();
     const time = state.to ?? now;
     // A filter for one node would hide what its peers report about it.
-    const filter = Object.fromEntries(Object.entries(state.filter).filter(([name]) => GROUPS.includes(name)));
+    const filter = Object.fromEntries(Object.entries(state.filter).filter(([name]) => labelRoles.groups.includes(name)));
     // The diagnosis of a disk may compare the nodes' medians.
     const hasMedian = this.causes.some(({ diagnosis }) => diagnosis?.cause === "disk");
     const wanted = JSON.stringify([time, filter, hasMedian]);
@@ -147,13 +145,7 @@ export class NodeTable {
     if (wanted === this.shown || started < this.restsUntil) return;
     this.restsUntil = Infinity;
     try {
-      const query = () => ask("query", { query: filtered(factsQuery(this.prefix, hasMedian), filter), time, step: DISK_WINDOW });
-      let { result } = await query();
-      if (learnSites(result)) {
-        this.onNewSites();
-        // The sites decide which leaders' terms are compared.
-        ({ result } = await query());
-      }
+      const { result } = await ask("query", { query: filtered(factsQuery(this.prefix, hasMedian), filter), time, step: DISK_WINDOW });
       this.show(membersOf(result));
       this.shown = wanted;
       this.kept = { selection, until: replicasOf(result) > MANY ? started + 1000 * RELOAD : 0 };

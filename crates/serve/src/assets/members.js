@@ -5,7 +5,7 @@
 // `node` or `follower` names the node that it is about. The queries aggregate over groups, so the size of the result depends only on
 // the number of nodes.
 
-import { CLUSTERS, PLACES, SITES, clusterSites, nodePlaces, withOwnNode } from "./nodes.js";
+import { labelRoles, withOwnNode } from "./nodes.js";
 
 /** @typedef {{ labels: Record<string, string>, value: number }} Fact */
 /**
@@ -27,7 +27,6 @@ import { CLUSTERS, PLACES, SITES, clusterSites, nodePlaces, withOwnNode } from "
 const ROLES = ["none", "leader", "candidate", "follower", "learner"];
 /** The label that tells the results of the combined query apart. */
 const FACT = "fact";
-const PROCESS = [...CLUSTERS, ...SITES, "instance", "replica"];
 
 /**
  * One query for all facts.
@@ -35,7 +34,7 @@ const PROCESS = [...CLUSTERS, ...SITES, "instance", "replica"];
  * @param {boolean} hasMedian Whether to read the median of the appends too.
  */
 export function factsQuery(prefix, hasMedian) {
-  const process = PROCESS.join(", ");
+  const process = [...labelRoles.clusters, "instance", "replica"].join(", ");
   const appends = `${prefix}log_append_duration_seconds`;
   /** A quantile of the appends, over the windows of the diagnosis. @param {number} quantile */
   const recent = (quantile) => ["15s", "$window"].map((window) => {
@@ -49,12 +48,9 @@ export function factsQuery(prefix, hasMedian) {
   // Only the terms of leaders count, because a candidate that is cut off raises its term without deposing anyone.
   const terms = `(${prefix}current_term and ${leading})`;
   const node = "node, exported_node";
-  const places = [...nodePlaces(), "node"].join(", ");
-  const ids = `label_replace(${prefix}node_info, "node", "$1", "exported_node", "(.+)")`;
+  const places = [...labelRoles.places, "node"].join(", ");
   const facts = {
     id: `count by (${process}, ${node}) (${prefix}node_info)`,
-    repeats: `sum(count without (${PLACES.join(", ")}, exported_node) (${ids}) - 1)`,
-    setting: "count by (label, role) (raft:label_role:info)",
     replicas: `count(${prefix}running)`,
     groups: `count by (${process}) (${prefix}running)`,
     running: `max by (${process}) (${prefix}running)`,
@@ -68,7 +64,7 @@ export function factsQuery(prefix, hasMedian) {
     deposed: `count by (${process}) (${terms} < ignoring (${places}) group_left () max without (${places}) ${terms} `
       + `or (${stalled} and ${leading}))`,
     stalled: `count by (${process}) (${stalled})`,
-    lag: `max by (${[...CLUSTERS, ...SITES].join(", ")}, follower) (${prefix}follower_lag_seconds)`,
+    lag: `max by (${[...labelRoles.clusters, "follower"].join(", ")}) (${prefix}follower_lag_seconds)`,
     disk: recent(1),
     ...hasMedian ? { median: recent(0.5) } : {},
     // A log that flushes in the background reports the wait as an age.
@@ -87,7 +83,7 @@ export function factsQuery(prefix, hasMedian) {
 export const replicasOf = (result) => Number(result.find(({ metric }) => metric[FACT] === "replicas")?.value[1] ?? 0);
 
 /** @param {Fact} fact */
-const clusterOf = ({ labels }) => [...CLUSTERS, ...clusterSites].map((name) => labels[name]).filter(Boolean).join(" ");
+const clusterOf = ({ labels }) => labelRoles.clusters.map((name) => labels[name]).filter(Boolean).join(" ");
 /** @param {Fact} fact */
 const processOf = (fact) => JSON.stringify([clusterOf(fact), fact.labels.instance, fact.labels.replica]);
 /** @param {Fact} fact */
@@ -104,50 +100,6 @@ function factsOf(result) {
   const facts = result.map(({ metric, value }) => ({ labels: withOwnNode(metric), value: Number(value[1]) }))
     .filter(({ value }) => !Number.isNaN(value));
   return (name) => facts.filter(({ labels }) => labels[FACT] === name);
-}
-
-/**
- * Groups the facts that agree in the labels `names`.
- * @param {Fact[]} facts
- * @param {string[]} names
- * @returns {Fact[][]}
- */
-function groupBy(facts, names) {
-  const groups = new Map();
-  for (const fact of facts) {
-    const key = JSON.stringify(names.map((name) => fact.labels[name]));
-    if (!groups.has(key)) groups.set(key, []);
-    groups.get(key).push(fact);
-  }
-  return [...groups.values()];
-}
-
-/**
- * Updates `clusterSites` by the rule of `inference.rs` in the alerting crate, and returns whether it has changed.
- * @param {{ metric: Record<string, string>, value: [number, string] }[]} result The result of `factsQuery`.
- */
-export function learnSites(result) {
-  const all = factsOf(result);
-  /** @param {Fact[]} facts @param {string[]} [names] Labels that tell equal IDs apart. */
-  const countIds = (facts, names = []) => groupBy(facts, [...names, "node"]).length;
-  const nodes = all("id");
-  // A node that lists only itself may be waiting to be added.
-  const listed = groupBy(all("roles"), PROCESS).filter((facts) => countIds(facts) > 1).flat();
-  const earlier = [...clusterSites];
-  clusterSites.clear();
-  for (const site of SITES) {
-    const cluster = [...CLUSTERS, ...clusterSites];
-    // Different groups may use the same IDs, and only the query tells groups apart.
-    const repeats = Math.min(highest(all("repeats")) ?? 0, nodes.length - countIds(nodes, cluster));
-    const spread = groupBy(listed, cluster).filter((facts) => groupBy(facts, [site]).length > 1);
-    const areDisjoint = spread.every((facts) => countIds(facts, [site]) === countIds(facts));
-    // A single repeated ID may be a node that has moved.
-    const holdsClusters = repeats > 1 && groupBy(nodes, [...cluster, site]).every((facts) => facts.length > 1 && countIds(facts) === facts.length);
-    const isInferred = spread.length && !repeats ? areDisjoint : earlier.includes(site) || holdsClusters;
-    const role = all("setting").find(({ labels }) => labels.label === site)?.labels.role;
-    if (role ? role === "cluster" : isInferred) clusterSites.add(site);
-  }
-  return earlier.join() !== [...clusterSites].join();
 }
 
 /**

@@ -7,19 +7,16 @@
 export const REPORTERS = ["replica", "node", "node_id"];
 /** Labels that name the peer that a series is about. */
 export const PEERS = ["peer", "follower", "validator"];
-/** Labels that together identify a cluster. */
-export const CLUSTERS = ["cluster", "job", "namespace", "region"];
-/** Labels that together identify a consensus group. */
-export const GROUPS = [...CLUSTERS, "group", "shard", "partition"];
-/** Labels in which the replicas of a group can differ. `labels.rs` in the support crate has the same. */
-export const PLACES = ["instance", "exported_instance", "pod", "host", "rack", "zone", "replica", "node_id"];
-/** The places that can also hold a whole cluster. */
-export const SITES = ["zone", "rack"];
-/** The labels of `SITES` that are known to separate clusters. @type {Set<string>} */
-export const clusterSites = new Set();
-
-/** The labels of `PLACES` that do not separate clusters. */
-export const nodePlaces = () => PLACES.filter((name) => !clusterSites.has(name));
+const CLUSTERS = ["cluster", "job", "namespace", "region", "env", "environment"];
+/** The roles of labels. These are the usual ones, until the listener has inferred others. */
+export const labelRoles = {
+  /** Labels that together identify a cluster. */
+  clusters: CLUSTERS,
+  /** Labels that together identify a consensus group. */
+  groups: [...CLUSTERS, "group", "shard", "partition"],
+  /** Labels in which the replicas of a group can differ. */
+  places: ["instance", "exported_instance", "pod", "host", "rack", "zone", "replica", "node_id"],
+};
 
 /**
  * Restores a series' own label `node`, which a target's label of that name displaces on Kubernetes.

@@ -344,11 +344,11 @@ export class Panel {
     const names = (this.isLarge ? this.names : telling(own.map((row) => row.labels))).filter((name) => name !== "__name__");
     // One of two labels that always agree is enough.
     const short = names.filter((name, at) => !names.slice(0, at).some((other) => own.every(({ labels }) => labels[name] === labels[other])));
-    for (const row of states) row.name = named(row.labels, this.spec.targets[0]?.legend ?? "", short, this.spec.title);
+    for (const row of own) row.name = named(row.labels, this.spec.targets[0]?.legend ?? "", short, this.spec.title);
     const { numbers = [], changes = [] } = this.spec.companions ?? {};
     const group = (all, from) => all.map((one, index) => ({ ...one, rows: rows.filter((row) => row.target === from + index) }));
     const shownStates = this.only ? states.filter((row) => row.key === this.only) : states;
-    const groups = { reported, states: shownStates, numbers: group(numbers, first), changes: group(changes, first + numbers.length) };
+    const groups = { reported, all: own, states: shownStates, numbers: group(numbers, first), changes: group(changes, first + numbers.length) };
     const { events, states: words, rows: shown } = drawTimeline(this.chart, this.frame, groups, window);
     this.words = words;
     this.events.show(events);

@@ -2,7 +2,7 @@
 // Combines a panel's series, either by the values of one label or into a total.
 
 import { ask } from "./api.js";
-import { GROUPS, REPORTERS, clusterSites } from "./nodes.js";
+import { REPORTERS, labelRoles } from "./nodes.js";
 import { filtered } from "./promql.js";
 import { state } from "./state.js";
 
@@ -57,7 +57,7 @@ export const canAdd = (spec) => !isHeatmap(spec) && ownTargets(spec).every(({ ex
  */
 function eventLabels({ bundle = "", metric, labels }) {
   if (!/^(Raft|HotStuff)/.test(bundle) || !REPLICATED.test(metric)) return null;
-  return [...GROUPS, ...clusterSites, ...labels.map(({ name }) => name).filter((name) => !REPORTERS.includes(name))];
+  return [...labelRoles.groups, ...labels.map(({ name }) => name).filter((name) => !REPORTERS.includes(name))];
 }
 
 /**

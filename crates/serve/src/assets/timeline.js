@@ -2,8 +2,8 @@
 
 import { timeAxis } from "./chart.js";
 import { colour } from "./dom.js";
-import { clock } from "./format.js";
-import { nodePlaces, reporterId, withOwnNode } from "./nodes.js";
+import { clock, named, telling } from "./format.js";
+import { labelRoles, reporterId, withOwnNode } from "./nodes.js";
 
 const LANE = 22;
 /** The width of the column of lane names, in pixels. It fits the longest name, except on a phone. */
@@ -29,10 +29,8 @@ const DARK = new Set(["role-leader", "good", "warn", "bad"]);
 const NUMBERS = /(^|_)(term|view|epoch|round)$/;
 const CHANGES = /(^|_)(leader_changes|view_changes|view_timeouts|elections)_total$/;
 
-/** A target with one lane for all replicas of a group. Its expression follows what is learned about their labels. */
-const ofGroup = ({ title, metric }) => ({
-  title, get expression() { return `max without (${nodePlaces().join(", ")}, node, validator) (${metric})`; },
-});
+/** A target with one lane for all replicas of a group. */
+const ofGroup = ({ title, metric }) => ({ title, expression: `max without (${labelRoles.places.join(", ")}, node, validator) (${metric})` });
 
 /** What of a bundle belongs onto a timeline beside its states: expressions of numbers that rise, and of counters of changes. */
 export function companions(bundle) {
@@ -55,7 +53,7 @@ export function oneRowPerNode(rows, badness) {
   const subjects = new Map();
   for (const row of rows) {
     const labels = withOwnNode(row.labels);
-    for (const name of nodePlaces()) delete labels[name];
+    for (const name of labelRoles.places) delete labels[name];
     const key = JSON.stringify([row.target, Object.entries(labels).sort()]);
     if (!subjects.has(key)) subjects.set(key, { ...row, key, labels, own: [], others: [] });
     subjects.get(key)[reporterId(row.labels) === labels.node ? "own" : "others"].push(row);
@@ -95,8 +93,23 @@ function rises(times, rows) {
   return out;
 }
 
-/** What happened: changes of the number, and who led before and after. */
-export function happenings(frame, states, lanes) {
+/** The events of each group, by time. Each group has one lane of terms or views, whose labels identify it. */
+function eventsByGroup(frame, states, { all, numbers, changes }) {
+  const groups = numbers.flatMap(({ rows }) => rows.map(({ labels }) => labels));
+  const names = telling(groups).filter((name) => name !== "__name__");
+  const groupOf = (labels) => named({ ...labels, __name__: "" }, "", names, "");
+  return [...new Set(names.length ? groups.map(groupOf) : [""])].flatMap((group) => {
+    const own = (rows) => rows.filter(({ labels }) => groupOf(labels) === group);
+    const narrow = (lane) => ({ ...lane, rows: own(lane.rows) });
+    const parts = group.split(" · ");
+    const nodes = own(all).map((row) => ({ ...row, name: row.name.split(" · ").filter((part) => !parts.includes(part)).join(" · ") || row.name }));
+    const events = happenings(frame, states, { states: nodes, numbers: numbers.map(narrow), changes: changes.map(narrow) });
+    return events.map(({ time, text }) => ({ time, text: group ? `${group} · ${text}` : text }));
+  }).sort((a, b) => a.time - b.time);
+}
+
+/** What happened in one group: changes of the number, and who led before and after. */
+function happenings(frame, states, lanes) {
   const times = frame.times;
   const isLeader = (value) => /^(leader|primary)$/.test(states.get(value) ?? "");
   const leaderAt = (time, direction) => {
@@ -189,12 +202,8 @@ function cut(ctx, text, width) {
 export function drawTimeline(chart, frame, groups, span) {
   const { panel } = chart;
   const states = new Map(panel.states ?? []);
-  const lanes = {
-    states: groups.states.slice(0, LANES),
-    numbers: groups.numbers,
-    changes: groups.changes,
-  };
-  const events = panel.tell ? panel.tell(frame, groups) : happenings(frame, states, lanes);
+  const lanes = { states: groups.states.slice(0, LANES), numbers: groups.numbers };
+  const events = panel.tell ? panel.tell(frame, groups) : eventsByGroup(frame, states, groups);
   const paintState = (run) => paintOf(run.value, states);
   const drawn = lanes.states.map((row) => ({ name: row.name, runs: runs(frame.times, row.values, frame.step), paint: paintState }));
   for (const { title, rows } of lanes.numbers) {

@@ -4,7 +4,7 @@
 import { ask } from "./api.js";
 import { failure, make } from "./dom.js";
 import { counted, inUnit } from "./format.js";
-import { GROUPS } from "./nodes.js";
+import { labelRoles } from "./nodes.js";
 import { filtered } from "./promql.js";
 import { state } from "./state.js";
 
@@ -18,8 +18,8 @@ const FACTS = {
   power: "hotstuff_validator_power_ratio",
 };
 /** Each fact is the worst that any node reports. */
-const QUERY = Object.entries(FACTS)
-  .map(([name, text]) => `label_replace(max by (validator, ${GROUPS.join(", ")}) (${text}), "fact", "${name}", "", "")`).join(" or ");
+const factsQuery = () => Object.entries(FACTS)
+  .map(([name, text]) => `label_replace(max by (validator, ${labelRoles.groups.join(", ")}) (${text}), "fact", "${name}", "", "")`).join(" or ");
 const HEADINGS = [
   ["Validator"], ["State"], ["Power", "Its share of the voting power"], ["Missed proposals", "In 5 minutes"],
   ["Missed votes", "In 5 minutes, of those that a visible node would have received"],
@@ -33,7 +33,7 @@ function worstFirst(result) {
   /** @type {Map<string, Validator>} */
   const all = new Map();
   for (const { metric, value } of result) {
-    const chain = GROUPS.map((label) => metric[label]).filter(Boolean).join(" · ");
+    const chain = labelRoles.groups.map((label) => metric[label]).filter(Boolean).join(" · ");
     const key = JSON.stringify([chain, metric.validator]);
     const validator = all.get(key) ?? { name: metric.validator ?? "", chain, facts: {} };
     validator.facts[metric.fact] = Number(value[1]);
@@ -76,7 +76,7 @@ export class ValidatorTable {
     if (wanted === this.shown || started < this.restsUntil) return;
     this.restsUntil = Infinity;
     try {
-      const { result } = await ask("query", { query: filtered(QUERY, state.filter), time });
+      const { result } = await ask("query", { query: filtered(factsQuery(), state.filter), time });
       this.show(worstFirst(result));
       this.shown = wanted;
     } catch (error) {

@@ -24,6 +24,7 @@ pub(crate) enum Endpoint {
     Bundles,
     Heatmap,
     Live,
+    Roles,
     /// Any of the application's endpoints.
     Custom,
 }
@@ -51,6 +52,7 @@ impl Endpoint {
             "/api/v1/bundles" => Endpoint::Bundles,
             "/api/v1/heatmap" => Endpoint::Heatmap,
             "/api/v1/live" => Endpoint::Live,
+            "/page/roles" => Endpoint::Roles,
             "/metrics/aggregated" => Endpoint::Aggregated,
             _ => return label_in_path(path).map(|_| Endpoint::LabelValues),
         })

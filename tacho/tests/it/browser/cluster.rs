@@ -6,7 +6,7 @@ use tachometer::catalogue::raft::{NodeState, Outcome, PeerMetrics, RaftMetrics};
 use tachometer::rules::RuleFile;
 use tachometer::{Family, Gauge, Registry, Unregister as _};
 
-use crate::browser::driver::{Browser, LEFT};
+use crate::browser::driver::{Browser, LEFT, TIMEOUT};
 use crate::browser::history::StoreMetrics;
 use crate::browser::{
     TIMELINE, check_phone_layout, pixels, save_screenshot, scroll_to, wait_for_nodes,
@@ -182,65 +182,101 @@ fn nodes_keep_their_ids_if_their_targets_have_a_node_label() {
 
 #[test]
 #[ignore = "needs Chromium"]
-fn zones_are_clusters_if_they_have_memberships_of_their_own() {
-    let process = serve(&Registry::new());
+fn ids_and_memberships_decide_which_labels_separate_clusters() {
     let browser = Browser::start(1440, 1000);
-    browser.go(&process.url());
-    // A node is written as its zone, its ID and the IDs that it lists. Each case starts with what the last has taught.
-    let script = "return Promise.all(['members', 'timeline'].map((name) => import(`/page/${name}.js`))).then((modules) => {
-        const { learnSites, membersOf, factsQuery, companions, oneRowPerNode } = Object.assign({}, ...modules);
-        const [term] = companions({ sections: [{ panels: [{ derived: null, type: 'gauge', metric: 'term' }] }] }).numbers;
-        return [
-          { name: 'same IDs', nodes: 'a1:12 a2:12 b1:12 b2:12', repeats: 2, clusters: 2, lanes: 4 },
-          { name: 'spread', nodes: 'a1:123 a2:123 b3:123', clusters: 1, lanes: 3 },
-          { name: 'moved', nodes: 'a1:123 a2:123 b2:123 b3:123', repeats: 1, clusters: 1, lanes: 3 },
-          { name: 'two groups', nodes: 'a1:12 b2:12 b1:12 a2:12', clusters: 1, lanes: 2 },
-          { name: 'waiting', nodes: 'a1:12 a2:12 b3:3 b4:4', clusters: 1, lanes: 4 },
-          { name: 'disjoint', nodes: 'a1:12 a2:12 b3:34 b4:34', clusters: 2, lanes: 4 },
-          { name: 'set to node', nodes: 'a1:12 a2:12 b3:34 b4:34', role: 'node', clusters: 1, lanes: 4 },
-          { name: 'set to cluster', nodes: 'a1:1 b1:1', repeats: 1, role: 'cluster', clusters: 2, lanes: 2 },
-        ].filter(({ nodes, repeats = 0, role, clusters, lanes }) => {
-          const facts = nodes.split(' ').flatMap(([zone, replica, , ...ids]) => {
-            const own = [{ fact: 'running' }, { fact: 'id', node: replica }, ...ids.map((node) => ({ fact: 'roles', node, role: '3' }))];
-            return own.map((labels) => ({ ...labels, zone, replica, instance: zone + replica }));
-          });
-          const result = [...facts, { fact: 'setting', label: 'zone', role }].map((metric) => ({ metric, value: [0, '1'] }));
-          learnSites([...result, { metric: { fact: 'repeats' }, value: [0, repeats] }]);
-          const rows = facts.filter(({ fact }) => fact === 'roles').map((labels) => ({ labels, values: [3] }));
-          return new Set(membersOf(result).map(({ cluster }) => cluster)).size !== clusters || oneRowPerNode(rows, Number).length !== lanes
-            || [term.expression, factsQuery('raft_', false)].some((query) => /max without [^)]*zone/.test(query) !== (clusters === 1));
-        }).map(({ name }) => name);
-    })";
-    assert_eq!(browser.run(script), json!([]));
+    // Each cluster is written as the label's value on each of its nodes.
+    for (label, clusters) in [
+        ("zone", &["aaa", "bbb"][..]),
+        ("env", &["aaa", "bbb"]),
+        ("colour", &["aaa", "bbb"]),
+        ("zone", &["aab"]),
+        ("region", &["abc"]),
+        ("serial", &["abc"]),
+    ] {
+        let registry = Registry::new();
+        let (mut nodes, mut expected) = (Vec::new(), Vec::new());
+        for (term, values) in (1..).zip(clusters) {
+            let rows =
+                [(1, "leader", "1", "–"), (2, "follower", "0", "2 s"), (3, "follower", "0", "3 s")];
+            for ((id, state, leads, lag), value) in rows.into_iter().zip(values.chars()) {
+                let instance = format!("{value}{id}");
+                let scope =
+                    registry.scope([("instance", &*instance), (label, &*value.to_string())]);
+                let scope = scope.expect("a scope");
+                let node = Node::start(&scope, id);
+                node.raft.current_term.set(f64::from(term));
+                nodes.push(node);
+                gauges(&scope, "raft_node_info", ["node"]).at([&id.to_string()]).set(1.0);
+                let cluster =
+                    if clusters.len() > 1 { format!(" · {value}") } else { String::new() };
+                let name = format!("node {id} {instance}{cluster}");
+                expected.push(json!([name, state, leads, lag, format!("{id} ms")]));
+            }
+        }
+        let mut process = serve(&registry);
+        run(&mut process, &nodes, 40);
+        browser.go(&process.url());
+        let legend = format!("writes20/sfailed writes0/sentries{}/s", 10 * clusters.len());
+        wait_for_text(&browser, &format!("#overview {THROUGHPUT} .legend"), &legend);
+        wait_for_nodes(&browser, &json!(expected));
+        browser.wait("a lane for each node", |browser| {
+            scroll_to(browser, TIMELINE);
+            (browser.count(&format!("{TIMELINE} .legend li")) == nodes.len() as u64).then_some(())
+        });
+    }
 }
 
 #[test]
 #[ignore = "needs Chromium"]
-fn a_leader_is_not_deposed_by_that_of_a_cluster_in_another_zone() {
+fn the_page_says_so_while_it_cannot_read_the_roles_of_labels() {
     let registry = Registry::new();
-    let (mut nodes, mut expected) = (Vec::new(), Vec::new());
-    for (zone, term) in [("a", 1.0), ("b", 2.0)] {
-        for (id, state, leads, lag) in
-            [(1, "leader", "1", "–"), (2, "follower", "0", "2 s"), (3, "follower", "0", "3 s")]
-        {
-            let instance = format!("{zone}{id}");
-            let labels = [("instance", &*instance), ("zone", zone)];
-            let scope = registry.scope(labels).expect("a scope");
-            let node = Node::start(&scope, id);
-            node.raft.current_term.set(term);
-            nodes.push(node);
-            gauges(&scope, "raft_node_info", ["node"]).at([&id.to_string()]).set(1.0);
-            let name = format!("node {id} {instance} · {zone}");
-            expected.push(json!([name, state, leads, lag, format!("{id} ms")]));
-        }
-    }
+    let (nodes, _up) = fleet(&registry);
     let mut process = serve(&registry);
-    run(&mut process, &nodes, 40);
-    let browser = Browser::start(1440, 1000);
+    run(&mut process, &nodes, 10);
+    let browser = Browser::start(1440, 1000).with_timeout(2 * TIMEOUT);
+    browser.cdp("Network.setBlockedURLs", &json!({ "urls": ["*/page/roles*"] }));
     browser.go(&process.url());
-    wait_for_nodes(&browser, &json!(expected));
-    let legend = format!("#overview {THROUGHPUT} .legend");
-    wait_for_text(&browser, &legend, "writes20/sfailed writes0/sentries20/s");
+    let warning = browser.wait("a warning", |browser| browser.text("#unknown-roles:not([hidden])"));
+    assert!(warning.starts_with("Totals may be wrong"), "{warning}");
+    browser.cdp("Network.setBlockedURLs", &json!({ "urls": [] }));
+    browser.wait("its end", |browser| browser.text("#unknown-roles[hidden]"));
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn each_election_has_the_terms_and_the_leaders_of_its_own_group() {
+    for label in ["group", "env"] {
+        let registry = Registry::new();
+        let mut nodes = Vec::new();
+        for (value, id) in ["1", "2", "3"].into_iter().flat_map(|it| [(it, 1), (it, 2), (it, 3)]) {
+            let scope = registry.scope([(label, value), ("replica", &*id.to_string())]);
+            nodes.push(Node::start(&scope.expect("a scope"), id));
+        }
+        let mut process = serve(&registry);
+        // The term and the leader of each group. The last two hold their elections together.
+        for groups in [[(1.0, 1), (4.0, 1), (8.0, 2)], [(1.0, 1), (5.0, 2), (9.0, 3)]] {
+            for (index, Node { raft, roles, .. }) in nodes.iter().enumerate() {
+                let (term, leader) = groups[index / 3];
+                raft.current_term.set(term);
+                for (id, role) in (1..).zip(roles) {
+                    role.set(
+                        if id == leader { NodeState::Leader } else { NodeState::Follower }.value(),
+                    );
+                }
+            }
+            run(&mut process, &nodes, 20);
+        }
+        let browser = Browser::start(1440, 1840);
+        browser.go(&process.url());
+        let script = format!(
+            "return [...document.querySelectorAll('{TIMELINE} .events span')].map((one) => one.textContent).sort()"
+        );
+        let expected = json!([
+            format!("{label} 2 · term 4 → 5 · leader node 1 → node 2 · within 1 s"),
+            format!("{label} 3 · term 8 → 9 · leader node 2 → node 3 · within 1 s"),
+        ]);
+        browser.wait("both elections", |browser| (browser.run(&script) == expected).then_some(()));
+    }
 }
 
 #[test]

@@ -99,7 +99,7 @@ impl Roster {
         cluster.iter().cloned().chain(own.map(str::to_owned)).collect()
     }
 
-    fn of(identities: Vec<Labels>, roles: Roles) -> Roster {
+    pub fn of(identities: Vec<Labels>, roles: Roles) -> Roster {
         let cluster_labels = roles.clusters();
         let names = identities.iter().flat_map(|labels| labels.iter().map(|(name, _)| name));
         let mut replica_labels = BTreeSet::new();

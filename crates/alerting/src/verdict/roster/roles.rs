@@ -67,7 +67,7 @@ impl Roles {
         !(self.node.contains(name) || self.cluster.contains(name) || fixed.any(|it| *it == name))
     }
 
-    fn node_labels(&self) -> impl Iterator<Item = &str> {
+    pub fn node_labels(&self) -> impl Iterator<Item = &str> {
         let usual = PROCESS_LABELS.into_iter().chain(REPLICA_LABELS).chain(["node"]);
         usual.filter(|it| !self.cluster.contains(*it)).chain(self.node.iter().map(String::as_str))
     }

@@ -7,7 +7,7 @@ use tachometer::rules::recipes::AlertConfig;
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
 use tachometer::{catalogue, declare::Bundle};
 use tachometer_alerting::rules::built_in::{Scraper, fix_roles, record_roles, roster_rules};
-use tachometer_alerting::rules::status::{Survey, survey};
+use tachometer_alerting::rules::status::{Layout, Survey, survey};
 use test_support::promql::memory::MemorySource;
 
 const INTERVAL: i64 = 5;
@@ -353,4 +353,19 @@ fn a_split_brain_pages_and_two_clusters_with_the_same_labels_do_not() {
     assert_eq!(world.pages(), ["RaftSplitBrain split_brain"]);
     let world = World::new(Scraper::Fleet).group("instance=a#", "", [Runs, Runs, Dies]);
     assert_eq!(world.group("instance=b#", "", [Runs; 3]).pages(), NONE);
+}
+
+#[test]
+fn a_layout_outlasts_its_replicas_and_follows_the_operator() {
+    let targets = "instance=n# job=db region=r# team=x";
+    let world = World::new(Scraper::Prometheus).group(targets, "range=1", [Leaves; 3]);
+    let source = world.group(targets, "range=2", [Leaves; 3]).source();
+    let (mut layout, set) = (Layout::default(), [("region".to_owned(), "cluster".to_owned())]);
+    for (time, given) in [(CHANGE / 2, &[][..]), (7 * 86_400, &[]), (CHANGE / 2, &set)] {
+        layout = layout.next(&source, (START + time) * 1_000, &Settings::default(), given).unwrap();
+        let separates = |name: &str| layout.groups().contains(&name.to_owned());
+        assert_eq!(["range", "team", "instance"].map(separates), [true, false, false], "{time}");
+        assert_eq!(separates("region"), !given.is_empty(), "{time}");
+        assert_eq!(layout.places().contains(&"region"), given.is_empty(), "{time}");
+    }
 }

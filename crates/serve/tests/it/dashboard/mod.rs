@@ -139,7 +139,13 @@ fn dashboard_is_served_at_the_root_if_queries_are_enabled() {
             index.status == 200 && index.body.contains("the metrics of this process"),
             "{index:?}"
         );
-        for path in ["/page/app.js", "/api/v1/bundles", "/api/v1/live", "/api/v1/heatmap?query=x"] {
+        for path in [
+            "/page/app.js",
+            "/page/roles",
+            "/api/v1/bundles",
+            "/api/v1/live",
+            "/api/v1/heatmap?query=x",
+        ] {
             assert_eq!(get(listener.local_addr(), path).status, 404, "{path}");
         }
     }
@@ -151,7 +157,7 @@ fn prefix_and_credentials_apply_to_the_dashboard() {
     let builder = fixture.builder().prefix("/deep/internal").basic_auth("anna", "secret");
     let listener = builder.bind(&fixture.engine, "127.0.0.1:0").unwrap();
     let address = listener.local_addr();
-    for path in ["", "/", "/page/app.js", "/api/v1/bundles", "/api/v1/live"] {
+    for path in ["", "/", "/page/app.js", "/page/roles", "/api/v1/bundles", "/api/v1/live"] {
         let response = get(address, &format!("/deep/internal{path}"));
         let challenge = response.header("WWW-Authenticate");
         assert!(
