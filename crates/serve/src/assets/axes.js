@@ -1,10 +1,22 @@
 // @ts-check
-// The labels of a chart's axes.
+// The ticks and the labels of a chart's axes.
 
 import { clock, inUnit } from "./format.js";
 
 /** A double has no more significant digits than this. */
 const MAX_EXTRA_DIGITS = 15;
+
+/**
+ * The multiples of `step` from `low` to `high`. uPlot rounds its own as decimals, and so may never reach the end of a very short axis.
+ * @param {number} low
+ * @param {number} high
+ * @param {number} step
+ * @returns {number[]}
+ */
+export function valueTicks(low, high, step) {
+  const first = Math.ceil(low / step);
+  return Array.from({ length: Math.floor(high / step) - first + 1 }, (_, index) => (first + index) * step);
+}
 
 /**
  * Labels for a value axis, with as many digits as it takes to tell them apart.

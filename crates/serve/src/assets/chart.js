@@ -1,6 +1,6 @@
 // What all charts share: the frame of times that values stand in, axes, cursor, thresholds; and the chart of lines.
 
-import { timeLabels, valueLabels } from "./axes.js";
+import { timeLabels, valueLabels, valueTicks } from "./axes.js";
 import { colour, make, seriesColour } from "./dom.js";
 import { inUnit } from "./format.js";
 
@@ -14,6 +14,8 @@ const ENLARGED_HEIGHT = 420;
 const BAND_OPACITY = "38";
 /** How late a tick can be and still count as on time, in seconds. */
 const JITTER = 0.1;
+/** Values within this fraction of each other differ only by rounding, and are drawn as equal. */
+const ROUNDING = 1e-12;
 
 /**
  * Whether a point at `time` takes the place of the `last` one, which follows the one `before`. Each point covers a step, so points that
@@ -128,6 +130,7 @@ function axisWidth({ ctx }, labels) {
 export const valueAxis = (unit) => ({
   stroke: () => colour("quiet"), font: FONT, size: axisWidth, gap: 6, space: 32,
   grid: { stroke: () => colour("grid"), width: 1 }, ticks: { show: false },
+  splits: (u, axis, low, high, step) => valueTicks(low, high, step),
   values: (u, values) => valueLabels(values, unit),
 });
 
@@ -310,7 +313,7 @@ function bounds(low, high, thresholds) {
     if (value > to && (to >= value / 8 || to === 0)) to = value * 1.08;
     if (value < from) from = value;
   }
-  if (from === to) return from === 0 ? [0, 1] : from > 0 ? [0, to * 1.5] : [from * 1.5, Math.max(0, -from)];
+  if (to - from <= Math.abs(to) * ROUNDING) return from === 0 ? [0, 1] : from > 0 ? [0, to * 1.5] : [from * 1.5, Math.max(0, -from)];
   const room = (to - from) * 0.06;
   return [from === 0 ? 0 : from - room, to + room];
 }

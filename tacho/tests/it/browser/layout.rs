@@ -104,3 +104,26 @@ fn an_applications_metrics_come_first_and_large_sections_are_named_by_their_pref
     assert_eq!(sections, json!(["work", "2 panels", "work_queue", "15 panels"]));
     assert_eq!(texts("[data-bundle=monitoring] h3"), json!(["tachometer"]));
 }
+
+#[test]
+#[ignore = "needs Chromium"]
+fn values_that_differ_only_by_rounding_get_an_axis() {
+    let process = start(&Registry::new());
+    let browser = Browser::start(1440, 900);
+    browser.go(&process.url());
+    let script = "return import('./page/chart.js').then(async ({ Chart, Frame, drawLines }) => {
+        const chart = new Chart(document.body.appendChild(document.createElement('div')), { unit: 'number' }, {});
+        const bare = [];
+        for (const value of [0.7, 1.0000009, 3, 9, 50, 99, 200, 5000, -70, 1.8e9]) {
+          for (const doubles of [1, 3, 100, 5000, 1e6]) {
+            const rows = [{ key: 'a', values: [value, value * (1 + doubles * Number.EPSILON)] }];
+            drawLines(chart, new Frame(1, 2, 1), rows, { from: 1, to: 2 });
+            await new Promise((done) => setTimeout(done));
+            const { _splits: ticks, _found: [spacing] } = chart.plot.axes[1];
+            if (!spacing || ticks.length < 2 || ticks.length > 10) bare.push([value, doubles]);
+          }
+        }
+        return bare;
+    })";
+    assert_eq!((browser.run(script), browser.console_errors()), (json!([]), Vec::new()));
+}
