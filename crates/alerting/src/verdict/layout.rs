@@ -16,6 +16,8 @@ pub struct Layout {
     roles: Roles,
     /// The labels in which replicas have differed.
     varying: BTreeSet<String>,
+    /// Why the roles may be wrong, and what to do about it.
+    pub doubt: Option<String>,
 }
 
 impl Layout {
@@ -38,7 +40,20 @@ impl Layout {
         };
         let names = roster.replica_labels.iter().filter(|name| is_plain_label(name));
         self.varying.extend(names.filter(varies).cloned());
-        Ok(Layout { roles: roster.roles.clone(), varying: self.varying })
+        let mut doubt = roster.ambiguity.clone();
+        for name in self
+            .varying
+            .iter()
+            .filter(|it| reader.given.leaves_open(it) && !roster.roles.is_node(it))
+        {
+            if doubt.is_none() && may_divide_a_chain(name, &reading)? {
+                doubt = Some(format!(
+                    "Nodes that differ in {name} have the same validators, and are counted as different chains. \
+                     Set rules.label_roles, or pass --label-role."
+                ));
+            }
+        }
+        Ok(Layout { roles: roster.roles.clone(), varying: self.varying, doubt })
     }
 
     /// Returns the labels that together identify a cluster.
@@ -61,4 +76,15 @@ impl Layout {
     pub fn places(&self) -> Vec<&str> {
         self.roles.node_labels().filter(|name| !is_identity(name)).collect()
     }
+}
+
+/// Whether a validator is reported under several values of the label `name`, while no node runs under several.
+/// Few of a chain's nodes are visible, so this cannot tell one chain from two with the same validators.
+fn may_divide_a_chain(name: &str, reading: &Reading<'_>) -> Result<bool, QueryError> {
+    let repeats = |id: &str, series: &str| {
+        let query = format!("count(count by ({id}) (group by ({id}, {name}) ({series})) > 1)");
+        reading.run(&query).map(|found| !found.is_empty())
+    };
+    let nodes = r#"label_replace(raft_node_info, "node", "$1", "exported_node", "(.+)")"#;
+    Ok(repeats("validator", "hotstuff_validator_state")? && !repeats("node", nodes)?)
 }

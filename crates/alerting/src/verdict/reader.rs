@@ -71,7 +71,7 @@ pub(crate) struct Reader {
     last_read_ms: i64,
     pub roster: Arc<Roster>,
     /// The roles that the operator has given.
-    given: Roles,
+    pub given: Roles,
     /// The identities of the replicas that should be there, and are not.
     absent: Vec<Labels>,
     /// When they were searched for.

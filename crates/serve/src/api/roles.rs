@@ -12,7 +12,12 @@ impl Api {
         let given = self.rules.as_ref().map(|rules| rules.label_roles()).unwrap_or_default();
         let earlier = self.layout.lock().clone();
         let layout = earlier.next(&*self.source, time_ms, context.settings(), &given)?;
-        let roles = json!({ "clusters": layout.clusters(), "groups": layout.groups(), "places": layout.places() });
+        let roles = json!({
+            "clusters": layout.clusters(),
+            "groups": layout.groups(),
+            "places": layout.places(),
+            "doubt": layout.doubt,
+        });
         *self.layout.lock() = layout;
         Ok(roles.to_string())
     }

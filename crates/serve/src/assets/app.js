@@ -277,21 +277,18 @@ const layoutOf = (all) => JSON.stringify(all.flatMap((group) => {
 }));
 let layoutTimer = null;
 
-/** Why the roles of labels could not be read. */
+/** Says why the roles of labels may be wrong. */
 const rolesProblem = make("p", { id: "unknown-roles", class: "error", role: "alert", hidden: true });
 
-/** Asks which labels separate clusters, groups and nodes at the end of the time range. Returns the current roles if that fails. */
-async function findRoles({ bundles }) {
-  if (!bundles.some(({ title }) => /^(Raft|HotStuff)/.test(title))) return labelRoles;
-  try {
-    const roles = await ask("page/roles", { time: state.to ?? last.time });
-    rolesProblem.hidden = true;
-    return { ...labelRoles, ...roles };
-  } catch ({ message }) {
-    rolesProblem.hidden = false;
-    say(rolesProblem, `Totals may be wrong, because it is not known which nodes belong together: ${message}`);
-    return labelRoles;
-  }
+/** Reads `labelRoles` for the end of the time range, waiting at most `seconds`. Returns whether they have changed. */
+async function learnRoles({ bundles }, seconds) {
+  if (!bundles.some(({ title }) => /^(Raft|HotStuff)/.test(title))) return false;
+  const { doubt, ...roles } = await ask("page/roles", { time: state.to ?? last.time }, AbortSignal.timeout(1000 * seconds))
+    .catch(({ message }) => ({ doubt: `It is not known yet which nodes belong together: ${message}` }));
+  rolesProblem.hidden = !doubt;
+  say(rolesProblem, doubt ? `Totals and tables may be wrong. ${doubt}` : "");
+  const before = JSON.stringify(labelRoles);
+  return JSON.stringify(Object.assign(labelRoles, roles)) !== before;
 }
 
 /**
@@ -299,21 +296,19 @@ async function findRoles({ bundles }) {
  * Checks less and less often.
  */
 function watchLayout(all, pause) {
-  const hasChanged = async (known) => {
-    return layoutOf(groups(known)) !== layoutOf(all) || JSON.stringify(await findRoles(known)) !== JSON.stringify(labelRoles);
-  };
+  const hasChanged = async (known) => layoutOf(groups(known)) !== layoutOf(all) || learnRoles(known, 120);
   clearTimeout(layoutTimer);
-  layoutTimer = setTimeout(async () => {
+  const timer = layoutTimer = setTimeout(async () => {
     if (!document.hidden && await inventory(true).then(hasChanged).catch(() => false)) { build(); return; }
     if (byId("search").hidden && !document.hidden) loadGroups();
-    watchLayout(all, Math.min(2 * pause, 60_000));
+    if (timer === layoutTimer) watchLayout(all, Math.min(2 * pause, 60_000));
   }, pause);
 }
 
 async function build() {
   try {
     const known = await inventory();
-    Object.assign(labelRoles, await findRoles(known));
+    await learnRoles(known, 5);
     const all = groups(known);
     watchLayout(all, 2000);
     chooseNodeWord(panelsOf(all.filter(describesService)));
@@ -321,14 +316,14 @@ async function build() {
     showFilters();
     for (const element of [...panels.keys()]) remove(element);
     resetExtent(refit);
-    byId("panels").replaceChildren(rolesProblem, ...layOut(all, place, soon));
+    byId("panels").replaceChildren(...layOut(all, place, soon));
     const prefix = all.find(({ raftPrefix }) => typeof raftPrefix === "string")?.raftPrefix;
-    nodeTable = prefix === undefined ? null : new NodeTable(prefix, refit);
+    nodeTable = prefix === undefined ? null : new NodeTable(prefix, () => { refit(); watchLayout(all, 2000); });
     const totals = nodeTable ? [throughput(prefix)].filter(hasData(known.names)).map(place) : [];
     const states = panelsOf(all).find(({ metric }) => metric === VALIDATOR_STATE && known.names.includes(metric))?.states;
     validatorTable = states?.length ? new ValidatorTable(states) : null;
     const tables = [validatorTable, nodeTable].filter(Boolean).map(({ element }) => element);
-    const cluster = tables.length ? [make("div", { class: "cluster" }, ...tables, ...totals)] : [];
+    const cluster = tables.length ? [make("div", { class: "cluster" }, ...tables, rolesProblem, ...totals)] : [];
     byId("staged").replaceChildren(...cluster, ...panelsOf(all).filter(({ isInOverview }) => isInOverview).map(place));
     byId("happened").replaceChildren(place(happened(known.names)));
     exploring.run();

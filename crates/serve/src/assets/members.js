@@ -72,6 +72,7 @@ export function factsQuery(prefix, hasMedian) {
     writing: `max by (${process}) (${prefix}operations_oldest_age_seconds{operation="log_write"} or ${unflushed})`,
     target: "max by (instance, node) (fleet_target_node)",
     up: "max by (instance) (fleet_target_up)",
+    known: `count by (${process}) (raft:node_known:timestamp_seconds and on (instance) fleet_target_up == 0)`,
   };
   return Object.entries(facts).map(([name, text]) => `label_replace(${text}, "${FACT}", "${name}", "", "")`).join(" or ");
 }
@@ -154,13 +155,20 @@ export function membersOf(result) {
   });
 
   // A target that the fleet cannot scrape. If the fleet knows no IDs, any of its targets may be a node.
+  const live = [...members];
   for (const instance of down) {
+    const known = all("known").filter(({ labels }) => labels.instance === instance);
+    const cluster = known.length === 1 ? clusterOf(known[0]) : null;
     const nodes = all("target").filter(({ labels }) => labels.instance === instance).map(({ labels }) => labels.node);
-    for (const id of targets.size ? nodes : [""]) members.push({ cluster: null, id, instance, state: "down", tone: "critical" });
+    for (const id of targets.size ? nodes : [""]) members.push({ cluster, id, instance, state: "down", tone: "critical" });
   }
 
+  /** A member whose cluster is unknown may be in any that has no other node with its ID. @param {Member} member @param {string} cluster */
+  const mayBeIn = ({ id, cluster: own }, cluster) => {
+    return own === null ? !live.some((other) => id && other.id === id && other.cluster === cluster) : own === cluster;
+  };
   /** @param {Fact} fact @param {string} id @returns {(member: Member) => boolean} */
-  const matches = (fact, id) => (member) => member.id === id && [null, clusterOf(fact)].includes(member.cluster);
+  const matches = (fact, id) => (member) => member.id === id && mayBeIn(member, clusterOf(fact));
   /** @param {string} name @param {string} label @param {Member} member */
   const about = (name, label, member) => all(name).filter((fact) => matches(fact, fact.labels[label])(member));
   /** The leaders' reports that a node does not respond. @param {Member} member */
@@ -185,6 +193,6 @@ export function membersOf(result) {
   const { compare } = new Intl.Collator("en", { numeric: true });
   const clusters = [...new Set(members.map(({ cluster }) => cluster).filter((cluster) => cluster !== null))];
   // A dead target's series have ended, and with them its labels.
-  if (clusters.length === 1) for (const member of members) member.cluster = clusters[0];
+  if (clusters.length === 1) for (const member of members.filter((one) => mayBeIn(one, clusters[0]))) member.cluster = clusters[0];
   return members.sort((a, b) => compare(a.cluster ?? "", b.cluster ?? "") || compare(a.id, b.id) || compare(a.instance, b.instance));
 }

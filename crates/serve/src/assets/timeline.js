@@ -101,8 +101,7 @@ function eventsByGroup(frame, states, { all, numbers, changes }) {
   return [...new Set(names.length ? groups.map(groupOf) : [""])].flatMap((group) => {
     const own = (rows) => rows.filter(({ labels }) => groupOf(labels) === group);
     const narrow = (lane) => ({ ...lane, rows: own(lane.rows) });
-    const parts = group.split(" · ");
-    const nodes = own(all).map((row) => ({ ...row, name: row.name.split(" · ").filter((part) => !parts.includes(part)).join(" · ") || row.name }));
+    const nodes = own(all).map((row) => ({ ...row, name: row.labels.node ? `node ${withOwnNode(row.labels).node}` : row.name }));
     const events = happenings(frame, states, { states: nodes, numbers: numbers.map(narrow), changes: changes.map(narrow) });
     return events.map(({ time, text }) => ({ time, text: group ? `${group} · ${text}` : text }));
   }).sort((a, b) => a.time - b.time);

@@ -234,12 +234,46 @@ fn the_page_says_so_while_it_cannot_read_the_roles_of_labels() {
     let mut process = serve(&registry);
     run(&mut process, &nodes, 10);
     let browser = Browser::start(1440, 1000).with_timeout(2 * TIMEOUT);
-    browser.cdp("Network.setBlockedURLs", &json!({ "urls": ["*/page/roles*"] }));
+    // The request is held, and never answered.
+    browser.cdp("Fetch.enable", &json!({ "patterns": [{ "urlPattern": "*/page/roles*" }] }));
     browser.go(&process.url());
     let warning = browser.wait("a warning", |browser| browser.text("#unknown-roles:not([hidden])"));
-    assert!(warning.starts_with("Totals may be wrong"), "{warning}");
-    browser.cdp("Network.setBlockedURLs", &json!({ "urls": [] }));
+    assert!(warning.starts_with("Totals and tables may be wrong"), "{warning}");
+    browser.cdp("Fetch.disable", &json!({}));
     browser.wait("its end", |browser| browser.text("#unknown-roles[hidden]"));
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn a_dead_node_does_not_get_the_lag_of_its_namesake_in_another_cluster() {
+    let registry = Registry::new();
+    let up = gauges(&registry, "fleet_target_up", ["instance"]);
+    let targets = gauges(&registry, "fleet_target_node", ["instance", "node"]);
+    for instance in ["a1", "a2", "a3", "b3", "c2"] {
+        up.at([instance]).set(f64::from(instance < "a3"));
+        targets.at([instance, &instance[1..]]).set(1.0);
+    }
+    // The cluster of `c2` is not remembered.
+    let known = gauges(&registry, "raft:node_known:timestamp_seconds", ["instance", "env"]);
+    for instance in ["a3", "b3"] {
+        known.at([instance, &instance[..1]]).set(1.0);
+    }
+    let nodes = [1, 2].map(|id| {
+        let scope = registry.scope([("instance", &*format!("a{id}")), ("env", "a")]);
+        Node::start(&scope.expect("a scope"), id)
+    });
+    let mut process = serve(&registry);
+    run(&mut process, &nodes, 40);
+    let browser = Browser::start(1440, 1000);
+    browser.go(&process.url());
+    let expected = json!([
+        ["node 2 c2", "down", "–", "–", "–"],
+        ["node 1 a1 · a", "leader", "1", "–", "1 ms"],
+        ["node 2 a2 · a", "follower", "0", "2 s", "2 ms"],
+        ["node 3 a3 · a", "down", "–", "3 s", "–"],
+        ["node 3 b3 · b", "down", "–", "–", "–"],
+    ]);
+    wait_for_nodes(&browser, &expected);
 }
 
 #[test]

@@ -369,3 +369,38 @@ fn a_layout_outlasts_its_replicas_and_follows_the_operator() {
         assert_eq!(layout.places().contains(&"region"), given.is_empty(), "{time}");
     }
 }
+
+#[test]
+fn a_layout_doubts_a_label_that_may_have_either_role() {
+    let doubt = |world: &World, given: &[(String, String)]| {
+        let (source, settings) = (world.source(), Settings::default());
+        Layout::default().next(&source, START * 1_000, &settings, given).unwrap().doubt
+    };
+    let mixed = World::new(Scraper::Prometheus)
+        .group("instance=g# cluster=global region=r#", "", [Runs; 3])
+        .group("instance=a# cluster=local region=a", "", [Runs; 3])
+        .group("instance=b# cluster=local region=b", "", [Runs; 3]);
+    assert!(doubt(&mixed, &[]).unwrap().contains("whether region separates"));
+
+    // A node in each of two regions, with its ID and a validator that it reports.
+    for (nodes, is_doubtful) in
+        [([(1, 9), (2, 9)], true), ([(1, 9), (1, 9)], false), ([(1, 8), (2, 9)], false)]
+    {
+        let mut world = World::new(Scraper::Prometheus);
+        for (at, (id, validator)) in nodes.into_iter().enumerate() {
+            for series in [
+                format!("raft_node_info node={id}"),
+                format!("hotstuff_validator_state validator={validator}"),
+            ] {
+                world.1.insert(
+                    format!("__name__={series} instance={at} region={at}"),
+                    [(0, 1.0)].into(),
+                );
+            }
+        }
+        assert_eq!(doubt(&world, &[]).is_some(), is_doubtful, "{nodes:?}");
+        for role in ["node", "cluster"] {
+            assert_eq!(doubt(&world, &[("region".into(), role.into())]), None);
+        }
+    }
+}
