@@ -22,6 +22,7 @@ pub mod http;
 pub mod loopback;
 pub mod mounts;
 pub mod openmetrics;
+pub mod oracle;
 #[cfg(feature = "otlp")]
 pub mod otlp;
 pub mod process;
