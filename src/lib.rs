@@ -315,6 +315,10 @@ struct Labels;
 struct Timing;
 
 #[cfg(doctest)]
+#[doc = include_str!("../docs/canary.md")]
+struct Canaries;
+
+#[cfg(doctest)]
 #[doc = include_str!("../docs/simulation.md")]
 struct Simulation;
 
