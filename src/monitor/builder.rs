@@ -7,13 +7,14 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;
-use tachometer_adapters::process;
+use tachometer_adapters::{canary, process};
 use tachometer_alerting::health::HealthBuilder;
 use tachometer_alerting::notify::Handler;
 use tachometer_alerting::rules::{RuleFile, RuleObserver};
 use tachometer_config::{Config, SharedConfig};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{ManualClock, Peaks, Registry, Worst};
+use tachometer_support::sync::Mutex;
 
 /// The source of the settings.
 enum ConfigSource {
@@ -267,7 +268,12 @@ impl MonitorBuilder {
         let pusher = (config.pusher(&engine))
             .and_then(|pusher| pusher.map(|pusher| pusher.start()).transpose())
             .map_err(in_section("targets"))?;
+        if let Some(latency) = shared.expected_latency {
+            canary::expect_latency(&self.registry, latency.0);
+        }
+        let canaries = shared.start_canaries(&self.registry).map_err(in_section("canary"))?;
         Ok(Monitor {
+            canaries: Mutex::new(canaries),
             listener: None,
             #[cfg(feature = "source")]
             sources,

@@ -16,6 +16,7 @@ use alerting::Alerting;
 use error::{in_section, invalid_setting};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
+use tachometer_adapters::canary::Canary;
 use tachometer_alerting::health::Health;
 use tachometer_alerting::notify::Notifier;
 use tachometer_alerting::rules::status::evaluator;
@@ -28,13 +29,14 @@ use tachometer_history::History;
 use tachometer_query::Settings;
 use tachometer_serve::{Listener, ListenerBuilder};
 use tachometer_support::limits::DEFAULT_NOTIFY_FLUSH_LIMIT;
+use tachometer_support::sync::Mutex;
 use tachometer_support::worker::{Mailbox, Worker};
 
 /// Dropping a monitor within this time of its start is probably a mistake. A warning is logged if
 /// the process is still running this long after the drop.
 const EARLY_DROP_WINDOW: Duration = Duration::from_secs(1);
 
-/// An engine with its history, rules, notifications, health, listener, sources and push targets.
+/// An engine with its history, rules, notifications, health, listener, sources, canaries and push targets.
 /// Requires the `start` feature.
 ///
 /// [`start()`], [`start_from_file`] and [`Monitor::builder`] create one. Dropping it calls
@@ -42,6 +44,7 @@ const EARLY_DROP_WINDOW: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 #[must_use = "monitoring stops when this is dropped; bind it to a variable such as `_metrics`"]
 pub struct Monitor {
+    canaries: Mutex<Vec<Canary>>,
     listener: Option<Listener>,
     #[cfg(feature = "source")]
     sources: Option<tachometer_source::Sources>,
@@ -201,6 +204,7 @@ impl Monitor {
             if let Some(listener) = &self.listener {
                 listener.stop();
             }
+            self.canaries.lock().clear();
             let timeout =
                 self.config.push.flush_within.0.saturating_add(DEFAULT_NOTIFY_FLUSH_LIMIT);
             let started = Instant::now();

@@ -39,6 +39,7 @@ impl Config {
     /// Runs the checks that [`Config::check_for_startup`] adds to those of [`Config::check`].
     pub(super) fn check_startup_requirements(&self, shared: &SharedConfig) -> Result<(), KeyError> {
         shared.check()?;
+        shared.check_canaries(Inputs::Read)?;
         if self.history.enabled
             && let Some(path) = &self.history.directory
             && path.is_file()

@@ -39,6 +39,7 @@ impl Config {
         }
         lines.extend(self.notify.iter().map(|(name, handler)| handler.summary(name)));
         lines.extend(self.sources.iter().map(|(name, source)| source.summary(name)));
+        lines.extend(shared.canaries.iter().map(|(name, canary)| canary.summary(name)));
         if !self.targets.is_empty() {
             lines.push(format!("push: the last flush takes at most {}", self.push.flush_within));
         }

@@ -40,6 +40,7 @@
 //! | `[notify.NAME]` | Alert notification handlers | `Config::notifier` (feature `notify`) |
 //! | `[health]` | Which states count as unhealthy or not ready | `HealthConfig::builder` (feature `health`) |
 //! | `[sources.NAME]` | External sources to poll | `Config::sources` (feature `source`) |
+//! | `[canary.NAME]` | Requests that are made as a client would | Only a `Monitor` (feature `start`) |
 //! | `[push]`, `[targets.NAME]` | Push targets | `Config::pusher` (feature `push`) |
 //!
 //! [`Config::load_all`] loads all sections from a file, and [`Config::parse_all`] from a string.
@@ -60,6 +61,7 @@
 #![cfg_attr(
     not(all(
         feature = "backend",
+        feature = "canary",
         feature = "notify",
         feature = "page",
         feature = "push",
@@ -69,6 +71,7 @@
 )]
 
 mod backend_flags;
+mod canary;
 mod check;
 mod connection;
 mod describe;
@@ -134,7 +137,7 @@ pub const EXAMPLE: &str = include_str!("example.toml");
 
 /// The operator's settings, with a field for most sections of the configuration file.
 ///
-/// `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]`, `[peaks]` and
+/// `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]`, `[peaks]`, `[canary]` and
 /// some keys of `[rules]` are in [`SharedConfig`] instead, because adding fields to this struct
 /// would break programs that build it with a struct literal.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -202,6 +205,8 @@ settings! {
         pub health: HealthConfig,
         /// A source that is polled for series (feature `source`).
         pub sources: BTreeMap<String, SourceConfig>,
+        /// A request that is made as a client would make it, and pages if it is not served (feature `start`).
+        pub canary: BTreeMap<String, canary::CanaryConfig>,
         /// Settings of all push targets.
         pub push: PushConfig,
         /// A push target (feature `push`). OTLP targets take the keys that are omitted or have
@@ -224,6 +229,7 @@ impl Schema {
             label_roles: std::mem::take(&mut self.rules.label_roles),
             keep_built_in: self.rules.keep_built_in,
             expected_latency: self.rules.expected_latency,
+            canaries: self.canary,
         };
 
         let config = Config {

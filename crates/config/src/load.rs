@@ -231,7 +231,8 @@ fn parse(
     let result = config
         .check_sections(Inputs::Skip)
         .and_then(|()| shared.scrape.filter().check(&["scrape"]))
-        .and_then(|()| shared.check_rules());
+        .and_then(|()| shared.check_rules())
+        .and_then(|()| shared.check_canaries(Inputs::Skip));
     result.map_err(|error| attribute_error(error, &overrides, text))?;
     super::lost_keys::note_loaded(&config);
     let variables = overrides.into_iter().map(|variable| variable.name).collect();

@@ -1,6 +1,7 @@
 //! The sections of [`SharedConfig`]. They are not fields of [`Config`], because new fields would
 //! break programs that build a `Config` with a struct literal.
 
+use super::canary::CanaryConfig;
 use super::error::KeyError;
 use super::filter::FilterKeys;
 use super::schema::{Table, set_if_some, settings};
@@ -45,6 +46,8 @@ pub struct SharedConfig {
     pub expected_latency: Option<Span>,
     /// `[rules.label_roles]`: whether a label separates clusters (`cluster`) or the nodes of one (`node`).
     pub label_roles: BTreeMap<String, String>,
+    /// `[canary.NAME]`, which a `Monitor` starts.
+    pub(super) canaries: BTreeMap<String, CanaryConfig>,
 }
 
 impl SharedConfig {
@@ -135,6 +138,7 @@ pub(super) fn discard_shared((config, shared): (Config, SharedConfig)) -> Config
     ] {
         keys.extend(is_set.then(|| format!("`rules.{key}`")));
     }
+    keys.extend(shared.canaries.keys().map(|name| format!("`canary.{name}`")));
     if !keys.is_empty() {
         let message = format!(
             "the configuration sets {}, which a `Config` cannot hold; unless the application \

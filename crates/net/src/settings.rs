@@ -46,6 +46,12 @@ pub trait HasSettings {
     fn http_mut(&mut self) -> &mut Settings;
 }
 
+impl HasSettings for Settings {
+    fn http_mut(&mut self) -> &mut Settings {
+        self
+    }
+}
+
 impl Settings {
     /// Adds a header.
     pub fn header(&mut self, name: impl Into<String>, secret: Credential) {

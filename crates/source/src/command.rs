@@ -11,6 +11,7 @@ use super::{Mapping, PageFormat, PollLimits, Samples, Source, SourceError, forma
 use process::run;
 use std::ffi::OsString;
 use std::path::PathBuf;
+use std::time::Duration;
 use tachometer_engine::Error;
 
 /// The error message on systems other than Unix.
@@ -110,4 +111,14 @@ impl Source for CommandSource {
             Output::Mapped(mapping) => mapping.read_with_limits(&stdout, Some(limits)),
         }
     }
+}
+
+/// Runs the program of `command`, and discards its output.
+///
+/// # Errors
+///
+/// Returns an error unless the program exits with 0, within `timeout` and the default byte limit.
+pub fn run_command(command: &CommandSource, timeout: Duration) -> Result<(), SourceError> {
+    let limits = PollLimits { time: timeout, ..PollLimits::default() };
+    run(&command.program, &command.arguments, &limits).map(drop)
 }

@@ -44,6 +44,7 @@ use tachometer::query::Source;
 use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::source::Sources;
 use tachometer::{Engine, Listener, Monitor, Registry, generate};
+use tachometer_alerting::rules::portable::make_portable;
 
 use crate::alerts;
 use crate::listen;
@@ -150,6 +151,11 @@ impl Fleet {
             // Rules and notifications require this. The monitor still starts no history.
             config.history.enabled = true;
             config.history.directory = None;
+            if process_sections.has_canaries() {
+                terminal::log_line(
+                    "the rules read only the backend, so a canary pages only if the backend scrapes this fleet",
+                );
+            }
         }
 
         let rules = alerts::configure_rules(&mut config, &args.rules)?;
@@ -179,7 +185,7 @@ impl Fleet {
         }
         // A backend has the fleet's own series only if it scrapes the fleet.
         let own_bundle = backend.is_none().then(FleetMetrics::declaration);
-        let fleet_rules = || bundle_rules(own_bundle, args.interval);
+        let fleet_rules = || bundle_rules(own_bundle, args.interval, backend.is_some());
         let mut monitor = settings::start(builder, monitor_config, sections, rules, fleet_rules)?;
         let registry = monitor.engine().registry().clone();
         let local_source = monitor.rules().map(RuleManager::source);
@@ -294,11 +300,16 @@ fn load_config(args: &FleetArgs) -> anyhow::Result<(Config, SharedConfig)> {
 fn bundle_rules(
     bundles: impl IntoIterator<Item = Bundle>,
     interval: Duration,
+    has_backend: bool,
 ) -> anyhow::Result<Vec<RuleFile>> {
     // Adapt only the scraped bundles' rules to `interval`. The fleet updates its own series every
     // second, whatever the scrape interval.
     let (internal, scraped): (Vec<_>, Vec<_>) = (bundles.into_iter().map(Bundle::where_present))
         .partition(|bundle| bundle.id() == FleetMetrics::declaration().id());
-    let scraped = generate::rules(&scraped)?.into_iter().map(|file| file.sampled_every(interval));
+    let mut scraped = generate::rules(&scraped)?;
+    if has_backend {
+        make_portable(&mut scraped);
+    }
+    let scraped = scraped.into_iter().map(|file| file.sampled_every(interval));
     Ok(scraped.chain(generate::rules(&internal)?).collect())
 }

@@ -264,7 +264,7 @@ impl Watcher {
         if sections != context.process_sections {
             context.process_sections = sections;
             terminal::log_line(format_args!(
-                "{}: changes to process-wide sections, such as [budget] and [queries], take \
+                "{}: changes to process-wide sections, such as [budget] and [canary], take \
                  effect only after a restart",
                 file.display()
             ));
@@ -328,7 +328,7 @@ impl Watcher {
         };
         let active_bundles = catalogue::declarations().into_iter().filter(is_active);
         let mapping = self.is_mapping.then(mapping::rule_file);
-        match bundle_rules(active_bundles, self.rules_interval) {
+        match bundle_rules(active_bundles, self.rules_interval, remote.is_some()) {
             Ok(mut rules) => {
                 // That server's `up` takes the place of the fleet's own series about its targets.
                 let scraper = if self.is_relayed { Scraper::Prometheus } else { Scraper::Fleet };

@@ -1,6 +1,7 @@
 //! Integration tests of `tachometer-config`.
 
 mod budget;
+mod canary;
 mod connections;
 mod environment;
 mod filter;

@@ -6,6 +6,7 @@
 
 mod alerts;
 mod built_in;
+mod canary;
 mod identity;
 mod lifetime;
 mod reload;

@@ -5,6 +5,7 @@
 //! turn a `POST` into a `GET`.
 
 mod dialer;
+mod failover;
 mod failure;
 mod headers;
 mod proxy;
@@ -13,6 +14,7 @@ mod socket;
 mod transport;
 
 pub use dialer::{Dialer, Protocol};
+pub use failover::Failover;
 pub use failure::{Failure, FailureKind, sanitize_message};
 pub use headers::Headers;
 pub use http::Method;

@@ -354,7 +354,7 @@ fn only_the_dead_node_behind_a_federation_is_blamed() {
 }
 
 /// Starts a process that exports the series of an idle node in a cluster that node 1 leads.
-fn start_node(id: u8) -> (Listener, Engine, RaftConditionMetrics) {
+pub(super) fn start_node(id: u8) -> (Listener, Engine, RaftConditionMetrics) {
     let registry = Registry::new();
     let raft = RaftMetrics::register(&registry).expect("a registry of its own");
     let condition = RaftConditionMetrics::register(&registry).expect("a registry of its own");

@@ -3,6 +3,7 @@
 
 mod backend;
 mod blind;
+mod canary;
 mod diagnosis;
 mod etcd;
 mod etcd_cluster;

@@ -94,7 +94,7 @@ fn example_values() -> BTreeMap<String, String> {
         let kind = if line.starts_with('#') { "example: " } else { "" };
         if let Some(header) = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')) {
             table = header.split('.').collect();
-            if matches!(table[0], "notify" | "sources" | "targets") {
+            if matches!(table[0], "canary" | "notify" | "sources" | "targets") {
                 table.iter_mut().skip(1).step_by(2).for_each(|name| *name = "NAME");
             }
         } else if let Some((key, value)) = text.split_once(" = ")
