@@ -22,7 +22,7 @@ pub(crate) struct ChainFindings<'a> {
     /// The visible nodes that run, those that hear the most first.
     observers: Vec<(&'a Replica, &'a Sight)>,
     faulty: BTreeMap<&'a str, Finding>,
-    halt: Option<Finding>,
+    pub halt: Option<Finding>,
     slow_network: Option<Finding>,
     violation: Option<Finding>,
 }

@@ -13,6 +13,7 @@
 //! [`mod@write`] explains one slow write.
 
 mod batches;
+mod canary;
 mod cause;
 pub(super) mod chain;
 mod clients;
@@ -269,6 +270,7 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
         let is_of_lost = topic_of(alert) == Some(Topic::Roster) && process.is_some();
         let is_of_replica = is_of_nodes(alert) && !is_of_process(alert) && !is_of_lost;
         let finding = match evidence.replica_of(alert).filter(|_| is_of_replica) {
+            _ if topic_of(alert) == Some(Topic::Canary) => canary::explain(evidence, alert),
             Some(replica) if replica.chain.is_some() => chains
                 .entry(replica.group)
                 .or_insert_with(|| ChainFindings::new(evidence, replica.group))

@@ -2,6 +2,7 @@
 //! simulation and the cluster drill test it on running clusters. These tests cover the cases that
 //! depend on which series are visible, and on how old they are.
 
+mod canary;
 mod causes;
 mod clients;
 mod loops;
@@ -57,7 +58,7 @@ impl Fleet {
             registry.metric("a_filler", "Unread.").label("at", at.to_string()).gauge().unwrap();
         }
         let mut bundles = catalogue::declarations();
-        bundles.retain(|bundle| ["raft_", "fleet_"].contains(&bundle.prefix()));
+        bundles.retain(|bundle| ["raft_", "fleet_", "canary_"].contains(&bundle.prefix()));
         let health = Health::builder().start(&engine).unwrap();
         let file = RuleFile::of_bundles("fleet.yml", &bundles).unwrap();
         let rules = RuleManager::builder().file(file).observer(Arc::new(health.clone()));
