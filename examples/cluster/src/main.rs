@@ -1,8 +1,9 @@
 //! One node of a key-value service on `openraft` 0.10. See README.md.
 //!
-//! The probe is set up in `main`, and `server` tells it about requests. The other modules are what any
-//! openraft application has.
+//! The probe and the canary are set up in `main`, and `server` tells the probe about requests. The other
+//! modules are what any openraft application has.
 
+mod canary;
 mod journal;
 mod log;
 mod machine;
@@ -17,13 +18,14 @@ use network::Network;
 use openraft::{Config, Raft, SnapshotPolicy};
 use protocol::Types;
 use server::Server;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::error::Error;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer::Registry;
+use tachometer::facade::canary::Canary;
 use tachometer::facade::openraft_0_10::Probe;
 use tokio::net::TcpListener;
 
@@ -48,6 +50,9 @@ struct Args {
     /// Form a cluster of these voters, unless this node is already in one.
     #[arg(long, value_name = "ID,...", value_delimiter = ',')]
     bootstrap: Vec<u64>,
+    /// Write the key `canary` twice a second, as a client of this node and its peers.
+    #[arg(long)]
+    canary: bool,
     /// Time between heartbeats.
     #[arg(long, default_value_t = 100)]
     heartbeat_ms: u64,
@@ -98,7 +103,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let (log, machine) = (Log::open(&args.data)?, Machine::open(&args.data)?);
     let network = Network {
         id,
-        peers: args.peers.into_iter().collect(),
+        peers: args.peers.iter().copied().collect(),
         timeout: Duration::from_millis(args.rpc_timeout_ms),
     };
     let values = machine.clone();
@@ -116,6 +121,14 @@ async fn main() -> Result<(), Box<dyn Error>> {
         let voters: BTreeMap<u64, ()> = args.bootstrap.iter().map(|id| (*id, ())).collect();
         raft.initialize(voters).await?;
     }
+    let _canary = if args.canary {
+        let mut nodes = VecDeque::from([args.listen]);
+        nodes.extend(args.peers.iter().filter(|(peer, _)| *peer != id).map(|(_, address)| address));
+        let write = move || canary::write(&mut nodes);
+        Some(Canary::builder("write").start(Registry::global(), write)?)
+    } else {
+        None
+    };
     let plain = args.plain_raft.then_some(raft);
     Ok(Server { raft: probed, plain, requests, writes, reads, values }.serve(listener).await?)
 }
