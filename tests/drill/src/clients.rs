@@ -15,13 +15,22 @@ use std::time::{Duration, Instant};
 /// A write fails if no node has accepted it after this long.
 const GIVE_UP: Duration = Duration::from_secs(3);
 
-/// The start and the duration of a write in milliseconds, and the node that accepted it, if one did.
+/// The start and the duration of a write in milliseconds, the node that accepted it, if one did, and
+/// whether it missed the handler that it was sent to.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
-pub struct Request(u32, u32, Option<usize>);
+pub struct Request(u32, u32, Option<usize>, #[serde(default)] bool);
 
 impl Request {
     pub fn new(start: f64, end: f64, node: Option<usize>) -> Self {
-        Self((1e3 * start).round() as u32, (1e3 * (end - start)).ceil() as u32, node)
+        Self((1e3 * start).round() as u32, (1e3 * (end - start)).ceil() as u32, node, false)
+    }
+
+    pub fn unseen(self) -> Self {
+        Self(self.0, self.1, self.2, true)
+    }
+
+    pub fn has_reached_handler(self) -> bool {
+        !self.3
     }
 
     pub fn start(self) -> f64 {
@@ -46,6 +55,14 @@ impl Request {
     }
 }
 
+/// What became of a write.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Outcome {
+    /// The node of its first attempt, if that node gave any answer.
+    pub first_answered_by: Option<usize>,
+    pub accepted_by: Option<usize>,
+}
+
 pub struct Connection(BufReader<TcpStream>);
 
 impl Connection {
@@ -58,11 +75,16 @@ impl Connection {
     }
 
     pub fn call(&mut self, request: &Value) -> anyhow::Result<Value> {
-        self.0.get_mut().write_all(format!("{request}\n").as_bytes())?;
-        match self.receive()? {
+        match self.exchange(request)? {
             Ok(value) => Ok(value),
             Err(reason) => bail!("{request}: {reason}"),
         }
+    }
+
+    /// Fails if the node gives no answer.
+    fn exchange(&mut self, request: &Value) -> anyhow::Result<Result<Value, String>> {
+        self.0.get_mut().write_all(format!("{request}\n").as_bytes())?;
+        self.receive()
     }
 
     fn receive(&mut self) -> anyhow::Result<Result<Value, String>> {
@@ -114,11 +136,13 @@ fn flood(
         scope.spawn(move || {
             for start in starts {
                 let response = if is_lost.load(Relaxed) { None } else { connection.receive().ok() };
-                let accepted = matches!(response, Some(Ok(_))).then_some(node);
+                let outcome = Outcome {
+                    first_answered_by: response.is_some().then_some(node),
+                    accepted_by: matches!(response, Some(Ok(_))).then_some(node),
+                };
                 let is_refusal = |reason: String| reason.contains("leader");
                 is_lost.store(response.is_none_or(|it| it.is_err_and(is_refusal)), Relaxed);
-                let request = Request::new(start, recorder.now(), accepted);
-                recorder.record().requests.push(request);
+                recorder.log(|record| &mut record.requests, start, outcome);
             }
         });
         let request = format!("{}\n", json!({ "put": { "key": "flood", "value": "" } }));
@@ -143,33 +167,41 @@ pub struct Client {
 }
 
 impl Client {
-    pub fn new(nodes: Vec<SocketAddr>) -> Self {
+    pub fn new(cluster: &Cluster<'_>) -> Self {
+        let nodes = (0..cluster.nodes.len()).map(|node| cluster.client_address(node)).collect();
         Self { nodes, current: 0, connection: None, writes: 0 }
     }
 
-    /// Returns the node that accepted the write, if one did.
-    pub fn write(&mut self) -> Option<usize> {
+    pub fn write(&mut self) -> Outcome {
         self.writes += 1;
         let (key, value) = (format!("key{}", self.writes % 50), self.writes.to_string());
         let request = json!({ "put": { "key": key, "value": value } });
         let start = Instant::now();
+        let (mut outcome, mut is_first) = (Outcome::default(), true);
         while start.elapsed() < GIVE_UP {
             for _ in 0..self.nodes.len() {
-                if self.attempt(&request).is_ok() {
-                    return Some(self.current);
+                let answer = self.attempt(&request);
+                if is_first && answer.is_ok() {
+                    outcome.first_answered_by = Some(self.current);
                 }
+                if matches!(answer, Ok(true)) {
+                    outcome.accepted_by = Some(self.current);
+                    return outcome;
+                }
+                is_first = false;
                 self.current = (self.current + 1) % self.nodes.len();
             }
             sleep(Duration::from_millis(300));
         }
-        None
+        outcome
     }
 
-    fn attempt(&mut self, request: &Value) -> anyhow::Result<()> {
+    /// Returns whether the current node accepts the request. Fails if it gives no answer.
+    fn attempt(&mut self, request: &Value) -> anyhow::Result<bool> {
         let open = || Connection::open(self.nodes[self.current]);
         let mut connection = self.connection.take().map_or_else(open, Ok)?;
-        connection.call(request)?;
-        self.connection = Some(connection);
-        Ok(())
+        let is_accepted = connection.exchange(request)?.is_ok();
+        self.connection = is_accepted.then_some(connection);
+        Ok(is_accepted)
     }
 }

@@ -65,6 +65,10 @@ impl Addresses {
         self.at(3)
     }
 
+    pub fn canary(self) -> SocketAddr {
+        self.at(4)
+    }
+
     pub fn service(self, node: usize) -> SocketAddr {
         self.at(10 + node)
     }
@@ -75,6 +79,10 @@ impl Addresses {
 
     fn link(self, from: usize, to: usize) -> SocketAddr {
         self.at(30 + 8 * from + to)
+    }
+
+    fn client_proxy(self, node: usize) -> SocketAddr {
+        self.at(90 + node)
     }
 }
 
@@ -100,6 +108,8 @@ pub struct Cluster<'a> {
     pub scrapes: Arc<Valve>,
     /// The Raft traffic between the plan's subject and the first leader.
     pub link: Arc<Valve>,
+    /// The clients' requests to all nodes, in the kind that disturbs them.
+    pub listeners: Arc<Valve>,
     /// Whether nodes start with an election timeout that is too short.
     pub has_short_timeouts: bool,
     pub recorder: &'a Arc<Recorder>,
@@ -133,6 +143,13 @@ impl<'a> Cluster<'a> {
                 proxies.push(proxy::start(address, server, path(from, to), path(to, from))?);
             }
         }
+        let listeners = Arc::<Valve>::default();
+        if plan.kind == Kind::DeadListeners {
+            for node in 0..nodes.len() {
+                let (address, server) = (addresses.client_proxy(node), addresses.service(node));
+                proxies.push(proxy::start(address, server, vec![listeners.clone()], Vec::new())?);
+            }
+        }
         let mut cluster = Self {
             plan,
             addresses,
@@ -142,6 +159,7 @@ impl<'a> Cluster<'a> {
             events: Vec::new(),
             scrapes,
             link,
+            listeners,
             has_short_timeouts: false,
             recorder,
             setup,
@@ -175,6 +193,13 @@ impl<'a> Cluster<'a> {
     pub fn kill(&mut self, node: usize) {
         self.recorder.add_truth("down", vec![node], Answer::Aside);
         self.nodes[node].process = None;
+    }
+
+    /// Stops the node's process, or lets it continue.
+    pub fn set_paused(&self, node: usize, is_paused: bool) -> anyhow::Result<()> {
+        self.process(node)?.signal(if is_paused { libc::SIGSTOP } else { libc::SIGCONT });
+        self.recorder.note_stopped(node, is_paused);
+        Ok(())
     }
 
     /// Kills the node, and starts it again after some seconds.
@@ -266,6 +291,14 @@ impl<'a> Cluster<'a> {
             self.events.extend(journal::read(self.directory, self.recorder.origin)?);
         }
         Ok(())
+    }
+
+    pub fn client_address(&self, node: usize) -> SocketAddr {
+        if self.plan.kind == Kind::DeadListeners {
+            self.addresses.client_proxy(node)
+        } else {
+            self.addresses.service(node)
+        }
     }
 
     pub fn scrape_address(&self, node: usize) -> SocketAddr {

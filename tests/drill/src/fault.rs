@@ -40,6 +40,8 @@ pub enum Fault {
     FailingHandler(u8),
     /// The same, but it answers them late.
     SlowHandler(u8),
+    /// No request of a client arrives. Raft traffic and scrapes still do.
+    DeadListener,
 }
 
 impl Fault {
@@ -57,7 +59,7 @@ impl Fault {
             SlowLink(_) | Partition | CannotSend | CannotReceive | CutLink => "network",
             ShortTimeouts | RestlessLeaders => "elections",
             Overload(_) => "overload",
-            FailingHandler(_) | SlowHandler(_) => "unknown",
+            FailingHandler(_) | SlowHandler(_) | DeadListener => "unknown",
         }
     }
 

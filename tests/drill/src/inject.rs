@@ -61,13 +61,16 @@ impl Injection {
                 fs::remove_dir_all(cluster.data(node))?;
                 cluster.spawn_node(node)?;
             }
-            Fault::Pause => cluster.process(node)?.signal(libc::SIGSTOP),
+            Fault::Pause => cluster.set_paused(node, true)?,
             Fault::Starvation(nice) => {
                 let log = cluster.data(node).with_extension("spinner");
                 self.spinner = Some(cluster.process(node)?.starve(nice, &log)?);
+                cluster.recorder.note_stopped(node, true);
             }
             Fault::Deadlock => drop(cluster.ask(node, &json!("deadlock"))?),
             Fault::HungSnapshot => drop(cluster.ask(node, &json!("take_snapshot"))?),
+            Fault::DeadListener if cluster.plan.variant => cluster.listeners.set(Flow::Lost),
+            Fault::DeadListener => cluster.listeners.set(Flow::Closed),
             Fault::CutLink => cluster.link.set(Flow::Lost),
             Fault::ShortTimeouts => reconfigure(cluster, true)?,
             Fault::Overload(rate) => self.flood = Some(Flood::start(cluster, node, rate)),
@@ -97,9 +100,9 @@ impl Injection {
                 cluster.spawn_node(node)?;
             }
             Fault::ShortPauses(length) => {
-                cluster.process(node)?.signal(libc::SIGSTOP);
+                cluster.set_paused(node, true)?;
                 sleep(length as f64 / 1e3)?;
-                cluster.process(node)?.signal(libc::SIGCONT);
+                cluster.set_paused(node, false)?;
                 // With a period of 1 s, regular clients would hit every pause or none.
                 sleep(1.19 - length as f64 / 1e3)?;
             }
@@ -122,6 +125,7 @@ impl Injection {
         let plan = cluster.plan;
         (self.flood, self.spinner) = (None, None);
         cluster.link.set(Flow::Open);
+        cluster.listeners.set(Flow::Open);
         for &(node, fault) in &plan.faults {
             cluster.nodes[node].inbound.set(Flow::Open);
             cluster.nodes[node].outbound.set(Flow::Open);
@@ -130,8 +134,11 @@ impl Injection {
             }
             match fault {
                 Fault::Kill => cluster.start_node(node)?,
-                Fault::Pause => cluster.process(node)?.signal(libc::SIGCONT),
-                Fault::Starvation(_) => cluster.process(node)?.stop_starving()?,
+                Fault::Pause => cluster.set_paused(node, false)?,
+                Fault::Starvation(_) => {
+                    cluster.process(node)?.stop_starving()?;
+                    cluster.recorder.note_stopped(node, false);
+                }
                 Fault::ShortTimeouts => reconfigure(cluster, false)?,
                 // A new leader does not believe that the node still has its entries.
                 Fault::Wipe if self.exits > 0 => {
@@ -200,7 +207,7 @@ pub fn check_effect(cluster: &mut Cluster<'_>) -> anyhow::Result<()> {
     for &(node, fault) in &plan.faults {
         let has_effect = match fault {
             Fault::ShortTimeouts | Fault::RestlessLeaders => leaders.len() >= 5 || is_outage,
-            Fault::Overload(_) => is_outage,
+            Fault::Overload(_) | Fault::DeadListener => is_outage,
             Fault::Starvation(_) => {
                 let share = cluster.process(node)?.waited()? / (recorder.now() - began);
                 recorder.note(format!("the threads waited for a CPU for {share:.2} s per second"));

@@ -1,6 +1,7 @@
 //! Runs a Raft cluster and its monitoring as real processes, injects seeded faults, and scores
 //! what an operator is told. See README.md. It needs Linux.
 
+mod canary;
 mod clients;
 mod cluster;
 mod fault;
@@ -19,13 +20,15 @@ mod report;
 mod routine;
 mod run;
 mod score;
+mod wrong_causes;
 
 use anyhow::{Context as _, ensure};
 use clap::{Parser, Subcommand};
 use cluster::Addresses;
-use plan::{Application, Kind, Plan};
+use plan::{Application, Kind, Plan, Title};
 use report::Run;
 use run::Recorder;
+use score::Score;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -52,6 +55,9 @@ struct Args {
     /// Send this many writes per second, instead of the number that the seed selects.
     #[arg(long, conflicts_with = "replay", value_parser = clap::value_parser!(u32).range(1..))]
     rate: Option<u32>,
+    /// Run with or without a canary, instead of letting the seed choose.
+    #[arg(long, conflicts_with = "replay")]
+    canary: Option<bool>,
     /// Run only the seeds of these kinds.
     #[arg(long, value_delimiter = ',')]
     kind: Vec<Kind>,
@@ -69,7 +75,7 @@ struct Args {
     #[arg(conflicts_with_all = ["seeds", "kind", "application", "prometheus", "record", "smoke"])]
     #[arg(conflicts_with_all = ["node", "raft_node", "tacho", "data", "list"])]
     replay: Vec<PathBuf>,
-    /// Require every check to pass in every run, whatever its target.
+    /// Require every check to pass in every run, whatever its target and wrong-causes.txt say.
     #[arg(long)]
     strict: bool,
     /// Make only the checks that a busy machine cannot fail, and run only the kinds that allow it.
@@ -170,9 +176,13 @@ fn run_and_print(plan: &Plan, args: &Args, setup: &Setup, slot: u16) -> Option<R
         }
         result
     });
-    let line = result.as_ref().map_or_else(|error| format!("ERROR {error:#}"), report::line);
-    print!("{plan} | {line}\n{details}");
-    Some((plan.kind, plan.application, result.ok()?))
+    match result {
+        Ok(score) => Some(conclude(plan.title(), score, &details, args)),
+        Err(error) => {
+            print!("{plan} | ERROR {error:#}\n{details}");
+            None
+        }
+    }
 }
 
 /// The same for a recording.
@@ -181,8 +191,16 @@ fn replay_and_print(path: &Path, args: &Args) -> Option<Run> {
     let replay::Outcome { title, score, timeline } =
         replay::in_child(path).inspect_err(print_error).ok()?;
     let details = if args.verbose { timeline.as_str() } else { "" };
+    Some(conclude(title, score, details, args))
+}
+
+/// Excuses the wrong cause of a listed seed, and prints the run's line.
+fn conclude(title: Title, mut score: Score, details: &str, args: &Args) -> Run {
+    if !args.strict && !args.smoke && wrong_causes::is_listed(&title) {
+        wrong_causes::excuse(&mut score);
+    }
     print!("{} | {}\n{details}", title.plan, report::line(&score));
-    Some((title.kind, title.application, score))
+    (title.kind, title.application, score)
 }
 
 fn main() -> ExitCode {
@@ -212,6 +230,9 @@ fn run_live(args: &Args) -> anyhow::Result<()> {
             && (!args.smoke || plan.kind.suits_smoke())
     };
     let mut plans: Vec<Plan> = plans.filter(is_selected).collect();
+    if let Some(is_wanted) = args.canary {
+        plans = plans.into_iter().map(|plan| plan.with_canary(is_wanted)).collect();
+    }
     if let Some(rate) = args.rate {
         plans
             .iter_mut()

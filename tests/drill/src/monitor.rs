@@ -2,6 +2,7 @@
 
 use crate::Setup;
 use crate::cluster::{Cluster, start};
+use crate::generated::DRILLED;
 use crate::operator::{self, View};
 use crate::plan::{DEFAULT_LATENCY, Plan};
 use crate::process::Process;
@@ -15,7 +16,8 @@ use std::time::SystemTime;
 pub fn start_fleet(cluster: &Cluster<'_>) -> anyhow::Result<Process> {
     let (config, webhook) = (cluster.directory.join("fleet.toml"), cluster.addresses.webhook());
     let text = format!("[notify.pager]\ntype = \"webhook\"\nurls = [\"http://{webhook}/\"]\n");
-    fs::write(&config, text + "[notify.log]\ntype = \"log\"\n" + &labelled_targets(cluster))?;
+    let targets = labelled_targets(cluster) + &canary_target(cluster);
+    fs::write(&config, text + "[notify.log]\ntype = \"log\"\n" + &targets)?;
     let mut command = tacho(cluster.setup, cluster.plan, &["fleet"])?;
     if cluster.setup.record.is_some() {
         command.arg("--journal-in").arg(cluster.directory);
@@ -48,12 +50,25 @@ fn labelled_targets(cluster: &Cluster<'_>) -> String {
     text
 }
 
+fn canary_target(cluster: &Cluster<'_>) -> String {
+    if !cluster.plan.has_canary {
+        return String::new();
+    }
+    let address = cluster.addresses.canary();
+    let mut text = format!("[sources.canary]\ntype = 'page'\nurl = 'http://{address}/metrics'\n");
+    if let Some(name) = cluster.plan.scenario.as_ref().and_then(|scenario| scenario.cluster_label) {
+        text += &format!("labels.{name} = {DRILLED:?}\n");
+    }
+    text
+}
+
 /// Starts Prometheus with the generated files, and an Alertmanager that posts to the webhook.
 pub fn start_prometheus(cluster: &Cluster<'_>) -> anyhow::Result<Vec<Process>> {
     let (addresses, directory) = (cluster.addresses, cluster.directory.join("prometheus"));
     let mut generate = tacho(cluster.setup, cluster.plan, &["generate", "prometheus"])?;
     generate.arg("--interval=15s").arg("--out").arg(&directory);
     let targets = (0..cluster.nodes.len()).map(|node| cluster.scrape_address(node));
+    let targets = targets.chain(cluster.plan.has_canary.then(|| addresses.canary()));
     let output = generate.args(targets.map(|target| format!("--target={target}"))).output()?;
     ensure!(output.status.success(), "tacho generate: {}", String::from_utf8_lossy(&output.stderr));
 

@@ -6,6 +6,11 @@ use clap::ValueEnum;
 use fastrand::Rng;
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use std::ops::Range;
+
+/// The number of kinds that take turns. Another number would change what every seed does.
+const KINDS_IN_TURN: u64 = Kind::Distant as u64 + 1;
+const DEAD_LISTENER_SEEDS: Range<u64> = 10_000..10_100;
 
 /// What happens in a run. Consecutive seeds take the kinds in turn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Deserialize, Serialize)]
@@ -52,19 +57,23 @@ pub enum Kind {
     WrongClock,
     UnequalDisks,
     Distant,
-    /// Has seeds of its own.
+    // These have seeds of their own.
+    DeadListeners,
     #[value(skip)]
     Generated,
 }
 
 impl Kind {
     pub fn of(seed: u64) -> Self {
-        Self::value_variants()[seed as usize % Self::value_variants().len()]
+        if DEAD_LISTENER_SEEDS.contains(&seed) {
+            return Self::DeadListeners;
+        }
+        Self::value_variants()[(seed % KINDS_IN_TURN) as usize]
     }
 
     /// Whether all nodes have the same fault.
     pub fn strikes_all(self) -> bool {
-        matches!(self, Self::KillAll | Self::DeadlockAll | Self::AllDisksSlow)
+        matches!(self, Self::KillAll | Self::DeadlockAll | Self::AllDisksSlow | Self::DeadListeners)
     }
 
     /// Whether a run can be completed, and its fault shows, however slow the machine is.
@@ -143,6 +152,7 @@ pub struct Plan {
     pub writes_per_second: u32,
     /// The clients that share those writes. Each has one in flight at most.
     pub clients: u32,
+    pub has_canary: bool,
     pub heartbeat_ms: u64,
     pub election_ms: u64,
     pub rpc_timeout_ms: u64,
@@ -163,6 +173,18 @@ pub struct Title {
     pub plan: String,
 }
 
+impl Title {
+    /// Names the run's recording, and its line in the list of wrong causes.
+    pub fn name(&self) -> String {
+        format!("{}-{}", self.kind, self.seed)
+    }
+}
+
+/// Gives half of the seeds a canary, independently of their other choices.
+pub fn chooses_canary(seed: u64) -> bool {
+    Rng::with_seed(seed.wrapping_mul(0xbf58_476d_1ce4_e5b9).rotate_left(27)).bool()
+}
+
 impl Plan {
     pub fn new(seed: u64) -> Self {
         use Kind::*;
@@ -177,7 +199,7 @@ impl Plan {
 
         // Each kind strikes the leader in every other round of seeds, and takes the applications in
         // turn. So six rounds have every combination.
-        let turn = seed / Kind::value_variants().len() as u64 + kind as u64;
+        let turn = if kind == DeadListeners { seed } else { seed / KINDS_IN_TURN + kind as u64 };
         // Only `tests/raft-node` has the hooks for these. A wiped follower stops openraft's leader.
         let needs_raft = matches!(kind, Deadlock | DeadlockAll | Overload | Wipe)
             || (kind == ElectionStorm && !variant);
@@ -229,7 +251,7 @@ impl Plan {
             _ => 2,
         };
         let heartbeat_ms = if kind == Distant { 400 } else { 50 * random.u64(2..=5) };
-        Self {
+        let plan = Self {
             seed,
             kind,
             application,
@@ -251,8 +273,16 @@ impl Plan {
             pre_vote: random.bool(),
             plain_raft: random.u8(..4) == 0 && application == Application::Openraft,
             variant,
+            has_canary: false,
             random,
-        }
+        };
+        plan.with_canary(kind == DeadListeners || chooses_canary(seed))
+    }
+
+    /// A storm of short timeouts never has a canary, whose writes would keep the followers from campaigning.
+    pub fn with_canary(self, is_wanted: bool) -> Self {
+        let is_storm = self.faults.iter().any(|(_, fault)| *fault == Fault::ShortTimeouts);
+        Self { has_canary: is_wanted && !is_storm, ..self }
     }
 
     pub fn title(&self) -> Title {
@@ -312,6 +342,7 @@ fn faults_of(kind: Kind, voters: usize, random: &mut Rng) -> Vec<Fault> {
         Kind::Kill | Kind::KillAll | Kind::ClockAndKill => Fault::Kill,
         Kind::CrashLoop => Fault::CrashLoop(1_000 * random.u64(5..=10)),
         Kind::Wipe => Fault::Wipe,
+        Kind::DeadListeners => Fault::DeadListener,
         Kind::ElectionStorm => Fault::ShortTimeouts,
         Kind::Deadlock | Kind::DeadlockAll => Fault::Deadlock,
         Kind::ShortPauses => Fault::ShortPauses(50 * random.u64(6..=9)),
@@ -371,7 +402,7 @@ impl fmt::Display for Plan {
         let flag = |is_set, text| if is_set { text } else { "" };
         write!(
             f,
-            "{:>4} {:<17} {:<10} {}{} {}/s {}/{}ms{}{}{} |",
+            "{:>4} {:<17} {:<10} {}{} {}/s {}/{}ms{}{}{}{} |",
             self.seed,
             self.kind,
             self.application,
@@ -383,6 +414,7 @@ impl fmt::Display for Plan {
             flag(self.pre_vote, " pre-vote"),
             flag(self.plain_raft, " plain"),
             flag(self.is_long, " long"),
+            flag(self.has_canary, " canary"),
         )?;
         if let Some(scenario) = &self.scenario {
             return scenario.describe(self, f);

@@ -1,6 +1,6 @@
 //! What happened in a run, and what was said about it. All times are in seconds.
 
-use crate::clients::Request;
+use crate::clients::{Outcome, Request};
 use crate::fault::{Answer, Truth};
 use crate::operator::{Alert, Diagnosis, Row, View};
 use crate::plan::Kind;
@@ -13,6 +13,10 @@ const GAP: f64 = 1.5;
 /// A beginning and an end.
 pub type Span = (f64, f64);
 
+pub fn overlap(a: Span, b: Span) -> bool {
+    a.0 <= b.1 && b.0 <= a.1
+}
+
 /// The times that depend on how often the nodes are scraped.
 #[derive(Clone, Copy, Debug)]
 pub struct Pace {
@@ -24,7 +28,7 @@ pub struct Pace {
     pub shortest_watch: f64,
     pub stable: f64,
     pub longest_watch: f64,
-    /// How much longer than usual a routine operation is watched.
+    /// How much longer than usual a routine operation is watched, and a page may take.
     pub extra_watch: f64,
     /// How long a wrong cause may stand.
     pub tolerance: f64,
@@ -80,7 +84,7 @@ pub struct Sample {
 pub struct Record {
     pub kind: Option<Kind>,
     pub pace: Pace,
-    /// When the fleet started, if that was after the clients.
+    /// When the monitoring started.
     pub watched: f64,
     pub nodes: Vec<Identity>,
     /// When the first fault or the routine operation began.
@@ -98,6 +102,12 @@ pub struct Record {
     pub requests: Vec<Request>,
     /// Those of the second cluster.
     pub neighbour: Vec<Request>,
+    /// Those of the canary, if the run has one.
+    pub canary: Vec<Request>,
+    /// Until when each node was last stopped or starved, so that requests waited in its sockets.
+    pub stopped_until: BTreeMap<usize, f64>,
+    /// Whether this is a rolling restart in which each leader hands over before it stops.
+    pub hands_over: bool,
     /// A write that takes longer is slow.
     pub expected_latency: f64,
     /// The most time that a thread of the drill lost to the machine in 5 s of sleeping.
@@ -133,6 +143,21 @@ impl Record {
             None if !has_quorum => self.quorum_gaps.push((at, f64::INFINITY)),
             _ => {}
         }
+    }
+
+    pub fn note_stopped(&mut self, node: usize, at: f64, is_stopped: bool) {
+        if is_stopped {
+            self.stopped_until.insert(node, f64::INFINITY);
+        } else if let Some(until) = self.stopped_until.get_mut(&node) {
+            *until = until.min(at);
+        }
+    }
+
+    /// Returns the entry of the log for a write that has just ended.
+    pub fn request(&self, (start, end): Span, outcome: Outcome) -> Request {
+        let has_run = |node| self.stopped_until.get(&node).is_none_or(|until| *until < start);
+        let request = Request::new(start, end, outcome.accepted_by);
+        if outcome.first_answered_by.is_some_and(has_run) { request } else { request.unseen() }
     }
 
     /// The truths that a diagnosis must find. A routine operation has none.

@@ -40,6 +40,10 @@ pub struct Header {
     pub watched: f64,
     #[serde(default)]
     pub quorum_gaps: Vec<Span>,
+    #[serde(default)]
+    pub canary: Vec<Request>,
+    #[serde(default)]
+    pub hands_over: bool,
 }
 
 impl Header {
@@ -59,6 +63,8 @@ impl Header {
             neighbour: record.neighbour.clone(),
             watched: record.watched,
             quorum_gaps: record.quorum_gaps.clone(),
+            canary: record.canary.clone(),
+            hands_over: record.hands_over,
         }
     }
 
@@ -78,6 +84,8 @@ impl Header {
             neighbour: self.neighbour.clone(),
             watched: self.watched,
             quorum_gaps: self.quorum_gaps.clone(),
+            canary: self.canary.clone(),
+            hands_over: self.hands_over,
             ..Record::default()
         }
     }
@@ -164,8 +172,7 @@ pub struct Recording {
 
 impl Recording {
     pub fn save(&self, directory: &Path) -> anyhow::Result<()> {
-        let Title { kind, seed, .. } = self.header.title;
-        let path = directory.join(format!("{kind}-{seed}.{EXTENSION}"));
+        let path = directory.join(self.header.title.name()).with_extension(EXTENSION);
         fs::write(&path, self.encode()?).with_context(|| format!("cannot write {}", path.display()))
     }
 

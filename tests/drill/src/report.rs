@@ -1,7 +1,7 @@
 //! Formats scores, and decides whether they meet the targets.
 
 use crate::plan::{Application, Kind};
-use crate::score::{Check, Remark, Score};
+use crate::score::{Check, Score};
 use anyhow::ensure;
 use std::collections::BTreeMap;
 
@@ -21,6 +21,11 @@ pub fn line(score: &Score) -> String {
         [] => verdict,
         checks => format!("{verdict}, NOT JUDGED on a disturbed machine: {checks:?}"),
     };
+    let verdict = match &score.excused {
+        None => verdict,
+        Some(failures) if failures.is_empty() => format!("{verdict}, LISTED but right"),
+        Some(failures) => format!("{verdict}, LISTED {failures:?}"),
+    };
     let times = [
         ("diagnosed", score.diagnosed),
         ("paged", score.paged),
@@ -29,8 +34,8 @@ pub fn line(score: &Score) -> String {
     ];
     let times = times.iter().filter_map(|(name, time)| Some(format!("{name} {:.0} s", (*time)?)));
     let leaders = (score.new_leaders > 1).then(|| format!("{} new leaders", score.new_leaders));
-    let remarks = score.remarks.iter().map(|remark| format!("{remark:?}"));
-    let figures: Vec<_> = times.chain(leaders).chain(remarks).collect();
+    let first_page = score.first_page.as_ref().map(|name| format!("first page {name}"));
+    let figures: Vec<_> = times.chain(leaders).chain(first_page).collect();
     format!("{verdict} | {} | {}", figures.join(", "), score.sentence)
 }
 
@@ -74,11 +79,6 @@ pub fn table(runs: &[Run]) -> String {
         let paged = spread(scores.iter().filter_map(|score| score.paged).collect());
         table += &format!("{name:17}{cells}{diagnosed:>11}{paged:>11}\n");
     }
-    let mut remarks = BTreeMap::<Remark, usize>::new();
-    for remark in runs.iter().flat_map(|run| &run.2.remarks) {
-        *remarks.entry(*remark).or_default() += 1;
-    }
-    table.extend(remarks.iter().map(|(remark, runs)| format!("Runs with {remark:?}: {runs}\n")));
     table
 }
 
@@ -113,7 +113,6 @@ fn missed_targets(runs: &[Run], uses_prometheus: bool) -> Vec<Check> {
     let is_missed = |check: &Check| {
         let (scores, percent) = match check {
             Check::Node | Check::Cause | Check::Past => (&informed, right),
-            Check::Pages => (&informed, 100),
             Check::Truthful => (&all, 99),
             _ => (&all, 100),
         };
@@ -163,9 +162,9 @@ mod tests {
     }
 
     #[test]
-    fn without_the_optional_calls_a_fault_may_be_missed_but_not_misreported() {
+    fn without_the_optional_calls_a_cause_may_be_missed_but_not_misreported() {
         let is_excused = |check: &Check| !misses(*check, 1, Application::RaftBasic, false);
         let excused = Vec::from_iter(Check::ALL.into_iter().filter(is_excused));
-        assert_eq!(excused, [Check::Node, Check::Cause, Check::Past, Check::Pages]);
+        assert_eq!(excused, [Check::Node, Check::Cause, Check::Past]);
     }
 }

@@ -11,6 +11,9 @@ use anyhow::{Context as _, bail, ensure};
 use serde_json::json;
 use std::time::{Duration, Instant};
 
+/// The seconds within which a change of the leader could page.
+const ELECTION_WATCH: f64 = 30.0;
+
 /// Performs the plan's operation, and returns for how many more seconds to watch for alerts.
 pub fn perform(cluster: &mut Cluster<'_>, recorder: &Recorder) -> anyhow::Result<f64> {
     let plan = cluster.plan;
@@ -19,6 +22,7 @@ pub fn perform(cluster: &mut Cluster<'_>, recorder: &Recorder) -> anyhow::Result
     match plan.kind {
         // In the variant, a leader hands over before it stops.
         Kind::RollingRestart => {
+            recorder.record().hands_over = plan.variant;
             let mut order: Vec<usize> = (0..plan.nodes.len()).collect();
             random.shuffle(&mut order);
             for node in order {
@@ -29,6 +33,7 @@ pub fn perform(cluster: &mut Cluster<'_>, recorder: &Recorder) -> anyhow::Result
                 cluster.wait_until_caught_up(node)?;
                 sleep(2.0 * random.f64())?;
             }
+            return Ok(ELECTION_WATCH);
         }
         // In the variant, the newcomer becomes a voter.
         Kind::Join => {
@@ -44,7 +49,7 @@ pub fn perform(cluster: &mut Cluster<'_>, recorder: &Recorder) -> anyhow::Result
             let others: Vec<u64> = voters().filter(|id| *id != cluster.id(subject)).collect();
             cluster.ask_leader(&json!({ "set_voters": others }))?;
             recorder.set_outsider(Some(subject));
-            return Ok(30.0);
+            return Ok(ELECTION_WATCH);
         }
         Kind::SnapshotTransfer => {
             transfer_snapshot(cluster, recorder, Duration::from_secs(random.u64(14..=20)))?;
@@ -52,7 +57,7 @@ pub fn perform(cluster: &mut Cluster<'_>, recorder: &Recorder) -> anyhow::Result
         }
         Kind::LeaderTransfer => {
             cluster.make_leader(subject)?;
-            return Ok(20.0);
+            return Ok(ELECTION_WATCH);
         }
         // The scrape is refused, or in the variant it times out.
         Kind::FailedScrape => {

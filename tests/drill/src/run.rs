@@ -1,6 +1,6 @@
 //! One run: starts a cluster, applies the plan, and records what clients and operators see.
 
-use crate::clients::{Client, Request};
+use crate::clients::{Client, Outcome, Request};
 use crate::cluster::{Addresses, Cluster};
 use crate::fault::{Answer, Fault, Truth};
 use crate::inject::{self, Injection};
@@ -9,8 +9,8 @@ use crate::plan::{LEADER, Plan};
 use crate::process::{sleep, uptime, wait_until};
 use crate::record::{Identity, Pace, Record, Sample};
 use crate::recording::{Header, Recording};
-use crate::score::Score;
-use crate::{Setup, generated, monitor, routine};
+use crate::score::{Score, is_outage_unfinished};
+use crate::{Setup, canary, generated, monitor, routine};
 use anyhow::Context as _;
 use std::fs;
 use std::path::Path;
@@ -23,6 +23,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 const LONG_WATCH: f64 = 180.0;
 /// The seconds for which a cluster is watched after it has recovered.
 const RECOVERY_WATCH: f64 = 30.0;
+
+/// Selects one of the logs of writes.
+type Log = fn(&mut Record) -> &mut Vec<Request>;
 
 /// Collects the [`Record`] of a run from its threads.
 pub struct Recorder {
@@ -66,6 +69,22 @@ impl Recorder {
         self.record().outsiders.push((self.now(), node));
     }
 
+    pub fn note_stopped(&self, node: usize, is_stopped: bool) {
+        self.record().note_stopped(node, self.now(), is_stopped);
+    }
+
+    /// Adds a write that has just ended to `log`.
+    pub fn log(&self, log: Log, start: f64, outcome: Outcome) {
+        let end = self.now();
+        let mut record = self.record();
+        let request = record.request((start, end), outcome);
+        log(&mut record).push(request);
+    }
+
+    pub fn is_outage_unfinished(&self) -> bool {
+        is_outage_unfinished(&self.record(), self.now())
+    }
+
     /// Calls `step` every `period` seconds, or as often as it can, until the run is over.
     fn repeat(&self, period: f64, mut step: impl FnMut()) {
         while !self.is_over.load(Ordering::Relaxed) {
@@ -99,18 +118,15 @@ impl Recorder {
         &'a self,
         scope: &'a thread::Scope<'a, '_>,
         cluster: &Cluster<'_>,
-        log: fn(&mut Record) -> &mut Vec<Request>,
+        log: Log,
     ) -> anyhow::Result<()> {
         let Plan { clients, writes_per_second, .. } = *cluster.plan;
         let period = f64::from(clients) / f64::from(writes_per_second);
         for _ in 0..clients {
-            let nodes = (0..cluster.nodes.len()).map(|node| cluster.addresses.service(node));
-            let mut client = Client::new(nodes.collect());
+            let mut client = Client::new(cluster);
             let write = move || {
                 let start = self.now();
-                let leader = client.write();
-                let request = Request::new(start, self.now(), leader);
-                log(&mut self.record()).push(request);
+                self.log(log, start, client.write());
             };
             scope.spawn(move || self.repeat(period, write));
             sleep(period / f64::from(clients))?;
@@ -183,8 +199,10 @@ pub fn run(
             recorder.start_clients(scope, &other, |record| &mut record.neighbour)?;
             cluster.neighbour = Some(Box::new(other));
         }
+        let _canary = plan.has_canary.then(|| canary::start(&cluster)).transpose()?;
         if plan.scenario.as_ref().is_none_or(|scenario| scenario.fleet_start.is_none()) {
             cluster.start_monitors()?;
+            recorder.record().watched = recorder.now();
         }
         recorder.record().nodes = identities(&cluster, "");
         recorder.set_outsider(plan.newcomer);
@@ -232,6 +250,7 @@ pub fn run(
     // Leave out what was seen while the nodes were being stopped.
     record.requests.retain(|request| request.end() <= length);
     record.neighbour.retain(|request| request.end() <= length);
+    record.canary.retain(|request| request.end() <= length);
     record.samples.retain(|sample| sample.at <= length);
     if let Some(directory) = &setup.record {
         let start = recorder.started.duration_since(UNIX_EPOCH)?;
@@ -293,7 +312,8 @@ fn endure(
     let may_end_early = setup.smoke || !(plan.is_long || setup.record.is_some());
     let is_settled =
         || may_end_early && score(setup, &recorder.record(), recorder.now()).is_settled;
-    while recorder.now() - start < limit && !is_settled() {
+    let awaits_oracle = || !setup.smoke && recorder.is_outage_unfinished();
+    while (recorder.now() - start < limit && !is_settled()) || awaits_oracle() {
         injection.sustain(cluster)?;
     }
     let incident = SystemTime::now();

@@ -5,9 +5,10 @@ mod play;
 pub use play::play;
 
 use crate::fault::Fault;
-use crate::plan::{Application, Kind, LEADER, Plan, name_nodes};
+use crate::plan::{Application, Kind, LEADER, Plan, chooses_canary, name_nodes};
 use fastrand::Rng;
 use std::fmt;
+use test_support::oracle;
 
 /// The nodes that get a fault.
 #[derive(Clone, Debug, PartialEq)]
@@ -82,15 +83,20 @@ impl Strike {
 /// The time that a command takes in a run with an overload.
 const WORK_MS: u32 = 40;
 
+/// Outlasts the time for which the oracle allows a page after the clients have recovered.
+const LONG_RECOVERY: f64 = oracle::MEMORY.as_secs_f64() + 15.0;
+
 /// The value of [`Scenario::cluster_label`] on the second cluster.
 pub const NEIGHBOUR: &str = "green";
+/// Its value on the cluster that has the faults, and on its canary.
+pub const DRILLED: &str = "blue";
 
 /// What a generated run adds to its [`Plan`]. Times are in seconds.
 #[derive(Debug)]
 pub struct Scenario {
     strikes: Vec<Strike>,
     pub warm_up: f64,
-    /// When all faults end, and for how long the run then goes on.
+    /// When all faults end, unless the oracle needs more of them, and for how long the run then goes on.
     length: f64,
     recovery: f64,
     /// When the fleet starts, if that is after the faults.
@@ -125,7 +131,7 @@ impl Scenario {
             ],
             length: fleet_start.unwrap_or(0.0) + f64::from(random.u8(40..=55)),
             // Only a long recovery shows a page that does not end.
-            recovery: if random.u8(..12) == 0 { 105.0 } else { 30.0 },
+            recovery: if random.u8(..12) == 0 { LONG_RECOVERY } else { 30.0 },
             strikes,
             warm_up,
             fleet_start,
@@ -146,7 +152,7 @@ impl Scenario {
 
     /// Returns the labels of a node's target.
     pub fn labels(&self, node: usize, is_neighbour: bool) -> Vec<(&'static str, String)> {
-        let cluster = if is_neighbour { NEIGHBOUR } else { "blue" };
+        let cluster = if is_neighbour { NEIGHBOUR } else { DRILLED };
         let labels = [
             (self.cluster_label, cluster.to_owned()),
             (self.node_labels[0], format!("{cluster}-{node}")),
@@ -186,6 +192,7 @@ impl Plan {
         Self {
             work_ms: if overloads { WORK_MS } else { 0 },
             scenario: Some(scenario),
+            has_canary: chooses_canary(seed),
             ..Self::healthy(seed, voters, application, random)
         }
     }
@@ -213,6 +220,7 @@ impl Plan {
             faults: Vec::new(),
             scenario: None,
             is_long: false,
+            has_canary: false,
             wrong_clock: None,
             work_ms: 0,
             writes_per_second,

@@ -33,7 +33,7 @@ pub fn play(
     let mut nodes = Vec::from_iter(cluster.nodes.iter().map(|_| NodeState::default()));
     // The nodes that each strike affects now.
     let mut struck = vec![Vec::new(); strikes.len()];
-    while recorder.now() - began < scenario.length {
+    while recorder.now() - began < scenario.length || recorder.is_outage_unfinished() {
         let (at, mut restarting) = (recorder.now() - began, Vec::new());
         for (strike, victims) in strikes.iter().zip(&mut struck) {
             if !strike.is_on(at) {
@@ -119,8 +119,7 @@ impl NodeState {
             }
             // The ID of a process that has exited may be another's.
             if !cluster.has_exited(node) {
-                let signal = if has(Fault::Pause) { libc::SIGSTOP } else { libc::SIGCONT };
-                cluster.process(node)?.signal(signal);
+                cluster.set_paused(node, has(Fault::Pause))?;
             }
         }
         let mut flood = self.flood.take();

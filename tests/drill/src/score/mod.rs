@@ -5,7 +5,7 @@ mod smoke;
 #[cfg(test)]
 mod tests;
 
-pub use paging::Remark;
+pub use paging::is_outage_unfinished;
 
 use crate::fault::{Answer, Truth};
 use crate::operator::{Alert, Diagnosis, Row, View};
@@ -14,9 +14,9 @@ use crate::record::Record;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Writes that fail or are slow for this long are an outage, which must page.
+/// Writes that fail or are slow for this long are more than an election explains.
 pub const OUTAGE: f64 = 15.0;
-/// If clients suffer for less than this, as in an election, one lost replica must not page.
+/// If clients suffer for this long before the fault, the machine is too busy.
 const BLIP: f64 = 8.0;
 /// The time in which a surviving node must report a lost quorum.
 const QUORUM_DEADLINE: f64 = 15.0;
@@ -40,17 +40,15 @@ pub enum Check {
     Truthful,
     /// No fault ever has two rows.
     OneRow,
-    /// An outage pages.
+    /// A lost quorum pages.
     Pages,
-    /// A minute in which over a tenth of the requests fail or are late pages in time.
+    /// A page comes in time whenever the oracle requires one.
     Unserved,
-    /// Nothing pages while under a hundredth do and there is a quorum, nor for a single election.
+    /// No page is firing while the oracle forbids one.
     Served,
     /// A surviving node reports a lost quorum in time.
     Quorum,
-    /// One faulty node does not page if clients hardly suffer.
-    Warns,
-    /// A routine operation fires nothing critical, on the fleet or on a node.
+    /// A routine operation that spares the clients fires nothing critical, on the fleet or on a node.
     Quiet,
     /// A node outside the membership fires nothing, and has no row in the fleet.
     Outsider,
@@ -59,11 +57,11 @@ pub enum Check {
 }
 
 impl Check {
-    pub const ALL: [Self; 16] = {
+    pub const ALL: [Self; 15] = {
         use Check::*;
         [
             Fair, Before, Node, Cause, Past, Innocent, Truthful, OneRow, Pages, Unserved, Served,
-            Quorum, Warns, Quiet, Outsider, Noticed,
+            Quorum, Quiet, Outsider, Noticed,
         ]
     };
 }
@@ -74,10 +72,13 @@ pub struct Score {
     pub verdicts: BTreeMap<Check, Result<(), String>>,
     /// The checks that do not count, because the machine disturbed the run.
     pub unjudged: Vec<Check>,
-    pub remarks: BTreeSet<Remark>,
+    /// The failures that do not count, if the seed is listed for a wrong cause.
+    pub excused: Option<BTreeMap<Check, String>>,
     /// The time until the first row became right and stayed so.
     pub diagnosed: Option<f64>,
     pub paged: Option<f64>,
+    /// The name of the alert that paged first.
+    pub first_page: Option<String>,
     pub quorum_reported: Option<f64>,
     /// The longest period of failed or slow writes.
     pub suffered: f64,
@@ -106,11 +107,11 @@ impl Score {
         let pages = record.notifications.iter();
         let pages = pages.filter(|(_, alert)| alert.is_firing() && alert.is_critical());
         let (early_pages, pages): (Vec<_>, Vec<_>) = pages.partition(|(at, _)| *at < began);
-        let page_names = || pages.iter().map(|(_, alert)| alert.name());
         let last = record.fleet().rfind(|sample| sample.at <= ended);
         let mut score = Self {
             suffered,
             paged: pages.first().map(|(at, _)| at - began),
+            first_page: pages.first().map(|(_, alert)| alert.name().to_owned()),
             new_leaders: record.leaders_since(began).len(),
             sentence: last.map(|last| sentence(&last.view)).unwrap_or_default(),
             ..Self::default()
@@ -130,26 +131,10 @@ impl Score {
         let is_outage = suffered >= OUTAGE || record.quorum_lost.is_some();
         let is_starved = record.suffering(0.0, began).0 >= BLIP || (is_outage && faults.is_empty());
         score.verdicts.insert(Check::Fair, require(!is_starved, "use fewer jobs"));
-        let has_paged = score.paged.is_some_and(|after| began + after <= ended);
-        let is_generated = record.kind == Some(Kind::Generated);
-        if is_generated {
-            let verdict = require(has_paged, "no page");
-            score.verdicts.extend(record.quorum_lost.map(|_| (Check::Pages, verdict)));
-        } else if faults.is_empty() {
-            let samples = record.samples.iter().filter(|sample| sample.at >= began);
-            let alerts = samples.flat_map(|sample| sample.view.alerts());
-            let critical = alerts.filter(|alert| alert.is_critical()).map(Alert::name);
-            score.verdicts.insert(Check::Quiet, unless(critical.chain(page_names())));
-        } else if is_outage {
-            score.verdicts.insert(Check::Pages, require(has_paged, "no page"));
-        } else if faults.iter().all(|f| f.answer != Answer::NoNode && f.nodes == faults[0].nodes)
-            && record.suffering(began, now).0 < BLIP
-        {
-            score.verdicts.insert(Check::Warns, unless(page_names()));
-        }
         score.judge_paging(record, now);
-        // A generated fault may be too mild to show, or be hidden by another.
-        if !faults.is_empty() && !is_generated {
+        // A generated fault may be too mild to show, or be hidden by another. No node sees a dead listener.
+        let has_evidence = !matches!(record.kind, Some(Kind::Generated | Kind::DeadListeners));
+        if !faults.is_empty() && has_evidence {
             score.judge_rows(record, ended);
             score.judge_quorum(record);
         }

@@ -1,104 +1,86 @@
-//! Judges the pages by the clients' own log. README.md states the rule.
+//! Judges the pages by the clients' own log, with the [`oracle`]. README.md states the rule.
 
-use super::{BLIP, Check, OUTAGE, Score, require};
+use super::{Check, Score, require, unless};
 use crate::clients::Request;
 use crate::generated::NEIGHBOUR;
 use crate::operator::Alert;
 use crate::plan::Kind;
-use crate::record::{Record, Sample, Span, bad_periods};
-use serde::{Deserialize, Serialize};
+use crate::record::{Record, Sample, Span, overlap};
+use std::time::Duration;
+use test_support::oracle::{self, GRACE, MEMORY};
 
 const MINUTE: f64 = 60.0;
-/// How long after a bad minute its page may come.
-const GRACE: f64 = 30.0;
-/// A minute with fewer requests needs no page.
-const MIN_REQUESTS: usize = 30;
-/// The time between the minutes that are judged.
-const STEP: f64 = 0.25;
+/// No fault is prolonged beyond this: the oracle's two minutes, after the latest onset or start of a fleet.
+const LONGEST_FAULT: f64 = 135.0;
+/// A lost quorum has at least as long to page as requests that all suffer.
+const QUORUM_PAGE_DEADLINE: f64 = 45.0;
 
-/// A case in which the rule contradicts itself or another check, or says nothing. Reports count them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
-pub enum Remark {
-    /// A single election or a rolling restart cost over a tenth of a minute's requests.
-    CostlyElection,
-    /// A page was firing after a good minute, for no longer than [`GRACE`].
-    LingeringPage,
-    /// The run ended before the page for a bad minute was due, and none had come.
-    EndedEarly,
-    /// A bad minute needed a page that `Warns` or `Quiet` would forbid.
-    Overruled,
-    /// Some minutes allowed a page, and none needed one.
-    Undecided,
+/// What the oracle is told about one cluster.
+struct Service {
+    /// The requests that the monitoring can know of: a log for the clients, and one for the canary.
+    visible: [Vec<oracle::Request>; 2],
+    /// All requests that have suffered.
+    suffered: Vec<oracle::Request>,
+    no_quorum: Vec<Span>,
+    watched: Duration,
 }
 
-#[derive(Clone, Copy, PartialEq)]
-enum Need {
-    Page,
-    Silence,
-    Either,
-}
-
-struct Minute {
-    end: f64,
-    sent: usize,
-    bad: usize,
-    /// Whether over a tenth of its requests were bad.
-    is_bad: bool,
-    need: Need,
-}
-
-fn overlap(a: Span, b: Span) -> bool {
-    a.0 <= b.1 && b.0 <= a.1
-}
-
-/// Returns the time for which clients suffered from each change of the node that serves them.
-fn elections(sorted: &[Request], latency: f64) -> Vec<Span> {
-    let periods = bad_periods(sorted, latency, (0.0, f64::INFINITY));
-    let good = Vec::from_iter(sorted.iter().filter(|request| !request.is_bad(latency)));
-    let changes = good.windows(2).filter(|pair| pair[0].node() != pair[1].node());
-    let cost = |gap: Span| {
-        let periods = periods.iter().copied().filter(|period| overlap(*period, gap));
-        periods.reduce(|first, last| (first.0, last.1)).unwrap_or((gap.1, gap.1))
-    };
-    changes.map(|pair| cost((pair[0].start(), pair[1].start()))).collect()
-}
-
-/// Returns the minutes that end before `now`. A request belongs to those in which it was sent.
-fn minutes(record: &Record, log: &[Request], no_quorum: &[Span], now: f64) -> Vec<Minute> {
-    let mut log = log.to_vec();
-    log.sort_by(|a, b| a.start().total_cmp(&b.start()));
-    let elections = elections(&log, record.expected_latency);
-    log.retain(|request| request.start() >= record.watched);
-    let bad_log = Vec::from_iter(log.iter().copied().filter(|r| r.is_bad(record.expected_latency)));
-    let count = |log: &[Request], (from, to): Span| {
-        log.partition_point(|r| r.start() <= to) - log.partition_point(|r| r.start() < from)
-    };
-    let minute = |end: f64| {
-        let span = (end - MINUTE, end);
-        let (sent, bad) = (count(&log, span), count(&bad_log, span));
-        let elections = Vec::from_iter(elections.iter().filter(|it| overlap(**it, span)));
-        let (excused, is_short) = match elections[..] {
-            _ if record.kind == Some(Kind::RollingRestart) => (bad, true),
-            [&(from, to)] if to - from < OUTAGE => {
-                (count(&bad_log, (from.max(span.0), to.min(end))), to - from < BLIP)
+impl Service {
+    fn new(record: &Record, clients: &[Request], canary: &[Request]) -> Self {
+        let (mut visible, mut suffered) = ([Vec::new(), Vec::new()], Vec::new());
+        for (writes, log) in [clients, canary].into_iter().zip(&mut visible) {
+            for write in writes {
+                let request = oracle::Request {
+                    sent: Duration::from_secs_f64(write.start()),
+                    ended: Duration::from_secs_f64(write.end()),
+                    has_suffered: write.is_bad(record.expected_latency),
+                };
+                if write.has_reached_handler() || !canary.is_empty() {
+                    log.push(request);
+                }
+                if request.has_suffered {
+                    suffered.push(request);
+                }
             }
-            _ => (0, true),
-        };
-        let has_quorum = !no_quorum.iter().any(|gap| overlap(*gap, span));
-        // The part of a minute before the log begins counts as served, at the same rate.
-        let logged = (end - log.first().map_or(0.0, |first| first.start())).clamp(STEP, MINUTE);
-        let is_bad = sent >= MIN_REQUESTS && 10 * bad > (sent as f64 * MINUTE / logged) as usize;
-        let need = if has_quorum && 100 * (bad - excused) < sent.max(1) {
-            // While it lasts, a long election looks like the beginning of an outage.
-            if is_short || 100 * bad < sent { Need::Silence } else { Need::Either }
-        } else if is_bad {
-            Need::Page
-        } else {
-            Need::Either
-        };
-        Minute { end, sent, bad, is_bad, need }
+            log.sort_by_key(|request| request.sent);
+        }
+        let watched = Duration::from_secs_f64(record.watched);
+        Self { visible, suffered, no_quorum: Vec::new(), watched }
+    }
+
+    /// The cluster that has the faults.
+    fn drilled(record: &Record) -> Self {
+        let mut no_quorum = record.quorum_gaps.clone();
+        no_quorum.extend(record.quorum_lost.map(|at| (at, record.ended.unwrap_or(f64::INFINITY))));
+        Self { no_quorum, ..Self::new(record, &record.requests, &record.canary) }
+    }
+
+    /// Returns the spans until `now` in each of which a page must be firing at some time.
+    fn must_page(&self, now: f64) -> Vec<Span> {
+        let watched = self.watched..Duration::from_secs_f64(now);
+        let spans = self.visible.iter().flat_map(|log| oracle::must_page(log, watched.clone()));
+        spans.map(|span| (span.start.as_secs_f64(), span.end.as_secs_f64())).collect()
+    }
+
+    fn may_page(&self, at: f64) -> bool {
+        let remembered = (at - MEMORY.as_secs_f64(), at);
+        self.no_quorum.iter().any(|gap| overlap(*gap, remembered))
+            || oracle::may_page(&self.suffered, Duration::from_secs_f64(at))
+    }
+}
+
+/// Whether the faults must go on, because the clients suffer enough for a page but not yet for long enough.
+/// This does not depend on what the monitoring has said.
+pub fn is_outage_unfinished(record: &Record, now: f64) -> bool {
+    let service = Service::drilled(record);
+    let since = Duration::from_secs_f64(record.began.max(now - MINUTE));
+    let suffers = |log: &Vec<oracle::Request>| {
+        let recent = &log[log.partition_point(|request| request.sent < since)..];
+        5 * recent.iter().filter(|request| request.has_suffered).count() > recent.len()
     };
-    (0..=(now / STEP) as u32).map(|step| minute(STEP * f64::from(step))).collect()
+    now - record.began < LONGEST_FAULT
+        && service.visible.iter().any(suffers)
+        && service.must_page(now + GRACE.as_secs_f64()).is_empty()
 }
 
 /// Returns each page, from its notification until that of its end, or until the dashboard has no critical
@@ -124,60 +106,69 @@ impl Score {
         let is_neighbour = |value: &String| value == NEIGHBOUR;
         let (others, own): (Vec<_>, Vec<_>) =
             pages(record).partition(|(_, alert)| alert.labels.values().any(is_neighbour));
-        let mut no_quorum = record.quorum_gaps.clone();
-        no_quorum.extend(record.quorum_lost.map(|at| (at, record.ended.unwrap_or(now))));
-        let own_minutes = minutes(record, &record.requests, &no_quorum, now);
-        self.judge_minutes(record, &own_minutes, &own, now);
-        self.judge_minutes(record, &minutes(record, &record.neighbour, &[], now), &others, now);
-
-        let has = |need| own_minutes.iter().any(|minute| minute.need == need);
-        // Short pauses can hit many requests without an unbroken period of suffering, which `Warns` needs.
-        if has(Need::Page) || record.kind == Some(Kind::ShortPauses) && has(Need::Either) {
-            for check in [Check::Warns, Check::Quiet] {
-                self.remarks.extend(self.verdicts.remove(&check).map(|_| Remark::Overruled));
-            }
-        } else if has(Need::Either) && !self.verdicts.contains_key(&Check::Pages) {
-            self.remarks.insert(Remark::Undecided);
+        let service = Service::drilled(record);
+        self.judge_service(record, &service, &own, now);
+        if !record.neighbour.is_empty() {
+            self.judge_service(record, &Service::new(record, &record.neighbour, &[]), &others, now);
+        }
+        if let Some(lost) = record.quorum_lost {
+            let due = lost.max(record.watched) + QUORUM_PAGE_DEADLINE;
+            let span = (lost, due.max(record.ended.unwrap_or(now)));
+            let has_paged = own.iter().any(|(firing, _)| overlap(*firing, span));
+            self.add(Check::Pages, require(has_paged, "no page"));
+        }
+        if record.faults().next().is_none() {
+            self.judge_routine(record, &service);
         }
     }
 
-    fn judge_minutes(
+    fn judge_service(
         &mut self,
         record: &Record,
-        minutes: &[Minute],
+        service: &Service,
         pages: &[(Span, &Alert)],
         now: f64,
     ) {
-        let grace = GRACE + record.pace.extra_watch;
         let firing = |span: Span| {
             pages.iter().filter(move |page| overlap(page.0, span)).map(|page| page.1.name())
         };
-        // No other run loses data, and none violates safety.
-        let is_exempt = |name: &str| record.kind == Some(Kind::Wipe) && name == "RaftLogsLost";
-        let mut allowed_until = f64::NEG_INFINITY;
-        for &Minute { end, sent, bad, is_bad, need } in minutes {
-            let evidence = || format!("{bad} of {sent} bad at {:+.0} s", end - record.began);
-            if need != Need::Page && is_bad {
-                self.remarks.insert(Remark::CostlyElection);
-            }
-            if need == Need::Silence {
-                match firing((end - STEP, end)).find(|name| !is_exempt(name)) {
-                    None => self.add(Check::Served, Ok(())),
-                    Some(_) if end <= allowed_until => self.remarks.extend([Remark::LingeringPage]),
-                    Some(name) => self.add(Check::Served, Err(format!("{name}: {}", evidence()))),
-                }
-                continue;
-            }
-            allowed_until = end + grace;
-            if need == Need::Page {
-                let has_paged = firing((end - MINUTE, end + grace)).next().is_some();
-                if has_paged || end + grace <= now {
-                    self.add(Check::Unserved, require(has_paged, &evidence()));
-                } else {
-                    self.remarks.insert(Remark::EndedEarly);
-                }
+        let time = |at: f64| format!("{:+.0} s", at - record.began);
+        for (start, end) in service.must_page(now) {
+            let due = end + record.pace.extra_watch;
+            let has_paged = firing((start, due)).next().is_some();
+            if has_paged || due <= now {
+                let evidence = format!("no page from {} to {}", time(start), time(due));
+                self.add(Check::Unserved, require(has_paged, &evidence));
             }
         }
+
+        // No other run loses data, and none violates safety.
+        let is_exempt = |name: &str| record.kind == Some(Kind::Wipe) && name == "RaftLogsLost";
+        let seconds = (record.began.ceil() as u32..=now as u32).map(f64::from);
+        for at in pages.iter().map(|((start, _), _)| *start).chain(seconds) {
+            if at <= now && !service.may_page(at) {
+                let names = firing((at, at)).filter(|name| !is_exempt(name));
+                self.add(
+                    Check::Served,
+                    unless(names.map(|name| format!("{name} at {}", time(at)))),
+                );
+            }
+        }
+    }
+
+    /// Unlike `Served`, this also reads the nodes' own dashboards.
+    fn judge_routine(&mut self, record: &Record, service: &Service) {
+        let mut alerts =
+            Vec::from_iter(record.notifications.iter().map(|(at, alert)| (*at, alert)));
+        for sample in &record.samples {
+            alerts.extend(sample.view.alerts().map(|alert| (sample.at, alert)));
+        }
+        alerts
+            .retain(|(at, alert)| *at >= record.began && alert.is_firing() && alert.is_critical());
+        if !record.hands_over {
+            alerts.retain(|(at, _)| !service.may_page(*at));
+        }
+        self.add(Check::Quiet, unless(alerts.iter().map(|(_, alert)| alert.name())));
     }
 
     /// Keeps the first failure of a check.

@@ -18,7 +18,6 @@ impl Score {
         score.is_settled = noticed == Some(Ok(()));
         let is_disturbed = record.delay > MAX_DELAY || score.verdicts[&Check::Fair].is_err();
         score.verdicts.retain(|check, _| LIVE_ONLY.contains(check));
-        score.remarks.clear();
         if is_disturbed {
             score.unjudged = std::mem::take(&mut score.verdicts).into_keys().collect();
         }

@@ -1,7 +1,7 @@
 //! Shows that each verdict can pass and fail.
 
 use super::*;
-use crate::clients::Request;
+use crate::clients::{Outcome, Request};
 use crate::record::{Identity, Sample};
 
 const FLEET: Option<usize> = None;
@@ -173,8 +173,6 @@ fn the_cause_is_judged_before_the_recovery_and_in_hindsight() {
         record.hindsight = Some(View { health: String::new(), rows: vec![blames(id, "down")] });
         assert_eq!([Check::Past, Check::Innocent].map(|c| record.passes(c)), [Some(is_right); 2]);
     }
-    let late = Record { quorum_lost: Some(10.0), ..record }.notifies(40.0, "critical");
-    assert_eq!(late.passes(Check::Pages), Some(false));
 }
 
 #[test]
@@ -194,14 +192,14 @@ fn a_fault_has_one_row_and_a_shared_one_has_no_node() {
 }
 
 #[test]
-fn an_outage_pages() {
-    let outage = || Record::kill().suffers(16, 1.0);
-    assert_eq!(outage().notifies(30.0, "critical").passes(Check::Pages), Some(true));
-    assert_eq!(outage().notifies(30.0, "warning").passes(Check::Pages), Some(false));
-    assert_eq!(outage().notifies(5.0, "critical").passes(Check::Pages), Some(false));
-    assert_eq!(Record::kill().suffers(16, 3.0).passes(Check::Pages), None);
-    let idle = Record { quorum_lost: Some(10.0), ..Record::kill() };
-    assert_eq!(idle.passes(Check::Pages), Some(false));
+fn a_lost_quorum_pages_even_without_clients() {
+    let judge = |ended, at, severity| {
+        let record = Record { quorum_lost: Some(10.0), ended: Some(ended), ..Record::kill() };
+        record.notifies(at, severity).passes(Check::Pages).unwrap()
+    };
+    assert!(judge(40.0, 55.0, "critical") && judge(58.0, 56.0, "critical"));
+    assert!(!judge(40.0, 56.0, "critical") && !judge(40.0, 30.0, "warning"));
+    assert_eq!(Record::kill().suffers(16, 1.0).passes(Check::Pages), None);
 }
 
 #[test]
@@ -217,13 +215,10 @@ fn a_survivor_reports_a_lost_quorum_in_time() {
 }
 
 #[test]
-fn one_lost_replica_only_warns() {
-    let judge = |seconds, severity| {
-        Record::kill().suffers(seconds, 1.0).notifies(20.0, severity).passes(Check::Warns)
-    };
-    assert_eq!(judge(4, "warning"), Some(true));
-    assert_eq!(judge(4, "critical"), Some(false));
-    assert_eq!(judge(10, "critical"), None);
+fn a_rolling_restart_may_page_for_its_clients_unless_it_hands_over() {
+    let restart = || Record::routine().suffers(2, 8.0).notifies(30.0, "critical");
+    assert_eq!(restart().passes(Check::Quiet), Some(true));
+    assert_eq!(Record { hands_over: true, ..restart() }.passes(Check::Quiet), Some(false));
 }
 
 #[test]
@@ -290,19 +285,15 @@ fn a_smoke_run_may_be_late_on_a_disturbed_machine_but_not_silent() {
 }
 
 impl Record {
-    /// For five minutes, clients send `rate` writes per second. `answer` gives the accepting node by time.
-    fn logs(rate: f64, answer: impl Fn(f64) -> Option<usize>) -> Self {
-        let starts = (0..(300.0 * rate) as u32).map(|index| f64::from(index) / rate);
-        let requests = starts.map(|at| Request::new(at, at + 0.01, answer(at))).collect();
-        Self { requests, expected_latency: 0.25, ..Self::kill() }
-    }
-
-    /// From 100 s, writes fail for some `seconds`. Then the node `next` accepts them.
-    fn fails(rate: f64, seconds: f64, next: usize) -> Self {
-        Self::logs(
-            rate,
-            |at| if at < 100.0 { Some(0) } else { (at >= 100.0 + seconds).then_some(next) },
-        )
+    /// Clients send ten writes per second. From 100 s, every `nth` fails for some `seconds`.
+    fn fails(nth: u32, seconds: u32) -> Self {
+        let write = |index: u32| {
+            let at = f64::from(index) / 10.0;
+            let fails = (100..100 + seconds).contains(&(index / 10)) && index.is_multiple_of(nth);
+            Request::new(at, at + 0.01, (!fails).then_some(0))
+        };
+        let requests = (0..5_000).map(write).collect();
+        Self { requests, began: 100.0, expected_latency: 0.25, ..Self::kill() }
     }
 
     fn pages(mut self, from: f64, to: f64) -> Self {
@@ -313,67 +304,78 @@ impl Record {
     }
 
     fn in_the_end(&self, check: Check) -> Option<bool> {
-        Score::new(self, 300.0).verdicts.get(&check).map(Result::is_ok)
-    }
-
-    fn remarks(&self, now: f64) -> Vec<Remark> {
-        Score::new(self, now).remarks.into_iter().collect()
+        Score::new(self, 500.0).verdicts.get(&check).map(Result::is_ok)
     }
 }
 
 #[test]
-fn each_bad_minute_needs_a_page_in_time() {
+fn an_outage_needs_a_page_in_time_and_for_as_long_as_it_lasts() {
     let judge = |record: Record| record.in_the_end(Check::Unserved);
-    let stall = || Record::fails(10.0, 7.0, 0);
-    assert_eq!(judge(stall().pages(135.0, 140.0)), Some(true));
-    assert_eq!(judge(stall().pages(137.0, 140.0)), Some(false));
-    assert_eq!(judge(stall().notifies(110.0, "warning")), Some(false));
-    assert_eq!(judge(Record::fails(10.0, 100.0, 0).pages(110.0, 200.0)), Some(true));
-    assert_eq!(judge(Record::fails(10.0, 100.0, 0).pages(110.0, 150.0)), Some(false));
-    assert_eq!(judge(Record::fails(10.0, 6.0, 0)), None);
-    assert_eq!(judge(Record::fails(0.5, 100.0, 0)), Some(false));
-    assert_eq!(judge(Record::fails(0.45, 100.0, 0)), None);
-    assert_eq!(judge(Record { watched: 110.0, ..stall() }), None);
-    let late = Record { expected_latency: 0.005, ..Record::logs(1.0, |_| Some(0)) };
-    assert_eq!(judge(late), Some(false));
-    assert_eq!(stall().remarks(130.0), [Remark::EndedEarly, Remark::Overruled]);
+    assert_eq!(judge(Record::fails(1, 30).pages(145.0, 150.0)), Some(true));
+    assert_eq!(judge(Record::fails(1, 30).pages(146.0, 150.0)), Some(false));
+    assert_eq!(judge(Record::fails(1, 30).notifies(110.0, "warning")), Some(false));
+    assert_eq!(judge(Record::fails(1, 100).pages(110.0, 150.0)), Some(false));
+    assert_eq!(judge(Record::fails(1, 20)), None);
+    assert_eq!(judge(Record::fails(4, 120)), Some(false));
+    assert_eq!(judge(Record::fails(6, 120)), None);
+    assert_eq!(judge(Record { watched: 110.0, ..Record::fails(1, 30) }), None);
+    assert_eq!(judge(Record { expected_latency: 0.005, ..Record::fails(1, 0) }), Some(false));
 }
 
 #[test]
-fn good_minutes_with_a_quorum_allow_no_page() {
+fn writes_that_reach_no_handler_allow_a_page_and_need_one_only_with_a_canary() {
+    let mut record = Record::fails(1, 60);
+    for write in record.requests.iter_mut().filter(|write| write.node().is_none()) {
+        *write = write.unseen();
+    }
+    assert_eq!(record.in_the_end(Check::Unserved), None);
+    assert_eq!(record.clone().pages(130.0, 200.0).in_the_end(Check::Served), Some(true));
+    record.canary = Record::fails(1, 0).requests;
+    assert_eq!(record.in_the_end(Check::Unserved), Some(false));
+}
+
+#[test]
+fn a_write_reaches_a_handler_if_its_first_node_runs_and_answers() {
+    let reaches = |record: &Record, start, first_answered_by| {
+        let outcome = Outcome { first_answered_by, accepted_by: Some(2) };
+        record.request((start, 30.0), outcome).has_reached_handler()
+    };
+    let mut record = Record::routine();
+    record.note_stopped(0, 10.0, true);
+    let reached = [Some(0), Some(1), None].map(|node| reaches(&record, 21.0, node));
+    assert_eq!(reached, [false, true, false]);
+    record.note_stopped(0, 20.0, false);
+    record.note_stopped(0, 25.0, false);
+    assert_eq!([19.0, 21.0].map(|start| reaches(&record, start, Some(0))), [false, true]);
+}
+
+#[test]
+fn one_short_interruption_with_a_quorum_allows_no_page() {
     let judge = |record: Record| record.in_the_end(Check::Served).unwrap();
-    let blip = |seconds, until| Record::fails(10.0, seconds, 0).pages(110.0, until);
-    assert!(!judge(blip(0.5, 120.0)) && judge(blip(1.0, 120.0)));
-    assert!(judge(Record { quorum_gaps: vec![(100.0, 100.5)], ..blip(0.5, 120.0) }));
-    assert!(judge(blip(1.0, 189.0)) && !judge(blip(1.0, 192.0)));
-    assert_eq!(blip(1.0, 189.0).remarks(300.0), [Remark::LingeringPage, Remark::Undecided]);
-    assert_eq!(blip(1.0, 120.0).in_the_end(Check::Warns), Some(false));
+    let blip = |seconds, until| Record::fails(1, seconds).pages(110.0, until);
+    assert!(!judge(blip(5, 120.0)) && judge(blip(6, 120.0)));
+    assert!(judge(blip(6, 399.0)) && !judge(blip(6, 410.0)));
+    assert!(judge(Record { quorum_gaps: vec![(100.0, 100.5)], ..blip(1, 399.0) }));
+    assert!(!judge(Record { quorum_gaps: vec![(100.0, 100.5)], ..blip(1, 410.0) }));
+    assert!(judge(Record { canary: Record::fails(1, 6).requests, ..blip(0, 120.0) }));
 }
 
 #[test]
-fn only_one_short_election_or_a_rolling_restart_is_excused() {
-    let judge = |record: Record| {
-        let record = record.pages(125.0, 130.0);
-        [Check::Unserved, Check::Served].map(|check| record.in_the_end(check))
+fn a_fault_goes_on_until_the_oracle_requires_a_page() {
+    let goes_on = |nth, now: f64| {
+        let mut record = Record::fails(nth, 400);
+        record.requests.retain(|write| write.end() <= now);
+        is_outage_unfinished(&record, now)
     };
-    let twice = || {
-        Record::logs(10.0, |at| match at as u32 {
-            100..104 | 115..119 => None,
-            104..115 => Some(1),
-            _ => Some(0),
-        })
-    };
-    assert_eq!(Record::fails(10.0, 7.0, 1).remarks(300.0), [Remark::CostlyElection]);
-    assert_eq!(judge(Record::fails(10.0, 7.0, 1)), [None, Some(false)]);
-    assert_eq!(judge(Record::fails(10.0, 9.0, 1)), [None, Some(true)]);
-    assert_eq!(judge(Record::fails(10.0, 16.0, 1)), [Some(true); 2]);
-    assert_eq!(judge(twice()), [Some(true); 2]);
-    assert_eq!(judge(Record { kind: Some(Kind::RollingRestart), ..twice() }), [None, Some(false)]);
+    assert!(goes_on(1, 125.0) && !goes_on(1, 131.0));
+    assert!(goes_on(4, 200.0) && !goes_on(4, 220.0));
+    assert!(!goes_on(6, 125.0));
 }
 
 #[test]
 fn a_page_for_the_other_cluster_is_wrong_for_both() {
-    let mut record = Record::fails(10.0, 20.0, 0).notifies(110.0, "critical");
+    let mut record = Record::fails(1, 30).notifies(110.0, "critical");
+    record.neighbour = Record::fails(1, 0).requests;
     record.notifications[0].1.labels.insert("tier".into(), crate::generated::NEIGHBOUR.into());
     assert_eq!([Check::Unserved, Check::Served].map(|c| record.in_the_end(c)), [Some(false); 2]);
 }
