@@ -17,10 +17,11 @@ jobs:
       matrix:
         include:
           - { name: fuzzing, step: fuzz }
-          - { name: drills, step: drills }
+          - { name: drills, step: drills, minutes: 180 }
+          - { name: simulation, step: simulation, minutes: 360 }
           - { name: sanitizer, step: longer }
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: ${{ matrix.minutes || 120 }}
     env:
       RUSTUP_TOOLCHAIN: "1.95"
       TACHOMETER_FUZZ_SECONDS: 120
