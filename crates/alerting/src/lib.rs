@@ -15,6 +15,8 @@ pub mod generate;
 pub mod health;
 #[cfg(feature = "thresholds")]
 mod label_role;
+#[cfg(feature = "rules")]
+mod latency;
 #[cfg(feature = "notify")]
 pub mod notify;
 #[cfg(feature = "rules")]

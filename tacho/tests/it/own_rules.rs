@@ -67,11 +67,10 @@ fn the_expected_latency_is_configured_and_the_flag_overrides_it() {
         let address = process.wait_for_address();
         let has = |path: &str, text: String| get(address, path).body.contains(&text);
         wait_until("the limit and the series", || {
-            has("/api/v1/rules?rule_name%5B%5D=RaftCommitLatencyHigh", format!("> {seconds}\""))
-                && has(
-                    "/api/v1/query?query=raft:expected_latency:seconds",
-                    format!("\"{seconds}\"]"),
-                )
+            has(
+                "/api/v1/rules?rule_name%5B%5D=RaftCommitLatencyHigh",
+                format!("> {seconds} unless"),
+            ) && has("/api/v1/query?query=raft:expected_latency:seconds", format!("\"{seconds}\"]"))
         });
     });
 }

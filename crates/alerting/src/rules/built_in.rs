@@ -4,6 +4,7 @@
 use super::file::{Group, Rule, RuleFile};
 use super::rule_state::GroupState;
 use super::sampling::visit;
+use crate::latency::{move_limit, without_guard};
 use crate::verdict::roster::memory;
 use crate::verdict::roster::roles::{ROLE_SERIES, Roles};
 use std::collections::{BTreeMap, HashSet};
@@ -31,7 +32,7 @@ pub fn bound_expecting(alert: &str, declared: Bound, latency: Duration) -> Bound
     }
 }
 
-/// Moves the limits of the Raft bundles' alerts in `files` to those for the expected `latency`, and
+/// Moves the limits of the Raft bundles' rules in `files` to those for the expected `latency`, and
 /// adds a first rule that records it. Rules that are not from bundles are never changed, and nothing
 /// changes for the default latency.
 pub fn expect_latency(files: &mut Vec<RuleFile>, latency: Duration) {
@@ -39,17 +40,8 @@ pub fn expect_latency(files: &mut Vec<RuleFile>, latency: Duration) {
         return;
     }
     let groups = files.iter_mut().flat_map(|file| &mut file.groups);
-    for rule in groups.filter(|group| group.is_from_bundle).flat_map(|group| &mut group.rules) {
-        let mut root = rule.query.root().clone();
-        visit(&mut root, &mut |node| {
-            if let Node::Binary(binary) = node
-                && binary.op == Op::Greater
-                && let Node::Number(seconds) = &mut binary.rhs
-            {
-                *seconds = bound_expecting(&rule.name, Bound::Above(*seconds), latency).value();
-            }
-        });
-        rule.set_expression(&root);
+    for group in groups.filter(|group| group.is_from_bundle) {
+        set_latency(group, latency.as_secs_f64());
     }
 
     if rules_of(files).any(|rule| rule.name == EXPECTED_LATENCY_SERIES) {
@@ -58,6 +50,22 @@ pub fn expect_latency(files: &mut Vec<RuleFile>, latency: Duration) {
     let query = Query::parse(&format!("vector({})", latency.as_secs_f64()));
     let rule = query.map(|query| Rule::recording(EXPECTED_LATENCY_SERIES.to_owned(), query));
     record_setting(files, "raft_latency", Vec::from_iter(rule.ok()));
+}
+
+/// Gives the rules of a bundle the limits for the expected `latency`, as counts at bucket bounds.
+pub(super) fn set_latency(group: &mut Group, latency: f64) {
+    for rule in &mut group.rules {
+        // A recording rule begins with its bundle's prefix, which the name of the group does not depend on.
+        let declared = match rule.name.split_once(':') {
+            Some((_, rest)) if group.name.starts_with("raft") => format!("raft:{rest}"),
+            _ => rule.name.clone(),
+        };
+        if let Some((from, to)) = limit(&declared, DEFAULT_LATENCY).zip(limit(&declared, latency)) {
+            let mut root = rule.query.root().clone();
+            move_limit(&mut root, from, to);
+            rule.set_expression(&root);
+        }
+    }
 }
 
 /// Puts `rules` before all others, if need be in a file with this `name`.
@@ -152,7 +160,7 @@ pub fn expected_latency(groups: &[GroupState]) -> Option<Duration> {
 pub fn limit_in_force(groups: &[GroupState], alert: &str) -> Option<Bound> {
     let built_in = groups.iter().filter(|state| state.group.is_from_bundle);
     let rule = built_in.flat_map(|state| state.group.rules()).find(|rule| rule.name == alert)?;
-    let Node::Binary(binary) = rule.query.root() else { return None };
+    let Node::Binary(binary) = without_guard(rule.query.root()) else { return None };
     let Node::Number(limit) = binary.rhs else { return None };
     (binary.op == Op::Greater).then_some(Bound::Above(limit))
 }

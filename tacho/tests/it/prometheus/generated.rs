@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use serde_json::{Value, json};
+use tachometer::Buckets;
 
 use crate::common::command::{output, tacho};
 
@@ -208,10 +209,10 @@ fn slow_node(latency: f64, factor: f64) -> Case {
         ("apply_duration", "", seconds),
         ("log_append_duration", "", seconds * 0.4),
     ] {
-        // The 99th percentile is just below the only finite bound.
-        for bound in [seconds.to_string(), "+Inf".to_owned()] {
-            let series = format!("raft_{name}_seconds_bucket{{{labels}le='{bound}'}}");
-            case = case.series(&series, "0+100x20");
+        for bound in Buckets::LATENCY.iter().chain([&f64::INFINITY]) {
+            let le = bound.to_string().replace("inf", "+Inf");
+            let series = format!("raft_{name}_seconds_bucket{{{labels}le='{le}'}}");
+            case = case.series(&series, if seconds <= *bound { "0+100x20" } else { "0x20" });
         }
     }
     case.series("raft_append_or_apply_total", "0+1x20")
@@ -224,8 +225,9 @@ fn slow_node(latency: f64, factor: f64) -> Case {
 #[ignore = "needs promtool"]
 fn the_latency_alerts_fire_at_the_limits_of_the_expected_latency() {
     let firing = "count(ALERTS{alertstate='firing'})";
-    for (flag, latency) in [("10ms", 0.01), ("2s", 2.0)] {
-        let above = slow_node(latency, 1.1).returns("4m", firing, &[("{}", 8.0)]);
+    for (flag, latency) in [("10ms", 0.01), ("200ms", 0.2), ("2s", 2.0), ("10s", 10.0)] {
+        // No limit is rounded up by more than a quarter.
+        let above = slow_node(latency, 1.3).returns("4m", firing, &[("{}", 8.0)]);
         let below = slow_node(latency, 0.9).returns("4m", firing, &[]);
         let series = "raft:expected_latency:seconds";
         let below = below.returns("0s", series, &[(series, latency)]);

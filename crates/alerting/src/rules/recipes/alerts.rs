@@ -5,6 +5,7 @@
 
 use super::error::RecipeError;
 use super::{Bound, Recipe, Severity, Span};
+use crate::latency::{count_at_bounds, guarded_comparison};
 use crate::rules::file::{Rule, RuleFile};
 use crate::rules::sampling::visit;
 use crate::thresholds::{AlertConfig, ConsensusKind};
@@ -165,7 +166,11 @@ impl AlertConfig {
             }
             _ => declared.expression().to_owned(),
         };
-        Alert { condition: Condition::Beyond { expression, bound: Bound::Above(value) }, ..alert }
+        let condition = match guarded_comparison(&expression, value) {
+            Some(expression) => Condition::Any { expression },
+            None => Condition::Beyond { expression, bound: Bound::Above(value) },
+        };
+        Alert { condition, ..alert }
     }
 
     /// Whether thresholds replace the built-in rule with this name, unless `keep_built_in` is set.
@@ -232,6 +237,7 @@ fn set_limit(rule: &mut Rule, change: impl FnOnce(f64) -> f64) {
             *number = change(*number);
         }
     });
+    count_at_bounds(&mut root);
     rule.set_expression(&root);
 }
 

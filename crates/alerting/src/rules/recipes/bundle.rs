@@ -3,9 +3,11 @@
 
 use super::file::parse_query;
 use super::{Recipe, RecipeError};
+use crate::rules::built_in::set_latency;
 use crate::rules::file::{Group, Rule, RuleFile};
 use std::collections::HashSet;
 use tachometer_engine::declare::{Alert, Bundle};
+use tachometer_support::thresholds::DEFAULT_LATENCY;
 
 impl From<&Alert> for Recipe {
     fn from(alert: &Alert) -> Recipe {
@@ -57,10 +59,12 @@ impl RuleFile {
         for bundle in bundles {
             let mut rules = Vec::new();
             for series in bundle.series() {
-                if let Some(expression) = series.expression() {
-                    let to_error = |error| RecipeError::new(series.full_name(), error);
-                    let query = parse_query(expression).map_err(to_error)?;
-                    rules.push(Rule::recording(series.full_name().to_owned(), query));
+                let derived =
+                    series.expression().map(|expression| (series.full_name(), expression));
+                for (name, expression) in derived.into_iter().chain(series.steps()) {
+                    let query =
+                        parse_query(expression).map_err(|error| RecipeError::new(name, error))?;
+                    rules.push(Rule::recording(name.to_owned(), query));
                 }
             }
             let mut names = HashSet::new();
@@ -73,7 +77,9 @@ impl RuleFile {
             }
             if !rules.is_empty() {
                 let name = unique_group_name(bundle, &groups);
-                groups.push(Group { is_from_bundle: true, ..Group::new(name, rules) });
+                let mut group = Group { is_from_bundle: true, ..Group::new(name, rules) };
+                set_latency(&mut group, DEFAULT_LATENCY);
+                groups.push(group);
             }
         }
         Ok(RuleFile { name: name.to_owned(), groups, expanded_bytes: 0 })

@@ -6,7 +6,7 @@
 use super::cause::{OVERLOAD, UNKNOWN};
 use super::evidence::{Evidence, LONG_ABSENCE, Replica, Work, mean};
 use super::finding::{Finding, duration};
-use super::queries::{quantile_in, rate_in, recent};
+use super::queries::{beyond, quantile_in, rate_in, recent};
 use crate::verdict::Run;
 use tachometer_query::QueryError;
 use tachometer_support::thresholds::PEER_RATIO;
@@ -54,8 +54,9 @@ impl Evidence {
         let busy = recent(|window| format!("{} > 0", share(window)));
         let p99 =
             recent(|window| format!("{} > 0", quantile_in(0.99, APPLIES, &format!("[{window}]"))));
+        let is_slow = beyond(&p99, limit);
         let now = |value: fn(&str) -> String| {
-            format!("{} and {busy} > {BUSY_SHARE} and {p99} > {limit}", recent(value))
+            format!("{} and {busy} > {BUSY_SHARE} and {is_slow}", recent(value))
         };
         self.of_replica(run, &now(entries), |it, _, rate| it.batches.entries_per_second = rate)?;
         self.of_replica(run, &now(time_per_entry), |it, _, time| it.batches.time_per_entry = time)?;

@@ -4,6 +4,7 @@ use super::evidence::{
     Evidence, Follower, Operations, Process, Replica, Requests, SILENCE, ScrapeFailure,
     TIME_TO_SHOW, label,
 };
+use crate::latency::guarded_comparison;
 use crate::verdict::roster::{id_of, values};
 use crate::verdict::{Run, Samples};
 use tachometer_catalogue::raft::NodeState;
@@ -44,6 +45,14 @@ pub(crate) fn quantile_in(quantile: f64, histogram: &str, range: &str) -> String
         "(histogram_quantile({quantile}, rate({histogram}{range})) \
          or histogram_quantile({quantile}, rate({name}_bucket{matchers}{range})))"
     )
+}
+
+/// Returns a query for the values of `quantile` that exceed `limit` by a count, not by interpolation.
+pub(crate) fn beyond(quantile: &str, limit: f64) -> String {
+    match guarded_comparison(quantile, limit) {
+        Some(guarded) => format!("({guarded})"),
+        None => format!("{quantile} > {limit}"),
+    }
 }
 
 /// Returns a query for a recent quantile. With `is_earlier`, it is for the window before.
@@ -341,12 +350,12 @@ impl Evidence {
             read(&format!("({has_work}) unless {count} > 0"), &|replica, _, _| {
                 replica.has_unseen_work = true
             })?;
-            let longest = format!("{} > {}", quantile(1.0, histogram), limits.request);
+            let longest = beyond(&quantile(1.0, histogram), limits.request);
             read(&longest, &|replica, _, value| of(replica).longest = value)?;
             read(&sum, &|replica, _, value| of(replica).share = value)?;
             let slow = format!(
-                "{} > {limit} and ({sum} > {FREQUENT_SHARE} or {sum} / {count} > {limit})",
-                quantile(0.99, histogram)
+                "{} and ({sum} > {FREQUENT_SHARE} or {sum} / {count} > {limit})",
+                beyond(&quantile(0.99, histogram), limit)
             );
             read(&slow, &|replica, _, value| of(replica).slow = value)?;
         }
@@ -383,8 +392,8 @@ impl Evidence {
         })?;
 
         let late = format!(
-            "{} > {limit} or 0 * (raft_requests_overdue > 0) + {SILENCE}",
-            quantile(0.95, "raft_request_duration_seconds")
+            "{} or 0 * (raft_requests_overdue > 0) + {SILENCE}",
+            beyond(&quantile(0.95, "raft_request_duration_seconds"), limit)
         );
         read(&late, &|replica, _, value| replica.late_requests = replica.late_requests.max(value))?;
 
@@ -405,10 +414,10 @@ impl Evidence {
         ];
         for (histogram, results, stages, of) in requests {
             let slow = format!(
-                "{} > {limit} and ({} > {limit} or {} > {limit})",
-                quantile(0.99, histogram),
-                quantile(0.75, histogram),
-                quantile_of(0.99, histogram, true),
+                "{} and ({} or {})",
+                beyond(&quantile(0.99, histogram), limit),
+                beyond(&quantile(0.75, histogram), limit),
+                beyond(&quantile_of(0.99, histogram, true), limit),
             );
             read(&slow, &|replica, _, value| of(replica).slow = value)?;
             let errors = rate(&format!("{results}{{result=\"error\"}}"));

@@ -2,7 +2,7 @@
 
 use super::evidence::{Evidence, label};
 use super::finding::{duration, percent};
-use super::queries::{quantile_in, recent};
+use super::queries::{beyond, quantile_in, recent};
 use crate::verdict::Run;
 use std::collections::BTreeMap;
 use tachometer_catalogue::hotstuff2::Conduct;
@@ -86,7 +86,8 @@ impl Evidence {
         let median = recent(|window| {
             quantile_in(0.5, "hotstuff_peer_latency_seconds", &format!("[{window}]"))
         });
-        read(&format!("min without (peer) ({median} > 0) > {slow}"), |it, _, value| {
+        let slow = beyond(&median, slow);
+        read(&format!("min without (peer) ({slow} or 0 * ({median} > 0)) > 0"), |it, _, value| {
             it.slow_round_trip = Some(value)
         })?;
         let used = "hotstuff_storage_size_bytes / (hotstuff_storage_capacity_bytes > 0) > 0.85";

@@ -13,6 +13,7 @@ mod expansion;
 mod faults;
 mod files;
 mod lab;
+mod latency;
 mod life_cycle;
 mod live;
 mod manager;
