@@ -282,7 +282,7 @@ groups:
       or 0 * etcd:member
 
   # The metrics that a scraper drops: 1 if the member is not known to be healthy without one, or else 0.
-  - record: raft:missing_series:info
+  - record: etcd:missing_state
     expr: |
       label_replace(label_replace(etcd:member unless ignoring (server_id) etcd_server_id,
         "series", "etcd_server_id", "", ""), "check", "any fault of the member", "", "")
@@ -296,7 +296,9 @@ groups:
         "series", "etcd_server_proposals_applied_total", "", ""), "check", "a hung database", "", "")
       or label_replace(label_replace(etcd:member unless process_start_time_seconds,
         "series", "process_start_time_seconds", "", ""), "check", "restarts and alarms", "", "")
-      or label_replace(label_replace(etcd:follower unless ignoring (To) etcd_network_peer_sent_bytes_total,
+  - record: etcd:missing_traffic
+    expr: |
+      label_replace(label_replace(etcd:follower unless ignoring (To) etcd_network_peer_sent_bytes_total,
         "series", "etcd_network_peer_sent_bytes_total", "", ""), "check", "a lost follower", "", "")
       or label_replace(label_replace(etcd:follower unless ignoring (From) etcd_network_peer_received_bytes_total,
         "series", "etcd_network_peer_received_bytes_total", "", ""), "check", "a lost follower", "", "")
@@ -304,7 +306,9 @@ groups:
         "series", "grpc_server_handled_total", "", ""), "check", "an alarm for the quota or for corruption", "", "")
       or label_replace(label_replace(etcd:may_refuse unless etcd_mvcc_put_total,
         "series", "etcd_mvcc_put_total", "", ""), "check", "an alarm for the quota or for corruption", "", "")
-      or label_replace(label_replace(0 * etcd:member unless etcd_server_proposals_pending,
+  - record: etcd:missing_detail
+    expr: |
+      label_replace(label_replace(0 * etcd:member unless etcd_server_proposals_pending,
         "series", "etcd_server_proposals_pending", "", ""), "check", "a hung log", "", "")
       or label_replace(label_replace(0 * etcd:member unless etcd_server_proposals_failed_total,
         "series", "etcd_server_proposals_failed_total", "", ""), "check", "writes that time out", "", "")
@@ -314,3 +318,5 @@ groups:
         "series", "etcd_disk_backend_commit_duration_seconds_bucket", "", ""), "check", "a slow database", "", "")
       or label_replace(label_replace(0 * etcd:follower unless ignoring (To) etcd_network_peer_round_trip_time_seconds_sum,
         "series", "etcd_network_peer_round_trip_time_seconds_sum", "", ""), "check", "a slow link", "", "")
+  - record: raft:missing_series:info
+    expr: etcd:missing_state or etcd:missing_traffic or etcd:missing_detail

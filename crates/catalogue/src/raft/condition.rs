@@ -5,181 +5,19 @@
 //! [`unless_served`]. They fire where only that node's series are visible, and do not fire where
 //! the series of a serving leader are visible too, as in a fleet.
 
+use super::leader::{RecordsLeadership as _, often_unavailable, paused_leader, unstable_leader};
+use super::queries::{
+    LIMITS, awaited_followers, failing_on_leader, logs_lost, nodes_without_log, outlying_stages,
+    reads_failing, slow_writes_description, slower_than_peers, spare_nodes, split_brain,
+    stages_within_commits, typical, unless_served,
+};
 use super::{RaftMetrics, RaftOperationMetrics, WriteStage};
 use crate::quantile_query;
-use crate::served::{Served, node_labels};
+use crate::served::{Judges as _, node_labels};
 use std::time::Duration;
 use tachometer_engine::Combine::{Max, Min, Omit, Sum};
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
-use tachometer_support::thresholds::{
-    AWAITED_SHARE, FAILED_SHARE, LEADER_CHANGES, Latencies, PAUSED_SHARE, PEER_RATIO, WAITED_SHARE,
-};
-
-const LIMITS: Latencies = Latencies::DEFAULT;
-
-/// Each node's ID in the label `follower`. A target's own label `node` displaces that of its series.
-const ID_AS_FOLLOWER: &str = r#"label_replace(label_replace(raft_node_info, "follower", "$1", "node", "(.*)"), "follower", "$1", "exported_node", "(.+)")"#;
-
-/// Restricts `condition` to the replicas whose group is not known to have a serving leader.
-pub(crate) fn unless_served(condition: &str) -> String {
-    format!("{condition} unless ignoring ({}) raft_serving == 1", node_labels())
-}
-
-/// Restricts `condition` to leaders. One that is not known to serve has NaN for `raft_serving` or has
-/// in-sync replicas, and may have been replaced.
-fn on_leader(condition: &str) -> String {
-    let unreplaced = unless_served("(raft_serving != 0 or raft_isr_size > 0)");
-    format!("{condition} and (raft_serving == 1 or {unreplaced})")
-}
-
-/// Returns the condition that over a tenth of the requests in `counter` fail on a leader. Followers
-/// refuse requests in order to redirect their clients, so their errors do not count.
-fn failing_on_leader(counter: &str) -> String {
-    on_leader(&format!(
-        "sum without (result) (rate({counter}{{result=\"error\"}}[5s])) \
-         > {FAILED_SHARE} * sum without (result) (rate({counter}[5s]))"
-    ))
-}
-
-/// Returns the condition of `RaftReadsFailing`. Reads that hang are compared with those that end in 5 s,
-/// so that one lost read does not page on a busy leader.
-fn reads_failing() -> String {
-    let hanging = format!(
-        "raft_reads_overdue > {FAILED_SHARE} * 5 * sum without (result) (rate(raft_reads_total[5s]))"
-    );
-    format!("{} or {}", failing_on_leader("raft_reads_total"), on_leader(&hanging))
-}
-
-/// The time for which a leader has waited for each follower. A node that does not export that age has
-/// only a timestamp, which is compared with the time of its sample rather than with the current time,
-/// so that a long sampling interval does not look like a silent follower.
-pub(super) const FOLLOWER_SILENCE: &str = "(raft_follower_silence_seconds and raft_follower_last_heartbeat_timestamp_seconds > 0 \
-     or timestamp(raft_follower_last_heartbeat_timestamp_seconds) - (raft_follower_last_heartbeat_timestamp_seconds > 0))";
-
-/// Returns the condition of `RaftOftenUnavailable`. The time served is only known in full if the
-/// leaders' series were visible throughout. The alert therefore also requires that most voters were
-/// visible before and early in the minute, that there is a recent sample, and either a leader that
-/// is still visible or an election since.
-fn often_unavailable() -> String {
-    let nodes = format!("without ({})", node_labels());
-    format!(
-        "sum {nodes} (rate(raft_serving_seconds_total[1m])) < 0.5 \
-         and 2 * count {nodes} (raft_member offset 1m == 1 and last_over_time(raft_member[20s] offset 40s)) \
-         > max {nodes} (max_over_time(raft_cluster_size[1m]) > 0) and count {nodes} (last_over_time(raft_member[20s])) \
-         and max {nodes} (raft_isr_size > 0 and raft_isr_size offset 1m > 0 or changes(raft_current_term[1m]) > 0)"
-    )
-}
-
-/// Returns the condition that a node has no log, in a group that had members and has none now. A new
-/// cluster looks the same, so the alert reads its own series to outlast the range. One former member of
-/// several does not suffice, because a node that is being replaced may see only itself. A node that still
-/// replays its log has NaN for its term, or does not run yet. A spare beside absent members is in a minority.
-fn logs_lost() -> String {
-    let nodes = node_labels();
-    format!(
-        "(raft_current_term == 0 and raft_last_log_index == 0 and raft_running == 1 and raft_member == 0 \
-         unless ignoring ({nodes}) (raft_member == 1 or raft_current_term != raft_current_term \
-         or raft_running == 0 and raft_current_term == 0)) \
-         and ignoring (alertname, alertstate, component, severity, {nodes}) \
-         (count without ({nodes}) (max_over_time(raft_member[10m]) == 1) > 1 \
-         unless 2 * count without ({nodes}) (raft_member == 0) <= max without ({nodes}) (max_over_time(raft_cluster_size[10m])) \
-         or max without ({nodes}) (max_over_time(raft_cluster_size[10m]) and max_over_time(raft_member[10m]) == 1) == 1 \
-         or last_over_time(ALERTS{{alertname=\"RaftLogsLost\"}}[10m]))"
-    )
-}
-
-/// Returns the condition that a node serves while another leader serves too, and waits for it as a
-/// follower. If any ID occurs twice, the nodes are those of several groups.
-fn split_brain() -> String {
-    let nodes = node_labels();
-    let serves = "(raft_serving == 1 and rate(raft_serving_seconds_total[10s]) > 0)";
-    let ids = format!("count without (exported_node, {nodes})");
-    format!(
-        "count without (follower) ({ids} ({ID_AS_FOLLOWER} and ignoring (follower, node, exported_node) {serves}) \
-         and {ids} (raft_follower_silence_seconds > 10 and ignoring (follower) {serves})) \
-         unless ignoring (follower) {ids} ({ID_AS_FOLLOWER}) > 1"
-    )
-}
-
-/// Returns the condition that the leader keeps changing while the group's clients suffer. The alerts of
-/// one leader miss that, because it is replaced before their holds have passed. The nodes are sampled at
-/// different times, which blurs the time served, so the requests decide the close cases if they are reported.
-fn unstable_leader() -> String {
-    let nodes = node_labels();
-    format!(
-        "raft_leader_changes_total{{remainder=\"\"}} - min_over_time(raft_leader_changes_total[1m]) > {changes} \
-         and changes(raft_leader_changes_total[15s]) > 0 \
-         and ignoring ({nodes}) (({writes}) > {limit} \
-         or {time} < {rarely} or {time} < {served} unless ignoring (operation, result, {nodes}) raft_requests_total > 0)",
-        time = format_args!("sum without ({nodes}) (rate(raft_serving_seconds_total[20s]))"),
-        rarely = 1.0 - 3.0 * FAILED_SHARE,
-        changes = 2.0 * LEADER_CHANGES,
-        writes = quantile_query("0.99", "raft_write_duration_seconds", "15s"),
-        limit = LIMITS.request,
-        served = 1.0 - FAILED_SHARE,
-    )
-}
-
-/// Returns the mean length of the pauses of a process that leads a group with clients, if they are too
-/// long and fill too much of the time. Requests that arrive during a pause wait in their sockets, so no
-/// latency includes that time.
-fn paused_leader() -> String {
-    format!(
-        "(rate(process_paused_seconds_total[10s]) > {PAUSED_SHARE}) / (rate(process_pauses_total[10s]) > 0) > {} \
-         and on (instance, job) (raft_serving == 1 and (rate(raft_entries_committed_total[10s]) > 0 \
-         or sum without (result) (rate(raft_reads_total[10s])) > 0))",
-        LIMITS.request
-    )
-}
-
-/// Returns the median of a histogram of operations, with the label `stage`, unless it has no values.
-fn typical(stage: &str, histogram: &str) -> String {
-    let median = quantile_query("0.5", histogram, "15s");
-    format!("label_replace(({median}) > 0, \"stage\", \"{stage}\", \"\", \"\")")
-}
-
-/// Returns the typical appends and applies that take several times as long as the mean of those of the
-/// node's peers, and in which writes spend their time: as a stage on the leader, or because typical
-/// commits wait for this follower.
-fn slower_than_peers() -> String {
-    let (nodes, own) = (node_labels(), "raft:stage_seconds:p50");
-    let stages =
-        "rate(raft_write_stage_seconds_total{stage=~\"log_write|replication|apply\"}[15s])";
-    let waits = "rate(raft_quorum_wait_seconds_total[15s])";
-    format!(
-        "{own} > {least} and {own} * ignoring ({nodes}) group_left () (count without ({nodes}) ({own}) - 1 + {PEER_RATIO}) \
-         > ignoring ({nodes}) group_left () {PEER_RATIO} * sum without ({nodes}) ({own}) \
-         and ignoring ({nodes}) count without ({nodes}) ({own}) > 1 \
-         and ({stages} > ignoring (stage) group_left () {WAITED_SHARE} * sum without (stage) ({stages}) \
-         or {AWAITED_SHARE} * {own} < ignoring (stage, {nodes}) group_left () max without ({nodes}) (({commit}) > 0) \
-         and ignoring (stage, follower, node, exported_node) ({ID_AS_FOLLOWER} and ignoring (exported_node, {nodes}) \
-         {waits} > ignoring (follower) group_left () {WAITED_SHARE} * sum without (follower) ({waits})))",
-        least = LIMITS.noticeable,
-        commit = quantile_query("0.5", "raft_commit_latency_seconds", "15s"),
-    )
-}
-
-/// Builds the description of an alert about slow writes, as a Prometheus template. The template
-/// names the stage in which the replica's slowest writes of the last minute spent the most time, or
-/// those between the last two samples if that minute has fewer.
-/// `$of` holds the alert's labels as matchers, so that the query selects the same replica.
-///
-/// The stage is not a label of the alert, because a change of label would create a new alert and
-/// so restart its `for` timer.
-macro_rules! slow_writes_description {
-    ($summary:literal) => {
-        concat!(
-            $summary,
-            ": {{ $value | humanizeDuration }}.",
-            r#"{{ $of := "" }}{{ range $name, $text := $labels }}{{ if ne $name "__name__" }}"#,
-            r#"{{ $of = printf "%s%s=%q," $of $name $text }}{{ end }}{{ end }}"#,
-            r#"{{ with printf "topk(1, (rate(raft_slowest_write_stage_seconds_total{%s}[1m]) or irate(raft_slowest_write_stage_seconds_total{%s}[15m])) > 0)" $of $of | query }}"#,
-            r#" The slowest writes spent the most time in {{ . | first | label "stage" }}.{{ end }}"#,
-        )
-    };
-}
-pub(super) use slow_writes_description;
 
 const YES_NO: &[(f64, &str)] = &[(0.0, "no"), (1.0, "yes")];
 const FAILURE_CAUSES: &[(f64, &str)] =
@@ -207,6 +45,8 @@ bundle! {
         /// been removed.
         pub member: Gauge = "member"
             => asks("Is the node a member of its group?"), titled("Member"), combined(Max), states(YES_NO),
+               step("raft:node_without_log:info", nodes_without_log()),
+               step("raft:spare_nodes:count", spare_nodes()),
                alert(Alert::when("RaftLogsLost", logs_lost())
                    .hold(Duration::from_secs(15))
                    .severity(Severity::Critical)
@@ -261,6 +101,7 @@ bundle! {
                    .summary("The Raft leader keeps being paused")
                    .description("For 20 s, the leader's process has been paused for {{ $value | humanizeDuration }} at a time. Its clients wait meanwhile.")
                    .action("Move the leadership to another node, and find out what stops this process.")),
+               step("raft:follower_awaited:count", awaited_followers()),
                alert(Alert::when("RaftSplitBrain", split_brain())
                    .hold(Duration::from_secs(15))
                    .severity(Severity::Critical)
@@ -277,7 +118,7 @@ bundle! {
                    .action("Give the targets of each cluster their own cluster label, or each group its own group label."));
         /// Time for which the node has served as a leader.
         pub serving_time: Counter = "serving_seconds_total", unit(Unit::Nanoseconds)
-            => asks("For how much of the time does a group accept writes?"), titled("Time served, per second"),
+            => asks("For how much of the time does a group accept writes?"), titled("Time served, per second"), records_leadership(),
                // Outages that each end before another alert's hold can still add up.
                alert(Alert::when("RaftOftenUnavailable", often_unavailable())
                    .keep_firing(Duration::from_secs(10))
@@ -316,24 +157,20 @@ bundle! {
 
         "Requests":
         /// Requests of clients that arrived at this node, by `operation` (`write` or `read`) and `result`
-        /// (`ok`, `error`, `redirected` or `ignored`). The application reports them with `Probe::requests`.
+        /// (`ok`, `error`, `redirected`, `ignored` or `cancelled`). The application reports them with `Probe::requests`.
         pub requests: Family<Counter, 2> = "requests_total", keys(["operation", "result"])
             => asks("Are the clients served?"), titled("Requests per second"),
-               alert(Alert::when("RaftClientsUnserved", Served::default().unserved())
-                   .hold(Duration::from_secs(10))
-                   // With the short window, this bridges the gaps of a fault that comes twice a minute.
-                   .keep_firing(Duration::from_secs(10))
-                   .severity(Severity::Critical)
-                   .component("consensus")
-                   .summary("The clients of the Raft group are not served")
-                   .description("Over a twentieth of the group's recent writes or reads have failed, were late or hang.")
-                   .action("Check the other alerts of this group, and the errors in the application's log."));
-        /// Time that the application took to serve a request, or to redirect one after 50 ms or more.
+               step(super::clients::LATE_REQUESTS, super::clients::late_requests()), judges(super::clients::service());
+        /// Time that the application took to serve a request, or to redirect one after 50 ms or more. Also the
+        /// time until a client cancelled one, from 1 ms.
         pub request_duration: Family<Histogram, 1> = "request_duration_seconds", unit(Unit::Nanoseconds), keys(["operation"])
             => asks("How long do clients wait?"), titled("Request latency");
         /// Requests that have been in progress for over 3 s.
         pub requests_overdue: Family<Gauge, 1> = "requests_overdue", keys(["operation"])
             => asks("Do requests hang?"), titled("Overdue requests"), combined(Sum);
+        /// Age of the oldest request that has been in progress for over 3 s; 0 if there is none.
+        pub requests_overdue_age: Family<Gauge, 1> = "requests_overdue_age_seconds", unit(Unit::Seconds), keys(["operation"])
+            => asks("For how long do requests hang?"), titled("Oldest overdue request"), combined(Max);
         /// Time for which changes of the leader have interrupted the appends to this node's log.
         pub leaderless_time: Counter = "leaderless_seconds_total", unit(Unit::Nanoseconds)
             => asks("How much time do elections cost the clients?"), titled("Time lost to elections, per second");
@@ -461,6 +298,8 @@ bundle! {
             typical("log_write", "raft_log_append_duration_seconds") + " or " + &typical("apply", "raft_apply_duration_seconds"),
             unit(Unit::Seconds), keys(["stage"])
             => asks("Is one node slower than its peers?"), titled("Typical append and apply"),
+               step("raft:outlying_stage_seconds:p50", outlying_stages()),
+               step("raft:outlying_stage_within_commit_seconds:p50", stages_within_commits()),
                alert(Alert::when("RaftNodeSlowerThanPeers", slower_than_peers())
                    .hold(Duration::from_secs(15))
                    .component("storage")

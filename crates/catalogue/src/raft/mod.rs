@@ -39,11 +39,14 @@
 //! of groups, use `RaftMetrics::register_as` to select
 //! [`Precision::One`](tachometer_engine::Precision::One), which has an eighth as many buckets.
 
+pub(crate) mod clients;
 mod condition;
 mod labels;
+mod leader;
 mod meanings;
 mod operations;
 mod peer;
+mod queries;
 
 pub use condition::RaftConditionMetrics;
 pub use labels::{
@@ -53,10 +56,10 @@ pub use labels::{
 pub use operations::RaftOperationMetrics;
 pub use peer::{PeerMetrics, RequestCounters};
 
-pub(crate) use condition::unless_served;
-use condition::{FOLLOWER_SILENCE, slow_writes_description};
 use labels::NODE_STATES;
 pub(crate) use meanings::MEANINGS;
+pub(crate) use queries::unless_served;
+use queries::{FOLLOWER_SILENCE, slow_writes_description};
 use std::time::Duration;
 use tachometer_engine::Combine::{Max, Min, Omit, Sum};
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};

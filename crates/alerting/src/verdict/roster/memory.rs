@@ -16,6 +16,13 @@ pub(crate) const KNOWN: &str = "raft:node_known:timestamp_seconds";
 /// Is 1 for each of those that had a vote in the last membership that it has reported.
 const VOTER: &str = "raft:node_known:voter";
 
+// The steps of the rules. A healthy group of voters has none of these series.
+const UNREGISTERED: &str = "raft:node_unregistered:info";
+const REMOVED: &str = "raft:node_removed:info";
+const BYSTANDER: &str = "raft:node_bystander:info";
+const GROUP_GONE: &str = "raft:group_gone:info";
+const TARGETS_GONE: &str = "raft:targets_gone:count";
+
 /// How long a node is remembered after it has left service discovery, because it may have been
 /// removed on purpose. A node is remembered for as long as it is a target.
 pub(crate) const MEMORY_HOURS: u64 = 24;
@@ -109,11 +116,11 @@ pub(crate) fn rules(scraper: Scraper) -> String {
     // Only `unregister` ends a replica's series while its process goes on. If that leaves no replica of
     // the group, it also goes for the nodes that are down.
     let unregistered = format!(
-        "(group by ({node}, {groups}) (present_over_time(raft_commit_index[20s])) unless {seen} \
-         and {sign_of_life} unless {target} changes(process_start_time_seconds[20s]) > 0)"
+        "group by ({node}, {groups}) (present_over_time(raft_commit_index[20s])) unless {seen} \
+         and {sign_of_life} unless {target} changes(process_start_time_seconds[20s]) > 0"
     );
     let removed = format!(
-        "{unregistered} or {earlier} and on ({group}) ({unregistered} unless on ({group}) {seen})"
+        "{UNREGISTERED} or {earlier} and on ({group}) ({UNREGISTERED} unless on ({group}) {seen})"
     );
     let relabelled = format!(
         "{earlier} > 0 and on (job, instance, {groups}) ({seen} unless {KNOWN} offset 5m) unless on ({node}) up == 0"
@@ -127,7 +134,8 @@ pub(crate) fn rules(scraper: Scraper) -> String {
     // `raft_running`. One of several groups may be stopped on purpose, once it has run.
     let exporting = format!("(raft_commit_index unless on ({node}) up == 0)");
     // Bystanders count only while their group is being formed, or if its voters were never scraped.
-    let counted = format!("{exporting} unless ({bystanders} and on ({group}) {VOTER} == 1)");
+    let uncounted = format!("{bystanders} and on ({group}) {VOTER} == 1");
+    let counted = format!("{exporting} unless {BYSTANDER}");
     let stopped = "raft_running == 0 and raft_member";
     let running = format!("({counted} unless ({stopped}))");
     let started = format!("({counted} unless ({stopped} unless raft_current_term > 0))");
@@ -159,19 +167,28 @@ pub(crate) fn rules(scraper: Scraper) -> String {
 groups:
 - name: raft_targets
   rules:
+  - record: {UNREGISTERED}
+    expr: {unregistered}
+  - record: {REMOVED}
+    expr: 0 * ({removed} or {relabelled})
   - record: {KNOWN}
     expr: >-
-      time() * {seen} or 0 * ({removed} or {relabelled}) or {earlier} > 0 and {is_kept}
+      time() * {seen} or {REMOVED} or {earlier} > 0 and {is_kept}
       or time() * ({lately})
   - record: {VOTER}
     expr: >-
       (0 * group by ({node}, {groups}) ({bystanders} and raft_cluster_size > 0)
-      or group by ({node}, {groups}) (raft_member == 1) or last_over_time({VOTER}[{range}])) and {known}{node_down}
+      or group by ({node}, {groups}) (raft_member == 1) or last_over_time({VOTER}[{range}])) and {known}
+  - record: {BYSTANDER}
+    expr: {uncounted}
+  - record: {GROUP_GONE}
+    expr: group by ({group}) ({known} unless {KNOWN}{{{ungrouped}}}) unless on ({group}) {started}
+  - record: {TARGETS_GONE}
+    expr: {labelled}{node_down}
   - alert: RaftClusterDown
     expr: >-
       group by ({cluster}) ({known}{is_unreported}) unless on ({cluster}) {running}
-      or (group by ({group}) ({known} unless {KNOWN}{{{ungrouped}}}) unless on ({group}) {started} or {labelled})
-      and on ({cluster}) {running}
+      or ({GROUP_GONE} or {TARGETS_GONE}) and on ({cluster}) {running}
     for: 10s
     labels: {{severity: critical, component: consensus}}
     annotations:

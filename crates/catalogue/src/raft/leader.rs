@@ -1,0 +1,102 @@
+//! The PromQL of the alerts on a leadership that is often interrupted, and of their recording rules.
+
+use super::queries::LIMITS;
+use crate::quantile_query;
+use crate::served::node_labels;
+use tachometer_engine::declare::Series;
+use tachometer_support::thresholds::{FAILED_SHARE, LEADER_CHANGES, PAUSED_SHARE};
+
+/// The share of the last minute in which a leader served, if it is low.
+const RARELY_SERVED: &str = "raft:rarely_served:ratio1m";
+/// The changes of leader in the last minute, if they are many and go on.
+const CHANGES: &str = "raft:ongoing_leader_changes:increase1m";
+/// Those of a group whose writes are slow.
+const CHANGES_WITH_SLOW_WRITES: &str = "raft:leader_changes_with_slow_writes:increase1m";
+/// Those of a group that has gaps in its service, and does not report its requests.
+const CHANGES_WITH_GAPS: &str = "raft:leader_changes_with_gaps:increase1m";
+
+/// Lets a declaration in `bundle!` say `records_leadership()`.
+pub(super) trait RecordsLeadership {
+    /// Adds the recording rules that the conditions of this module read.
+    fn records_leadership(self) -> Self;
+}
+
+impl RecordsLeadership for Series {
+    fn records_leadership(self) -> Series {
+        self.step(RARELY_SERVED, rarely_served())
+            .step(CHANGES, ongoing_changes())
+            .step(CHANGES_WITH_SLOW_WRITES, changes_with_slow_writes())
+            .step(CHANGES_WITH_GAPS, changes_with_gaps())
+    }
+}
+
+/// The time served is only known in full if the leaders' series were visible throughout, so most voters
+/// must have been visible before and early in the minute.
+fn rarely_served() -> String {
+    let nodes = format!("without ({})", node_labels());
+    format!(
+        "sum {nodes} (rate(raft_serving_seconds_total[1m])) < 0.5 \
+         and 2 * count {nodes} (raft_member offset 1m == 1 and last_over_time(raft_member[20s] offset 40s)) \
+         > max {nodes} (max_over_time(raft_cluster_size[1m]) > 0)"
+    )
+}
+
+/// Returns the condition of `RaftOftenUnavailable`. It also requires a recent sample, and either a leader
+/// that is still visible or an election since.
+pub(super) fn often_unavailable() -> String {
+    let nodes = format!("without ({})", node_labels());
+    format!(
+        "{RARELY_SERVED} and count {nodes} (last_over_time(raft_member[20s])) \
+         and max {nodes} (raft_isr_size > 0 and raft_isr_size offset 1m > 0 or changes(raft_current_term[1m]) > 0)"
+    )
+}
+
+fn ongoing_changes() -> String {
+    format!(
+        "raft_leader_changes_total{{remainder=\"\"}} - min_over_time(raft_leader_changes_total[1m]) > {} \
+         and changes(raft_leader_changes_total[15s]) > 0",
+        2.0 * LEADER_CHANGES
+    )
+}
+
+fn changes_with_slow_writes() -> String {
+    let writes = quantile_query("0.99", "raft_write_duration_seconds", "15s");
+    format!("{CHANGES} and ignoring ({}) ({writes}) > {}", node_labels(), LIMITS.request)
+}
+
+/// Returns the [`CHANGES`] of the groups that were served for less than `share` of the time.
+fn changes_while_served_under(share: f64) -> String {
+    let nodes = node_labels();
+    format!(
+        "{CHANGES} and ignoring ({nodes}) sum without ({nodes}) (rate(raft_serving_seconds_total[20s])) < {share}"
+    )
+}
+
+/// The nodes are sampled at different times, which blurs the time served, so the requests decide the close
+/// cases if they are reported.
+fn changes_with_gaps() -> String {
+    format!(
+        "{} unless ignoring (operation, result, {}) raft_requests_total > 0",
+        changes_while_served_under(1.0 - FAILED_SHARE),
+        node_labels()
+    )
+}
+
+/// Returns the condition that the leader keeps changing while the group's clients suffer. The alerts of
+/// one leader miss that, because it is replaced before their holds have passed.
+pub(super) fn unstable_leader() -> String {
+    let rarely_served = changes_while_served_under(1.0 - 3.0 * FAILED_SHARE);
+    format!("{CHANGES_WITH_SLOW_WRITES} or {CHANGES_WITH_GAPS} or {rarely_served}")
+}
+
+/// Returns the mean length of the pauses of a process that leads a group with clients, if they are too
+/// long and fill too much of the time. Requests that arrive during a pause wait in their sockets, so no
+/// latency includes that time.
+pub(super) fn paused_leader() -> String {
+    format!(
+        "(rate(process_paused_seconds_total[10s]) > {PAUSED_SHARE}) / (rate(process_pauses_total[10s]) > 0) > {} \
+         and on (instance, job) (raft_serving == 1 and (rate(raft_entries_committed_total[10s]) > 0 \
+         or sum without (result) (rate(raft_reads_total[10s])) > 0))",
+        LIMITS.request
+    )
+}

@@ -1,0 +1,171 @@
+//! The PromQL of the alerts on a Raft group's [condition](super::condition), and of their recording rules.
+//!
+//! A generated rule has room for three lists of node labels, so a longer condition is recorded in steps.
+//! Each begins with a cheap test that a healthy group fails.
+
+use crate::quantile_query;
+use crate::served::node_labels;
+use tachometer_support::thresholds::{
+    AWAITED_SHARE, FAILED_SHARE, Latencies, PEER_RATIO, WAITED_SHARE,
+};
+
+pub(super) const LIMITS: Latencies = Latencies::DEFAULT;
+
+/// Each node's ID in the label `follower`. A target's own label `node` displaces that of its series.
+const ID_AS_FOLLOWER: &str = r#"label_replace(label_replace(raft_node_info, "follower", "$1", "node", "(.*)"), "follower", "$1", "exported_node", "(.+)")"#;
+
+/// Restricts `condition` to the replicas whose group is not known to have a serving leader.
+pub(crate) fn unless_served(condition: &str) -> String {
+    format!("{condition} unless ignoring ({}) raft_serving == 1", node_labels())
+}
+
+/// Restricts `condition` to leaders. One that is not known to serve has NaN for `raft_serving` or has
+/// in-sync replicas, and may have been replaced.
+fn on_leader(condition: &str) -> String {
+    let unreplaced = unless_served("(raft_serving != 0 or raft_isr_size > 0)");
+    format!("{condition} and (raft_serving == 1 or {unreplaced})")
+}
+
+/// Returns the condition that over a tenth of the requests in `counter` fail on a leader. Followers
+/// refuse requests in order to redirect their clients, so their errors do not count.
+pub(super) fn failing_on_leader(counter: &str) -> String {
+    on_leader(&format!(
+        "sum without (result) (rate({counter}{{result=\"error\"}}[5s])) \
+         > {FAILED_SHARE} * sum without (result) (rate({counter}[5s]))"
+    ))
+}
+
+/// Returns the condition of `RaftReadsFailing`. Reads that hang are compared with those that end in 5 s,
+/// so that one lost read does not page on a busy leader.
+pub(super) fn reads_failing() -> String {
+    let hanging = format!(
+        "raft_reads_overdue > {FAILED_SHARE} * 5 * sum without (result) (rate(raft_reads_total[5s]))"
+    );
+    format!("{} or {}", failing_on_leader("raft_reads_total"), on_leader(&hanging))
+}
+
+/// The time for which a leader has waited for each follower. A node that does not export that age has
+/// only a timestamp, which is compared with the time of its sample rather than with the current time,
+/// so that a long sampling interval does not look like a silent follower.
+pub(super) const FOLLOWER_SILENCE: &str = "(raft_follower_silence_seconds and raft_follower_last_heartbeat_timestamp_seconds > 0 \
+     or timestamp(raft_follower_last_heartbeat_timestamp_seconds) - (raft_follower_last_heartbeat_timestamp_seconds > 0))";
+
+/// Returns the nodes without a log, in a group that has no members. A node that still replays its log has
+/// NaN for its term, or does not run yet.
+pub(super) fn nodes_without_log() -> String {
+    format!(
+        "raft_current_term == 0 and raft_last_log_index == 0 and raft_running == 1 and raft_member == 0 \
+         unless ignoring ({}) (raft_member == 1 or raft_current_term != raft_current_term \
+         or raft_running == 0 and raft_current_term == 0)",
+        node_labels()
+    )
+}
+
+/// Returns the number of a group's nodes that are not members, if they are too few to have been a majority.
+pub(super) fn spare_nodes() -> String {
+    let nodes = node_labels();
+    format!(
+        "count without ({nodes}) (raft_member == 0) \
+         <= max without ({nodes}) (max_over_time(raft_cluster_size[10m])) / 2"
+    )
+}
+
+/// Returns the [`nodes_without_log`] whose group had members. A new cluster looks the same, so the alert
+/// reads its own series to outlast the range. One former member of several does not suffice, because a node
+/// that is being replaced may see only itself.
+pub(super) fn logs_lost() -> String {
+    let nodes = node_labels();
+    format!(
+        "raft:node_without_log:info and ignoring (alertname, alertstate, component, severity, {nodes}) \
+         (count without ({nodes}) (max_over_time(raft_member[10m]) == 1) > 1 unless raft:spare_nodes:count \
+         or max without ({nodes}) (max_over_time(raft_cluster_size[10m]) and max_over_time(raft_member[10m]) == 1) == 1 \
+         or last_over_time(ALERTS{{alertname=\"RaftLogsLost\"}}[10m]))"
+    )
+}
+
+const SERVES: &str = "(raft_serving == 1 and rate(raft_serving_seconds_total[10s]) > 0)";
+
+/// Returns the followers that a serving leader waits for. If any ID occurs twice, the nodes are those of
+/// several groups.
+pub(super) fn awaited_followers() -> String {
+    let ids = format!("count without (exported_node, {})", node_labels());
+    format!(
+        "{ids} (raft_follower_silence_seconds > 10 and ignoring (follower) {SERVES}) \
+         unless ignoring (follower) {ids} ({ID_AS_FOLLOWER}) > 1"
+    )
+}
+
+/// Returns the condition that one of the [`awaited_followers`] serves as a leader too.
+pub(super) fn split_brain() -> String {
+    format!(
+        "count without (follower) (count without (exported_node, {}) \
+         ({ID_AS_FOLLOWER} and ignoring (follower, node, exported_node) {SERVES}) and raft:follower_awaited:count)",
+        node_labels()
+    )
+}
+
+/// Returns the median of a histogram of operations, with the label `stage`, unless it has no values.
+pub(super) fn typical(stage: &str, histogram: &str) -> String {
+    let median = quantile_query("0.5", histogram, "15s");
+    format!("label_replace(({median}) > 0, \"stage\", \"{stage}\", \"\", \"\")")
+}
+
+/// Returns the typical appends and applies that take several times as long as the mean of those of the
+/// node's peers.
+pub(super) fn outlying_stages() -> String {
+    let (nodes, own) = (node_labels(), "raft:stage_seconds:p50");
+    format!(
+        "{own} > {} > ignoring ({nodes}) group_left () \
+         {PEER_RATIO} * sum without ({nodes}) ({own}) / ((count without ({nodes}) ({own}) > 1) - 1 + {PEER_RATIO})",
+        LIMITS.noticeable
+    )
+}
+
+/// The [`outlying_stages`]. The first operand has data in a healthy group, without which the rest of a
+/// rule would not be skipped.
+const OUTLYING: &str = "(raft:stage_seconds:p50 and raft:outlying_stage_seconds:p50)";
+
+/// Returns the [`outlying_stages`] that a typical commit takes long enough to have waited for.
+pub(super) fn stages_within_commits() -> String {
+    let nodes = node_labels();
+    format!(
+        "{OUTLYING} < ignoring (stage, {nodes}) group_left () max without ({nodes}) (({}) > 0) / {AWAITED_SHARE}",
+        quantile_query("0.5", "raft_commit_latency_seconds", "15s")
+    )
+}
+
+/// Returns the [`outlying_stages`] in which writes spend their time: as a stage on the leader, or because
+/// typical commits wait for this follower.
+pub(super) fn slower_than_peers() -> String {
+    let stages =
+        "rate(raft_write_stage_seconds_total{stage=~\"log_write|replication|apply\"}[15s])";
+    let waits = "rate(raft_quorum_wait_seconds_total[15s])";
+    format!(
+        "{OUTLYING} and ({stages} > ignoring (stage) group_left () {WAITED_SHARE} * sum without (stage) ({stages}) \
+         or raft:outlying_stage_within_commit_seconds:p50 \
+         and ignoring (stage, follower, node, exported_node) ({ID_AS_FOLLOWER} and ignoring (exported_node, {}) \
+         {waits} > ignoring (follower) group_left () {WAITED_SHARE} * sum without (follower) ({waits})))",
+        node_labels()
+    )
+}
+
+/// Builds the description of an alert about slow writes, as a Prometheus template. The template
+/// names the stage in which the replica's slowest writes of the last minute spent the most time, or
+/// those between the last two samples if that minute has fewer.
+/// `$of` holds the alert's labels as matchers, so that the query selects the same replica.
+///
+/// The stage is not a label of the alert, because a change of label would create a new alert and
+/// so restart its `for` timer.
+macro_rules! slow_writes_description {
+    ($summary:literal) => {
+        concat!(
+            $summary,
+            ": {{ $value | humanizeDuration }}.",
+            r#"{{ $of := "" }}{{ range $name, $text := $labels }}{{ if ne $name "__name__" }}"#,
+            r#"{{ $of = printf "%s%s=%q," $of $name $text }}{{ end }}{{ end }}"#,
+            r#"{{ with printf "topk(1, (rate(raft_slowest_write_stage_seconds_total{%s}[1m]) or irate(raft_slowest_write_stage_seconds_total{%s}[15m])) > 0)" $of $of | query }}"#,
+            r#" The slowest writes spent the most time in {{ . | first | label "stage" }}.{{ end }}"#,
+        )
+    };
+}
+pub(super) use slow_writes_description;
