@@ -16,13 +16,15 @@
 //! | `consensus` | The loop of any other consensus library, which calls the probe itself |
 //! | `tokio` | The workers and tasks of a tokio runtime |
 //!
-//! [`exemplars_from`] links the values of existing histograms to traces. It needs no feature.
+//! [`exemplars_from`] links the values of existing histograms to traces, and a [`canary`] makes requests as
+//! a client would. They need no feature.
 
 #![warn(missing_docs)]
 #![deny(unsafe_code)]
 
 #[cfg(any(feature = "metrics", feature = "opentelemetry", feature = "tracing"))]
 mod cache;
+pub mod canary;
 #[cfg(feature = "consensus")]
 pub mod consensus;
 #[cfg(all(feature = "process", unix))]
@@ -38,6 +40,8 @@ pub mod openraft_0_10;
 mod openraft_common;
 #[cfg(feature = "opentelemetry")]
 pub mod opentelemetry;
+#[cfg(any(feature = "consensus", feature = "tower"))]
+mod overdue;
 #[cfg(all(feature = "process", unix))]
 mod pauses;
 #[cfg(feature = "process")]

@@ -7,7 +7,7 @@
 mod activity;
 #[path = "../../../crates/adapters/src/openraft_common/direct_writes.rs"]
 mod direct_writes;
-#[path = "../../../crates/adapters/src/consensus/open.rs"]
+#[path = "../../../crates/adapters/src/overdue/open.rs"]
 mod open;
 #[path = "../../../crates/adapters/src/openraft_common/own_entries.rs"]
 mod own_entries;
@@ -30,7 +30,7 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 use sync::Mutation::{self, Split, Unordered};
-use sync::{MUTATION, Published};
+use sync::{ArcSwap, MUTATION, Mutex, Published};
 use tally::{Least, Tally};
 
 /// Times are in seconds.
@@ -43,6 +43,16 @@ impl std::ops::Sub for Instant {
 
     fn sub(self, earlier: Instant) -> Span {
         Span(self.0.saturating_sub(earlier.0))
+    }
+}
+
+impl Instant {
+    fn now() -> Instant {
+        now()
+    }
+
+    fn elapsed(&self) -> Duration {
+        (now() - *self).duration()
     }
 }
 
@@ -124,16 +134,16 @@ fn hanging_request() {
     NOW.set(0);
     let open = Arc::new(Open::new(()));
     let (quick, client) = (open.start(), spawn(&open, Open::start));
-    assert_eq!(open.count_overdue(), 0);
+    assert_eq!(open.overdue(condition::STALL_LIMIT).count, 0);
     drop(quick);
-    assert_eq!(open.count_overdue(), 0);
+    assert_eq!(open.overdue(condition::STALL_LIMIT).count, 0);
     let hung = client.join().unwrap();
-    assert_eq!(open.count_overdue(), 0);
+    assert_eq!(open.overdue(condition::STALL_LIMIT).count, 0);
     NOW.set(4);
     let _young = open.start();
-    assert_eq!(open.count_overdue(), 1, "a hang is hidden");
+    assert_eq!(open.overdue(condition::STALL_LIMIT).count, 1, "a hang is hidden");
     drop(hung);
-    assert_eq!(open.count_overdue(), 0);
+    assert_eq!(open.overdue(condition::STALL_LIMIT).count, 0);
 }
 
 /// A batch has a wrapped and a direct command. Its client is answered early, and writes again.

@@ -54,7 +54,6 @@ pub(crate) mod link;
 pub(crate) mod member;
 pub(crate) mod members;
 mod node;
-mod open;
 pub(crate) mod operations;
 pub(crate) mod presence;
 mod probe;

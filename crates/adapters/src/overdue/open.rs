@@ -1,9 +1,16 @@
 //! Counts the requests that have been open for too long, without keeping a list of them.
 
-use super::condition::STALL_LIMIT;
-use super::sync::{ArcSwap, Mutex};
-use super::{Instant, now};
+use super::{ArcSwap, Instant, Mutex};
 use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+/// The requests that have been open for too long.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) struct Overdue {
+    pub count: usize,
+    /// The age of the oldest, or zero if there is none.
+    pub oldest: Duration,
+}
 
 /// The series `S` of some requests.
 ///
@@ -16,7 +23,7 @@ use std::sync::{Arc, Weak};
 ///   with a snapshot has the new copy, or is in the count of the old one before that is examined.
 /// - **None is overdue too early**, because it started before its copy was replaced.
 #[derive(Debug)]
-pub(super) struct Open<S> {
+pub(crate) struct Open<S> {
     current: ArcSwap<S>,
     /// The earlier copies that requests still hold, and when each was replaced.
     earlier: Mutex<Vec<(Weak<S>, Instant)>>,
@@ -33,19 +40,26 @@ impl<S: Clone> Open<S> {
         self.current.load_full()
     }
 
-    /// Returns how many requests have been open for longer than [`STALL_LIMIT`]. Called before each metrics
+    /// Returns the requests that have been open for longer than `limit`. Called before each metrics
     /// snapshot. A request's age counts from the first of these calls that it sees.
-    pub fn count_overdue(&self) -> usize {
+    pub fn overdue(&self, limit: Duration) -> Overdue {
         let mut earlier = self.earlier.lock();
         let current = self.current.load_full();
         // Two references are not those of requests: this one, and that of `self`.
         if Arc::strong_count(&current) > 2 {
             let replaced = self.current.swap(Arc::new(S::clone(&current)));
-            earlier.push((Arc::downgrade(&replaced), now()));
+            earlier.push((Arc::downgrade(&replaced), Instant::now()));
         }
         drop(current);
         earlier.retain(|(series, _)| series.strong_count() > 0);
-        let overdue = earlier.iter().filter(|(_, at)| (now() - *at).duration() > STALL_LIMIT);
-        overdue.map(|(series, _)| series.strong_count()).sum()
+        let mut overdue = Overdue::default();
+        for (series, replaced_at) in earlier.iter() {
+            let age = replaced_at.elapsed();
+            if age > limit {
+                overdue.count += series.strong_count();
+                overdue.oldest = overdue.oldest.max(age);
+            }
+        }
+        overdue
     }
 }
