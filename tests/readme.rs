@@ -17,6 +17,7 @@ fn ignored_snippets_are_copied_from_examples() {
         "ways_in.rs",
         "openraft/main.rs",
         "cluster/src/main.rs",
+        "event_store/routes.rs",
         "other_libraries.rs",
         "raft/cluster.rs",
         "ways_out.rs",

@@ -23,8 +23,21 @@
 //! counter, so in that format these metrics have the type `unknown`.
 //!
 //! Set the `endpoint` label to a route template such as `/api/v1/events/{id}`, never to a raw path.
+//!
+//! Each route pages by itself if too many of its requests fail, are late or hang. An *ingest* is a `POST`
+//! to a route that ends in `/events` or `/events/batch`, and is late after one second. No other route has a
+//! latency, unless `HttpLayer::latency` states one. A store that records `http_requests` without that layer
+//! is judged by status: 5xx, `error` and `panicked` fail, and an ingest that is `cancelled` is late.
+
+mod routes;
+
+pub use routes::RouteMetrics;
+#[doc(hidden)]
+pub use routes::stated_latency;
 
 use super::{increase_5m_query, quantile_query};
+use crate::served::Judges as _;
+use routes::INGESTS;
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{
@@ -46,11 +59,29 @@ labels! {
 /// The display names of the values of `control_plane_core_health_status`.
 const HEALTH_STATES: &[(f64, &str)] = &[(0.0, "unhealthy"), (1.0, "healthy")];
 
+/// Rejected events below this share of the ingested ones are a trickle.
+const TRICKLE_SHARE: f64 = 0.01;
+/// The share of the rejected events from which the clients are to blame. It is below 1, because the
+/// counters of one event do not rise at the same instant.
+const MISTAKEN_SHARE: f64 = 0.9;
+
+/// Returns PromQL for the rate of rejected events, unless they are a trickle or the mistakes of clients.
+fn ingestion_failures() -> String {
+    let errors = "rate(allsource_ingestion_errors_total[1m])";
+    format!(
+        "{errors} unless {errors} < {TRICKLE_SHARE} * rate(allsource_events_ingested_total[1m]) \
+         unless {MISTAKEN_SHARE} * {errors} < sum without (subject, result) \
+         (rate(allsource_schema_validations_total{{result=\"invalid\"}}[1m])) \
+         unless {MISTAKEN_SHARE} * {errors} < sum without (method, endpoint, status) \
+         (rate(allsource_http_requests_total{{status=~\"4..\", {INGESTS}}}[1m]))"
+    )
+}
+
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts. `plots`
 // takes a PromQL query and a legend, which may be empty.
 bundle! {
     /// Metrics of an event store.
-    pub struct EventStoreMetrics("allsource_", "Event store") {
+    pub struct EventStoreMetrics("allsource_", "Event store"; beside RouteMetrics) {
         "Ingestion":
         /// Events ingested.
         pub events_ingested: Counter = "events_ingested_total"
@@ -75,11 +106,13 @@ bundle! {
         /// Events that could not be ingested.
         pub ingestion_errors: Counter = "ingestion_errors_total"
             => asks("Are events rejected?"), titled("Ingestion errors"), headline(),
-               alert(Alert::when_beyond("HighErrorRate", "rate(allsource_ingestion_errors_total[5m])", Bound::Above(0.01))
+               alert(Alert::when_beyond("HighErrorRate", ingestion_failures(), Bound::Above(0.01))
+                   // One burst has left the minute by then.
+                   .hold(Duration::from_secs(90))
                    .severity(Severity::Critical)
                    .component("storage")
                    .summary("Events cannot be ingested")
-                   .description("{{ $value | humanize }} events per second were rejected over the last 5 minutes.")
+                   .description("{{ $value | humanize }} events per second were rejected over the last minute.")
                    .action("Check the log for a full disk, a schema change, or a client that sends invalid events."));
 
         "Queries":
@@ -262,19 +295,15 @@ bundle! {
         /// Completed HTTP requests, by method, route and status.
         pub http_requests: Family<Counter, 3> = "http_requests_total", keys(["method", "endpoint", "status"])
             => asks("Which endpoints are requested, and which fail?"), titled("HTTP requests"),
-               alert(Alert::when_beyond(
-                       "HttpErrors",
-                       "sum without (method, endpoint, status) (rate(allsource_http_requests_total{status=~\"5..\"}[5m])) \
-                        / sum without (method, endpoint, status) (rate(allsource_http_requests_total[5m]))",
-                       Bound::Above(0.05),
-                   )
-                   .hold(Duration::from_secs(60))
-                   .severity(Severity::Critical)
-                   .component("network")
-                   .summary("HTTP requests are failing")
-                   .description("{{ $value | humanizePercentage }} of requests in the last 5 minutes returned a 5xx status.")
-                   .action("Find the failing endpoint and check the log.")
-                   .plotted_apart("Failed HTTP requests", "What fraction of requests fails?", PanelUnit::Ratio));
+               judges(routes::store()),
+               plots_apart(
+                   "Failed HTTP requests",
+                   "What fraction of requests fails?",
+                   PanelUnit::Ratio,
+                   "sum without (status) (rate(allsource_http_requests_total{status=~\"5..|error|panicked\"}[$window])) \
+                    / sum without (status) (rate(allsource_http_requests_total[$window]))",
+                   "{{method}} {{endpoint}}",
+               );
         /// Time from an HTTP request to its response, by method and route.
         pub http_request_duration: Family<Histogram, 2> =
             "http_request_duration_seconds", unit(Unit::Nanoseconds), keys(["method", "endpoint"])
@@ -293,12 +322,13 @@ bundle! {
 
 bundle! {
     /// Metrics of an event store's control plane.
-    pub struct ControlPlaneMetrics("allsource_", "Event store control plane") {
+    pub struct ControlPlaneMetrics("allsource_", "Event store control plane"; beside RouteMetrics) {
         "HTTP":
         /// Completed HTTP requests to the control plane, by method, route and status.
         pub http_requests: Family<Counter, 3> =
             "control_plane_http_requests_total", keys(["method", "endpoint", "status"])
-            => asks("Which endpoints are requested, and which fail?"), titled("Control plane requests");
+            => asks("Which endpoints are requested, and which fail?"), titled("Control plane requests"),
+               judges(routes::control_plane());
         /// Time from an HTTP request to the control plane's response, by method and route.
         pub http_request_duration: Family<Histogram, 2> = "control_plane_http_request_duration_seconds",
             unit(Unit::Nanoseconds), keys(["method", "endpoint"])

@@ -10,10 +10,12 @@
 
 #![warn(missing_docs)]
 
+pub mod canary;
 pub mod deployment;
 pub mod event_store;
 pub mod fleet;
 pub mod hotstuff2;
+pub mod http;
 #[doc(hidden)]
 pub mod meaning;
 pub mod mixnet;
@@ -51,6 +53,9 @@ pub fn declarations() -> Vec<Bundle> {
         process::ProcessMetrics::declaration(),
         process::StarvationMetrics::declaration(),
         fleet::FleetMetrics::declaration(),
+        canary::CanaryMetrics::declaration(),
+        http::HttpMetrics::declaration(),
+        event_store::RouteMetrics::declaration(),
     ]);
     all
 }

@@ -21,6 +21,8 @@
 //! | `http_requests_in_flight` | Requests that have started and not ended |
 //! | `http_requests_dropped_total{method, route, reason}` | Requests whose future or body was dropped before it completed: `reason="cancelled"` after a client disconnect or a timeout, `reason="panicked"` after a panic |
 //! | `http_grpc_responses_total{route, code}` | Completed gRPC calls by the name of their status code, such as `UNAVAILABLE` |
+//! | `http_route_outcomes_total{method, route, result}` | Requests by what they meant for their clients. See [Alerts](#alerts) |
+//! | `http_route_requests_overdue{method, route}` | Requests that still have no response after their route's latency |
 //!
 //! The raw path is not used as a label. A request without a route template has
 //! `route="unmatched"`, and a non-standard method has `method="other"`. Templates beyond the
@@ -34,6 +36,19 @@
 //! together), use [`HttpLayer::recording`]. [`HttpLayer::event_store`] and
 //! [`HttpLayer::control_plane`] record into the catalogue's bundles, under those bundles' metric
 //! names.
+//!
+//! # Alerts
+//!
+//! The last two series form the [HTTP bundle](tachometer_catalogue::http). Each method and route
+//! pages if a large share of its requests fail, are late or hang, and warns if a small share lasts.
+//! A request has the first of these results that applies:
+//!
+//! | `result` | Request |
+//! |---|---|
+//! | `error` | It has a 5xx status, or the service or the body fails or panics |
+//! | `late` | The head of its response, or its cancellation, comes after the route's [latency](HttpLayer::latency). It stays late if its body fails afterwards |
+//! | not counted | It has a 4xx status, calls an unknown gRPC method, or is cancelled before the head |
+//! | `ok` | Any other, including a stream that its client closes |
 //!
 //! # Bodies
 //!
@@ -53,23 +68,29 @@
 //! # Cost
 //!
 //! A request costs two clock reads, an allocation for the route template, and lookups of about ten
-//! nanoseconds each. Tracking an axum or tonic body adds one allocation. Exemplars add the parsing
-//! of a header and a few nanoseconds for recording.
+//! nanoseconds each. A route's latency adds a clock read and a reference count, but no lock.
+//! Tracking an axum or tonic body adds one allocation. Exemplars add the parsing of a header and a
+//! few nanoseconds for recording.
 
 mod body;
 #[cfg(any(feature = "axum", feature = "tonic"))]
 mod boxed;
 mod grpc;
 mod request;
+mod routes;
 mod service;
 
 pub use body::{BodyFuture, BodyLayer, BodyService, FollowedBody};
 pub use service::{HttpFuture, HttpService};
 
 use super::TraceContext;
-use http::{Extensions, HeaderMap};
+use http::{Extensions, HeaderMap, Method};
+use request::method_label;
+use routes::Routes;
 use std::sync::Arc;
+use std::time::Duration;
 use tachometer_catalogue::event_store::{ControlPlaneMetrics, EventStoreMetrics};
+use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{Counter, Error, Family, Histogram, Registry, Unit, UpDownCounter};
 
 /// A function that finds a request's route template in its extensions.
@@ -111,6 +132,8 @@ struct HttpMetrics {
     dropped: Family<Counter, 3>,
     /// Labelled by route and gRPC status code.
     grpc: Option<Family<Counter, 2>>,
+    /// The series that alerts read.
+    routes: Option<Routes>,
 }
 
 /// The duration histograms. Both variants have the method and the route as labels, and `ByStatus`
@@ -142,6 +165,7 @@ impl HttpLayer {
             in_flight: Some(in_flight),
             dropped: dropped.family(["method", "route", "reason"])?,
             grpc: Some(grpc.family(["route", "code"])?),
+            routes: Some(Routes::of_service(registry)?),
         }))
     }
 
@@ -151,7 +175,7 @@ impl HttpLayer {
     /// labels of `durations` are the method and route template, and its values are nanoseconds.
     ///
     /// If a request's future is dropped before it completes, the request is counted with the status
-    /// `cancelled` or `panicked`.
+    /// `cancelled` or `panicked`. The layer records no other series, so it brings no alerts.
     ///
     /// ```
     /// use tachometer::{Registry, Unit, facade::tower::HttpLayer};
@@ -175,6 +199,7 @@ impl HttpLayer {
             in_flight: None,
             dropped: requests.clone(),
             grpc: None,
+            routes: None,
         })
     }
 
@@ -185,7 +210,7 @@ impl HttpLayer {
     }
 
     /// Creates a layer that records into the HTTP series of an event store. See
-    /// [`HttpLayer::recording`].
+    /// [`HttpLayer::recording`]. Prefer [`HttpLayer::event_store_in`], which also sees late requests.
     pub fn event_store(store: &EventStoreMetrics) -> HttpLayer {
         Self::recording(&store.http_requests, &store.http_request_duration)
             .in_flight(&store.http_requests_in_flight)
@@ -195,6 +220,74 @@ impl HttpLayer {
     /// [`HttpLayer::recording`].
     pub fn control_plane(control: &ControlPlaneMetrics) -> HttpLayer {
         Self::recording(&control.http_requests, &control.http_request_duration)
+    }
+
+    /// Like [`HttpLayer::event_store`], and also records the requests that are late or hang, for the
+    /// store's [alerts](self#alerts). `store` must have been registered in `registry` with `prefix`.
+    ///
+    /// A `POST` to a route that ends in `/events` or `/events/batch` has a
+    /// [latency](HttpLayer::latency) of one second.
+    ///
+    /// # Errors
+    /// Returns an error if there are too many series.
+    pub fn event_store_in(
+        store: &EventStoreMetrics,
+        registry: &Registry,
+        prefix: &str,
+    ) -> Result<HttpLayer, Error> {
+        Ok(Self::event_store(store).with_routes(Routes::of_event_store(registry, prefix)?))
+    }
+
+    /// Like [`HttpLayer::event_store_in`], for a control plane. No route has a latency by default.
+    ///
+    /// # Errors
+    /// Returns an error if there are too many series.
+    pub fn control_plane_in(
+        control: &ControlPlaneMetrics,
+        registry: &Registry,
+        prefix: &str,
+    ) -> Result<HttpLayer, Error> {
+        Ok(Self::control_plane(control).with_routes(Routes::of_control_plane(registry, prefix)?))
+    }
+
+    fn with_routes(mut self, routes: Routes) -> HttpLayer {
+        Arc::make_mut(&mut self.metrics).routes = Some(routes);
+        self
+    }
+
+    /// States within which time `route` responds to `method`. A request is late if the head of its
+    /// response takes longer, and hangs while it waits beyond that time. The body of the response may
+    /// take any time.
+    ///
+    /// `route` is the exact value of the label, such as `/users/{id}`. Only the ingests of an event
+    /// store have a latency by default, which `None` removes. Give none to a long poll or a large upload.
+    ///
+    /// ```
+    /// use http::Method;
+    /// use std::time::Duration;
+    /// use tachometer::{Registry, facade::tower::HttpLayer};
+    /// let layer = HttpLayer::new(&Registry::new())?
+    ///     .latency(Method::GET, "/users/{id}", Duration::from_millis(200))
+    ///     .latency(Method::POST, "/users", Duration::from_secs(1));
+    /// # let _ = layer;
+    /// # Ok::<(), tachometer::Error>(())
+    /// ```
+    pub fn latency(
+        mut self,
+        method: Method,
+        route: &str,
+        latency: impl Into<Option<Duration>>,
+    ) -> HttpLayer {
+        if let Some(routes) = &mut Arc::make_mut(&mut self.metrics).routes {
+            routes.set_latency(method_label(&method), route, latency.into());
+        } else {
+            let message = format!(
+                "the latency of {method} {route} has no effect, because its layer has no series for \
+                 late requests; create the layer with HttpLayer::new, event_store_in or control_plane_in"
+            );
+            log_message(Level::Warn, message);
+        }
+        self
     }
 
     fn with_metrics(metrics: HttpMetrics) -> HttpLayer {

@@ -1,6 +1,7 @@
 //! Tracks one request from the call to its end, and records how it ended.
 
 use super::grpc::{self, Code};
+use super::routes::{Deadline, Outcome};
 use super::{Durations, HttpLayer, HttpMetrics, TraceContext};
 use http::header::CONTENT_LENGTH;
 use http::{HeaderMap, Method, Request, Response, StatusCode};
@@ -26,6 +27,15 @@ pub(super) enum Phase {
     Ended,
 }
 
+/// How much is known of a request's [`Outcome`].
+enum Verdict {
+    /// The client waits for the head of the response.
+    Open(Option<Deadline>),
+    /// A good head came in time, but the body can still fail.
+    ServedSoFar,
+    Counted,
+}
+
 /// A request in flight.
 pub(super) struct InFlightRequest {
     metrics: Arc<HttpMetrics>,
@@ -36,6 +46,7 @@ pub(super) struct InFlightRequest {
     trace: Option<TraceContext>,
     started_at: TimerInstant,
     pub(super) phase: Phase,
+    verdict: Verdict,
 }
 
 impl InFlightRequest {
@@ -50,14 +61,17 @@ impl InFlightRequest {
         if let Some(in_flight) = &metrics.in_flight {
             in_flight.inc();
         }
+        let method = method_label(request.method());
+        let deadline = metrics.routes.as_ref().and_then(|routes| routes.start(method, route));
         InFlightRequest {
             metrics,
-            method: method_label(request.method()),
+            method,
             started_at: TimerInstant::now(),
             route: route.into(),
             is_grpc_path,
             trace,
             phase: Phase::InService,
+            verdict: Verdict::Open(deadline),
         }
     }
 
@@ -84,6 +98,10 @@ impl InFlightRequest {
             self.end_at_head(response);
             return None;
         }
+        match self.outcome(status.as_str()) {
+            Outcome::Served => self.verdict = Verdict::ServedSoFar,
+            outcome => self.count_once(outcome),
+        }
         self.phase = if is_grpc { Phase::Waiting } else { Phase::Unread(status) };
         let remaining_bytes =
             headers.get(CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse().ok());
@@ -106,13 +124,42 @@ impl InFlightRequest {
         if self.is_grpc_path && code == Code::UNIMPLEMENTED {
             self.route = UNMATCHED.into();
         }
+        // This is gRPC's 404, although its status is 501.
+        if code == Code::UNIMPLEMENTED && &*self.route == UNMATCHED {
+            self.count_once(Outcome::Ignored);
+        }
         if let Some(calls) = &self.metrics.grpc {
             calls.at([&self.route, code.name()]).inc();
         }
         self.end(code.http_status());
     }
 
+    /// Returns the outcome of the request if it ends now with `status`.
+    fn outcome(&self, status: &str) -> Outcome {
+        let outcome = Outcome::of_status(status);
+        match &self.verdict {
+            _ if outcome == Outcome::Failed => outcome,
+            Verdict::Open(Some(deadline)) if self.started_at.elapsed() > deadline.latency => {
+                Outcome::Late
+            }
+            // That is how an endless stream ends.
+            Verdict::ServedSoFar if status == "cancelled" => Outcome::Served,
+            _ => outcome,
+        }
+    }
+
+    fn count_once(&mut self, outcome: Outcome) {
+        if matches!(self.verdict, Verdict::Counted) {
+            return;
+        }
+        self.verdict = Verdict::Counted;
+        if let Some(routes) = &self.metrics.routes {
+            routes.count(self.method, &self.route, outcome);
+        }
+    }
+
     fn record_duration_and_finish(&mut self, status: &str) {
+        self.count_once(self.outcome(status));
         let (method, route) = (self.method, &*self.route);
         let duration = self.started_at.elapsed();
         match &self.metrics.durations {
@@ -179,7 +226,7 @@ impl Streaming {
 }
 
 /// Returns the value of the `method` label.
-fn method_label(method: &Method) -> &'static str {
+pub(super) fn method_label(method: &Method) -> &'static str {
     match *method {
         Method::GET => "GET",
         Method::HEAD => "HEAD",

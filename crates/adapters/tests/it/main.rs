@@ -25,6 +25,7 @@ mod raft_loops;
 mod raft_stages;
 mod ready_loop;
 mod repeated;
+mod routes;
 mod start_times;
 #[cfg(target_os = "linux")]
 mod starvation;

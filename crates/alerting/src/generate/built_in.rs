@@ -28,11 +28,15 @@ const DASHBOARDS: &[(&str, &[BundleSections])] = &[
             ("RaftMetrics", &["Replication", "RPC"]),
             ("NetworkMetrics", &[]),
             ("MixnetMetrics", &[]),
+            ("HttpMetrics", &[]),
         ],
     ),
     ("Storage", &[("RaftMetrics", &["Snapshots", "Log"]), ("StorageMetrics", &[])]),
     ("System", &[("ProcessMetrics", &[]), ("StarvationMetrics", &[]), ("SystemMetrics", &[])]),
-    ("Event store", &[("EventStoreMetrics", &[]), ("ControlPlaneMetrics", &[])]),
+    (
+        "Event store",
+        &[("EventStoreMetrics", &[]), ("ControlPlaneMetrics", &[]), ("RouteMetrics", &[])],
+    ),
     ("Nodes", &[("NodeMetrics", &[]), ("DeploymentMetrics", &[])]),
 ];
 
@@ -149,6 +153,10 @@ fn fleet_dashboard(built_in: &[&Bundle]) -> Dashboard {
             .shown_in(PanelUnit::Seconds),
     );
     let mut dashboard = Dashboard::new("Fleet").row("Overview", overview);
+    if let Some(canary) = find("CanaryMetrics") {
+        let panels = canary.series().iter().flat_map(|series| series.panels());
+        dashboard = dashboard.closed_row(canary.title(), panels);
+    }
     for (section, series) in find("FleetMetrics").iter().flat_map(|bundle| bundle.sections()) {
         let panels = series.into_iter().map(|series| series.panel());
         dashboard = dashboard.closed_row(format!("tacho fleet: {section}"), panels);

@@ -19,7 +19,7 @@ use super::text_budget::TextBudget;
 use super::tracked_source::TrackedSource;
 use super::windows::{self, Uptime, WindowCheck};
 use crate::binding::BindingBudget;
-use crate::verdict::Verdict;
+use crate::verdict::{Verdict, routes};
 use crate::verdict::causes::is_diagnosed;
 use crate::verdict::reader::Reading;
 use crate::verdict::roster::roles::Roles;
@@ -406,7 +406,8 @@ impl Rules {
 
     /// Reloads the built-in rules if the roster has found other roles for labels.
     fn follow_roster(&mut self, now_ms: i64, source: &dyn Source, bind: Option<&dyn Bind>) {
-        if !self.iter().any(|(group, rule, _)| group.is_from_bundle && is_diagnosed(&rule.name)) {
+        let is_reviewed = |name: &str| is_diagnosed(name) || routes::is_reviewed(name);
+        if !self.iter().any(|(group, rule, _)| group.is_from_bundle && is_reviewed(&rule.name)) {
             return;
         }
         let (budget, settings) = (&mut self.binding_budget, &self.settings.query);

@@ -15,6 +15,7 @@ pub(crate) mod layout;
 pub(crate) mod pace;
 pub(crate) mod reader;
 pub(crate) mod roster;
+pub(crate) mod routes;
 pub(crate) mod served;
 pub(crate) mod survey;
 

@@ -1,0 +1,378 @@
+//! Tests the alerts on HTTP routes, with the real layer and a `Monitor` on a manual clock.
+
+use axum::body::{Body, Bytes};
+use futures_util::{FutureExt as _, stream};
+use http::{Method, Request, Response};
+use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::pin::Pin;
+use std::time::Duration;
+use tachometer::catalogue::event_store::{ControlPlaneMetrics, EventStoreMetrics, Validation};
+use tachometer::facade::tower::HttpLayer;
+use tachometer::rules::AlertState;
+use tachometer::{ManualClock, Monitor, Registry};
+use test_support::run_isolated;
+use tokio::sync::oneshot;
+use tower::{Layer as _, Service as _, service_fn};
+
+const SECOND: Duration = Duration::from_secs(1);
+/// The seconds within which an outage must page.
+const TIME_TO_PAGE: u32 = 45;
+const INGEST: &str = "/api/v1/events";
+
+/// What happens to a request after it has waited.
+#[derive(Clone, Copy, Debug)]
+enum Fate {
+    Status(u16),
+    Error,
+    Panic,
+    Cancelled,
+    EndlessBody,
+    BrokenBody,
+    UnknownGrpcMethod,
+}
+
+fn respond(fate: Fate) -> Result<Response<Body>, ()> {
+    let head = Response::builder();
+    let response = match fate {
+        Fate::Status(status) => head.status(status).body(Body::from("text")),
+        Fate::Error | Fate::Cancelled => return Err(()),
+        Fate::Panic => resume_unwind(Box::new(())),
+        Fate::EndlessBody => {
+            head.body(Body::from_stream(stream::pending::<Result<Bytes, String>>()))
+        }
+        Fate::BrokenBody => head.body(Body::from_stream(stream::iter([Err::<Bytes, _>("broken")]))),
+        Fate::UnknownGrpcMethod => head.header("grpc-status", 12).body(Body::empty()),
+    };
+    Ok(response.unwrap())
+}
+
+/// A client that waits for a response, and then reads its body.
+type Client = Pin<Box<dyn Future<Output = ()>>>;
+
+struct Call {
+    client: Client,
+    fate: oneshot::Sender<Fate>,
+}
+
+impl Call {
+    fn start(layer: &HttpLayer, method: Method, route: &'static str) -> Call {
+        let (fate, decided) = oneshot::channel();
+        let mut handler = Some(async { respond(decided.await.unwrap()) });
+        let layer = layer.clone().route(|extensions| extensions.get::<&str>().copied());
+        let request = Request::builder().method(method).extension(route).body(()).unwrap();
+        let response = layer.layer(service_fn(move |_| handler.take().unwrap())).call(request);
+        let client = Box::pin(async {
+            if let Ok(response) = response.await {
+                let _ = axum::body::to_bytes(response.into_body(), usize::MAX).await;
+            }
+        });
+        Call { client, fate }
+    }
+
+    /// Returns the client if it still reads the body.
+    fn meet(mut self, fate: Fate) -> Option<Client> {
+        if matches!(fate, Fate::Cancelled) {
+            return None;
+        }
+        self.fate.send(fate).unwrap();
+        let polled = catch_unwind(AssertUnwindSafe(|| self.client.as_mut().now_or_never()));
+        matches!(polled, Ok(None)).then_some(self.client)
+    }
+}
+
+/// The last description of each alert that has fired.
+type Fired = BTreeMap<String, String>;
+
+fn only(alert: &str, description: &str) -> Fired {
+    Fired::from([(alert.to_owned(), description.to_owned())])
+}
+
+struct Process {
+    registry: Registry,
+    clock: ManualClock,
+    monitor: Monitor,
+}
+
+fn with_process(test: impl FnOnce(&Process)) {
+    let (registry, clock) = (Registry::new(), ManualClock::at(1_700_000_000 * SECOND));
+    let builder = Monitor::builder().registry(&registry).manual(&clock).process_metrics(false);
+    let monitor = builder.start_without_listener().unwrap();
+    let process = Process { registry, clock, monitor };
+    process.clock.drive_timers(|| test(&process));
+}
+
+impl Process {
+    fn store_layer(&self) -> HttpLayer {
+        let store = EventStoreMetrics::register(&self.registry).unwrap();
+        HttpLayer::event_store_in(&store, &self.registry, "allsource_").unwrap()
+    }
+
+    fn run(&self, seconds: u32, mut each_second: impl FnMut(u32)) -> Fired {
+        let mut fired = Fired::new();
+        for second in 0..seconds {
+            each_second(second);
+            self.clock.advance(SECOND);
+            self.monitor.engine().refresh();
+            self.monitor.rules().unwrap().read(|rules| {
+                for (.., alert) in rules.alerts() {
+                    if alert.state == AlertState::Firing {
+                        let name = alert.labels.get("alertname").unwrap();
+                        let description = alert.annotations.get("description").unwrap();
+                        fired.insert(name.to_owned(), description.to_owned());
+                    }
+                }
+            });
+        }
+        fired
+    }
+
+    /// Posts to `route` once a second, beside many healthy reads. Each post meets `fate` after `wait` seconds.
+    fn post(&self, layer: &HttpLayer, route: &'static str, wait: u32, fate: Fate) -> Fired {
+        let (mut waiting, mut reading) = (Vec::new(), Vec::new());
+        self.run(TIME_TO_PAGE, |second| {
+            waiting.push(Call::start(layer, Method::POST, route));
+            if second >= wait {
+                reading.extend(waiting.remove(0).meet(fate));
+            }
+            for _ in 0..30 {
+                Call::start(layer, Method::GET, route).meet(Fate::Status(200));
+            }
+        })
+    }
+
+    fn unchecked(&self) -> String {
+        self.run(12, |_| {});
+        self.monitor.health().report().unchecked.join("\n")
+    }
+}
+
+#[test]
+fn each_request_has_one_outcome() {
+    run_isolated(|| {
+        with_process(|process| {
+            let (in_time, late) = (SECOND, SECOND + Duration::from_nanos(1));
+            let cases = [
+                (in_time, Fate::Status(200), "ok"),
+                (in_time, Fate::EndlessBody, "ok"),
+                (in_time, Fate::Status(404), "none"),
+                (in_time, Fate::Cancelled, "none"),
+                (in_time, Fate::UnknownGrpcMethod, "none"),
+                (in_time, Fate::Status(503), "error"),
+                (in_time, Fate::Error, "error"),
+                (in_time, Fate::Panic, "error"),
+                (in_time, Fate::BrokenBody, "error"),
+                (late, Fate::Status(503), "error"),
+                (late, Fate::Status(200), "late"),
+                (late, Fate::Status(204), "late"),
+                (late, Fate::Status(408), "late"),
+                (late, Fate::Cancelled, "late"),
+                (late, Fate::EndlessBody, "late"),
+                (late, Fate::BrokenBody, "late"),
+            ];
+            for (wait, fate, expected) in cases {
+                let case = format!("{fate:?} after {wait:?}");
+                let scope = process.registry.scope([("case", &case)]).unwrap();
+                let layer =
+                    HttpLayer::new(&scope).unwrap().latency(Method::GET, "unmatched", SECOND);
+                let call = Call::start(&layer, Method::GET, "unmatched");
+                process.clock.advance(wait);
+                let reading = call.meet(fate);
+                process.clock.advance(2 * SECOND);
+                drop(reading);
+                let snapshot = process.monitor.engine().refresh();
+                for result in ["ok", "error", "late"] {
+                    let labels = [("case", &*case), ("result", result)];
+                    let count = snapshot.counter_with("http_route_outcomes_total", &labels);
+                    assert_eq!(count, Ok(u64::from(result == expected)), "{labels:?}");
+                }
+            }
+        });
+    });
+}
+
+#[test]
+fn a_suffering_route_pages_beside_a_busy_one_and_says_how() {
+    run_isolated(|| {
+        let faults = [
+            (0, Fate::Panic, "failing"),
+            (2, Fate::Cancelled, "late"),
+            (u32::MAX, Fate::Status(200), "hanging"),
+        ];
+        for (wait, fate, how) in faults {
+            for page in ["HttpClientsUnserved", "HttpErrors", "ControlPlaneClientsUnserved"] {
+                with_process(|process| {
+                    let registry = &process.registry;
+                    let timed = |layer: HttpLayer| layer.latency(Method::POST, INGEST, SECOND);
+                    let layer = match page {
+                        "HttpClientsUnserved" => timed(HttpLayer::new(registry).unwrap()),
+                        "HttpErrors" => process.store_layer(),
+                        _ => {
+                            let control = ControlPlaneMetrics::register(registry).unwrap();
+                            timed(
+                                HttpLayer::control_plane_in(&control, registry, "allsource_")
+                                    .unwrap(),
+                            )
+                        }
+                    };
+                    let text = format!("100% of the recent requests to POST {INGEST} were {how}.");
+                    assert_eq!(process.post(&layer, INGEST, wait, fate), only(page, &text));
+                });
+            }
+        }
+    });
+}
+
+#[test]
+fn mistakes_early_cancellations_streams_and_long_polls_are_quiet() {
+    run_isolated(|| {
+        for (route, wait, fate) in [
+            (INGEST, 0, Fate::Status(422)),
+            (INGEST, 0, Fate::Cancelled),
+            (INGEST, 0, Fate::EndlessBody),
+            ("/api/v1/compactions", 10, Fate::Status(200)),
+            ("/poll/events", 10, Fate::Cancelled),
+        ] {
+            with_process(|process| {
+                let layer = process.store_layer().latency(Method::POST, "/poll/events", None);
+                assert_eq!(
+                    process.post(&layer, route, wait, fate),
+                    Fired::new(),
+                    "{route} {fate:?}"
+                );
+            });
+        }
+    });
+}
+
+#[test]
+fn a_small_share_that_lasts_warns() {
+    run_isolated(|| {
+        with_process(|process| {
+            let layer = process.store_layer();
+            let fired = process.run(120, |_| {
+                for status in [200; 24].into_iter().chain([500, 404]) {
+                    Call::start(&layer, Method::GET, "/query").meet(Fate::Status(status));
+                }
+            });
+            let text = "4% of the recent requests to GET /query were failing.";
+            assert_eq!(fired, only("EventStoreClientsDegraded", text));
+        });
+    });
+}
+
+#[test]
+fn layers_add_up_their_overdue_requests_under_the_prefix_and_scope_of_their_store() {
+    run_isolated(|| {
+        with_process(|process| {
+            let scope = process.registry.scope([("shard", "7")]).unwrap();
+            let store = EventStoreMetrics::register_as(&scope, "shop_", |metric| metric).unwrap();
+            let [first, _second] = [(); 2].map(|()| {
+                Call::start(
+                    &HttpLayer::event_store_in(&store, &scope, "shop_").unwrap(),
+                    Method::POST,
+                    INGEST,
+                )
+            });
+            let overdue = || {
+                let snapshot = process.monitor.engine().refresh();
+                snapshot.up_down_counter_with("shop_http_route_requests_overdue", &[("shard", "7")])
+            };
+            assert_eq!(overdue(), Ok(0));
+            assert!(process.run(TIME_TO_PAGE, |_| {})["HttpErrors"].ends_with("were hanging."));
+            assert_eq!(overdue(), Ok(2));
+            drop(first);
+            assert_eq!(overdue(), Ok(1));
+        });
+    });
+}
+
+#[test]
+fn a_store_without_the_layer_is_judged_by_status() {
+    run_isolated(|| {
+        for (route, status, how) in [
+            ("/query", "500", Some("failing")),
+            ("/query", "error", Some("failing")),
+            ("/query", "panicked", Some("failing")),
+            ("/events/batch", "cancelled", Some("late")),
+            ("/query", "cancelled", None),
+            ("/events", "422", None),
+        ] {
+            with_process(|process| {
+                let store = EventStoreMetrics::register(&process.registry).unwrap();
+                let fired = process.run(TIME_TO_PAGE, |_| {
+                    store.http_requests.at(["POST", route, status]).inc();
+                    store.http_requests.at(["GET", route, "200"]).add(1_000);
+                });
+                let text = how
+                    .map(|how| format!("100% of the recent requests to POST {route} were {how}."));
+                assert_eq!(fired, text.map(|text| only("HttpErrors", &text)).unwrap_or_default());
+            });
+        }
+    });
+}
+
+#[test]
+fn rejected_events_page_only_if_they_are_many_last_and_are_not_the_fault_of_clients() {
+    run_isolated(|| {
+        for case in ["full disk", "burst", "trickle", "invalid", "malformed"] {
+            with_process(|process| {
+                let store = EventStoreMetrics::register(&process.registry).unwrap();
+                let fired = process.run(110, |second| {
+                    match case {
+                        "burst" if !(5..9).contains(&second) => return,
+                        "trickle" => store.events_ingested.add(5_000),
+                        "invalid" => store.validated("orders", Validation::Invalid),
+                        "malformed" => store.http_requests.at(["POST", INGEST, "400"]).inc(),
+                        _ => {}
+                    }
+                    store.ingestion_errors.inc();
+                });
+                assert_eq!(fired.contains_key("HighErrorRate"), case == "full disk", "{case}");
+            });
+        }
+    });
+}
+
+#[test]
+fn what_cannot_be_judged_is_unchecked() {
+    run_isolated(|| {
+        with_process(|process| {
+            let store = EventStoreMetrics::register(&process.registry).unwrap();
+            assert_eq!(process.unchecked(), "");
+            store.events_ingested.inc();
+            assert!(process.unchecked().starts_with("In 1 event store, the routes are not"));
+            store.http_requests.at(["POST", INGEST, "201"]).inc();
+            assert!(process.unchecked().starts_with("In 1 event store, no route is seen"));
+            let of_store = process.store_layer();
+            Call::start(&of_store, Method::POST, INGEST).meet(Fate::Status(201));
+            assert_eq!(process.unchecked(), "");
+        });
+        with_process(|process| {
+            let layer = HttpLayer::new(&process.registry).unwrap();
+            Call::start(&layer, Method::GET, "/").meet(Fate::Status(200));
+            assert!(process.unchecked().starts_with("In 1 HTTP service, no route is seen"));
+            let _layer = layer.latency(Method::GET, "/", SECOND);
+            assert_eq!(process.unchecked(), "");
+        });
+    });
+}
+
+#[test]
+fn the_series_of_routes_give_way_to_those_of_the_program() {
+    run_isolated(|| {
+        with_process(|process| {
+            let names = ["http_route_outcomes_total", "allsource_http_route_requests_overdue"];
+            let before = process.registry.counter(names[0], "The program's own.").unwrap();
+            let layers = [HttpLayer::new(&process.registry).unwrap(), process.store_layer()];
+            let after = process.registry.counter(names[1], "The program's own.").unwrap();
+            for (layer, own) in layers.iter().zip([before, after]) {
+                Call::start(layer, Method::POST, INGEST).meet(Fate::Status(200));
+                own.add(7);
+            }
+            let snapshot = process.monitor.engine().refresh();
+            assert_eq!(names.map(|name| snapshot.counter(name)), [Ok(7), Ok(7)]);
+            assert!(process.unchecked().starts_with("In 1 HTTP service, the routes are not"));
+        });
+    });
+}

@@ -1,0 +1,122 @@
+//! The routes of an event store and of its control plane as [services](crate::served).
+//!
+//! A route is judged by the outcomes that `HttpLayer` records, or else by the statuses of its requests.
+
+use crate::http::OUTCOME_LIMIT;
+use crate::served::{Hanging, Late, RequestSeries, Service, description};
+use std::time::Duration;
+use tachometer_engine::{Counter, Family, UpDownCounter, bundle};
+
+/// Ten times the latency at which `HighIngestionLatency` warns.
+const INGEST_LATENCY: Duration = Duration::from_secs(1);
+
+/// The label matchers for the routes that [`stated_latency`] knows.
+macro_rules! ingests {
+    () => {
+        r#"method="POST", endpoint=~".*/events(/batch)?""#
+    };
+}
+pub(super) const INGESTS: &str = ingests!();
+
+/// Returns the latency that the event store's bundle states for a route. Only ingests have one, because
+/// a query, a replay or a compaction may rightly take any time.
+#[doc(hidden)]
+#[inline]
+pub fn stated_latency(method: &str, route: &str) -> Option<Duration> {
+    let is_of_events = route.ends_with("/events") || route.ends_with("/events/batch");
+    (method == "POST" && is_of_events).then_some(INGEST_LATENCY)
+}
+
+bundle! {
+    /// How the routes of an event store and of its control plane serve their clients. `HttpLayer` records
+    /// these metrics, and the alerts of those two bundles read them.
+    #[non_exhaustive]
+    pub struct RouteMetrics("allsource_", "Event store routes") {
+        "Store":
+        /// Requests by `result`: `ok`, `error`, or `late` for the route's latency. The mistakes of clients and
+        /// their early cancellations are left out.
+        pub outcomes: Family<Counter, 3> =
+            "http_route_outcomes_total", keys(["method", "endpoint", "result"]), limit(OUTCOME_LIMIT)
+            => asks("Which endpoints serve their clients?"), titled("Outcomes of requests");
+        /// Requests that still have no response after their route's latency. A route without one has no series.
+        pub overdue: Family<UpDownCounter, 2> = "http_route_requests_overdue", keys(["method", "endpoint"])
+            => asks("On which endpoints do requests hang?"), titled("Overdue requests to the store");
+
+        "Control plane":
+        /// Requests to the control plane by `result`, as for the store.
+        pub control_plane_outcomes: Family<Counter, 3> =
+            "control_plane_http_route_outcomes_total", keys(["method", "endpoint", "result"]), limit(OUTCOME_LIMIT)
+            => asks("Which endpoints serve their clients?"), titled("Outcomes of control plane requests");
+        /// Requests to the control plane that still have no response after their route's latency.
+        pub control_plane_overdue: Family<UpDownCounter, 2> =
+            "control_plane_http_route_requests_overdue", keys(["method", "endpoint"])
+            => asks("On which endpoints do requests hang?"), titled("Overdue control plane requests");
+    }
+}
+
+pub(super) fn store() -> Service {
+    Service {
+        recorded_as: "allsource:http_requests",
+        requests: RequestSeries {
+            outcome: "result, status",
+            ended: concat!(
+                r#"allsource_http_route_outcomes_total{result!=""} or "#,
+                r#"allsource_http_requests_total{status!~"4.."}"#,
+            ),
+            failed: concat!(
+                r#"allsource_http_route_outcomes_total{result="error"} or "#,
+                r#"allsource_http_requests_total{status=~"5..|error|panicked"}"#,
+            ),
+            // Only the layer can tell that a client gave up an ingest early.
+            late: Late::Counters(concat!(
+                r#"allsource_http_route_outcomes_total{result="late"} or "#,
+                r#"allsource_http_requests_total{status="cancelled", "#,
+                ingests!(),
+                "}",
+            )),
+            hanging: Hanging::Gauges("allsource_http_route_requests_overdue".to_owned()),
+        },
+        page: ("HttpErrors", "HTTP requests are failing"),
+        warning: ("EventStoreClientsDegraded", "Some clients of the event store are not served"),
+        component: "network",
+        description: description!(
+            "allsource:http_requests",
+            "requests to {{ $labels.method }} {{ $labels.endpoint }}"
+        ),
+        action: "Check the log for the errors of this endpoint, and the store's other alerts.",
+    }
+}
+
+pub(super) fn control_plane() -> Service {
+    Service {
+        recorded_as: "allsource:control_plane_http_requests",
+        requests: RequestSeries {
+            outcome: "result, status",
+            ended: concat!(
+                r#"allsource_control_plane_http_route_outcomes_total{result!=""} or "#,
+                r#"allsource_control_plane_http_requests_total{status!~"4.."}"#,
+            ),
+            failed: concat!(
+                r#"allsource_control_plane_http_route_outcomes_total{result="error"} or "#,
+                r#"allsource_control_plane_http_requests_total{status=~"5..|error|panicked"}"#,
+            ),
+            late: Late::Counters(
+                r#"allsource_control_plane_http_route_outcomes_total{result="late"}"#,
+            ),
+            hanging: Hanging::Gauges(
+                "allsource_control_plane_http_route_requests_overdue".to_owned(),
+            ),
+        },
+        page: ("ControlPlaneClientsUnserved", "The clients of the control plane are not served"),
+        warning: (
+            "ControlPlaneClientsDegraded",
+            "Some clients of the control plane are not served",
+        ),
+        component: "network",
+        description: description!(
+            "allsource:control_plane_http_requests",
+            "requests to {{ $labels.method }} {{ $labels.endpoint }}"
+        ),
+        action: "Check the log for the errors of this endpoint, and the health of the core nodes.",
+    }
+}

@@ -1,0 +1,48 @@
+//! Whether the routes of an HTTP or gRPC service serve their clients. `HttpLayer::new` of the `tower`
+//! adapter records these metrics.
+//!
+//! The layer's other metrics, such as `http_requests_total`, are not in the bundle. Many programs export
+//! those names with other labels and types, and a fleet must neither drop nor judge their series.
+
+use crate::served::{Hanging, Judges as _, Late, RequestSeries, Service, description};
+use tachometer_engine::limits::DEFAULT_FAMILY_LIMIT;
+use tachometer_engine::{Counter, Family, UpDownCounter, bundle};
+
+/// A route has a series for each of three results.
+pub(crate) const OUTCOME_LIMIT: usize = 3 * DEFAULT_FAMILY_LIMIT;
+
+bundle! {
+    /// How the routes of an HTTP or gRPC service serve their clients.
+    #[non_exhaustive]
+    pub struct HttpMetrics("http_", "HTTP") {
+        "Routes":
+        /// Requests by `result`: `ok`, `error`, or `late` for the route's latency. The mistakes of clients and
+        /// their early cancellations are left out.
+        pub outcomes: Family<Counter, 3> = "route_outcomes_total", keys(["method", "route", "result"]), limit(OUTCOME_LIMIT)
+            => asks("Which routes serve their clients?"), titled("Outcomes of HTTP requests"), headline(), judges(service());
+        /// Requests that still have no response after their route's latency. A route without one has no series.
+        pub overdue: Family<UpDownCounter, 2> = "route_requests_overdue", keys(["method", "route"])
+            => asks("On which routes do requests hang?"), titled("Overdue HTTP requests");
+    }
+}
+
+fn service() -> Service {
+    Service {
+        recorded_as: "http:route_requests",
+        requests: RequestSeries {
+            outcome: "result",
+            ended: r#"http_route_outcomes_total{result!=""}"#,
+            failed: r#"http_route_outcomes_total{result="error"}"#,
+            late: Late::Counters(r#"http_route_outcomes_total{result="late"}"#),
+            hanging: Hanging::Gauges("http_route_requests_overdue".to_owned()),
+        },
+        page: ("HttpClientsUnserved", "The clients of an HTTP route are not served"),
+        warning: ("HttpClientsDegraded", "Some clients of an HTTP route are not served"),
+        component: "network",
+        description: description!(
+            "http:route_requests",
+            "requests to {{ $labels.method }} {{ $labels.route }}"
+        ),
+        action: "Check the log for the errors of this route, and whatever its handler waits for.",
+    }
+}
