@@ -147,13 +147,16 @@ impl Artefacts {
                     format!("the documentation has no {description:?}"),
                 );
             }
-            if let Some(expression) = series.expression() {
+            let derived = series.expression().map(|expression| (series.full_name(), expression));
+            for (name, expression) in derived.into_iter().chain(series.steps()) {
                 let exists = rules.iter().any(|rule| {
-                    !rule.is_alert()
-                        && rule.name() == series.full_name()
-                        && rule.query().text() == expression
+                    !rule.is_alert() && rule.name() == name && rule.query().text() == expression
                 });
-                require(exists, format!("no rule records {}", series.full_name()));
+                require(exists, format!("no rule records {name}"));
+            }
+            for (name, expression) in series.steps() {
+                let is_printed = self.documentation.contains(expression);
+                require(is_printed, format!("the documentation lacks {name}"));
             }
             require(
                 self.documentation.contains(&format!("| `{}` ", series.full_name())),
@@ -164,7 +167,9 @@ impl Artefacts {
             let exists = rules.iter().any(|rule| {
                 let expression_matches = match &alert.condition {
                     Condition::Beyond { expression, bound } => {
+                        // A limit on latency may be followed by a guard against interpolation.
                         let text = rule.query().text();
+                        let text = text.split(" unless ignoring (le) ").next().unwrap();
                         text.contains(expression.as_str()) && text.ends_with(&bound.to_string())
                     }
                     Condition::Any { expression } => rule.query().text() == expression,
@@ -186,7 +191,8 @@ impl Artefacts {
             );
         }
         let alerts = bundle.alerts().count();
-        let derived = bundle.series().len() - recorded.len();
+        let steps = bundle.series().iter().flat_map(|series| series.steps()).count();
+        let derived = bundle.series().len() - recorded.len() + steps;
         require(
             rules.len() == alerts + derived,
             format!("{} rules, not {alerts} + {derived}", rules.len()),

@@ -51,6 +51,9 @@ fn all_bundles_have_valid_rules_and_unique_names() {
     for bundle in &bundles {
         for series in bundle.series() {
             assert!(names.insert(series.full_name().to_owned()), "{} twice", series.full_name());
+            for (step, _) in series.steps() {
+                assert!(names.insert(step.to_owned()), "{step} twice");
+            }
             assert!(!series.question().is_empty(), "{}: no question", series.full_name());
             for target in series.panels().into_iter().flat_map(|panel| panel.targets) {
                 let text = target.expression("1m");

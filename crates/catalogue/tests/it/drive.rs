@@ -4,13 +4,15 @@
 //! then contain to a [`Recording`].
 
 use std::collections::BTreeMap;
+use tachometer::catalogue::canary::CanaryMetrics;
 use tachometer::catalogue::deployment::DeploymentMetrics;
-use tachometer::catalogue::event_store::{ControlPlaneMetrics, EventStoreMetrics};
+use tachometer::catalogue::event_store::{ControlPlaneMetrics, EventStoreMetrics, RouteMetrics};
 use tachometer::catalogue::fleet::FleetMetrics;
 use tachometer::catalogue::hotstuff2::{
     ConsensusMetrics, NetworkMetrics, ParticipationMetrics, PerformanceMetrics, StateMetrics,
     StorageMetrics,
 };
+use tachometer::catalogue::http::HttpMetrics;
 use tachometer::catalogue::mixnet::MixnetMetrics;
 use tachometer::catalogue::node::NodeMetrics;
 use tachometer::catalogue::process::{ProcessMetrics, StarvationMetrics};
@@ -256,6 +258,7 @@ pub fn record_all(registry: &Registry, recording: &mut Recording) {
             requests,
             request_duration,
             requests_overdue,
+            requests_overdue_age,
             leaderless_time,
             reads,
             read_duration,
@@ -475,5 +478,12 @@ pub fn record_all(registry: &Registry, recording: &mut Recording) {
             reloads,
             peer_slowness
         }
+    );
+    drive!(recording, registry, CanaryMetrics { requests, request_duration });
+    drive!(recording, registry, HttpMetrics { outcomes, overdue });
+    drive!(
+        recording,
+        registry,
+        RouteMetrics { outcomes, overdue, control_plane_outcomes, control_plane_overdue }
     );
 }

@@ -225,6 +225,9 @@ fn handle_names(bundle: &str) -> Option<&'static [&'static str]> {
         ("ProcessMetrics", process::ProcessMetrics::NAMES),
         ("StarvationMetrics", process::StarvationMetrics::NAMES),
         ("FleetMetrics", fleet::FleetMetrics::NAMES),
+        ("CanaryMetrics", catalogue::canary::CanaryMetrics::NAMES),
+        ("HttpMetrics", catalogue::http::HttpMetrics::NAMES),
+        ("RouteMetrics", event_store::RouteMetrics::NAMES),
     ];
     all.into_iter().find(|(name, _)| *name == bundle).map(|(_, names)| names)
 }

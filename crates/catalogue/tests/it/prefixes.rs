@@ -22,6 +22,9 @@ fn declarations_as(prefix: &str) -> Vec<Bundle> {
         process::ProcessMetrics::declaration_as(prefix),
         process::StarvationMetrics::declaration_as(prefix),
         fleet::FleetMetrics::declaration_as(prefix),
+        catalogue::canary::CanaryMetrics::declaration_as(prefix),
+        catalogue::http::HttpMetrics::declaration_as(prefix),
+        event_store::RouteMetrics::declaration_as(prefix),
     ];
     all.extend(hotstuff2::HotStuffMetrics::declarations_as(prefix));
     all
@@ -41,7 +44,10 @@ fn default_names(renamed: &[Bundle]) -> Vec<String> {
         .flatten()
         .collect();
     let shipped = catalogue::declarations();
-    let names = shipped.iter().flat_map(Bundle::series).map(|series| series.full_name());
+    let names = shipped
+        .iter()
+        .flat_map(Bundle::series)
+        .flat_map(|series| series.steps().map(|(name, _)| name).chain([series.full_name()]));
     names.filter(|name| stems.contains(name)).map(str::to_owned).collect()
 }
 

@@ -24,6 +24,10 @@ macro_rules! scenarios {
 }
 
 scenarios! {
+    "CanaryUnserved": {"canary_requests_total{canary=\"write\",result=\"ok\"}" "5x200"} {"canary_requests_total{canary=\"write\",result=\"hanging\"}" "0+10x200"}
+        / {"canary_requests_total{canary=\"write\",result=\"ok\"}" "0+19x200"} {"canary_requests_total{canary=\"write\",result=\"error\"}" "0+1x200"};
+    "CanaryDegraded": {"canary_requests_total{canary=\"write\",result=\"ok\"}" "0+19x200"} {"canary_requests_total{canary=\"write\",result=\"late\"}" "0+1x200"}
+        / {"canary_requests_total{canary=\"write\",result=\"ok\"}" "0+10x200"} {"canary_requests_total{canary=\"write\",result=\"late\"}" "3x200"};
     "RaftDataStale": {"raft_commit_index" "0+1x100"} / {"raft_commit_index" "0+1x200"};
     "RaftDataAbsent": {"up" "1x200"} / {"raft_commit_index" "0+1x200"};
     "RaftCommitsStalled": {"raft_last_log_index" "100x200"} {"raft_commit_index" "50x200"}
@@ -77,10 +81,17 @@ scenarios! {
         / {"raft_node_info{instance=\"b\",node=\"2\"}" "1x200"} {"raft_follower_silence_seconds{instance=\"a\",follower=\"2\"}" "0+5x200"}
         {"raft_serving{instance=\"a\"}" "1x200"} {"raft_serving_seconds_total{instance=\"a\"}" "0+5x200"}
         {"raft_serving{instance=\"b\"}" "1x200"} {"raft_serving_seconds_total{instance=\"b\"}" "5x200"};
-    "RaftClientsUnserved": {"raft_commit_index{instance=\"a\"}" "0+5x200"} {"raft_requests_total{instance=\"a\",operation=\"write\",result=\"ok\"}" "0+9x200"}
-        {"raft_requests_total{instance=\"b\",operation=\"write\",result=\"error\"}" "0+1x200"}
-        / {"raft_commit_index{instance=\"a\"}" "0+5x200"} {"raft_requests_total{instance=\"a\",operation=\"write\",result=\"ok\"}" "0+9x200"}
-        {"raft_requests_total{instance=\"b\",operation=\"write\",result=\"redirected\"}" "0+1x200"};
+    "RaftClientsUnserved":
+        {"raft_requests_total{instance=\"a\",operation=\"write\",result=\"ok\"}" "0+7x200"}
+        {"raft_requests_total{instance=\"b\",operation=\"write\",result=\"error\"}" "0+3x200"}
+        {"raft_requests_total{instance=\"a\",operation=\"read\",result=\"ok\"}" "0+900x200"}
+        / {"raft_requests_total{instance=\"a\",operation=\"write\",result=\"ok\"}" "0+97x200"}
+        {"raft_requests_total{instance=\"b\",operation=\"write\",result=\"error\"}" "0+3x200"};
+    "RaftClientsDegraded":
+        {"raft_requests_total{instance=\"a\",operation=\"write\",result=\"ok\"}" "0+97x200"}
+        {"raft_requests_total{instance=\"b\",operation=\"write\",result=\"error\"}" "0+3x200"}
+        / {"raft_requests_total{instance=\"a\",operation=\"write\",result=\"ok\"}" "0+7x200"}
+        {"raft_requests_total{instance=\"b\",operation=\"write\",result=\"error\"}" "0+3x200"};
     "RaftOftenUnavailable":
         {"raft_serving_seconds_total" "0+2x200"} {"raft_member" "1x200"} {"raft_cluster_size" "1x200"} {"raft_isr_size" "1x200"}
         / {"raft_serving_seconds_total" "0x200"} {"raft_member" "1x200"} {"raft_cluster_size" "3x200"} {"raft_current_term" "0+1x200"};
@@ -208,17 +219,46 @@ scenarios! {
         {"allsource_ingestion_duration_seconds_bucket{le=\"+Inf\"}" "0+10x200"}
         / {"allsource_ingestion_duration_seconds_bucket{le=\"0.05\"}" "0+10x200"}
         {"allsource_ingestion_duration_seconds_bucket{le=\"+Inf\"}" "0+10x200"};
-    "HighErrorRate": {"allsource_ingestion_errors_total" "0+1x200"} / {"allsource_ingestion_errors_total" "3x200"};
+    "HighErrorRate": {"allsource_ingestion_errors_total" "0+1x200"}
+        / {"allsource_ingestion_errors_total" "0+1x200"} {"allsource_events_ingested_total" "0+900x200"};
     "StorageNearCapacity": {"allsource_storage_size_bytes" "11000000000x200"} / {"allsource_storage_size_bytes" "9000000000x200"};
     "ProjectionErrors": {"allsource_projection_errors_total{projection=\"p\"}" "0x130 1x70"}
         / {"allsource_projection_errors_total{projection=\"p\"}" "0x200"};
     "ReplaysFailed": {"allsource_replays_failed_total" "0x130 1x70"} / {"allsource_replays_failed_total" "0x200"};
     "WebsocketErrors": {"allsource_websocket_errors_total" "0+1x200"} / {"allsource_websocket_errors_total" "3x200"};
     "HttpErrors":
-        {"allsource_http_requests_total{method=\"GET\",endpoint=\"/\",status=\"500\"}" "0+1x200"}
-        {"allsource_http_requests_total{method=\"GET\",endpoint=\"/\",status=\"200\"}" "0+1x200"}
-        / {"allsource_http_requests_total{method=\"GET\",endpoint=\"/\",status=\"500\"}" "3x200"}
-        {"allsource_http_requests_total{method=\"GET\",endpoint=\"/\",status=\"200\"}" "0+1x200"};
+        {"allsource_http_requests_total{method=\"GET\",endpoint=\"/\",status=\"200\"}" "0+7x200"}
+        {"allsource_http_requests_total{method=\"GET\",endpoint=\"/\",status=\"500\"}" "0+3x200"}
+        {"allsource_http_requests_total{method=\"PUT\",endpoint=\"/\",status=\"200\"}" "0+900x200"}
+        / {"allsource_http_requests_total{method=\"GET\",endpoint=\"/\",status=\"200\"}" "0+97x200"}
+        {"allsource_http_requests_total{method=\"GET\",endpoint=\"/\",status=\"500\"}" "0+3x200"};
+    "EventStoreClientsDegraded":
+        {"allsource_http_requests_total{method=\"GET\",endpoint=\"/\",status=\"200\"}" "0+97x200"}
+        {"allsource_http_requests_total{method=\"GET\",endpoint=\"/\",status=\"500\"}" "0+3x200"}
+        / {"allsource_http_requests_total{method=\"GET\",endpoint=\"/\",status=\"200\"}" "0+7x200"}
+        {"allsource_http_requests_total{method=\"GET\",endpoint=\"/\",status=\"500\"}" "0+3x200"};
+    "ControlPlaneClientsUnserved":
+        {"allsource_control_plane_http_requests_total{method=\"GET\",endpoint=\"/\",status=\"200\"}" "0+7x200"}
+        {"allsource_control_plane_http_requests_total{method=\"GET\",endpoint=\"/\",status=\"500\"}" "0+3x200"}
+        {"allsource_control_plane_http_requests_total{method=\"PUT\",endpoint=\"/\",status=\"200\"}" "0+900x200"}
+        / {"allsource_control_plane_http_requests_total{method=\"GET\",endpoint=\"/\",status=\"200\"}" "0+97x200"}
+        {"allsource_control_plane_http_requests_total{method=\"GET\",endpoint=\"/\",status=\"500\"}" "0+3x200"};
+    "ControlPlaneClientsDegraded":
+        {"allsource_control_plane_http_requests_total{method=\"GET\",endpoint=\"/\",status=\"200\"}" "0+97x200"}
+        {"allsource_control_plane_http_requests_total{method=\"GET\",endpoint=\"/\",status=\"500\"}" "0+3x200"}
+        / {"allsource_control_plane_http_requests_total{method=\"GET\",endpoint=\"/\",status=\"200\"}" "0+7x200"}
+        {"allsource_control_plane_http_requests_total{method=\"GET\",endpoint=\"/\",status=\"500\"}" "0+3x200"};
+    "HttpClientsUnserved":
+        {"http_route_outcomes_total{route=\"/a\",result=\"ok\"}" "0+7x200"}
+        {"http_route_outcomes_total{route=\"/a\",result=\"late\"}" "0+3x200"}
+        {"http_route_outcomes_total{route=\"/b\",result=\"ok\"}" "0+900x200"}
+        / {"http_route_outcomes_total{route=\"/a\",result=\"ok\"}" "0+97x200"}
+        {"http_route_outcomes_total{route=\"/a\",result=\"late\"}" "0+3x200"};
+    "HttpClientsDegraded":
+        {"http_route_outcomes_total{route=\"/a\",result=\"ok\"}" "0+97x200"}
+        {"http_route_outcomes_total{route=\"/a\",result=\"late\"}" "0+3x200"}
+        / {"http_route_outcomes_total{route=\"/a\",result=\"ok\"}" "0+7x200"}
+        {"http_route_outcomes_total{route=\"/a\",result=\"late\"}" "0+3x200"};
     "CoreNodeUnhealthy": {"allsource_control_plane_core_health_status{node_id=\"a\"}" "0x200"}
         / {"allsource_control_plane_core_health_status{node_id=\"a\"}" "1x200"};
 
