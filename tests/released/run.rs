@@ -34,6 +34,7 @@ fn main() -> ExitCode {
         trial("8fec224c/features", || features::features_are_kept("8fec224c")),
         trial("041370af/features", || features::features_are_kept("041370af")),
         trial("01cf7474/features", || features::features_are_kept("01cf7474")),
+        trial("f51e27e1/features", || features::features_are_kept("f51e27e1")),
     ];
     trials.extend(programs::ALL.iter().map(|(name, _)| trial(name, || runner::run(name))));
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()

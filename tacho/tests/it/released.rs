@@ -88,14 +88,21 @@ fn commands_of_01cf7474_are_accepted() {
 }
 
 #[test]
-fn alerts_of_01cf7474_are_generated() {
+fn commands_of_f51e27e1_are_accepted() {
+    assert_accepted("f51e27e1/lists/commands.txt");
+}
+
+#[test]
+fn released_alerts_are_generated() {
     let folder = tempfile::tempdir().expect("a folder");
     let (result, _, err) = output(tacho("generate rules --out").arg(folder.path()));
     assert!(result.status.success(), "{err}");
     let read = |path| std::fs::read_to_string(path).expect("text");
     let files = folder.path().read_dir().expect("a folder");
     let rules: String = files.map(|file| read(file.expect("a file").path())).collect();
-    let list = read(format!("{RELEASED}/01cf7474/lists/alerts.txt").into());
+    let list = ["01cf7474", "f51e27e1"]
+        .map(|release| read(format!("{RELEASED}/{release}/lists/alerts.txt").into()))
+        .concat();
     let missing: Vec<_> =
         list.lines().filter(|name| !rules.contains(&format!("alert: {name}\n"))).collect();
     assert!(missing.is_empty(), "{missing:?} are missing");
@@ -113,6 +120,16 @@ fn an_incident_recorded_by_01cf7474_is_diagnosed() {
     assert_eq!(report["groups"], 1, "{out}");
     assert_eq!(report["faults"][0]["node"], "1", "{out}");
     assert_eq!(report["faults"][0]["cause"], "disk", "{out}");
+}
+
+/// `f51e27e1/programs/unserved.rs` in `tests/released` describes the history.
+#[test]
+fn failed_requests_recorded_by_f51e27e1_are_a_fault() {
+    let history = format!("{RELEASED}/f51e27e1/data/unserved/history");
+    let (result, out, err) = output(tacho("diagnose --json").arg(history));
+    assert_eq!(result.status.code(), Some(1), "{out}{err}");
+    let report: Value = serde_json::from_str(&out).expect("JSON");
+    assert_eq!(report["status"], "faulty", "{out}");
 }
 
 /// A child process that is killed on drop.
@@ -149,6 +166,11 @@ fn an_archive_packed_by_041370af_opens() {
 #[test]
 fn an_archive_packed_by_01cf7474_opens() {
     assert_archive_opens("01cf7474");
+}
+
+#[test]
+fn an_archive_packed_by_f51e27e1_opens() {
+    assert_archive_opens("f51e27e1");
 }
 
 /// Opens the archive that `release` packed, and queries it. `programs/files.rs` in `tests/released`

@@ -9,7 +9,7 @@ use sha2::{Digest as _, Sha256};
 use super::{Result, root};
 
 /// Everything in these folders is frozen.
-const FROZEN: [&str; 14] = [
+const FROZEN: [&str; 16] = [
     "data",
     "lists",
     "programs",
@@ -18,16 +18,21 @@ const FROZEN: [&str; 14] = [
     "8fec224c",
     "041370af",
     "01cf7474",
+    "f51e27e1",
     "api/src/release_7d59e481",
     "api/src/release_018ab02",
     "api/src/release_7362652c",
     "api/src/release_8fec224c",
     "api/src/release_041370af",
     "api/src/release_01cf7474",
+    "api/src/release_f51e27e1",
 ];
 
+/// A recording of format 1. It stays among the drill's, so that `./check replay` reads it.
+const RECORDING: &str = "../drill/recordings/fleet-restart-35.zst";
+
 pub fn frozen_files_are_unchanged() -> Result {
-    let mut actual = BTreeMap::new();
+    let mut actual = BTreeMap::from([(PathBuf::from(RECORDING), hash(&root().join(RECORDING))?)]);
     for folder in FROZEN {
         hash_folder(Path::new(folder), &mut actual)?;
     }
@@ -60,6 +65,11 @@ pub fn frozen_files_are_unchanged() -> Result {
     .into())
 }
 
+fn hash(file: &Path) -> Result<String> {
+    let bytes = fs::read(file).map_err(|error| format!("{}: {error}", file.display()))?;
+    Ok(format!("{:x}", Sha256::digest(bytes)))
+}
+
 fn hash_folder(folder: &Path, sums: &mut BTreeMap<PathBuf, String>) -> Result {
     for entry in fs::read_dir(root().join(folder))? {
         let entry = entry?;
@@ -67,7 +77,7 @@ fn hash_folder(folder: &Path, sums: &mut BTreeMap<PathBuf, String>) -> Result {
         if entry.file_type()?.is_dir() {
             hash_folder(&path, sums)?;
         } else {
-            sums.insert(path, format!("{:x}", Sha256::digest(fs::read(entry.path())?)));
+            sums.insert(path, hash(&entry.path())?);
         }
     }
     Ok(())

@@ -23,6 +23,7 @@ pub fn run(program: &str) -> Result {
                 "8fec224c/data/files",
                 "041370af/data/files",
                 "01cf7474/data/files",
+                "f51e27e1/data/files",
             ];
             return check_data(program, &folders);
         }
@@ -35,16 +36,23 @@ pub fn run(program: &str) -> Result {
                     "8fec224c/data/kinds",
                     "041370af/data/kinds",
                     "01cf7474/data/kinds",
+                    "f51e27e1/data/kinds",
                 ],
             );
         }
         "8fec224c/slowest" => {
             return check_data(
                 program,
-                &["8fec224c/data/slowest", "041370af/data/slowest", "01cf7474/data/slowest"],
+                &[
+                    "8fec224c/data/slowest",
+                    "041370af/data/slowest",
+                    "01cf7474/data/slowest",
+                    "f51e27e1/data/slowest",
+                ],
             );
         }
         "01cf7474/incident" => return check_data(program, &["01cf7474/data/incident"]),
+        "f51e27e1/unserved" => return check_data(program, &["f51e27e1/data/unserved"]),
         "7d59e481/event_store" => command.args(["--for", "0s"]),
         // Any longer soak asserts that a snapshot is made within 250 ms of wall time.
         "7d59e481/history_soak" => command.arg("0"),
