@@ -28,7 +28,7 @@ const LINGER_MS: u64 = 300_000;
 /// How long the scrape interval, and a server's memory of absent replicas, are taken to be unchanged.
 const RECHECK_MS: u64 = 60_000;
 
-const IDENTITIES: &str = "raft_node_info == 1";
+pub(super) const IDENTITIES: &str = "raft_node_info == 1";
 const RUNNING: &str = "raft_node_info == 1 unless ignoring (node, exported_node) raft_running == 0";
 
 /// Returns the queries that a diagnosis runs on a process's own history.

@@ -192,7 +192,7 @@ struct Api {
     /// when it changes.
     started_ms: i64,
     dashboard_cache: live::DashboardCache,
-    /// What the last call of `/page/roles` found.
+    /// What the last call of `/page/roles` found, which all viewers share.
     #[cfg(all(feature = "history", feature = "rules"))]
     layout: tachometer_support::sync::Mutex<tachometer_alerting::rules::status::Layout>,
 }

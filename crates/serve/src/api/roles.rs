@@ -16,7 +16,7 @@ impl Api {
             "clusters": layout.clusters(),
             "groups": layout.groups(),
             "places": layout.places(),
-            "doubt": layout.doubt,
+            "doubt": layout.doubt(),
         });
         *self.layout.lock() = layout;
         Ok(roles.to_string())

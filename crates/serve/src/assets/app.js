@@ -15,6 +15,7 @@ import { chooseNodeWord, labelName, labelRoles } from "./nodes.js";
 import { Panel, view } from "./panel.js";
 import { showRange, startRange } from "./range.js";
 import { findOperations } from "./slowest.js";
+import { isConsensus } from "./split.js";
 import { applyTheme, begin, change, follow, state, switchTheme } from "./state.js";
 import { QUANTILES } from "./heatmap.js";
 import { VALIDATOR_STATE, ValidatorTable } from "./validators.js";
@@ -282,7 +283,7 @@ const rolesProblem = make("p", { id: "unknown-roles", class: "error", role: "ale
 
 /** Reads `labelRoles` for the end of the time range, waiting at most `seconds`. Returns whether they have changed. */
 async function learnRoles({ bundles }, seconds) {
-  if (!bundles.some(({ title }) => /^(Raft|HotStuff)/.test(title))) return false;
+  if (!bundles.some(({ title }) => isConsensus(title))) return false;
   const { doubt, ...roles } = await ask("page/roles", { time: state.to ?? last.time }, AbortSignal.timeout(1000 * seconds))
     .catch(({ message }) => ({ doubt: `It is not known yet which nodes belong together: ${message}` }));
   rolesProblem.hidden = !doubt;
@@ -296,19 +297,21 @@ async function learnRoles({ bundles }, seconds) {
  * Checks less and less often.
  */
 function watchLayout(all, pause) {
-  const hasChanged = async (known) => layoutOf(groups(known)) !== layoutOf(all) || learnRoles(known, 120);
   clearTimeout(layoutTimer);
   const timer = layoutTimer = setTimeout(async () => {
-    if (!document.hidden && await inventory(true).then(hasChanged).catch(() => false)) { build(); return; }
+    const known = document.hidden ? null : await inventory(true).catch(() => null);
+    if (known && layoutOf(groups(known)) !== layoutOf(all)) { build(); return; }
+    if (known && await learnRoles(known, 120)) { build({ hasRoles: true }); return; }
     if (byId("search").hidden && !document.hidden) loadGroups();
     if (timer === layoutTimer) watchLayout(all, Math.min(2 * pause, 60_000));
   }, pause);
 }
 
-async function build() {
+/** Lays the page out. `hasRoles` says that `labelRoles` have just been read. */
+async function build({ hasRoles = false } = {}) {
   try {
     const known = await inventory();
-    await learnRoles(known, 5);
+    if (!hasRoles) await learnRoles(known, 5);
     const all = groups(known);
     watchLayout(all, 2000);
     chooseNodeWord(panelsOf(all.filter(describesService)));

@@ -34,6 +34,12 @@ const ADDITIVE = /^(?:round\(|sum without \([^)]*\) \()?(rate|increase)\([\w:]+(
 /** Matches the counters of the consensus bundles in which every node of a group counts the same events. */
 const REPLICATED = /_(committed|state_transitions|quorum_certificates|(leader|view|config)_changes)_total$/;
 
+/**
+ * Whether a bundle describes the nodes of a Raft group or a BFT chain.
+ * @param {string} title
+ */
+export const isConsensus = (title) => /^(Raft|HotStuff)/.test(title);
+
 /** @param {Spec} spec */
 const isHeatmap = ({ kind, histogram }) => kind === "heatmap" && Boolean(histogram);
 
@@ -56,7 +62,7 @@ export const canAdd = (spec) => !isHeatmap(spec) && ownTargets(spec).every(({ ex
  * @returns {string[] | null} Null if each series counts different events.
  */
 function eventLabels({ bundle = "", metric, labels }) {
-  if (!/^(Raft|HotStuff)/.test(bundle) || !REPLICATED.test(metric)) return null;
+  if (!isConsensus(bundle) || !REPLICATED.test(metric)) return null;
   return [...labelRoles.groups, ...labels.map(({ name }) => name).filter((name) => !REPORTERS.includes(name))];
 }
 

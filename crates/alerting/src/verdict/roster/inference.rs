@@ -6,9 +6,9 @@
 use super::roles::{Roles, USUAL_NODE_LABELS};
 use super::{id_of, is_identity};
 use crate::label_role::is_plain_label;
-use crate::verdict::Samples;
+use crate::verdict::{Run, Samples};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
-use tachometer_query::Labels;
+use tachometer_query::{Labels, QueryError};
 use tachometer_support::labels::GROUP_LABELS;
 
 /// The most missing members that are looked for. Each search reads all replicas.
@@ -140,6 +140,19 @@ impl<'a> Inference<'a> {
         }))
     }
 
+    /// Returns a sentence about a label with which the `roles` may split one BFT chain into several.
+    pub fn divided_chain(&self, roles: &Roles, run: Run<'_>) -> Result<Option<String>, QueryError> {
+        for name in self.varying() {
+            if !roles.is_node(name) && may_divide_a_chain(name, run)? {
+                return Ok(Some(format!(
+                    "Nodes that differ in {name} have the same validators, and are counted as different chains. \
+                     Set rules.label_roles, or pass --label-role."
+                )));
+            }
+        }
+        Ok(None)
+    }
+
     /// Joins the replicas with their missing members, and returns the labels that still keep some apart. Two
     /// clusters can have the same IDs, so the choice that leaves the fewest groups wins.
     fn completed(&self, mut roles: Roles, states: &Samples) -> (Roles, Option<BTreeSet<&'a str>>) {
@@ -191,6 +204,17 @@ impl<'a> Inference<'a> {
     }
 }
 
+/// Whether a validator is reported under several values of the label `name`, while no node runs under several.
+/// Few of a chain's nodes are visible, so this cannot tell one chain from two with the same validators.
+fn may_divide_a_chain(name: &str, run: Run<'_>) -> Result<bool, QueryError> {
+    let mut repeats = |id: &str, series: &str| {
+        let query = format!("count(count by ({id}) (group by ({id}, {name}) ({series})) > 1)");
+        run(&query).map(|found| !found.is_empty())
+    };
+    let nodes = r#"label_replace(raft_node_info, "node", "$1", "exported_node", "(.+)")"#;
+    Ok(repeats("validator", "hotstuff_validator_state")? && !repeats("node", nodes)?)
+}
+
 /// Returns the labels in which two replicas differ, some of them twice.
 fn differences<'a>(a: &'a Labels, b: &'a Labels) -> impl Iterator<Item = &'a str> {
     let names = a.iter().chain(b.iter()).map(|(name, _)| name);
@@ -238,6 +262,31 @@ mod tests {
             assert!(inference.needs_memberships(given, &Vec::new()));
             roles = inference.roles(&roles, &states.collect()).0;
             assert_eq!(roles.is_node("zone"), is_node, "{lists}");
+        }
+    }
+
+    #[test]
+    fn an_id_in_two_zones_need_not_make_them_clusters() {
+        // A replica is written as its group, its zone and its ID.
+        for (case, replicas, members, is_node) in [
+            ("two clusters", "xa1 xa2 xb1 xb2", "12", false),
+            ("a node has moved", "xa1 xa2 xb2 xb3", "123", true),
+            ("two groups", "xa1 xb2 yb1 ya2", "12", true),
+        ] {
+            let (mut all, mut states) = (Vec::new(), Vec::new());
+            for replica in replicas.split(' ') {
+                let (group, instance) = replica.split_at(1);
+                let (zone, id) = instance.split_at(1);
+                let labels =
+                    Labels::new([("group", group), ("zone", zone), ("instance", instance)]);
+                states
+                    .extend(members.chars().map(|id| (labels.with("node", &id.to_string()), 1.0)));
+                all.push(labels.with("node", id));
+            }
+            let given = &Roles::default();
+            let inference = Inference { replicas: all.iter().collect(), given };
+            let (roles, ambiguity) = inference.roles(given, &states);
+            assert_eq!((roles.is_node("zone"), ambiguity), (is_node, None), "{case}");
         }
     }
 

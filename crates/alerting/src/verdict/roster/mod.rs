@@ -76,7 +76,10 @@ impl Roster {
         } else {
             Vec::new()
         };
-        let (roles, ambiguity) = inference.roles(&self.roles, &states);
+        let (roles, mut ambiguity) = inference.roles(&self.roles, &states);
+        if ambiguity.is_none() {
+            ambiguity = inference.divided_chain(&roles, run)?;
+        }
         let needs_memberships = inference.needs_memberships(&roles, &states);
         Ok(Roster { ambiguity, needs_memberships, ..Roster::of(identities, roles) })
     }

@@ -1,8 +1,10 @@
 //! Who should be there, with the labels that scrapers attach.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tachometer::query::{STALE, Settings};
+use tachometer::query::{Matcher, QueryError, STALE, Series, Settings, Source};
 use tachometer::rules::recipes::AlertConfig;
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
 use tachometer::{catalogue, declare::Bundle};
@@ -342,7 +344,7 @@ fn a_label_that_the_ids_leave_open_is_named_with_the_setting() {
 
     let world =
         World::new(Scraper::Fleet).group("instance=n# shelf=s#", "", [Runs, Runs, IsCutOff]);
-    assert_eq!(world.survey(END).unchecked, NONE);
+    assert!(!world.survey(END).unchecked.concat().contains("shelf"));
     let pages = world.pages_with(|files| record_roles(files, &setting(&[("shelf", "cluster")])));
     assert_eq!(pages, ["RaftNoQuorum unknown"], "the operator's word comes first");
 }
@@ -371,10 +373,44 @@ fn a_layout_outlasts_its_replicas_and_follows_the_operator() {
 }
 
 #[test]
+fn viewers_share_the_search_for_absent_nodes_until_something_changes() {
+    /// Notes whether more than an hour was read.
+    struct Watched(MemorySource, AtomicBool);
+
+    impl Source for Watched {
+        fn select(
+            &self,
+            matchers: &[Matcher],
+            from_ms: i64,
+            to_ms: i64,
+        ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
+            self.1.fetch_or(to_ms - from_ms > 3_600_000, Ordering::Relaxed);
+            self.0.select(matchers, from_ms, to_ms)
+        }
+    }
+
+    let world = World::new(Scraper::Prometheus).group("instance=n#", "", [Runs, Runs, Dies]);
+    let source = Watched(world.source(), AtomicBool::new(false));
+    let mut layout = Layout::default();
+    let mut searches = |time: i64, given: &[(String, String)]| {
+        let time_ms = (START + time) * 1_000;
+        layout = layout.clone().next(&source, time_ms, &Settings::default(), given).unwrap();
+        source.1.swap(false, Ordering::Relaxed)
+    };
+    assert!(!searches(CHANGE - 1, &[]), "no node is absent");
+    assert!(searches(CHANGE + 5, &[]), "a node has died");
+    assert!(!searches(CHANGE + 5, &[]));
+    assert!(!searches(CHANGE + 14, &[]));
+    assert!(searches(CHANGE + 15, &[]), "the answer is old");
+    assert!(searches(CHANGE + 15, &[("site".into(), "node".into())]), "the setting has changed");
+}
+
+#[test]
 fn a_layout_doubts_a_label_that_may_have_either_role() {
     let doubt = |world: &World, given: &[(String, String)]| {
         let (source, settings) = (world.source(), Settings::default());
-        Layout::default().next(&source, START * 1_000, &settings, given).unwrap().doubt
+        let layout = Layout::default().next(&source, START * 1_000, &settings, given).unwrap();
+        layout.doubt().map(str::to_owned)
     };
     let mixed = World::new(Scraper::Prometheus)
         .group("instance=g# cluster=global region=r#", "", [Runs; 3])
@@ -399,6 +435,8 @@ fn a_layout_doubts_a_label_that_may_have_either_role() {
             }
         }
         assert_eq!(doubt(&world, &[]).is_some(), is_doubtful, "{nodes:?}");
+        let unchecked = world.survey(0).unchecked.concat();
+        assert_eq!(unchecked.contains("differ in region"), is_doubtful, "{unchecked}");
         for role in ["node", "cluster"] {
             assert_eq!(doubt(&world, &[("region".into(), role.into())]), None);
         }
