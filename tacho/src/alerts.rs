@@ -1,6 +1,6 @@
-//! Loads the rules of a run, and turns their alerts into timeline events.
+//! Loads the rules of a run, and turns their alerts and diagnoses into timeline events.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics, RaftOperationMetrics};
 use tachometer::config::{AlertConfig, Config, RulesConfig, SharedConfig, Span};
 use tachometer::rules::{Alert, AlertState, Evaluation, RuleFile, RuleObserver, Rules, Transition};
+use tachometer_alerting::rules::status::Diagnosis;
 
 use crate::timeline::{AlertChange, Event};
 
@@ -90,7 +91,7 @@ pub(crate) fn expected_latency(text: &str) -> Result<Duration, String> {
 /// about the many metrics that only appear shortly after a run starts.
 const MISSING_METRIC_GRACE_MS: i64 = 10_000;
 
-/// Buffers alert transitions and missing-metric warnings until the next status line.
+/// Buffers alert transitions, diagnoses and missing-metric warnings until the next status line.
 #[derive(Debug, Default)]
 pub struct Alerts(Mutex<Buffer>);
 
@@ -99,6 +100,34 @@ struct Buffer {
     events: Vec<Event>,
     /// The rules that read a missing metric, by name.
     missing_metrics: BTreeMap<String, MissingMetric>,
+    /// The node and the cause of each diagnosis that the firing alerts had at the last evaluation.
+    faults: BTreeSet<(Option<String>, String)>,
+}
+
+impl Buffer {
+    /// Returns an event for each fault that is new since the last evaluation. The sentence does not
+    /// identify a fault, because its figures change.
+    fn new_diagnoses(&mut self, rules: &Rules) -> Vec<Event> {
+        let mut sentences = BTreeMap::new();
+        for (_group, _rule, alert) in rules.alerts() {
+            if alert.state == AlertState::Firing
+                && let Some(diagnosis) = Diagnosis::of(&alert.annotations)
+            {
+                sentences.entry((diagnosis.node, diagnosis.cause)).or_insert(diagnosis.text);
+            }
+        }
+        let earlier = std::mem::take(&mut self.faults);
+        let mut events = Vec::new();
+        for ((node, cause), text) in sentences {
+            let fault = (node.map(str::to_owned), cause.to_owned());
+            if !earlier.contains(&fault) {
+                let (node, cause) = fault.clone();
+                events.push(Event::Diagnosis { node, cause, text: text.to_owned() });
+            }
+            self.faults.insert(fault);
+        }
+        events
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -134,8 +163,9 @@ impl RuleObserver for Alerts {
             }
         }
         buffer.missing_metrics = missing_metrics;
+        let diagnoses = buffer.new_diagnoses(rules);
         let capacity = MAX_EVENTS.saturating_sub(buffer.events.len());
-        buffer.events.extend(changes.chain(warnings).take(capacity));
+        buffer.events.extend(changes.chain(diagnoses).chain(warnings).take(capacity));
     }
 }
 
@@ -184,6 +214,19 @@ mod tests {
 
     use super::*;
 
+    struct EmptySource;
+
+    impl Source for EmptySource {
+        fn select(
+            &self,
+            _: &[Matcher],
+            _: i64,
+            _: i64,
+        ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
+            Ok(Vec::new())
+        }
+    }
+
     fn transition(to: AlertState) -> Transition {
         let labels = [("alertname", "RaftNoLeader"), ("node", "2"), ("severity", "critical")];
         let alert = Alert {
@@ -212,17 +255,6 @@ mod tests {
 
     #[test]
     fn a_missing_metric_is_reported_once_after_a_grace_period() {
-        struct EmptySource;
-        impl Source for EmptySource {
-            fn select(
-                &self,
-                _: &[Matcher],
-                _: i64,
-                _: i64,
-            ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
-                Ok(Vec::new())
-            }
-        }
         let file = "groups: [{name: g, rules: [{alert: Odd, expr: nope > 5}]}]";
         let file = RuleFile::parse("f", file).unwrap();
         let mut rules = Rules::new([file], RuleSettings::default());
@@ -234,6 +266,34 @@ mod tests {
             reported.extend(alerts.take_events().iter().map(|event| (second, event.to_string())));
         }
         assert_eq!(reported, [(10, "rule Odd: there is no metric nope so far".to_owned())]);
+    }
+
+    #[test]
+    fn a_diagnosis_is_reported_once_for_each_change_of_its_node_or_cause() {
+        let file = "
+groups:
+- name: g
+  rules:
+  - alert: Slow
+    expr: vector(time()) != 15
+    for: 2s
+    annotations: &diagnosis
+      diagnosis: It takes {{ $value }} s.
+      diagnosis_node: '{{ if lt $value 5.0 }}1{{ else }}2{{ end }}'
+      diagnosis_cause: '{{ if lt $value 10.0 }}disk{{ else }}network{{ end }}'
+  - {alert: AlsoSlow, expr: vector(time()) != 15, for: 3s, annotations: *diagnosis}
+";
+        let mut rules = Rules::new([RuleFile::parse("f", file).unwrap()], RuleSettings::default());
+        let alerts = Alerts::default();
+        for second in 0..25 {
+            let evaluation = rules.evaluate(second * 1_000, &EmptySource);
+            alerts.evaluated(second * 1_000, &evaluation, &rules);
+        }
+        let mut events = alerts.take_events();
+        events.retain(|event| event.name() == "diagnosis");
+        let lines: Vec<_> = events.iter().map(Event::to_string).collect();
+        // It fires, has another node, has another cause, and returns after a recovery.
+        assert_eq!(lines, [2, 5, 10, 18].map(|second| format!("diagnosis: It takes {second} s.")));
     }
 
     #[test]

@@ -76,6 +76,8 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
         watch_run(flags.duration, line, &*system, &load, &timeline, &mut tasks).await;
 
     let (totals, duration) = (load.totals(), timeline.elapsed());
+    // Any later, the diagnosis would report that the nodes are down.
+    collect_alerts(monitor.as_ref(), &timeline);
     load.stop().await;
     // Sending only fails if all tasks have already exited.
     let _ = stop.send(true);
@@ -86,7 +88,6 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
         bail!("no {operation} was acknowledged in {duration:.1?}; increase --for");
     }
 
-    collect_alerts(monitor.as_ref(), &timeline);
     let mut measurements =
         monitor.map(|monitor| monitor.finish(S::DESCRIPTOR.summary_rows)).unwrap_or_default();
     // Record the sampling rate in each row whose latency is timed for only some operations.

@@ -89,6 +89,13 @@ pub enum Event {
     NetworkSlow,
     NetworkFast,
     Alert(AlertChange),
+    /// The firing alerts have a new node or cause.
+    Diagnosis {
+        /// `None` if the evidence points to no single node.
+        node: Option<String>,
+        cause: String,
+        text: String,
+    },
     /// The rule reads a metric that does not exist.
     #[serde(rename = "rule_misses")]
     RuleMetricMissing {
@@ -144,11 +151,11 @@ impl fmt::Display for Event {
                 write!(f, "node {node} was reconnected to its peers")
             }
             Self::LeaderStalled { node, group, stall } => {
-                let operation = if *stall == Stall::Disk { "log write" } else { "apply" };
-                let time = stalls::DURATION;
+                let operations = if *stall == Stall::Disk { "log writes" } else { "applies" };
+                let (count, time) = (stalls::OPERATIONS, stalls::DURATION);
                 write!(
                     f,
-                    "node {node}, the leader of {group}, stalls its next {operation} for {time:?}"
+                    "node {node}, the leader of {group}, stalls its next {count} {operations} for {time:?} each"
                 )
             }
             Self::GroupCreated { group } => write!(f, "group {group} was created"),
@@ -180,6 +187,7 @@ impl fmt::Display for Event {
             Self::NetworkSlow => f.write_str("the network is slow"),
             Self::NetworkFast => f.write_str("the network is fast again"),
             Self::Alert(change) => change.fmt(f),
+            Self::Diagnosis { text, .. } => write!(f, "diagnosis: {text}"),
             Self::RuleMetricMissing { rule, note } => write!(f, "rule {rule}: {note}"),
         }
     }
@@ -210,6 +218,7 @@ impl Event {
             Self::NetworkSlow => "network_slow",
             Self::NetworkFast => "network_fast",
             Self::Alert(_) => "alert",
+            Self::Diagnosis { .. } => "diagnosis",
             Self::RuleMetricMissing { .. } => "rule_misses",
         }
     }
@@ -303,6 +312,7 @@ mod tests {
             Event::ReplicaHonest { replica: 1 },
             Event::StorageFull { replica: 1 },
             Event::RuleMetricMissing { rule: String::new(), note: String::new() },
+            Event::Diagnosis { node: None, cause: String::new(), text: String::new() },
             Event::Alert(AlertChange {
                 state: "firing",
                 name: String::new(),
