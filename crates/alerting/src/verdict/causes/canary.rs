@@ -3,7 +3,7 @@
 
 use super::chain::ChainFindings;
 use super::evidence::{Evidence, Replica};
-use super::finding::Finding;
+use super::finding::{Finding, Strength};
 use super::group::GroupFindings;
 use super::node;
 use super::symptom::lingering;
@@ -26,14 +26,18 @@ pub(super) fn explain(evidence: &Evidence, alert: &Labels) -> Option<Finding> {
     }
 
     let group = GroupFindings::new(evidence, replica.group);
-    match group.serving {
-        Some(leader) if !group.harms_clients(leader) => Some(lingering(
-            leader,
-            "A canary has lately not been served, although the group now has a leader with a quorum",
-        )),
-        None if group.follows_unseen_leader() => None,
-        _ => group.explain_clients(replica),
+    let Some(leader) = group.serving else {
+        return if group.follows_unseen_leader() { None } else { group.explain_clients(replica) };
+    };
+    if group.harms_clients(leader)
+        && let Some(finding) = group.explain_clients(replica)
+        && finding.strength != Strength::Undecided
+    {
+        return Some(finding);
     }
+    let symptom =
+        "A canary has lately not been served, although the group now has a leader with a quorum";
+    Some(lingering(leader, symptom))
 }
 
 impl GroupFindings<'_> {

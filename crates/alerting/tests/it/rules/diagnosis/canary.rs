@@ -27,9 +27,11 @@ fn slow_disk(nodes: &[Node]) {
 #[test]
 fn dead_listeners_are_not_blamed_on_a_fault_that_the_group_tolerates() {
     let fleet = Fleet::new(3);
+    fleet.nodes.iter().for_each(|node| node.raft.leader_changes.inc());
     assert_eq!(blame(&fleet, &[], [true; 2], |_| {}), "- unknown");
     assert!(fleet.sentences().contains("now has a leader with a quorum"), "{}", fleet.sentences());
 
+    let fleet = Fleet::new(3);
     assert_eq!(blame(&fleet, &[], [true, false], |_| {}), "- unknown");
     assert_eq!(fleet.diagnoses(), ["- - unknown", "3 n3 network"]);
 }
