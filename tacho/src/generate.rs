@@ -6,11 +6,14 @@ use std::time::Duration;
 use anyhow::bail;
 use clap::{Args, Subcommand};
 use tachometer::catalogue;
+use tachometer::catalogue::canary::CanaryMetrics;
+use tachometer::catalogue::event_store::EventStoreMetrics;
 use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::declare::Bundle;
 use tachometer::generate::{self, Scrape};
 use tachometer_alerting::generate::draw_expected_latency;
 use tachometer_alerting::rules::built_in::{Scraper, expect_latency, fix_roles, roster_rules};
+use tachometer_alerting::rules::portable::make_portable;
 
 use crate::{access, alerts, output};
 
@@ -94,10 +97,10 @@ pub fn run(command: &GenerateCommand) -> anyhow::Result<String> {
             write_all(&files.out, texts)
         }
         GenerateCommand::Rules(RuleFiles { files, interval }) => {
-            write_all(&files.out, rule_files(files, *interval, "")?)
+            write_all(&files.out, rule_files(files, *interval, Server::Any)?)
         }
         GenerateCommand::Prometheus(PrometheusFiles { files, targets, interval, honor_labels }) => {
-            let mut texts = rule_files(files, *interval, "rules/")?;
+            let mut texts = rule_files(files, *interval, Server::Prometheus)?;
             let mut scrape =
                 Scrape::new(targets.clone()).interval(*interval).honor_labels(*honor_labels);
             for (path, _) in &texts {
@@ -109,15 +112,27 @@ pub fn run(command: &GenerateCommand) -> anyhow::Result<String> {
     }
 }
 
-/// Returns the path and YAML text of each rule file. `directory` is prepended to the file names.
+/// The server that evaluates the rules.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Server {
+    /// Prometheus with the generated configuration, which looks for them in `rules/`.
+    Prometheus,
+    Any,
+}
+
+/// Returns the path and YAML text of each rule file.
 fn rule_files(
     args: &Files,
     interval: Duration,
-    directory: &str,
+    server: Server,
 ) -> anyhow::Result<Vec<(String, String)>> {
     let bundles = args.selected_bundles()?;
-    let files = generate::rules(&bundles)?.into_iter().map(|file| file.sampled_every(interval));
-    let mut files: Vec<_> = files.collect();
+    let directory = if server == Server::Prometheus { "rules/" } else { "" };
+    let mut files = generate::rules(&bundles)?;
+    if server == Server::Any {
+        make_portable(&mut files);
+    }
+    let mut files: Vec<_> = files.into_iter().map(|file| file.sampled_every(interval)).collect();
     if bundles.iter().any(|bundle| bundle.id() == RaftMetrics::declaration().id()) {
         files.push(roster_rules(Scraper::Prometheus, interval));
     }
@@ -150,7 +165,12 @@ impl Files {
                 bail!("unknown bundle {name:?}; the bundles are {}", ids.join(", "));
             }
         }
-        bundles.retain(|bundle| self.bundles.iter().any(|name| selects(name, &bundle.id())));
+        let is_selected = |id: &str| self.bundles.iter().any(|name| selects(name, id));
+        // A service with clients may have a canary. Its rules are silent if there is none.
+        let has_clients = is_selected(&raft) || is_selected(&EventStoreMetrics::declaration().id());
+        let canary = CanaryMetrics::declaration().id();
+        bundles
+            .retain(|bundle| is_selected(&bundle.id()) || (has_clients && bundle.id() == canary));
         Ok(bundles)
     }
 }

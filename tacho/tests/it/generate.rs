@@ -45,8 +45,8 @@ fn the_requested_files_are_written() {
     assert!(succeeded, "{log}");
     assert_eq!(
         files(&out.join("rules")).len(),
-        7,
-        "six HotStuff bundles and the event store, without its control plane: {log}"
+        8,
+        "six HotStuff bundles, the canary and the event store, without its control plane: {log}"
     );
     let (succeeded, log) =
         generate("prometheus --target 10.0.0.1:9464 --interval 2s", &out.join("prometheus"));
@@ -89,6 +89,7 @@ fn the_name_raft_selects_all_raft_rules() {
     for alert in ["RaftNoLeader", "RaftNoQuorum", "RaftOperationStalled", "RaftClusterDown"] {
         assert!(rules.contains(&format!("alert: {alert}\n")), "{alert} is not in {log}");
     }
+    assert!(rules.contains("alert: CanaryUnserved\n"), "{log}");
     assert!(!rules.contains("expected_latency"));
 }
 
