@@ -32,7 +32,11 @@ impl GroupFindings<'_> {
             let is_tolerated = |it: &Finding| {
                 is_steady && [DOWN, RESTARTS].contains(&it.cause) || self.is_slight(it)
             };
-            return (of_group.filter(|it| !is_tolerated(it)))
+            // The page outlasts the suffering, and a steady group must not be said to lack progress.
+            let is_vague = |finding: &Finding| {
+                is_steady && finding.strength == Undecided && finding.node.is_none()
+            };
+            return (of_group.filter(|finding| !is_tolerated(finding) && !is_vague(finding)))
                 .or_else(|| Some(lingering(leader, "Requests have lately failed or been late")));
         }
         // The group tolerates the faults of its other nodes, once the election that they cost is over and
