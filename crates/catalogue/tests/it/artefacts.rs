@@ -5,9 +5,10 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tachometer::declare::{Bundle, Condition, Panel, PanelKind, PanelUnit};
-use tachometer::query::Settings;
+use tachometer::query::{Query, Settings};
 use tachometer::rules::RuleFile;
 use tachometer::{History, Kind, Listener, Registry, generate};
+use tachometer_query::syntax::{Inspect as _, Node, Op};
 use test_support::http::client::get;
 use test_support::{manual_engine, text_format};
 
@@ -164,20 +165,16 @@ impl Artefacts {
             );
         }
         for alert in bundle.alerts() {
+            let declared = match &alert.condition {
+                Condition::Beyond { expression, bound } => format!("({expression}) {bound}"),
+                Condition::Any { expression } => expression.clone(),
+                other => panic!("{other:?}"),
+            };
+            let declared = without_guards(&Query::parse(&declared).unwrap());
             let exists = rules.iter().any(|rule| {
-                let expression_matches = match &alert.condition {
-                    Condition::Beyond { expression, bound } => {
-                        // A limit on latency may be followed by a guard against interpolation.
-                        let text = rule.query().text();
-                        let text = text.split(" unless ignoring (le) ").next().unwrap();
-                        text.contains(expression.as_str()) && text.ends_with(&bound.to_string())
-                    }
-                    Condition::Any { expression } => rule.query().text() == expression,
-                    other => panic!("{other:?}"),
-                };
                 rule.is_alert()
                     && rule.name() == alert.name
-                    && expression_matches
+                    && without_guards(rule.query()) == declared
                     && rule.hold() == alert.hold
                     && rule.keep_firing() == alert.keep_firing
                     && rule.labels().any(|label| label == ("severity", alert.severity.as_str()))
@@ -199,6 +196,24 @@ impl Artefacts {
         );
         mismatches
     }
+}
+
+/// Returns the text of `query` without parentheses around its operands, and without the guards against
+/// interpolation that a rule adds to a limit on latency.
+fn without_guards(query: &Query) -> String {
+    fn strip(node: &mut Node) {
+        *node = node.unwrap_parens().clone();
+        if let Node::Binary(binary) = node
+            && binary.op == Op::Unless
+            && binary.rhs.to_string().contains("and ignoring (le) histogram_quantile(")
+        {
+            *node = binary.lhs.clone();
+        }
+        node.children_mut().into_iter().for_each(strip);
+    }
+    let mut root = query.root().clone();
+    strip(&mut root);
+    root.to_string()
 }
 
 /// Starts an HTTP listener for `bundle`, and fetches the JSON from which the built-in dashboard
