@@ -27,6 +27,9 @@ impl Bundle {
     ) -> Bundle {
         let mut names: Vec<&str> = related_names.concat();
         names.extend(series.iter().map(Series::name));
+        let steps: Vec<String> =
+            series.iter().flat_map(Series::steps).map(|(name, _)| name.to_owned()).collect();
+        let names = [names, steps.iter().map(String::as_str).collect()].concat();
         let rename = Rename { from: declared_prefix, to: prefix, names: &names };
         let mut current_section = String::new();
         for series in &mut series {

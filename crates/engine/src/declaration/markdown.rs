@@ -58,6 +58,14 @@ impl Bundle {
                 write_alert(&mut markdown, series, alert);
             }
         }
+
+        let mut steps = self.series().iter().flat_map(Series::steps).peekable();
+        if steps.peek().is_some() {
+            markdown += "\n## Recording rules of the alerts\n";
+        }
+        for (name, expression) in steps {
+            let _ = write!(markdown, "\n`{name}`\n\n```promql\n{expression}\n```\n");
+        }
         markdown
     }
 }

@@ -83,6 +83,7 @@ struct SeriesData {
     targets: Vec<Target>,
     separate_targets: Vec<(Apart, Target)>,
     alerts: Vec<Alert>,
+    steps: Vec<(String, String)>,
 }
 
 /// Converts a doc comment to one line of text with normalized whitespace.
@@ -117,6 +118,7 @@ impl Series {
             targets: Vec::new(),
             separate_targets: Vec::new(),
             alerts: Vec::new(),
+            steps: Vec::new(),
         }))
     }
 
@@ -191,6 +193,10 @@ impl Series {
         }
         for alert in data.alerts.iter_mut() {
             alert.rename(rename);
+        }
+        for (name, expression) in &mut data.steps {
+            *name = rename.apply(name);
+            *expression = rename.apply(expression);
         }
     }
 
@@ -308,6 +314,21 @@ impl Series {
     pub fn alert(mut self, alert: Alert) -> Self {
         self.0.alerts.push(alert);
         self
+    }
+
+    /// Adds a recording rule that only alerts read, and that therefore has no panel. `name` has the form
+    /// `prefix:metric:operation`. The rule may read this series, and the steps that were declared before it.
+    #[doc(hidden)]
+    #[inline(never)]
+    pub fn step(mut self, name: &str, expression: impl Into<String>) -> Self {
+        self.0.steps.push((name.to_owned(), expression.into()));
+        self
+    }
+
+    /// Returns the name and the expression of each [step](Series::step).
+    #[doc(hidden)]
+    pub fn steps(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.steps.iter().map(|(name, expression)| (name.as_str(), expression.as_str()))
     }
 
     /// Returns the name as declared, without the prefix.
