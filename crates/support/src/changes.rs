@@ -91,7 +91,7 @@ impl IndexSet {
     }
 
     /// Returns the indices in ascending order.
-    pub fn iter(&self) -> impl Iterator<Item = u32> {
+    pub fn iter(&self) -> impl Iterator<Item = u32> + '_ {
         let words = self.0.iter().zip(0u32..).filter(|(word, _)| **word != 0);
         words.flat_map(|(&word, word_index)| {
             (0..64).filter(move |bit| word >> bit & 1 == 1).map(move |bit| 64 * word_index + bit)

@@ -4,6 +4,7 @@
 #![warn(missing_docs)]
 
 pub mod changes;
+mod future;
 pub mod input;
 pub mod labels;
 pub mod limits;

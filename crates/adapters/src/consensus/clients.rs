@@ -1,9 +1,10 @@
 //! Counts and times the requests of clients, on whichever threads they arrive and end.
 
-use super::open::Open;
+use super::condition::STALL_LIMIT;
 use super::sampling::Kind;
 use super::timeline::Timeline;
 use super::{Instant, now};
+use crate::overdue::Open;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_catalogue::raft::{Outcome, RaftConditionMetrics};
@@ -165,9 +166,9 @@ impl ReadState {
         timeline.sampling.attach(Kind::Read, &outcomes[Outcome::Ok as usize].1, stages);
     }
 
-    /// See [`Open::count_overdue`].
+    /// See [`Open::overdue`].
     pub fn count_overdue(&self) -> usize {
-        self.0.count_overdue()
+        self.0.overdue(STALL_LIMIT).count
     }
 }
 

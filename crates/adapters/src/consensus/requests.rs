@@ -1,15 +1,17 @@
 //! Reports how an application answers its clients. This needs nothing from the consensus loop.
 
-use super::open::Open;
+use super::condition::STALL_LIMIT;
 use super::sampling::Kind;
 use super::timeline::Timeline;
 use super::{Instant, STALL_NS, now};
+use crate::overdue::Open;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 use tachometer_catalogue::raft::RaftConditionMetrics;
 use tachometer_engine::adapter::add_weak_collector;
 use tachometer_engine::{Counter, Gauge, Histogram, Registry};
+use tachometer_support::owned_future;
 
 /// What a response means for the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,10 +26,16 @@ pub enum Reply {
     /// The request says nothing about the group: the client has made a mistake, or the node that
     /// forwarded the request reports it.
     Ignored,
+    /// The client has stopped waiting. That is no failure, but the request is late if the client has waited
+    /// for longer than the expected latency.
+    Cancelled,
 }
 
 /// The label `result` of each [`Reply`].
-const RESULTS: [&str; 4] = ["ok", "error", "redirected", "ignored"];
+const RESULTS: [&str; 5] = ["ok", "error", "redirected", "ignored", "cancelled"];
+
+/// A request that is cancelled sooner has not waited, and would only lower the latencies.
+const SHORTEST_WAIT_NS: u64 = 1_000_000;
 
 impl Reply {
     /// Takes `Ok` for [`Served`](Self::Served) and each `Err` for [`Failed`](Self::Failed). This suits a
@@ -51,6 +59,7 @@ struct Series {
 struct Operation {
     open: Open<Series>,
     overdue: Gauge,
+    overdue_age: Gauge,
 }
 
 impl Operation {
@@ -66,15 +75,25 @@ impl Operation {
             results,
             durations: metrics.request_duration.member([name]),
         };
-        Operation { open: Open::new(series), overdue: metrics.requests_overdue.member([name]) }
+        Operation {
+            open: Open::new(series),
+            overdue: metrics.requests_overdue.member([name]),
+            overdue_age: metrics.requests_overdue_age.member([name]),
+        }
+    }
+
+    fn publish_overdue(&self) {
+        let overdue = self.open.overdue(STALL_LIMIT);
+        self.overdue.set(overdue.count as f64);
+        self.overdue_age.set(overdue.oldest.as_secs_f64());
     }
 }
 
 /// Reports the requests that clients send to a node. Created by a probe's method `requests`.
 ///
 /// Wrap the whole handler, on whichever node a request arrives, and say what its response means. A
-/// handler that panics, or a future that is dropped before it is ready, has failed. The group pages if
-/// too many of its requests fail, are late or hang.
+/// handler that panics has failed, and a future that is dropped before it is ready is
+/// [cancelled](Reply::Cancelled). The group pages if too many of its requests fail, are late or hang.
 ///
 /// ```
 /// use tachometer::facade::consensus::{Probe, Reply};
@@ -105,7 +124,7 @@ impl Requests {
         let kinds = [("write", Kind::WriteRequest), ("read", Kind::ReadRequest)];
         let operations = Arc::new(kinds.map(|kind| Operation::new(metrics, timeline, kind)));
         let _ = add_weak_collector(registry, &operations, |operations| {
-            operations.iter().for_each(|it| it.overdue.set(it.open.count_overdue() as f64));
+            operations.iter().for_each(Operation::publish_overdue);
         });
         let requests = Requests(Some(operations));
         requests.attach();
@@ -132,13 +151,14 @@ impl Requests {
         self.start(READ).end(handler(), reply)
     }
 
-    /// Like [`write`](Self::write), for an asynchronous handler. The write begins with this call.
+    /// Like [`write`](Self::write), for an asynchronous handler. The write begins with this call. The
+    /// future does not borrow `self`, so it can be spawned.
     pub fn write_async<T>(
         &self,
         handler: impl Future<Output = T>,
         reply: impl FnOnce(&T) -> Reply,
-    ) -> impl Future<Output = T> {
-        Reported { handler, open: Some((self.start(WRITE), reply)) }
+    ) -> owned_future!(T) {
+        Reported::new(self.start(WRITE), handler, reply)
     }
 
     /// Like [`write_async`](Self::write_async), for a read.
@@ -146,8 +166,8 @@ impl Requests {
         &self,
         handler: impl Future<Output = T>,
         reply: impl FnOnce(&T) -> Reply,
-    ) -> impl Future<Output = T> {
-        Reported { handler, open: Some((self.start(READ), reply)) }
+    ) -> owned_future!(T) {
+        Reported::new(self.start(READ), handler, reply)
     }
 
     /// Reports that a write has arrived, in an event loop that has no handler to wrap.
@@ -208,11 +228,14 @@ impl Drop for PendingRequest {
             ),
             Reply::Served => group.record(&series.durations, (now - *arrived).ns()),
             Reply::Failed => sampling.on_trouble(),
-            Reply::Redirected if (now - *arrived).ns() >= STALL_NS => {
+            Reply::Redirected | Reply::Cancelled if (now - *arrived).ns() >= STALL_NS => {
                 group.record(&series.durations, (now - *arrived).ns());
                 sampling.on_trouble();
             }
-            Reply::Redirected | Reply::Ignored => {}
+            Reply::Cancelled if (now - *arrived).ns() >= SHORTEST_WAIT_NS => {
+                group.record(&series.durations, (now - *arrived).ns());
+            }
+            Reply::Redirected | Reply::Ignored | Reply::Cancelled => {}
         }
     }
 }
@@ -226,16 +249,32 @@ pin_project_lite::pin_project! {
     }
 }
 
+impl<F, R> Reported<F, R> {
+    #[inline]
+    fn new(mut request: PendingRequest, handler: F, reply: R) -> Self {
+        request.reply = Reply::Cancelled;
+        Reported { handler, open: Some((request, reply)) }
+    }
+}
+
 impl<F: Future, R: FnOnce(&F::Output) -> Reply> Future for Reported<F, R> {
     type Output = F::Output;
 
     #[inline]
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
         let this = self.project();
-        let response = ready!(this.handler.poll(context));
-        if let Some((request, reply)) = this.open.take() {
-            request.reply(reply(&response));
+        // Hold the request on the stack meanwhile, so that a panic drops it as failed.
+        let Some((mut request, reply)) = this.open.take() else {
+            return this.handler.poll(context);
+        };
+        request.reply = Reply::Failed;
+        match this.handler.poll(context) {
+            Poll::Ready(response) => Poll::Ready(request.end(response, reply)),
+            Poll::Pending => {
+                request.reply = Reply::Cancelled;
+                *this.open = Some((request, reply));
+                Poll::Pending
+            }
         }
-        Poll::Ready(response)
     }
 }

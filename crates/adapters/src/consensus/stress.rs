@@ -3,9 +3,9 @@
 use super::Instant;
 use super::activity::Slot;
 use super::condition::STALL_LIMIT;
-use super::open::Open;
 use super::sync::{Mutex, Published};
 use super::tally::{Least, Tally};
+use crate::overdue::Open;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
 use tachometer_engine::ManualClock;
@@ -79,11 +79,11 @@ fn exactly_the_requests_that_hang_become_overdue() {
             }
         };
         clock.drive_timers(|| {
-            race(serve, || assert_eq!(open.count_overdue(), 0));
+            race(serve, || assert_eq!(open.overdue(STALL_LIMIT).count, 0));
             clock.advance(2 * STALL_LIMIT);
-            assert_eq!(open.count_overdue() as u64, ROUNDS / 1_000);
+            assert_eq!(open.overdue(STALL_LIMIT).count as u64, ROUNDS / 1_000);
             hung.lock().clear();
-            assert_eq!(open.count_overdue(), 0);
+            assert_eq!(open.overdue(STALL_LIMIT).count, 0);
         });
     });
 }

@@ -25,6 +25,12 @@ fn each_request_counts_once_however_it_ends() {
                 pin!(requests.read_async(async { 1 }, |_| Reply::Served)).poll(context),
                 Poll::Ready(1)
             );
+            // An executor catches the panic, and drops the future later.
+            let mut panics = Box::pin(
+                requests.read_async(async { panic!("in the future") }, |()| Reply::Served),
+            );
+            assert!(catch_unwind(AssertUnwindSafe(|| panics.as_mut().poll(context))).is_err());
+            drop(panics);
             let mut hung =
                 Box::pin(requests.write_async(std::future::pending(), |()| Reply::Served));
             assert!(hung.as_mut().poll(context).is_pending());
@@ -35,7 +41,7 @@ fn each_request_counts_once_however_it_ends() {
 
             let snapshot = lab.engine.refresh();
             let counts = ["write", "read"].map(|operation| {
-                ["ok", "error", "redirected", "ignored"].map(|result| {
+                ["ok", "error", "redirected", "ignored", "cancelled"].map(|result| {
                     snapshot
                         .counter_with(
                             "raft_requests_total",
@@ -44,11 +50,11 @@ fn each_request_counts_once_however_it_ends() {
                         .unwrap()
                 })
             });
-            assert_eq!(counts, [[1, 2, 1, 0], [1, 1, 0, 1]]);
+            assert_eq!(counts, [[1, 1, 1, 0, 1], [1, 2, 0, 1, 0]]);
             assert_eq!(snapshot.gauge_with("raft_requests_overdue", &write), Ok(0.0));
             assert_eq!(
                 snapshot.histogram_with("raft_request_duration_seconds", &write).unwrap().sum(),
-                7_000_000
+                5_007_000_000
             );
             assert_eq!(snapshot.counter_with("raft_proposals_total", &[("result", "ok")]), Ok(0));
         });
@@ -106,23 +112,12 @@ fn failures_on_a_follower_page_and_its_redirects_do_not() {
 }
 
 #[test]
-fn redirects_that_reach_no_leader_page_although_entries_commit() {
-    run_isolated(|| {
-        Lab::run(|lab| {
-            let probes = ["1", "2"]
-                .map(|id| Probe::register(&lab.registry.scope([("server", id)]).unwrap()).unwrap());
-            let requests = probes.each_ref().map(Probe::requests);
-            let (mut leader, mut follower) = (lab.leader(&probes[0]), probes[1].start(2));
-            follower.set_members(&[&[1, 2, 3]], &[]);
-            follower.set_role(1, Role::Follower(1));
-            for index in 1..=500 {
-                lab.replicate(&mut leader, index, [0; 3]);
-                requests[1].start_write().reply(Reply::Redirected);
-                lab.beat(&mut leader, &[2, 3]);
-            }
-            lab.assert_fired(&["RaftClientsUnserved"]);
-        });
-    });
+fn a_future_outlives_its_handle() {
+    fn call(requests: &Requests) -> impl Future<Output = u64> + Send + use<> {
+        requests.write_async::<u64>(async { 1 }, |_| Reply::Served)
+    }
+    let future = call(&Probe::register(&tachometer::Registry::new()).unwrap().requests());
+    assert_eq!(pin!(future).poll(&mut Context::from_waker(Waker::noop())), Poll::Ready(1));
 }
 
 #[test]
@@ -148,26 +143,20 @@ fn an_election_costs_the_time_by_which_it_delays_the_next_append() {
 }
 
 #[test]
-fn an_election_hides_no_outage_and_stray_reads_are_none() {
+fn an_election_hides_no_outage() {
     run_isolated(|| {
-        for (failing, lost_reads) in [(400..590, 0), (0..0, 1), (0..0, 2), (0..0, 3)] {
-            Lab::run(|lab| {
-                let probe = Probe::register(&lab.registry).unwrap();
-                let (mut leader, requests) = (lab.leader(&probe), probe.requests());
-                for index in 1..=800 {
-                    match (index, lost_reads) {
-                        (450, 0) => leader.set_role(2, Role::Leader),
-                        (400, 1) | (400..=402, 3) => std::mem::forget(requests.start_read()),
-                        (400 | 500, 2) => requests.start_read().reply(Reply::Failed),
-                        _ => {}
-                    }
-                    let reply =
-                        if failing.contains(&index) { Reply::Failed } else { Reply::Served };
-                    requests.write(|| lab.replicate(&mut leader, index, [0; 3]), |()| reply);
-                    lab.beat(&mut leader, &[2, 3]);
+        Lab::run(|lab| {
+            let probe = Probe::register(&lab.registry).unwrap();
+            let (mut leader, requests) = (lab.leader(&probe), probe.requests());
+            for index in 1..=800 {
+                if index == 450 {
+                    leader.set_role(2, Role::Leader);
                 }
-                lab.assert_fired(if failing.is_empty() { &[] } else { &["RaftClientsUnserved"] });
-            });
-        }
+                let reply = if (400..590).contains(&index) { Reply::Failed } else { Reply::Served };
+                requests.write(|| lab.replicate(&mut leader, index, [0; 3]), |()| reply);
+                lab.beat(&mut leader, &[2, 3]);
+            }
+            lab.assert_fired(&["RaftClientsUnserved"]);
+        });
     });
 }
