@@ -38,8 +38,7 @@ fn main() -> Result<(), Error> {
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     // The metrics routes are merged outside the layer, so scrapes do not count as requests to the
     // store.
-    let store_address =
-        serve_on(&runtime, routes::store(&store, &registry)?.merge(serve::router(&engine)?))?;
+    let store_address = serve_on(&runtime, routes::store(&store).merge(serve::router(&engine)?))?;
     let control_address = serve_on(&runtime, routes::control_plane(&control))?;
     println!("http://{store_address}/metrics");
 

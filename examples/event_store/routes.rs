@@ -10,7 +10,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer::catalogue::event_store::{ControlPlaneMetrics, EventStoreMetrics};
 use tachometer::facade::tower::HttpLayer;
-use tachometer::{Error, Registry};
 
 /// How long a subscriber waits for the next event.
 const LISTEN_TIMEOUT: Duration = Duration::from_millis(200);
@@ -18,12 +17,12 @@ const LISTEN_TIMEOUT: Duration = Duration::from_millis(200);
 type Reply = (StatusCode, String);
 
 /// Builds the store's routes, with a layer that records every request.
-pub fn store(metrics: &EventStoreMetrics, registry: &Registry) -> Result<Router, Error> {
+pub fn store(metrics: &EventStoreMetrics) -> Router {
     let store = Arc::new(Store::new(metrics.clone()));
     // Ingests have the bundle's latency. The long poll, replays and compactions must have none.
-    let layer = HttpLayer::event_store_in(metrics, registry, EventStoreMetrics::PREFIX)?;
+    let layer = HttpLayer::event_store(metrics);
     let layer = layer.latency(Method::GET, "/api/v1/events", Duration::from_secs(2));
-    Ok(Router::new()
+    Router::new()
         .route("/api/v1/schemas/{subject}", post(register_schema))
         .route("/api/v1/events", get(query).post(ingest))
         .route("/api/v1/entities/{entity}/total", get(total))
@@ -33,7 +32,7 @@ pub fn store(metrics: &EventStoreMetrics, registry: &Registry) -> Result<Router,
         .route("/api/v1/listen/{from}", get(listen))
         .with_state(store)
         .fallback(|| async { StatusCode::NOT_FOUND })
-        .layer(layer))
+        .layer(layer)
 }
 
 /// Builds the control plane's routes.

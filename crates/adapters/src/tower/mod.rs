@@ -90,6 +90,7 @@ use routes::Routes;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_catalogue::event_store::{ControlPlaneMetrics, EventStoreMetrics};
+use tachometer_engine::adapter::origin_of;
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{Counter, Error, Family, Histogram, Registry, Unit, UpDownCounter};
 
@@ -209,49 +210,43 @@ impl HttpLayer {
         self
     }
 
-    /// Creates a layer that records into the HTTP series of an event store. See
-    /// [`HttpLayer::recording`]. Prefer [`HttpLayer::event_store_in`], which also sees late requests.
-    pub fn event_store(store: &EventStoreMetrics) -> HttpLayer {
-        Self::recording(&store.http_requests, &store.http_request_duration)
-            .in_flight(&store.http_requests_in_flight)
-    }
-
-    /// Creates a layer that records into the HTTP series of a control plane. See
-    /// [`HttpLayer::recording`].
-    pub fn control_plane(control: &ControlPlaneMetrics) -> HttpLayer {
-        Self::recording(&control.http_requests, &control.http_request_duration)
-    }
-
-    /// Like [`HttpLayer::event_store`], and also records the requests that are late or hang, for the
-    /// store's [alerts](self#alerts). `store` must have been registered in `registry` with `prefix`.
+    /// Creates a layer that records into the HTTP series of an event store, as
+    /// [`HttpLayer::recording`] does. For the store's [alerts](self#alerts), it also registers
+    /// [`RouteMetrics`](tachometer_catalogue::event_store::RouteMetrics) beside them.
     ///
     /// A `POST` to a route that ends in `/events` or `/events/batch` has a
     /// [latency](HttpLayer::latency) of one second.
-    ///
-    /// # Errors
-    /// Returns an error if there are too many series.
-    pub fn event_store_in(
-        store: &EventStoreMetrics,
-        registry: &Registry,
-        prefix: &str,
-    ) -> Result<HttpLayer, Error> {
-        Ok(Self::event_store(store).with_routes(Routes::of_event_store(registry, prefix)?))
+    pub fn event_store(store: &EventStoreMetrics) -> HttpLayer {
+        Self::recording(&store.http_requests, &store.http_request_duration)
+            .in_flight(&store.http_requests_in_flight)
+            .with_routes("http_requests_total", Routes::of_event_store)
     }
 
-    /// Like [`HttpLayer::event_store_in`], for a control plane. No route has a latency by default.
-    ///
-    /// # Errors
-    /// Returns an error if there are too many series.
-    pub fn control_plane_in(
-        control: &ControlPlaneMetrics,
-        registry: &Registry,
-        prefix: &str,
-    ) -> Result<HttpLayer, Error> {
-        Ok(Self::control_plane(control).with_routes(Routes::of_control_plane(registry, prefix)?))
+    /// Like [`HttpLayer::event_store`], for a control plane. No route has a latency by default.
+    pub fn control_plane(control: &ControlPlaneMetrics) -> HttpLayer {
+        Self::recording(&control.http_requests, &control.http_request_duration)
+            .with_routes("control_plane_http_requests_total", Routes::of_control_plane)
     }
 
-    fn with_routes(mut self, routes: Routes) -> HttpLayer {
-        Arc::make_mut(&mut self.metrics).routes = Some(routes);
+    /// Calls `register` with the registry and the prefix of the requests, which their bundle declares
+    /// as `declared_name`.
+    fn with_routes(
+        mut self,
+        declared_name: &str,
+        register: fn(&Registry, &str) -> Result<Routes, Error>,
+    ) -> HttpLayer {
+        let metrics = Arc::make_mut(&mut self.metrics);
+        if let Some((registry, name)) = origin_of(&metrics.requests)
+            && let Some(prefix) = name.strip_suffix(declared_name)
+        {
+            match register(&registry, prefix) {
+                Ok(routes) => metrics.routes = Some(routes),
+                Err(error) => {
+                    let message = format!("the late requests of {name} are not counted: {error}");
+                    log_message(Level::Warn, message);
+                }
+            }
+        }
         self
     }
 
@@ -283,7 +278,7 @@ impl HttpLayer {
         } else {
             let message = format!(
                 "the latency of {method} {route} has no effect, because its layer has no series for \
-                 late requests; create the layer with HttpLayer::new, event_store_in or control_plane_in"
+                 late requests; create the layer with HttpLayer::new, event_store or control_plane"
             );
             log_message(Level::Warn, message);
         }

@@ -104,8 +104,7 @@ fn with_process(test: impl FnOnce(&Process)) {
 
 impl Process {
     fn store_layer(&self) -> HttpLayer {
-        let store = EventStoreMetrics::register(&self.registry).unwrap();
-        HttpLayer::event_store_in(&store, &self.registry, "allsource_").unwrap()
+        HttpLayer::event_store(&EventStoreMetrics::register(&self.registry).unwrap())
     }
 
     fn run(&self, seconds: u32, mut each_second: impl FnMut(u32)) -> Fired {
@@ -207,13 +206,9 @@ fn a_suffering_route_pages_beside_a_busy_one_and_says_how() {
                     let layer = match page {
                         "HttpClientsUnserved" => timed(HttpLayer::new(registry).unwrap()),
                         "HttpErrors" => process.store_layer(),
-                        _ => {
-                            let control = ControlPlaneMetrics::register(registry).unwrap();
-                            timed(
-                                HttpLayer::control_plane_in(&control, registry, "allsource_")
-                                    .unwrap(),
-                            )
-                        }
+                        _ => timed(HttpLayer::control_plane(
+                            &ControlPlaneMetrics::register(registry).unwrap(),
+                        )),
                     };
                     let text = format!("100% of the recent requests to POST {INGEST} were {how}.");
                     assert_eq!(process.post(&layer, INGEST, wait, fate), only(page, &text));
@@ -267,13 +262,8 @@ fn layers_add_up_their_overdue_requests_under_the_prefix_and_scope_of_their_stor
         with_process(|process| {
             let scope = process.registry.scope([("shard", "7")]).unwrap();
             let store = EventStoreMetrics::register_as(&scope, "shop_", |metric| metric).unwrap();
-            let [first, _second] = [(); 2].map(|()| {
-                Call::start(
-                    &HttpLayer::event_store_in(&store, &scope, "shop_").unwrap(),
-                    Method::POST,
-                    INGEST,
-                )
-            });
+            let [first, _second] = [(); 2]
+                .map(|()| Call::start(&HttpLayer::event_store(&store), Method::POST, INGEST));
             let overdue = || {
                 let snapshot = process.monitor.engine().refresh();
                 snapshot.up_down_counter_with("shop_http_route_requests_overdue", &[("shard", "7")])

@@ -45,7 +45,7 @@ const GAPS: [Gap; 4] = [
             and ignoring (result) allsource_http_route_outcomes_total{result="late"}"#,
         service: "event store",
         text: "no route is seen to have a latency, so requests that are late or hang are not checked. \
-               That needs the series allsource_http_route_*, which HttpLayer::event_store_in records for \
+               That needs the series allsource_http_route_*, which HttpLayer::event_store records for \
                ingests and for the routes given to HttpLayer::latency.",
     },
 ];

@@ -205,6 +205,12 @@ impl DynamicFamily {
         &self.definition
     }
 
+    /// Returns a view of the family's registry that adds its constant labels.
+    pub(crate) fn registry_view(&self) -> Option<super::Registry> {
+        let (inner, scope) = (self.scope.registry()?, self.constant_labels.clone());
+        Some(super::Registry { inner, scope, gives_way: false })
+    }
+
     pub(super) fn constant_labels(&self) -> SeriesLabels<'_> {
         (&self.constant_labels).into()
     }

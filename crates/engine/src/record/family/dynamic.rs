@@ -4,9 +4,9 @@ use super::Metric;
 use super::label_set::LabelSet;
 use super::lazy::{LazyFamily, family_setters};
 use super::lookup::Lookup;
-use crate::Error;
 use crate::registry::dynamic::key::Packed;
 use crate::registry::dynamic::{DynamicFamily, Purpose};
+use crate::{Error, Registry};
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -199,6 +199,13 @@ impl<M: Metric, const N: usize> Family<M, N> {
     pub fn unregister(&self) {
         self.inner.family().unregister();
     }
+}
+
+/// Returns a view of the registry of `family` that has its constant labels, and the family's name. An
+/// adapter can then register further metrics beside it. Returns `None` if the registry was dropped.
+pub fn origin_of<M: Metric, const N: usize>(family: &Family<M, N>) -> Option<(Registry, &str)> {
+    let family = family.inner.family();
+    Some((family.registry_view()?, &family.definition().name))
 }
 
 impl<M: Metric, const N: usize> Clone for Family<M, N> {
