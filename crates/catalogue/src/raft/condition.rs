@@ -7,7 +7,7 @@
 
 use super::leader::{RecordsLeadership as _, often_unavailable, paused_leader, unstable_leader};
 use super::queries::{
-    LIMITS, awaited_followers, failing_on_leader, logs_lost, nodes_without_log, outlying_stages,
+    LIMITS, awaited_followers, failing_proposals, logs_lost, nodes_without_log, outlying_stages,
     reads_failing, slow_writes_description, slower_than_peers, spare_nodes, split_brain,
     stages_within_commits, typical, unless_served,
 };
@@ -82,11 +82,12 @@ bundle! {
         /// idle, or is idle without a leader.
         pub serving: Gauge = "serving"
             => asks("Which node accepts writes?"), titled("Serving"), combined(Min), states(YES_NO),
+               step("raft:proposals_failing:rate5s", failing_proposals()),
                // Only a leader has in-sync replicas.
                alert(Alert::when(
                        "RaftWritesFailing",
                        unless_served("(raft_serving == 0 and raft_isr_size > 0 or raft_failed == 1)")
-                           + " or " + &failing_on_leader("raft_proposals_total"),
+                           + " or raft:proposals_failing:rate5s",
                    )
                    .hold(Duration::from_secs(10))
                    .severity(Severity::Critical)

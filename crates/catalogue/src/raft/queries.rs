@@ -28,11 +28,22 @@ fn on_leader(condition: &str) -> String {
 
 /// Returns the condition that over a tenth of the requests in `counter` fail on a leader. Followers
 /// refuse requests in order to redirect their clients, so their errors do not count.
-pub(super) fn failing_on_leader(counter: &str) -> String {
+fn failing_on_leader(counter: &str) -> String {
     on_leader(&format!(
         "sum without (result) (rate({counter}{{result=\"error\"}}[5s])) \
          > {FAILED_SHARE} * sum without (result) (rate({counter}[5s]))"
     ))
+}
+
+/// Returns the leaders whose proposals keep failing. One interruption shows in at most two scrapes.
+///
+/// As a part of `RaftWritesFailing`, this short window would stretch the hold to four scrapes, also for a leader
+/// that does not serve at all.
+pub(super) fn failing_proposals() -> String {
+    format!(
+        "{} and ignoring (result) changes(raft_proposals_total{{result=\"error\"}}[10s]) > 2",
+        failing_on_leader("raft_proposals_total")
+    )
 }
 
 /// Returns the condition of `RaftReadsFailing`. Reads that hang are compared with those that end in 5 s,
