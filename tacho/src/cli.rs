@@ -207,8 +207,8 @@ pub struct RaftArgs {
     #[arg(value_parser = duration, conflicts_with_all = ["compare", "overhead"])]
     pub slow_follower: Option<Duration>,
 
-    /// Stall the leader's log or state machine for five operations of 300ms each, every three seconds.
-    /// With several groups, only the first one stalls.
+    /// Stall the leader's log or state machine for 300ms every three seconds. With several groups,
+    /// only the first one stalls.
     #[arg(long, value_enum, value_name = "WHAT", conflicts_with_all = ["compare", "overhead"])]
     pub stall: Option<Stall>,
 

@@ -151,11 +151,11 @@ impl fmt::Display for Event {
                 write!(f, "node {node} was reconnected to its peers")
             }
             Self::LeaderStalled { node, group, stall } => {
-                let operations = if *stall == Stall::Disk { "log writes" } else { "applies" };
-                let (count, time) = (stalls::OPERATIONS, stalls::DURATION);
+                let operation = if *stall == Stall::Disk { "log write" } else { "apply" };
+                let time = stalls::DURATION;
                 write!(
                     f,
-                    "node {node}, the leader of {group}, stalls its next {count} {operations} for {time:?} each"
+                    "node {node}, the leader of {group}, stalls its next {operation} for {time:?}"
                 )
             }
             Self::GroupCreated { group } => write!(f, "group {group} was created"),

@@ -12,7 +12,7 @@ use crate::alerts;
 use crate::cli::{RaftArgs, RunArgs};
 use crate::raft::arrivals::{commands_per_stamp, stamps_per_latency};
 use crate::raft::cluster::Cluster;
-use crate::raft::config::{ClusterConfig, NODES, RequestUnit};
+use crate::raft::config::{ClusterConfig, NODES};
 use crate::raft::groups::{self, Groups};
 use crate::raft::nodes::Nodes;
 use crate::raft::{isolation, kills, stalls};
@@ -200,7 +200,7 @@ impl System for Groups {
 }
 
 fn config(args: &RaftArgs, metrics: Option<&Registry>, sample_every: NonZeroU32) -> ClusterConfig {
-    let mut config = ClusterConfig {
+    ClusterConfig {
         metrics: metrics.cloned(),
         parent_folder: args.folder.clone(),
         sample_every,
@@ -209,12 +209,7 @@ fn config(args: &RaftArgs, metrics: Option<&Registry>, sample_every: NonZeroU32)
             .then(|| commands_per_stamp(args.run.clients, args.run.rate)),
         follower_delay: args.slow_follower,
         ..ClusterConfig::new(args.log)
-    };
-    if args.stall.is_some() {
-        config.heartbeat = stalls::HEARTBEAT;
-        config.request_unit = RequestUnit::Write;
     }
-    config
 }
 
 /// Starts the faults that the flags request.

@@ -21,10 +21,9 @@ fn a_stalling_disk_pages_with_a_sentence_and_a_link() {
     let address = cluster.wait_for_address();
 
     cluster.wait_for_line("stalls its next");
-    cluster.wait_for_line("alert firing: RaftClientsUnserved");
+    cluster.wait_for_line("alert firing: ");
     // On a busy machine, the cause can also be the lack of CPU time.
     wait_until("a sentence", || cluster.log().iter().any(|line| line.contains("diagnosis: ")));
-    // Only the first critical alert of a fault is sent at once, and that can be another.
     let link = wait_for("a page", || {
         webhook.requests().iter().find_map(|request| {
             let message: Value = serde_json::from_str(&request.body).expect("JSON");

@@ -14,11 +14,8 @@ use std::time::Duration;
 use tokio::time::{Instant, Sleep};
 
 use tachometer::Sampler;
-use tachometer::facade::consensus::Reply;
 
 use super::arrivals::stamps_per_latency;
-use super::config::RequestUnit;
-use super::proposals::ProposalError;
 use super::router::{Endpoint, Router};
 use super::types::{Command, Value};
 use crate::clock::Stamp;
@@ -201,23 +198,11 @@ impl Client {
             *first_proposed_at = proposed_at;
         }
         self.attempts += 1;
-        // It has failed if it is dropped without a reply.
-        let request = leader.probe.start_request(RequestUnit::Write);
         let mut response = leader.proposals.propose(Command { proposed_at, key, value });
         loop {
             tokio::select! {
                 biased;
-                response = &mut response => {
-                    let response = response.ok()?;
-                    if let Some(request) = request {
-                        request.reply(match response {
-                            Ok(_) => Reply::Served,
-                            Err(ProposalError::NotLeader) => Reply::Redirected,
-                            Err(ProposalError::Stopped) => Reply::Failed,
-                        });
-                    }
-                    return response.ok();
-                }
+                response = &mut response => return response.ok()?.ok(),
                 () = self.timer.as_mut() => {
                     self.timer.as_mut().reset(Instant::now() + ATTEMPT_TIMEOUT);
                     if self.attempt_at_last_expiry == self.attempts {

@@ -72,11 +72,7 @@ impl Cluster {
                 None => Ok(NodeProbe::off()),
             };
             let probe = probe.context("the nodes' metrics cannot be registered")?;
-            let probe = if config.reports_requests {
-                probe.with_requests(config.request_unit)
-            } else {
-                probe
-            };
+            let probe = if config.reports_requests { probe.with_requests() } else { probe };
             slots.insert(id, Slot { storage, probe, node: None });
         }
 

@@ -60,14 +60,6 @@ impl fmt::Display for LogKind {
     }
 }
 
-/// What a node reports as one request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RequestUnit {
-    /// This is cheaper, but understates stalls, whose late writes pile up in a few large batches.
-    Batch,
-    Write,
-}
-
 /// The configuration of a cluster.
 #[derive(Clone, Debug)]
 pub struct ClusterConfig {
@@ -82,7 +74,6 @@ pub struct ClusterConfig {
     pub metrics: Option<Registry>,
     /// Whether the metrics include how clients are answered.
     pub reports_requests: bool,
-    pub request_unit: RequestUnit,
     /// One in this many commands is timed from its proposal to its commit.
     pub sample_every: NonZeroU32,
     /// If set, the probes use sampled timing, during which clients time one command in this many.
@@ -103,7 +94,6 @@ impl ClusterConfig {
             parent_folder: None,
             metrics: Some(Registry::new()),
             reports_requests: true,
-            request_unit: RequestUnit::Batch,
             sample_every: DEFAULT_SAMPLE_EVERY,
             sampled_timing: None,
             snapshot_after_entries: SNAPSHOT_AFTER_ENTRIES,

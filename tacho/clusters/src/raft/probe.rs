@@ -23,7 +23,6 @@ use tachometer::{Histogram, Registry, Unit};
 pub use tachometer::catalogue::raft::{RpcError, SnapshotTrigger};
 
 use super::arrivals::{Gatherer, Weight};
-use super::config::RequestUnit;
 use super::router::Isolated;
 use super::types::{Batch, Entry, NodeId, Types, commands_of, payload_bytes};
 use crate::clock::Stamp;
@@ -81,7 +80,7 @@ pub struct NodeProbe {
     pub hooks: Probe<Types, Commands>,
     /// Reports the writes, because they wait in a queue before openraft sees them.
     writes: Writes,
-    requests: Option<(Requests, RequestUnit)>,
+    requests: Option<Requests>,
     /// The histogram of the time from a write's first proposal to its response.
     write_latency: Option<Histogram>,
     weight: Weight,
@@ -147,15 +146,14 @@ impl NodeProbe {
     }
 
     /// Also reports how clients are answered.
-    pub(super) fn with_requests(self, unit: RequestUnit) -> Self {
-        Self { requests: Some((self.hooks.requests(), unit)), ..self }
+    pub(super) fn with_requests(self) -> Self {
+        Self { requests: Some(self.hooks.requests()), ..self }
     }
 
-    /// Reports that a batch or a write has arrived, if that is the `unit` of requests and the probe is recording.
+    /// Reports a whole batch as one request, if the probe is recording.
     #[inline]
-    pub(super) fn start_request(&self, unit: RequestUnit) -> Option<PendingRequest> {
-        let (requests, own_unit) = self.requests.as_ref()?;
-        (unit == *own_unit && self.is_recording()).then(|| requests.start_write())
+    pub(super) fn start_request(&self) -> Option<PendingRequest> {
+        self.requests.as_ref().filter(|_| self.is_recording()).map(Requests::start_write)
     }
 
     /// Unregisters all series of this replica.
@@ -233,7 +231,7 @@ mod tests {
             replica_series.filter(|series| series.definition.kind == Kind::Histogram).count() as u64
         };
         assert_eq!(histograms(), HISTOGRAMS_PER_NODE);
-        let _probe = probe.with_requests(RequestUnit::Batch);
+        let _probe = probe.with_requests();
         assert_eq!(histograms(), HISTOGRAMS_PER_NODE + REQUEST_HISTOGRAMS);
     }
 }

@@ -17,7 +17,7 @@ use tokio::sync::{Mutex, mpsc, oneshot};
 use tokio::task::JoinSet;
 
 use super::arrivals::Gatherer;
-use super::config::{MAX_COMMANDS_PER_ENTRY, RequestUnit};
+use super::config::MAX_COMMANDS_PER_ENTRY;
 use super::probe::NodeProbe;
 use super::router::Router;
 use super::types::{Command, Raft};
@@ -80,7 +80,7 @@ async fn run_batcher(raft: Raft, queue: Queue, router: Arc<Router>, probe: NodeP
     let mut pending = Vec::with_capacity(MAX_COMMANDS_PER_ENTRY);
     let mut gatherer = Gatherer::default();
     while take_pending(&queue, &mut pending).await {
-        let request = profile_as_adapter(|| probe.start_request(RequestUnit::Batch));
+        let request = profile_as_adapter(|| probe.start_request());
         if let Some(delay) = router.proposal_delay() {
             tokio::time::sleep(delay).await;
         }

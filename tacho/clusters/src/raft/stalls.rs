@@ -1,4 +1,4 @@
-//! Injects stalls, in which a leader's log or state machine takes a long time for a few operations.
+//! Injects stalls, in which a leader's log or state machine takes a long time for one operation.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
@@ -8,44 +8,37 @@ use super::nodes::Nodes;
 use crate::context::RunContext;
 use crate::timeline::Event;
 
-/// How long one operation stalls.
+/// The duration of a stall. Followers wait longer than this before they start an election.
 pub const DURATION: Duration = Duration::from_millis(300);
 
-/// How many operations stall in a row. A single one would make too few writes late for a page.
-pub const OPERATIONS: u8 = 5;
-
-/// The interval between the beginnings of two such series.
+/// The interval between two stalls.
 const INTERVAL: Duration = Duration::from_secs(3);
-
-/// A heartbeat interval with which followers wait for a whole series before they start an election.
-pub const HEARTBEAT: Duration = Duration::from_millis(200);
 
 /// The operation that stalls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum, serde::Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Stall {
     /// A write to the log.
-    Disk,
+    Disk = 1,
     /// Applying entries to the state machine.
-    Apply,
+    Apply = 2,
 }
 
-/// How many of a node's next operations stall, for each kind of [`Stall`]. Clones share the counts.
+/// A node's pending stall: the discriminant of a [`Stall`], or 0 for none. Clones share the value.
 #[derive(Clone, Debug, Default)]
-pub struct NextStall(Arc<[AtomicU8; 2]>);
+pub struct NextStall(Arc<AtomicU8>);
 
 impl NextStall {
     pub fn set(&self, stall: Stall) {
-        // Relaxed, here and below: the count publishes nothing else.
-        self.0[stall as usize].store(OPERATIONS, Ordering::Relaxed);
+        // Relaxed, here and below: the flag publishes nothing else.
+        self.0.store(stall as u8, Ordering::Relaxed);
     }
 
-    /// If `stall` is pending, counts this operation and sleeps. Only one task may call this for each kind.
+    /// If `stall` is pending, clears it and sleeps for the duration of a stall.
     #[inline]
     pub async fn wait_if_set(&self, stall: Stall) {
-        let remaining = &self.0[stall as usize];
-        if remaining.load(Ordering::Relaxed) > 0 {
-            remaining.fetch_sub(1, Ordering::Relaxed);
+        if self.0.load(Ordering::Relaxed) == stall as u8 {
+            self.0.store(0, Ordering::Relaxed);
             // Boxed, so that the timer does not enlarge the future of every operation.
             Box::pin(tokio::time::sleep(DURATION)).await;
         }

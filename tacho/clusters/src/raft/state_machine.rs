@@ -61,7 +61,7 @@ impl StateMachine {
         Ok(Self { handle, snapshots, next_stall: NextStall::default() })
     }
 
-    /// Delays the next calls of `apply` whenever `next_stall` is set to [`Stall::Apply`].
+    /// Delays the next call of `apply` whenever `next_stall` is set to [`Stall::Apply`].
     pub fn with_stalls(self, next_stall: NextStall) -> Self {
         Self { next_stall, ..self }
     }

@@ -72,7 +72,7 @@ pub struct LogStore {
 }
 
 impl LogStore {
-    /// Delays the next appends whenever `next_stall` is set to [`Stall::Disk`].
+    /// Delays the next append whenever `next_stall` is set to [`Stall::Disk`].
     pub fn with_stalls(self, next_stall: NextStall) -> Self {
         Self { next_stall, ..self }
     }
