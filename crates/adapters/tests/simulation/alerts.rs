@@ -39,20 +39,6 @@ pub fn explains(episode: Episode, name: &str) -> bool {
     // What a group reports if it cannot commit.
     const STUCK: &[&str] =
         &["RaftCommitsStalled", "RaftWritesFailing", "RaftReadsFailing", "RaftOftenUnavailable"];
-    // In these, far over a twentieth of the requests can fail or be late.
-    if name == "RaftClientsUnserved" {
-        return matches!(
-            episode,
-            QuorumLost
-                | LongOutage
-                | SlowDisks
-                | SlowApply
-                | HungDisk
-                | HungApply
-                | SlowReads
-                | RemoveLeader
-        );
-    }
     let alerts: &[&[&str]] = match episode {
         FollowerDown | LeaderDown | MemberNeverStarts => &[UNRESPONSIVE],
         FollowerFarBehind => &[UNRESPONSIVE, &["RaftFollowerLagEntries"]],

@@ -181,7 +181,7 @@ runs! {
         [LeaderIsolated];
     slow_disks_fire_the_commit_latency_alert:
         Setup { writes_in_background: true, ..DEFAULT_SETUP },
-        [SlowDisks] => "RaftCommitLatencyHigh", "RaftWritesSlow", "RaftDiskSlow", "RaftClientsUnserved";
+        [SlowDisks] => "RaftCommitLatencyHigh", "RaftWritesSlow", "RaftDiskSlow";
     a_leader_that_commits_but_answers_nobody_does_not_serve:
         Setup { seed: 778, voters: 1, load: Load::Heavy, writes_in_background: true, ..DEFAULT_SETUP },
         [Steady, Steady, SlowDisks, Steady];

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tachometer::declare::Bundle;
-use tachometer::query::{Answer, Labels, Query, Settings};
+use tachometer::query::Labels;
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
 use tachometer::{Clock as _, Engine, History, ManualClock, Registry, Snapshot, catalogue};
 use test_support::manual_engine_with_clock;
@@ -38,17 +38,6 @@ impl Monitor {
         let evaluation =
             self.rules.evaluate(self.clock.now().unix.as_millis() as i64, &self.history);
         assert_eq!(evaluation.failures, 0, "{:?}", self.rules.status().collect::<Vec<_>>());
-    }
-
-    /// Whether over a hundredth of the last minute's writes have failed or were late. These series are
-    /// checked against the truth.
-    pub fn have_writes_suffered(&self) -> bool {
-        let text = "sum(rate(raft_proposals_total{result='error'}[1m])) / sum(rate(raft_proposals_total[1m])) > 0.01 \
-                    or histogram_quantile(0.99, sum(rate(raft_write_duration_seconds[1m]))) > 0.25";
-        let now_ms = self.clock.now().unix.as_millis() as i64;
-        let answer =
-            Query::parse(text).unwrap().instant(&self.history, now_ms, &Settings::default());
-        matches!(answer.unwrap(), Answer::Vector(samples) if !samples.is_empty())
     }
 
     /// Returns the name and the labels of each alert in `state`.

@@ -40,7 +40,6 @@ pub fn simulate<C: Cluster>(setup: Setup, episodes: &[Episode], alerts: &[&str])
             previous_at: Duration::ZERO,
             next_id: setup.voters + 1,
             terms: VecDeque::new(),
-            unserved_at: None,
             previous: BTreeMap::new(),
             compared: BTreeSet::new(),
             findings: Findings::default(),
@@ -86,8 +85,6 @@ pub struct Run<C> {
     pub next_id: Id,
     /// The terms that had a leader, and when each was first seen.
     terms: VecDeque<(u64, Duration)>,
-    /// The last time of a fault in which many requests can fail.
-    unserved_at: Option<Duration>,
     /// Each node's series in the previous metrics snapshot.
     previous: BTreeMap<Id, Exported>,
     /// The time of that snapshot.
@@ -194,22 +191,12 @@ impl<C: Cluster> Run<C> {
         {
             self.terms.push_back((term, now));
         }
-        if self.is_faulty && explains(self.episode, "RaftClientsUnserved") {
-            self.unserved_at = Some(now);
-        }
         let changes_within =
             |seconds| self.terms.iter().filter(|(_, at)| (now - *at).as_secs() <= seconds).count();
-        // The first term is no change of leader.
-        let elections = changes_within(60).min(self.terms.len().saturating_sub(1));
         for (name, labels) in self.monitor.alerts(Firing) {
             let is_justified = match name {
                 // The rule needs more than three changes in five minutes. Allow 30 s of slack.
                 "RaftLeaderFlapping" => changes_within(330) > 3,
-                // Only a single disturbance must not page.
-                "RaftClientsUnserved" if !explains(self.episode, name) => {
-                    (elections > 1 || self.unserved_at.is_some_and(|at| (now - at).as_secs() < 60))
-                        && self.monitor.have_writes_suffered()
-                }
                 _ => {
                     self.is_faulty
                         && explains(self.episode, name)

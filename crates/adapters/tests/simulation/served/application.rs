@@ -66,6 +66,7 @@ impl<C: Cluster> Application<C> {
     ) -> Receiver<Response> {
         let (client, response) = oneshot::channel();
         if let Some(process) = self.processes.running.get(&node).filter(|it| it.requests.is_some())
+            && !self.processes.faults(node).contains(&Kind::Deaf)
         {
             let (process, report, stage) = (process.started_at, None, Stage::Arrived);
             self.handlers.push(Handler {
@@ -112,7 +113,8 @@ impl<C: Cluster> Application<C> {
             if is_blocked && is_abandoned {
                 self.blocked[handler.node as usize - 1].1.extend(handler.report);
             } else if is_abandoned && self.traffic.cancels {
-                drop(handler);
+                let reply = if handler.is_forwarded { Reply::Ignored } else { Reply::Cancelled };
+                handler.report.unwrap().reply(reply);
             } else if !is_blocked && let Some(response) = self.proceed(&mut handler, now) {
                 handler.report.unwrap().reply(match response {
                     _ if handler.is_forwarded => Reply::Ignored,

@@ -13,7 +13,7 @@ use tokio::sync::oneshot::error::TryRecvError;
 /// The clients begin when a healthy cluster has its first leader.
 const START: Duration = ms(4_000);
 /// The default expected latency.
-const LATE: Duration = ms(250);
+pub const LATE: Duration = ms(250);
 /// The time between two tries of a request, and the age at which it is not tried again.
 const BACKOFF: Duration = ms(300);
 const DEADLINE: Duration = ms(4_000);
@@ -26,6 +26,9 @@ pub struct Logged {
     pub sent_at: Duration,
     pub took: Duration,
     pub has_failed: bool,
+    pub operation: Operation,
+    /// Whether a try went to a process that was dead, paused or not listening.
+    pub missed_a_handler: bool,
 }
 
 impl Logged {
@@ -62,8 +65,8 @@ pub struct Clients {
 }
 
 impl Clients {
-    pub fn new(plan: &Plan) -> Clients {
-        let (traffic, mut random) = (plan.traffic, Random::new(plan.setup.seed ^ 1 << 40));
+    pub fn new(plan: &Plan, traffic: Traffic) -> Clients {
+        let mut random = Random::new(plan.setup.seed ^ 1 << 40);
         let client = |nth| Client {
             node: 1 + random.below(plan.setup.voters),
             next_at: START + ms(nth * 60_000 / traffic.per_minute),
@@ -113,7 +116,13 @@ impl Clients {
                     response: None,
                     due_at: now,
                 });
-                self.log.push(Logged { sent_at: now, took: Duration::ZERO, has_failed: false });
+                self.log.push(Logged {
+                    sent_at: now,
+                    took: Duration::ZERO,
+                    has_failed: false,
+                    operation,
+                    missed_a_handler: false,
+                });
             }
         }
     }
@@ -127,6 +136,9 @@ impl Clients {
     ) -> bool {
         let (client, logged) = (&mut self.clients[request.client], &mut self.log[request.number]);
         logged.took = now - logged.sent_at;
+        if request.response.is_some() && !application.processes.handles_requests(request.node) {
+            logged.missed_a_handler = true;
+        }
         let next = request.node % application.processes.voters + 1;
         request.node = match request.response.as_mut().map(Receiver::try_recv) {
             None | Some(Err(TryRecvError::Empty)) if now < request.due_at => return true,

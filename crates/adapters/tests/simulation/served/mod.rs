@@ -4,6 +4,7 @@
 //! scrape the [`samples`] of that run, and the [`oracle`] compares their [`pages`] with the log.
 
 mod application;
+mod canary;
 mod clients;
 mod oracle;
 mod pages;
@@ -70,6 +71,7 @@ fn check(seeds: impl Iterator<Item = u64> + Send) {
             let mut scraped =
                 Scraped::new(plan.monitor_start, interval, plan.has_classic_histograms);
             scraped.add_cluster(plan.neighbor.unwrap_or("cluster"), "own", &record.exports);
+            scraped.add_canary(&record.canary);
             if let Some(label) = plan.neighbor {
                 scraped.add_cluster(label, oracle::NEIGHBOR, &healthy.exports);
             }
@@ -98,8 +100,8 @@ struct Record {
     log: Vec<Logged>,
     /// Whether the group had its quorum, for each second.
     has_quorum: Vec<bool>,
-    /// The seconds in which a leader was first seen in a new term, apart from the first leader.
-    elections: Vec<usize>,
+    /// The canary's log.
+    canary: Vec<Logged>,
     exports: Vec<Exports>,
 }
 
@@ -115,12 +117,13 @@ fn record(plan: &Plan, metrics: &[String]) -> Record {
 
 fn run<C: Cluster>(plan: &Plan, metrics: &[String], clock: &ManualClock) -> Record {
     let mut application = Application::new(Processes::<C>::start(plan, clock), plan.traffic);
-    let mut clients = Clients::new(plan);
+    let mut clients = Clients::new(plan, plan.traffic);
+    let mut canary = Clients::new(plan, canary::traffic(plan));
     let mut exports = vec![Exports::of(metrics); plan.setup.voters as usize];
-    let (mut has_quorum, mut elections, mut last_term) = (vec![false], Vec::new(), None);
+    let mut has_quorum = vec![false];
     for now_ms in (20..1_000 * SECONDS).step_by(sampled::step_ms(20)) {
         let (now, second, is_tick) = (ms(now_ms as u64), now_ms / 1_000, now_ms % 100 == 0);
-        if !is_tick && !clients.are_in_a_hurry(now) {
+        if !is_tick && !clients.are_in_a_hurry(now) && !canary.are_in_a_hurry(now) {
             continue;
         }
         let processes = &mut application.processes;
@@ -131,14 +134,12 @@ fn run<C: Cluster>(plan: &Plan, metrics: &[String], clock: &ManualClock) -> Reco
         }
         if now_ms % 1_000 == 0 {
             has_quorum.push(processes.has_quorum());
-            let term = processes.cluster.leader().map(|(_, term, _)| term);
-            elections.extend((last_term.is_some() && term > last_term).then_some(second));
-            last_term = last_term.max(term);
         }
         // Neither a request nor its response waits for the next step.
         application.work(now);
         clients.work(&mut application, now);
+        canary.work(&mut application, now);
         application.work(now);
     }
-    Record { log: clients.log, has_quorum, elections, exports }
+    Record { log: clients.log, has_quorum, canary: canary.log, exports }
 }

@@ -1,30 +1,25 @@
-//! Judges the pages of a run by the clients' log.
+//! Judges the pages of a run by the clients' log, with the [table](test_support::oracle) that the drill uses too.
 //!
-//! - If over a tenth of at least 30 requests in a minute fail or are late, a page fires in that minute or
-//!   the next 30 s. This holds for each minute that the monitor watches.
-//! - A page fires only if, in a minute that ended in the last 30 s, at least a hundredth of the requests
-//!   failed or were late, or the group lacked its quorum.
-//! - No page fires for a single election or a rolling restart, whatever it costs.
+//! With a canary, all requests can demand a page. Without one, only those can that reached a handler. A rolling
+//! restart that hands over the lead must not page, whatever it costs.
 
 use super::Record;
+use super::clients::Logged;
 use super::plan::{Plan, SECONDS};
+use crate::cluster::Operation;
 use std::collections::BTreeMap;
-use std::ops::Range;
+use std::time::Duration;
 use tachometer::query::Labels;
+use test_support::oracle::{Request, may_page, must_page};
 
 /// The name of the healthy second cluster.
 pub const NEIGHBOR: &str = "neighbor";
 
-const MINUTE: usize = 60;
-const GRACE: usize = 30;
-/// The seconds before and after the election of a leader whose requests that election can affect.
-const ELECTION: [usize; 2] = [8, 5];
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Finding {
     PagedOutage,
-    /// A single election or a rolling restart cost over a tenth, and did not page.
-    CostlyRoutine,
+    /// An outage did not page, and consists of requests that neither a handler nor a canary could see.
+    UnseenOutage,
     NoPage,
     MissedOutage,
     FalsePage,
@@ -38,48 +33,42 @@ impl Finding {
 
 /// Returns each finding with its first example. `pages` has the alerts that fire in each second.
 pub fn judge(plan: &Plan, record: &Record, pages: &[Vec<Labels>]) -> BTreeMap<Finding, String> {
-    let (mut sent, mut suffered) = ([0; SECONDS], [0; SECONDS]);
-    for request in &record.log {
-        let second = request.sent_at.as_secs() as usize;
-        sent[second] += 1;
-        suffered[second] += u32::from(request.has_suffered());
+    let mut findings = BTreeMap::new();
+    if pages.iter().all(Vec::is_empty) {
+        findings.insert(Finding::NoPage, String::new());
     }
-    let count = |seconds: Range<usize>| {
-        [&sent, &suffered].map(|all| all[seconds.clone()].iter().sum::<u32>())
-    };
-    let is_quiet = |seconds: Range<usize>| pages[seconds].iter().all(Vec::is_empty);
-    let mut findings =
-        BTreeMap::from_iter(is_quiet(0..SECONDS).then(|| (Finding::NoPage, String::new())));
 
-    for start in plan.monitor_start..SECONDS - MINUTE - GRACE {
-        let end = start + MINUTE;
-        let [all, bad] = count(start..end);
-        if all < 30 || 10 * bad <= all {
-            continue;
+    let watched = time(plan.monitor_start)..time(SECONDS - 1);
+    for operation in [Operation::Write, Operation::Read] {
+        let (mut all, mut visible) = (Vec::new(), Vec::new());
+        for logged in record.log.iter().filter(|logged| logged.operation == operation) {
+            all.push(request(logged));
+            if plan.has_canary || !(logged.has_suffered() && logged.missed_a_handler) {
+                visible.push(request(logged));
+            }
         }
-        let affected =
-            |at: &usize| at.saturating_sub(ELECTION[0]).max(start)..(at + ELECTION[1]).min(end);
-        let elections =
-            Vec::from_iter(record.elections.iter().map(affected).filter(|it| !it.is_empty()));
-        let finding = match &elections[..] {
-            _ if !is_quiet(start..end + GRACE + 1) => Finding::PagedOutage,
-            _ if plan.is_routine => Finding::CostlyRoutine,
-            [only] if 10 * (bad - count(only.clone())[1]) <= all => Finding::CostlyRoutine,
-            _ => Finding::MissedOutage,
-        };
-        findings.entry(finding).or_insert_with(|| format!("of {bad} in {all} from {start} s"));
+        for (log, if_quiet) in [(visible, Finding::MissedOutage), (all, Finding::UnseenOutage)] {
+            for span in must_page(&log, watched.clone()) {
+                let seconds = span.start.as_secs() as usize..=span.end.as_secs() as usize;
+                let is_quiet = pages[seconds].iter().all(Vec::is_empty);
+                let finding = if is_quiet { if_quiet } else { Finding::PagedOutage };
+                findings.entry(finding).or_insert_with(|| {
+                    let first = pages.iter().position(|pages| !pages.is_empty());
+                    format!("of {operation:?} in {span:?}, with the first page at {first:?}")
+                });
+            }
+        }
     }
 
-    // A healthy cluster has no quorum either before its clients begin.
-    let first = sent.iter().position(|count| *count > 0).unwrap();
-    let allows_page = |last: usize| {
-        let minute = (last + 1).saturating_sub(MINUTE).max(first)..last + 1;
-        let [all, bad] = count(minute.clone());
-        bad > 0 && 100 * bad >= all || record.has_quorum[minute].contains(&false)
-    };
+    let suffered = record.log.iter().chain(&record.canary).filter(|logged| logged.has_suffered());
+    let suffered = Vec::from_iter(suffered.map(request));
+    // A healthy cluster has no quorum either before its clients begin. A run is shorter than the oracle's memory.
+    let first = record.log[0].sent_at.as_secs() as usize;
     for (second, pages) in pages.iter().enumerate().filter(|(_, pages)| !pages.is_empty()) {
-        let is_allowed =
-            !plan.is_routine && (second.saturating_sub(GRACE).max(first)..=second).any(allows_page);
+        // A routine election is an interruption, and no loss of the quorum.
+        let has_lost_quorum =
+            !plan.is_routine && (first..=second).any(|second| !record.has_quorum[second]);
+        let is_allowed = !plan.hands_over && (has_lost_quorum || may_page(&suffered, time(second)));
         for page in pages {
             if !is_allowed || page.iter().any(|(_, value)| value.starts_with(NEIGHBOR)) {
                 let example = || format!("at {second} s: {page:?}");
@@ -88,4 +77,13 @@ pub fn judge(plan: &Plan, record: &Record, pages: &[Vec<Labels>]) -> BTreeMap<Fi
         }
     }
     findings
+}
+
+fn time(second: usize) -> Duration {
+    Duration::from_secs(second as u64)
+}
+
+fn request(logged: &Logged) -> Request {
+    let ended = logged.sent_at + logged.took;
+    Request { sent: logged.sent_at, ended, has_suffered: logged.has_suffered() }
 }

@@ -5,6 +5,7 @@ use super::samples::{Scraped, time_ms};
 use crate::monitor::bundles;
 use std::collections::BTreeSet;
 use std::time::Duration;
+use tachometer::catalogue::canary::CanaryMetrics;
 use tachometer::catalogue::fleet::FleetMetrics;
 use tachometer::declare::Bundle;
 use tachometer::query::Labels;
@@ -15,7 +16,8 @@ use tachometer_alerting::rules::built_in::{Scraper, roster_rules};
 /// with `_`, which spares the time for their diagnosis.
 pub fn rules(seconds: usize) -> RuleFile {
     let interval = Duration::from_secs(seconds as u64);
-    let bundles = Vec::from_iter(bundles().into_iter().map(Bundle::where_present));
+    let mut bundles = Vec::from_iter(bundles().into_iter().map(Bundle::where_present));
+    bundles.push(CanaryMetrics::declaration());
     let files = [
         RuleFile::of_bundles("raft.yml", &bundles).unwrap().sampled_every(interval),
         RuleFile::of_bundles("fleet.yml", &[FleetMetrics::declaration()]).unwrap(),
@@ -23,6 +25,13 @@ pub fn rules(seconds: usize) -> RuleFile {
     ];
     let all = || files.iter().flat_map(RuleFile::groups).flat_map(Group::rules);
     let pages = |rule: &Rule| rule.labels().any(|label| label == ("severity", "critical"));
+    // The pages, and the recording rules under them. Each of those comes before the rules that read it.
+    let mut needed = Vec::from_iter(all().filter(|rule| pages(rule)));
+    for rule in all().rev().filter(|rule| !rule.is_alert()) {
+        if needed.iter().any(|reader| reader.query().text().contains(rule.name())) {
+            needed.push(rule);
+        }
+    }
     let mut text = "groups:\n- name: pages\n  rules:\n".to_owned();
     for rule in all() {
         let (name, query) = (rule.name(), rule.query().text());
@@ -31,8 +40,7 @@ pub fn rules(seconds: usize) -> RuleFile {
             text += &format!(
                 "  - {{alert: _{name}, expr: {query:?}, for: {hold}ms, keep_firing_for: {keep}ms}}\n"
             );
-        } else if !rule.is_alert() && all().any(|it| pages(it) && it.query().text().contains(name))
-        {
+        } else if needed.iter().any(|other| other.name() == name) {
             text += &format!("  - {{record: {name:?}, expr: {query:?}}}\n");
         }
     }

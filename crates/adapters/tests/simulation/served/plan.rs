@@ -5,7 +5,7 @@ use std::time::Duration;
 use test_support::random::Random;
 
 /// The length of a run.
-pub const SECONDS: usize = 160;
+pub const SECONDS: usize = 210;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Library {
@@ -30,6 +30,10 @@ pub enum Kind {
     Delays(u64),
     /// The application's handlers block until the fault ends.
     Deadlock,
+    /// The application's listener refuses connections, while Raft runs on.
+    Deaf,
+    /// If the node leads, it hands that over to the next node.
+    HandsOver,
 }
 
 /// The nodes that a fault hits.
@@ -95,6 +99,9 @@ pub struct Plan {
     pub faults: Vec<Fault>,
     /// Whether the faults are a single election or a rolling restart.
     pub is_routine: bool,
+    /// Whether they are a rolling restart in which each leader first hands over.
+    pub hands_over: bool,
+    pub has_canary: bool,
     /// The second of the first scrape.
     pub monitor_start: usize,
     /// The only label in which a healthy second cluster differs, if there is one.
@@ -149,7 +156,7 @@ impl Plan {
         };
         let monitor_start = random.below(5) + pick(random, &[0, 0, 0, 0, start_ms / 1_000]);
         let neighbor = pick(random, &["cluster", "env", "namespace"]);
-        Plan {
+        let mut plan = Plan {
             library,
             setup,
             traffic,
@@ -158,6 +165,26 @@ impl Plan {
             monitor_start: 1 + monitor_start as usize,
             neighbor: (random.below(4) == 0).then_some(neighbor),
             has_classic_histograms: random.below(4) == 0,
+            has_canary: flip(random),
+            hands_over: false,
+        };
+        for fault in &mut plan.faults {
+            if fault.kind == Kind::Deadlock && flip(random) {
+                fault.kind = Kind::Deaf;
+            }
+        }
+        // openraft 0.9 cannot transfer the leadership.
+        if is_routine && plan.faults.len() > 1 && library != Openraft0_9 && flip(random) {
+            plan.hand_over_before_restarts();
+        }
+        plan
+    }
+
+    fn hand_over_before_restarts(&mut self) {
+        self.hands_over = true;
+        for restart in self.faults.clone() {
+            let start_ms = restart.start_ms - 1_000;
+            self.faults.push(Fault { kind: Kind::HandsOver, start_ms, length_ms: 500, ..restart });
         }
     }
 }

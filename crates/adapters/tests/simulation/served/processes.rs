@@ -80,6 +80,14 @@ impl<C: Cluster> Processes<C> {
         present.map(|it| it.fault.kind).collect()
     }
 
+    /// Whether a request to the node `id` would now be in a handler that runs.
+    pub fn handles_requests(&self, id: Id) -> bool {
+        let Some(process) = self.running.get(&id) else { return false };
+        process.requests.is_some()
+            && process.paused_at.is_none()
+            && !self.faults(id).contains(&Kind::Deaf)
+    }
+
     /// Whether a majority runs, is connected, can write its log, and knows a leader that hears it.
     pub fn has_quorum(&self) -> bool {
         use NodeFault::*;
@@ -129,6 +137,9 @@ impl<C: Cluster> Processes<C> {
             }
             match (fault.kind, *is_present) {
                 (Kind::Promoted, true) => self.cluster.transfer_leadership(nodes[0]),
+                (Kind::HandsOver, true) if nodes[0] == leader => {
+                    self.cluster.transfer_leadership(leader % voters + 1);
+                }
                 (Kind::Killed | Kind::HangsAtStart, true)
                 | (Kind::Node(NodeFault::BrokenDisk | NodeFault::BrokenApply), false) => {
                     for id in nodes {

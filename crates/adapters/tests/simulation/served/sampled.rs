@@ -44,6 +44,7 @@ fn sampled_timing_pages_like_full_timing() {
             let record = record(&plan, &metrics);
             let mut scraped = Scraped::new(plan.monitor_start, 1, plan.has_classic_histograms);
             scraped.add_cluster("cluster", "own", &record.exports);
+            scraped.add_canary(&record.canary);
             let pages: Vec<Vec<Labels>> = pages::evaluate(&rules, &scraped);
             let findings = Vec::from_iter(oracle::judge(&plan, &record, &pages).into_keys());
             let estimated: f64 = record.exports.iter().map(|it| it.highest(ESTIMATED)).sum();

@@ -1,5 +1,7 @@
 //! What the processes export each second, and the series that a fleet gets by scraping them.
 
+use super::canary;
+use super::clients::Logged;
 use super::plan::SECONDS;
 use crate::run::EPOCH;
 use foldhash::fast::FixedState;
@@ -111,6 +113,21 @@ impl Scraped {
                 }
             }
             self.add_target(&instance, id, targets);
+        }
+    }
+
+    /// Adds the series of the canary with this `log`, if there is one.
+    pub fn add_canary(&mut self, log: &[Logged]) {
+        if log.is_empty() {
+            return;
+        }
+        let seconds = Vec::from_iter((self.start..SECONDS).step_by(self.interval));
+        for result in ["ok", "error", "late", "hanging"] {
+            let counts = canary::counts(log, result);
+            let labels = Labels::new([("canary", "write"), ("result", result)]);
+            self.add("canary_requests_total", &labels, &seconds, |second| {
+                Some(Sample::Float(counts[second]))
+            });
         }
     }
 
