@@ -10,6 +10,8 @@ pub enum Topic {
     Roster,
     /// The clients of a group suffer, in whichever way.
     Clients,
+    /// A canary suffers, whose requests may never reach a node.
+    Canary,
     /// A replica's writes are slow.
     SlowWrites,
     /// A replica's writes fail.
@@ -64,6 +66,7 @@ fn find(alert: &str) -> Option<&'static Meaning> {
         crate::hotstuff2::MEANINGS,
         crate::fleet::MEANINGS,
         crate::process::MEANINGS,
+        crate::canary::MEANINGS,
     ];
     all.into_iter().flatten().find(|(name, ..)| match name.strip_suffix('*') {
         Some(beginning) => alert.starts_with(beginning),

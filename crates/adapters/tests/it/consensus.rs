@@ -8,6 +8,7 @@ mod replies;
 mod requests;
 mod routine;
 mod sampled;
+mod served;
 mod stalls;
 
 use std::collections::BTreeSet;

@@ -123,8 +123,7 @@ fn a_slow_part_is_named_only_if_the_calls_show_it() {
                     let is_known = matches!(shape, Shape::Marked | Shape::Apart);
                     let (alert, cause) =
                         if is_known { (alert, cause) } else { ("RaftTurnsSlow", "unknown") };
-                    let expected =
-                        [alert, "RaftClientsUnserved", "RaftWritesSlow"].map(String::from);
+                    let expected = [alert, "RaftWritesSlow"].map(String::from);
                     assert_eq!(lab.fired, expected.into(), "{shape:?}");
                     assert_eq!(
                         Vec::from_iter(&lab.diagnoses),
@@ -151,7 +150,7 @@ fn a_queue_in_front_of_propose_pages() {
         Lab::run(|lab| {
             let mut group = Group::start(lab, Shape::Joint, |probe| probe);
             group.write_for(lab, 30, Duration::from_secs(1));
-            lab.assert_fired(&["RaftClientsUnserved", "RaftWritesSlow"]);
+            lab.assert_fired(&["RaftWritesSlow"]);
             assert_eq!(lab.stages(), [299_000, 0, 29_900, 0, 0]);
         });
     });

@@ -23,6 +23,8 @@ mod orphans;
 mod output;
 mod own_series;
 mod parse;
+#[doc(hidden)]
+pub mod portable;
 mod presence;
 pub mod recipes;
 mod recorded;

@@ -1,22 +1,76 @@
 //! Are a group's clients served, and what is missing to tell? The bundles share the
-//! [query](tachometer_catalogue::served) that decides it.
+//! [rule](tachometer_catalogue::served) that decides it.
 
 use super::causes::evidence::Evidence;
 use super::roster::Roster;
 use super::{Run, Samples};
-use tachometer_catalogue::served::Served;
-use tachometer_query::QueryError;
+use crate::latency::move_limit;
+use tachometer_catalogue::served::{OUTAGE_SHARE, groups_and_canaries, share};
+use tachometer_query::syntax::Inspect as _;
+use tachometer_query::{Labels, Query, QueryError};
+use tachometer_support::thresholds::{DEFAULT_LATENCY, FAILED_SHARE};
 
 /// The mapping of another system has one of these for each metric that a node lacks. The label `series`
 /// names it, and `check` says what needs it. The value is 1 if an outage could go unnoticed, or else 0.
 pub const MISSING_SERIES: &str = "raft:missing_series:info";
 
-/// Returns the groups whose clients suffer.
+/// The running replicas of a Raft probe or bundle. A validator has other series, and the mapping of etcd lists
+/// what its members lack.
+const REPLICAS: &str = "raft_commit_index{remainder=\"\"} unless raft_running == 0 unless hotstuff_own_state \
+                        unless etcd_server_proposals_committed_total";
+
+/// Selects the nodes that report their requests, even if a filter or a sum has removed one of these series.
+const REPORTS: &str = "ignoring (operation, result) \
+                       (raft_requests_overdue{operation=\"write\"} or raft_requests_total{operation=\"write\", result=\"error\"})";
+
+/// The metrics that the pages need from each replica, and what each shows.
+const REPLICA_INPUTS: [(&str, &str); 4] = [
+    ("raft_quorum_absent_seconds", "a lost quorum"),
+    ("raft_serving_seconds_total", "the time without a leader"),
+    ("raft_proposals_total", "the failure of proposals"),
+    ("raft_write_duration_seconds", "the latency of proposals"),
+];
+
+/// The same for a replica that reports its requests.
+const REQUEST_INPUTS: [(&str, &str); 3] = [
+    ("raft_requests_total", "the failure of requests"),
+    ("raft_request_duration_seconds", "the latency of requests"),
+    ("raft_requests_overdue", "whether requests hang"),
+];
+
+/// The requests within an hour after which a minute without any is worth a mention.
+const STEADY_REQUESTS: u32 = 100;
+
+/// Returns the share of the requests that suffer, for each operation of a group and for each canary where that
+/// is large enough for a page. Unlike the page, this does not wait to see whether it lasts.
 pub(super) fn unserved(evidence: &Evidence, run: Run<'_>) -> Result<Samples, QueryError> {
-    // As in the alert, a window has at least four samples.
-    let windows = Served::default().windows.map(|it| it.max(4 * evidence.pace.interval as u64));
-    let (nodes, latency) = (evidence.roster.roles.nodes(), evidence.limits.request);
-    run(&Served { nodes, latency, windows }.unserved())
+    let mut lately = suffering_shares(evidence, 15, run)?;
+    if !lately.is_empty() {
+        let minute = suffering_shares(evidence, 60, run)?;
+        lately.retain(|(labels, share)| {
+            *share > OUTAGE_SHARE
+                || minute.iter().any(|(same, share)| same == labels && *share > FAILED_SHARE)
+        });
+    }
+    Ok(lately)
+}
+
+fn suffering_shares(
+    evidence: &Evidence,
+    seconds: u64,
+    run: Run<'_>,
+) -> Result<Samples, QueryError> {
+    // As in the rules, a window has at least four samples.
+    let window = format!("{}s", seconds.max(4 * evidence.pace.interval as u64));
+    let nodes = evidence.roster.roles.nodes();
+    let mut shares = Vec::new();
+    for requests in groups_and_canaries(&window) {
+        let text = share(&requests.suffering(&nodes, &window), &requests.all(&nodes, &window));
+        let mut root = Query::parse(&text)?.root().clone();
+        move_limit(&mut root, DEFAULT_LATENCY, evidence.limits.request);
+        shares.extend(run(&root.to_string())?);
+    }
+    Ok(shares)
 }
 
 /// Returns a sentence for each of the [`MISSING_SERIES`] whose value is at least `least`.
@@ -35,6 +89,9 @@ pub(super) fn missing(least: u8, run: Run<'_>) -> Result<Vec<String>, QueryError
 pub(super) fn unchecked(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, QueryError> {
     let mut sentences = Vec::from_iter(roster.ambiguity.clone());
     sentences.extend(missing(0, run)?);
+    sentences.extend(super::routes::unchecked(run)?);
+    sentences.extend(missing_inputs(REPLICAS, &REPLICA_INPUTS, roster, run)?);
+    sentences.extend(missing_requests(roster, run)?);
     if roster.identities.is_empty() {
         return Ok(sentences);
     }
@@ -46,10 +103,8 @@ pub(super) fn unchecked(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, Qu
              fleet scrape raft_member and the other series of all nodes.",
         ),
         (
-            // Only a probe has the first series, and can be given requests.
             format!(
-                "group {nodes} (raft_loop_stalled_seconds unless ignoring (operation) raft_requests_overdue \
-                 unless raft_running == 0)"
+                "group {nodes} (({REPLICAS} or hotstuff_own_state and raft_running == 1) unless {REPORTS})"
             ),
             "a node does not report its requests, so errors and queues outside Raft are not checked. \
              Wrap its handlers with Probe::requests, which records raft_requests_total.",
@@ -68,10 +123,105 @@ pub(super) fn unchecked(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, Qu
         ),
     ];
     for (groups, gap) in gaps {
-        if let Some((_, count)) = run(&format!("count({groups})"))?.first() {
-            let noun = if *count == 1.0 { "group" } else { "groups" };
-            sentences.push(format!("In {count} {noun}, {gap}"));
-        }
+        sentences.extend(in_groups(count(&groups, run)?, gap));
+    }
+    sentences.extend(unanswered(roster, run)?);
+    Ok(sentences)
+}
+
+/// Returns a sentence for each input of the clients' page that a node lacks, although it reports its requests.
+pub(super) fn missing_requests(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, QueryError> {
+    missing_inputs(&format!("{REPLICAS} and {REPORTS}"), &REQUEST_INPUTS, roster, run)
+}
+
+/// Returns a sentence for each of the `inputs` that some of the `replicas` lack.
+fn missing_inputs(
+    replicas: &str,
+    inputs: &[(&str, &str)],
+    roster: &Roster,
+    run: Run<'_>,
+) -> Result<Vec<String>, QueryError> {
+    let nodes = roster.roles.nodes();
+    let mut sentences = Vec::new();
+    for (metric, shown) in inputs {
+        let groups = format!(
+            "group without ({nodes}) ({replicas} unless ignoring (operation, result) {metric} \
+             unless ignoring (operation, le) {metric}_bucket)"
+        );
+        let gap = format!(
+            "a node has no {metric} of that group, so {shown} is not checked for the group by itself. \
+             Exempt that metric from filters and sum_over, or upgrade the node."
+        );
+        sentences.extend(in_groups(count(&groups, run)?, &gap));
     }
     Ok(sentences)
+}
+
+/// Returns sentences about the groups that have a leader and no canary, and whose nodes answer no request. Either
+/// the clients have left, or they cannot get through.
+fn unanswered(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, QueryError> {
+    let nodes = roster.roles.nodes();
+    let increase = |without: &str, results: &str, window: &str| {
+        format!(
+            "sum without ({without}, {nodes}) (increase(raft_requests_total{{result=~\"{results}\"}}[{window}]))"
+        )
+    };
+    // With rare scrapes, a minute has too few samples.
+    let lately = |without: &str, results: &str| {
+        format!("({} or {})", increase(without, results, "1m"), increase(without, results, "4m"))
+    };
+    let gaps = [
+        (
+            format!(
+                "{} == 0 and {} > {STEADY_REQUESTS}",
+                lately("operation, result", "ok|error"),
+                increase("operation, result", "ok", "1h"),
+            ),
+            "steady requests have ceased on all nodes",
+        ),
+        (
+            format!(
+                "group without (operation) ({} > 5 and {} == 0)",
+                lately("result", "redirected"),
+                lately("result", "ok|error|ignored"),
+            ),
+            "all writes or all reads are redirected",
+        ),
+    ];
+    let mut sentences = Vec::new();
+    for (groups, gap) in gaps {
+        // A follower that sees only itself has no requests of its own. Sums of requests have lost their group.
+        let mut groups = run(&format!(
+            "{groups} unless (group without ({nodes}) (raft_serving) unless ignoring ({nodes}) raft_serving == 1)"
+        ))?;
+        if !groups.is_empty() {
+            let canaries = run(&format!(
+                "group without (canary, result, job, {nodes}) (canary_requests_total{{canary!=\"\"}})"
+            ))?;
+            groups.retain(|(group, _)| !canaries.iter().any(|(canary, _)| covers(canary, group)));
+        }
+        let gap = format!(
+            "{gap}, and no node can tell whether its clients get through. To make that a page, add a canary: \
+             a section [canary.NAME] in the configuration."
+        );
+        sentences.extend(in_groups(groups.len(), &gap));
+    }
+    Ok(sentences)
+}
+
+/// Whether no label of a canary says that it is for another group.
+fn covers(canary: &Labels, group: &Labels) -> bool {
+    canary.iter().all(|(name, value)| group.get(name).is_none_or(|own| own == value))
+}
+
+fn count(query: &str, run: Run<'_>) -> Result<usize, QueryError> {
+    Ok(run(&format!("count({query})"))?.first().map_or(0, |(_, count)| *count as usize))
+}
+
+fn in_groups(count: usize, gap: &str) -> Option<String> {
+    match count {
+        0 => None,
+        1 => Some(format!("In 1 group, {gap}")),
+        _ => Some(format!("In {count} groups, {gap}")),
+    }
 }

@@ -4,7 +4,7 @@ use super::causes::Diagnosis;
 use super::causes::chain::ChainFindings;
 use super::causes::evidence::{Evidence, Replica};
 use super::causes::facts::facts;
-use super::causes::finding::{Finding, Strength, duration, merge};
+use super::causes::finding::{Finding, Strength, duration, merge, percent};
 use super::causes::group::GroupFindings;
 use super::causes::node::of_process;
 use super::reader::{Reader, Reading};
@@ -96,9 +96,19 @@ pub fn survey(
         ));
     }
     doubts.extend(served::missing(1, run)?);
-    let unserved = served::unserved(evidence, run)?;
-    let unserved = unserved.iter().filter_map(|(labels, _)| evidence.replica_of(labels));
-    let unserved: HashMap<_, _> = unserved.map(|replica| (replica.group, replica)).collect();
+    doubts.extend(served::missing_requests(roster, run)?);
+    let mut unserved = HashMap::new();
+    for (labels, share) in served::unserved(evidence, run)? {
+        // A sum over groups has no replica, and a canary can fail for a reason outside its group.
+        if let Some(replica) = evidence.replica_of(&labels)
+            && labels.get("canary").is_none()
+        {
+            unserved.insert(replica.group, replica);
+        } else {
+            let share = percent(share);
+            doubts.insert(format!("Of the requests of {labels}, {share} fail, are late or hang."));
+        }
+    }
     for group in (0..evidence.groups.len()).filter(|group| !evidence.is_removed(*group)) {
         if let Some(chain) = ChainFindings::new(evidence, group) {
             let of_clients = unserved.get(&group).map(|replica| chain.explain_clients(replica));

@@ -147,7 +147,7 @@ fn a_usage_in_percent_is_explained_and_can_be_aggregated() {
 fn an_event_store_that_pages_is_not_healthy() {
     let stores = [0, 100].map(|rate| {
         target(move || {
-            format!("# TYPE allsource_storage_events_total gauge\nallsource_storage_events_total 1\nallsource_ingestion_errors_total {}\n", rate * now())
+            format!("# TYPE allsource_storage_events_total gauge\nallsource_storage_events_total 1\nallsource_http_requests_total{{method=\"POST\",endpoint=\"/events\",status=\"500\"}} {}\n", rate * now())
         })
     });
     let fleet = Fleet::start(&args(&stores)).expect("the fleet starts");

@@ -50,7 +50,7 @@ fn writes_that_time_out_in_a_queue_page() {
                 lab.replicate(&mut node, index, [1, 1, 1]);
                 lab.beat(&mut node, &[2, 3]);
             }
-            lab.assert_fired(&["RaftClientsUnserved", "RaftWritesFailing"]);
+            lab.assert_fired(&["RaftWritesFailing"]);
             assert!(lab.diagnoses.is_empty(), "{:?}", lab.diagnoses);
         });
     });
@@ -130,7 +130,7 @@ fn slow_and_failing_reads_page() {
                     }
                 }
                 // The shorter run ends before the group has been judged.
-                lab.assert_fired(&["RaftClientsUnserved", alert][usize::from(!succeeds)..]);
+                lab.assert_fired(&[alert]);
                 let snapshot = lab.engine.refresh();
                 let seconds = ["quorum", "apply"].map(|stage| {
                     snapshot

@@ -309,7 +309,7 @@ fn the_advice_and_the_description_agree_with_the_sentence() {
         nodes[0].raft.log_append_duration.record(400 * MS);
         write(&nodes[0], &[(WriteStage::Apply, 400)]);
     });
-    assert_eq!(fleet.firing(), ["RaftClientsUnserved", "RaftDiskSlow", "RaftWritesSlow"]);
+    assert_eq!(fleet.firing(), ["RaftDiskSlow", "RaftWritesSlow"]);
     fleet.rules.read(|rules| {
         for (.., alert) in rules.alerts().filter(|(.., alert)| alert.state == AlertState::Firing) {
             assert!(

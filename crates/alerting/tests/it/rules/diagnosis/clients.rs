@@ -1,6 +1,7 @@
 //! Requests that suffer outside Raft, and what is missing to see them.
 
 use super::{Fleet, MS};
+use tachometer::catalogue::canary::CanaryMetrics;
 
 #[test]
 fn a_tolerated_fault_does_not_explain_the_requests_of_the_application() {
@@ -47,6 +48,44 @@ fn what_cannot_be_checked_is_listed_without_a_warning() {
 }
 
 #[test]
+fn each_missing_input_of_the_page_is_listed() {
+    let fleet = Fleet::new(3);
+    let missing = || {
+        fleet.run(10, [true; 2], |_| {});
+        let unchecked = fleet.health.report().unchecked.concat();
+        let metrics =
+            ["raft_requests_total", "raft_request_duration_seconds", "raft_requests_overdue"];
+        metrics.map(|metric| unchecked.contains(&format!("has no {metric} ")))
+    };
+    let [first, second] = [0, 1].map(|node| &fleet.nodes[node].condition);
+    first.requests_overdue.at(["write"]).set(0.0);
+    assert_eq!(missing(), [true, true, false]);
+    first.requests.at(["write", "error"]).add(0);
+    first.request_duration.at(["write"]).record(MS);
+    assert_eq!(missing(), [false; 3]);
+    second.requests.at(["write", "error"]).add(0);
+    assert_eq!(missing(), [false, true, true]);
+}
+
+#[test]
+fn requests_that_cease_or_are_only_redirected_are_listed_unless_there_is_a_canary() {
+    let fleet = Fleet::new(3);
+    let listed = |seconds, result| {
+        fleet.run(seconds, [true; 2], |nodes| {
+            nodes[0].condition.requests.at(["write", result]).add(10)
+        });
+        let unchecked = fleet.health.report().unchecked.concat();
+        ["have ceased", "are redirected"].map(|words| unchecked.contains(words))
+    };
+    assert_eq!(listed(20, "ok"), [false, false]);
+    assert_eq!(listed(70, "redirected"), [true, true]);
+    assert_eq!(listed(10, "ignored"), [true, false]);
+    let canary = CanaryMetrics::register(&fleet.registry).unwrap();
+    canary.requests.at(["put", "ok"]).inc();
+    assert_eq!(listed(10, "ignored"), [false, false]);
+}
+
+#[test]
 fn a_node_that_starts_long_after_its_process_has_no_network_problem() {
     let fleet = Fleet::new(3);
     fleet.about_n3("process_start_time_seconds", &[]).set(fleet.unix_seconds() - 100.0);
@@ -83,6 +122,19 @@ fn a_flood_of_requests_is_not_blamed_on_the_log_writes_that_share_its_executor()
         });
         assert_eq!(fleet.diagnoses(), [expected]);
     }
+}
+
+#[test]
+fn a_page_that_outlasts_its_errors_does_not_deny_the_progress_of_a_steady_group() {
+    let fleet = Fleet::new(3);
+    for (seconds, errors) in [(30, 2), (18, 0)] {
+        fleet.run(seconds, [true; 2], |nodes| {
+            nodes[0].condition.requests.at(["write", "ok"]).add(2);
+            nodes[0].condition.requests.at(["write", "error"]).add(errors);
+        });
+    }
+    let text = fleet.sentences();
+    assert!(text.contains("Requests have lately failed or been late"), "{text}");
 }
 
 #[test]

@@ -20,7 +20,7 @@ fn fail(node: &Node, successes: u64) {
 
 #[test]
 fn errors_page_only_on_a_leader_that_has_not_been_replaced() {
-    let all = ["RaftClientsUnserved", "RaftReadsFailing", "RaftWritesFailing"];
+    let all = ["RaftReadsFailing", "RaftWritesFailing"];
     for (failing, successes, serving, expected) in [
         (0, 5, [1.0, 0.0], &all[..]),
         (0, 5, [f64::NAN, 0.0], &all),
@@ -49,10 +49,7 @@ fn one_lost_follower_does_not_explain_reads() {
         slow_read(&nodes[0], "quorum");
         nodes[0].condition.reads.at(["error"]).inc();
     });
-    assert_eq!(
-        fleet.firing(),
-        ["RaftClientsUnserved", "RaftFollowerSilent", "RaftReadsFailing", "RaftReadsSlow"]
-    );
+    assert_eq!(fleet.firing(), ["RaftFollowerSilent", "RaftReadsFailing", "RaftReadsSlow"]);
     assert_eq!(fleet.diagnoses(), ["- - unknown", "3 n3 network"]);
     let text = fleet.sentences();
     assert!(text.contains("Reads fail on node 1, and the evidence does not show why."), "{text}");

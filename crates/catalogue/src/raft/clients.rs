@@ -1,0 +1,64 @@
+//! A Raft group as a [service](crate::served) whose writes and reads are judged.
+
+use crate::served::{Hanging, Late, RequestSeries, Service, description};
+use tachometer_support::thresholds::DEFAULT_LATENCY;
+
+/// The recording rule that counts each node's late requests.
+pub const LATE_REQUESTS: &str = "raft:requests_late:increase15s";
+
+const DURATIONS: &str = "raft_request_duration_seconds";
+
+/// The shares of late requests that [`portable_late_requests`] tells apart in a native histogram.
+const SHARES: [f64; 6] = [0.99, 0.6, 0.3, 0.15, 0.06, 0.02];
+
+pub(crate) fn service() -> Service {
+    Service {
+        recorded_as: "raft:requests",
+        requests: RequestSeries {
+            outcome: "result",
+            ended: r#"raft_requests_total{result=~"ok|error|cancelled"}"#,
+            failed: r#"raft_requests_total{result="error"}"#,
+            late: Late::Expression(LATE_REQUESTS.to_owned()),
+            // A probe does not know the expected latency, which may exceed its own limit of 3 s.
+            hanging: Hanging::Gauges(format!(
+                "raft_requests_overdue > 0 unless raft_requests_overdue_age_seconds <= {DEFAULT_LATENCY}"
+            )),
+        },
+        page: ("RaftClientsUnserved", "The clients of the Raft group are not served"),
+        warning: ("RaftClientsDegraded", "Some clients of the Raft group are not served"),
+        component: "consensus",
+        description: description!("raft:requests", "{{ $labels.operation }}s"),
+        action: "Check the other alerts of this group, and the errors in the application's log.",
+    }
+}
+
+/// Returns the expression of [`LATE_REQUESTS`], for native and for classic histograms.
+pub(super) fn late_requests() -> String {
+    let native = format!("increase({DURATIONS}[15s])");
+    format!(
+        "(histogram_fraction({DEFAULT_LATENCY}, +Inf, {native}) > 0) * histogram_count({native}) or {}",
+        late_in_classic_buckets("15s")
+    )
+}
+
+/// Returns the late requests of `window` without `histogram_fraction` and `histogram_count`, for which
+/// VictoriaMetrics would refuse the whole rule. Classic buckets still give the count. Of a native histogram, this
+/// can only ask whether a given share is late, so it rounds the share down to one of a few.
+pub fn portable_late_requests(window: &str) -> String {
+    let shares = SHARES.map(|share| {
+        format!(
+            "{share} * sgn(histogram_quantile({:.2}, rate({DURATIONS}[{window}])) > {DEFAULT_LATENCY})",
+            1.0 - share
+        )
+    });
+    format!(
+        r#"{} or ({}) * sum without (result) (increase(raft_requests_total{{result=~"ok|cancelled"}}[{window}]))"#,
+        late_in_classic_buckets(window),
+        shares.join(" or "),
+    )
+}
+
+fn late_in_classic_buckets(window: &str) -> String {
+    let bucket = |bound: &str| format!("increase({DURATIONS}_bucket{{le=\"{bound}\"}}[{window}])");
+    format!("{} - ignoring (le) {} > 0", bucket("+Inf"), bucket(&DEFAULT_LATENCY.to_string()))
+}
