@@ -136,8 +136,10 @@ fn every_alert_must_fire_in_some_run() {
     let bundles = monitor::bundles();
     let alerts = bundles.iter().flat_map(|bundle| bundle.alerts()).map(|alert| alert.name);
     // The simulated loops report appends and applies apart. `tests/it/raft_loops.rs` has one that does not.
-    // The drill has the crash loops, the election storms and the short pauses.
+    // The drill has the crash loops, the election storms and the short pauses. Only `served` reports requests.
     let elsewhere = [
+        "RaftClientsUnserved",
+        "RaftClientsDegraded",
         "RaftTurnsSlow",
         "RaftNodeRestarting",
         "RaftLeaderUnstable",

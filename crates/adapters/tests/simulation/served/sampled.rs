@@ -29,7 +29,7 @@ pub fn step_ms(usual: usize) -> usize {
 fn sampled_timing_pages_like_full_timing() {
     let (rules, has_sampled) = (pages::rules(1), AtomicBool::new(false));
     let metrics = [pages::words(&rules), vec![ESTIMATED.to_owned()]].concat();
-    let failed = crate::failing_seeds(11..12, |seed| {
+    let failed = crate::failing_seeds(crate::seeds(11..12), |seed| {
         let plan = Plan { neighbor: None, ..Plan::new(*seed) };
         let traffic = Traffic {
             clients: 30,
