@@ -84,7 +84,7 @@ groups:
     for: 1m
     labels:
       component: storage
-      severity: warning
+      severity: critical
     annotations:
       action: 'Find the process that uses the most.'
       description: '{{ $value | humanizePercentage }} of the host''s disk is in use.'

@@ -304,6 +304,7 @@ fn host_usage(name: &str, max: f64, resource: &str) -> Recipe {
     let component = if resource == "disk" { "storage" } else { "host" };
     Recipe::threshold(name, declared.expression(), Bound::Above(max))
         .hold(MINUTE)
+        .severity(declared.severity)
         .component(component)
         .summary(format!("High {resource} usage on the host"))
         .description(format!(
