@@ -134,19 +134,38 @@ impl AlertConfig {
                     .description("{{ $value | humanize }} commits per second over the last minute.")
                     .action("Check that clients are still sending requests, then check latencies and view changes.")
             }
-            STALE => {
-                let series = if is_raft { "commit_index" } else { "committed_height" };
-                let age = self.stale_data.map_or(Duration::ZERO, |age| age.0);
-                Recipe::stale_data(name, format!("{prefix}{series}"), age)
-                    .component("metrics")
-                    .action("Check that the process is running, and check tachometer_callback_panics_total.")
-            }
+            STALE => self.stale_recipe().component("metrics").action(
+                "Check that the process is running, and check tachometer_callback_panics_total.",
+            ),
             _ => {
                 let mut alerts = bundles.iter().flat_map(Bundle::alerts);
                 let declared = alerts.find(|alert| Some(alert.name) == limit.hotstuff);
                 Recipe::from(&self.derive(limit, declared.expect("the bundles have the alert")))
             }
         }
+    }
+
+    /// Returns the alert of `stale_data`, which fires when a series is missing.
+    fn stale_recipe(&self) -> Recipe {
+        let age = self.stale_data.map_or(Duration::ZERO, |age| age.0);
+        let raft = format!("{}commit_index", self.prefix.as_deref().unwrap_or("raft_"));
+        if self.consensus == ConsensusKind::Raft {
+            return Recipe::stale_data(STALE, raft, age);
+        }
+
+        // HotStuff-2 is also the default, so this may be a Raft node that does not set `consensus`.
+        let hotstuff = format!("{}committed_height", self.prefix());
+        // `check` has ensured that `age` is whole milliseconds and at most a day.
+        let age = duration::format(age).unwrap_or_default();
+        let expression =
+            format!("absent_over_time({hotstuff}[{age}]) and absent_over_time({raft}[{age}])");
+        Recipe::condition(STALE, expression)
+            .severity(Severity::Critical)
+            .summary("The metrics are stale")
+            .description(format!(
+                "Neither {hotstuff} nor {raft} has had a new sample for {age}, so other alerts are \
+                 based on old data."
+            ))
     }
 
     /// Returns the `declared` alert with the name and the value of `limit`.

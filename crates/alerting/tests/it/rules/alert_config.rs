@@ -275,6 +275,23 @@ fn raft_alerts_fire_on_their_faults() {
 }
 
 #[test]
+fn stale_data_without_consensus_pages_a_raft_node_only_once_its_samples_stop() {
+    let registry = Registry::new();
+    let raft = RaftMetrics::register(&registry).unwrap();
+    raft.commit_index.set(1.0);
+    let config = AlertConfig { stale_data: Some(Span::from_secs(10)), ..AlertConfig::default() };
+    let mut lab = Lab::new(&registry, config.rules().unwrap());
+    for _ in 0..60 {
+        lab.step();
+    }
+    assert_eq!(lab.incidents, []);
+    for _ in 0..30 {
+        lab.step_without_snapshot();
+    }
+    assert_eq!(lab.incident("MetricsStale", ""), (70, None));
+}
+
+#[test]
 fn the_config_round_trips_through_serde() {
     let text = r#"{"consensus": "raft", "max_block_time": "250ms", "liveness_timeouts": 3}"#;
     let config: AlertConfig = serde_json::from_str(text).unwrap();
