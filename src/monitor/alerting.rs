@@ -18,7 +18,7 @@ use tachometer_query::Source;
 pub(super) struct AlertingOptions {
     /// Rules that are evaluated in addition to the configured or default ones.
     pub(super) app_files: Vec<RuleFile>,
-    /// The rules to use if none are configured. `None` selects the rules of the registry's bundles.
+    /// The built-in rules. `None` selects the rules of the registry's bundles.
     pub(super) default_files: Option<Vec<RuleFile>>,
     /// Notification handlers, each with its name.
     pub(super) handlers: Vec<(String, Handler)>,
@@ -42,7 +42,7 @@ pub(super) struct Alerting {
     pub(super) notifier: Option<Arc<Notifier>>,
     /// `None` if the rules read another source.
     pub(super) history: Option<History>,
-    /// Watches for newly registered bundles. `None` if the application has set default rules.
+    /// Watches for newly registered bundles. `None` unless the rules of bundles are evaluated.
     pub(super) bundle_watcher: Option<Arc<BundleWatcher>>,
     /// `None` if no rule files are configured.
     _file_watcher: Option<FileWatcher>,
@@ -78,31 +78,30 @@ impl Alerting {
         let in_rules = in_section("rules");
         // Hash the rule files before loading them, so that a change in between causes a reload.
         let fingerprint = Fingerprint::read(&config.rules);
+        let evaluates_built_in = shared.keep_built_in || config.rules.files.is_empty();
         let mut parts = RuleParts {
             files: config.rules.load().map_err(&in_rules)?,
             alerts: config.alerts.clone(),
             thresholds: config.threshold_rules().map_err(&in_rules)?,
             app_files,
-            keep_built_in: shared.keep_built_in,
+            replaces_built_in: !evaluates_built_in,
             label_roles: shared.label_roles.clone(),
             expected_latency: shared.expected_latency.map(|latency| latency.0),
             ..RuleParts::default()
         };
 
-        // The built-in rules are the application's default rules, or else those of the bundles. If
-        // rule files replace them, the bundles are watched only to log that. Thresholds leave the alerts
-        // on safety and outages.
-        let evaluates_built_in = shared.keep_built_in || config.rules.files.is_empty();
-        let are_replaced = !shared.keep_built_in && config.has_rules();
-        let watches_bundles = default_files.is_none();
+        // The built-in rules are the application's default rules, or else those of the bundles.
         let mut bundle_rules =
-            (watches_bundles && evaluates_built_in).then(|| BundleRules::new(engine));
+            (evaluates_built_in && default_files.is_none()).then(|| BundleRules::new(engine));
         if evaluates_built_in {
             let bundle_files = bundle_rules.as_mut().map(BundleRules::files);
             parts.built_in = default_files.or(bundle_files).unwrap_or_default();
         }
-        let mut builder =
-            config.rules.builder().files(parts.combine()).external_labels(&shared.external_labels);
+        let mut builder = config
+            .rules
+            .builder()
+            .files(parts.combine(health))
+            .external_labels(&shared.external_labels);
         for observer in observers {
             builder = builder.observer(observer);
         }
@@ -111,11 +110,11 @@ impl Alerting {
             Input::History(history) => (builder.start(engine, &history), Some(history)),
             Input::Other(source) => (builder.start_over(engine, source), None),
         };
-        let rules = RuleSet::new(manager.map_err(&in_rules)?, parts);
+        let rules = RuleSet::new(manager.map_err(&in_rules)?, parts, health);
         let file_watcher =
             FileWatcher::start(&config.rules, fingerprint, &rules, engine).map_err(in_rules)?;
-        let bundle_watcher = watches_bundles
-            .then(|| BundleWatcher::start(engine, &rules, bundle_rules, are_replaced));
+        let bundle_watcher =
+            bundle_rules.map(|bundle_rules| BundleWatcher::start(engine, &rules, bundle_rules));
         Ok(Some(Alerting {
             rules,
             evaluates_built_in,

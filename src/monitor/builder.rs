@@ -150,14 +150,15 @@ impl MonitorBuilder {
         self
     }
 
-    /// Evaluates these rules in addition to the configured or the default ones.
+    /// Evaluates these rules in addition to the configured and the default ones. A rule replaces
+    /// a default one of the same name.
     pub fn rules(mut self, file: RuleFile) -> Self {
         self.alerting.app_files.push(file);
         self
     }
 
-    /// Sets the rules to evaluate if the configuration has neither rule files nor alert thresholds,
-    /// or if it sets `rules.keep_built_in`.
+    /// Sets the built-in rules. They are evaluated unless the configuration has rule files and sets
+    /// `rules.keep_built_in = false`.
     ///
     /// The default is the rules of the registry's bundles, including bundles that are
     /// registered later, [adapted](RuleFile::sampled_every) to the engine's interval.

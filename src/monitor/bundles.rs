@@ -2,23 +2,18 @@
 //! together with their alerts.
 
 use super::rule_set::RuleSet;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
-use tachometer_alerting::rules::recipes::AlertConfig;
-use tachometer_alerting::rules::{RuleFile, Rules};
-use tachometer_engine::declare::{Bundle, Severity};
-use tachometer_engine::diagnostics::{Condition, Level, Part, log_message};
+use tachometer_alerting::rules::RuleFile;
+use tachometer_engine::declare::Bundle;
+use tachometer_engine::diagnostics::{Condition, Level, Part};
 use tachometer_engine::runtime::{
     EngineExt as _, EngineHandle, Subscriber, is_registered, spawn_thread,
 };
 use tachometer_engine::{Engine, Registry, Snapshot};
 use tachometer_support::sync::Mutex;
-
-/// The prefixes of the bundles that a monitor registers itself. The application did not register
-/// these bundles, so nothing is logged when configured rules replace their alerts.
-const BUILT_IN_PREFIXES: [&str; 2] = ["process_", "tachometer_"];
 
 /// Converts bundles to rule files, and reports those whose rules are invalid.
 #[derive(Debug)]
@@ -94,34 +89,17 @@ pub(super) struct BundleWatcher {
 #[derive(Debug)]
 struct Reloader {
     rules: Arc<RuleSet>,
-    /// `None` if rule files replace the rules of the bundles.
-    bundle_rules: Option<BundleRules>,
-    /// Whether rule files or thresholds replace the bundles' alerts, which is logged once per bundle.
-    are_replaced: bool,
-    /// The IDs of the bundles that were already passed to `log_if_not_evaluated`.
-    checked_ids: BTreeSet<String>,
+    bundle_rules: BundleRules,
 }
 
 impl BundleWatcher {
     pub(super) fn start(
         engine: &Engine,
         rules: &Arc<RuleSet>,
-        bundle_rules: Option<BundleRules>,
-        are_replaced: bool,
+        bundle_rules: BundleRules,
     ) -> Arc<BundleWatcher> {
-        // With `are_replaced`, start with no flags, so that the first snapshot counts as a
-        // change and the existing bundles are checked.
-        let flags = bundle_rules
-            .as_ref()
-            .filter(|_| !are_replaced)
-            .map(|rules| rules.initial_flags.clone())
-            .unwrap_or_default();
-        let reloader = Reloader {
-            rules: rules.clone(),
-            bundle_rules,
-            are_replaced,
-            checked_ids: BTreeSet::new(),
-        };
+        let flags = bundle_rules.initial_flags.clone();
+        let reloader = Reloader { rules: rules.clone(), bundle_rules };
         let watcher = Arc::new(BundleWatcher {
             registry: engine.registry().clone(),
             flags: Mutex::new(flags),
@@ -156,10 +134,9 @@ impl BundleWatcher {
 
         *flags = current_flags;
         let reloader = self.reloader.clone();
-        let registry = self.registry.clone();
         let (finished, reload_finished) = channel();
         let run = move || {
-            reloader.lock().reload_or_log(&registry);
+            reloader.lock().reload();
             let _ = finished.send(());
         };
 
@@ -167,7 +144,7 @@ impl BundleWatcher {
         if in_background && spawn_thread("tachometer-reload", run).is_ok() {
             *self.reload_finished.lock() = Some(reload_finished);
         } else {
-            self.reloader.lock().reload_or_log(&self.registry);
+            self.reloader.lock().reload();
         }
     }
 }
@@ -181,48 +158,9 @@ impl Subscriber for BundleWatcher {
 }
 
 impl Reloader {
-    fn reload_or_log(&mut self, registry: &Registry) {
-        if let Some(bundle_rules) = &mut self.bundle_rules {
-            let files = bundle_rules.files();
-            self.rules.update(|parts| parts.built_in = files);
-        }
-        if !self.are_replaced {
-            return;
-        }
-        for bundle in registry.bundles().iter() {
-            if self.checked_ids.insert(bundle.id()) {
-                self.log_if_not_evaluated(bundle);
-            }
-        }
-    }
-
-    /// Logs that the alerts of `bundle` are not evaluated, unless the configured rules include at
-    /// least one of them.
-    fn log_if_not_evaluated(&self, bundle: &Bundle) {
-        let is_built_in = BUILT_IN_PREFIXES.iter().any(|name| bundle.prefix().starts_with(name));
-        let keeps_pages = self.bundle_rules.is_some();
-        let alerts: BTreeSet<&str> = bundle
-            .alerts()
-            .filter(|alert| {
-                !keeps_pages
-                    || AlertConfig::replaces(alert.name, alert.severity >= Severity::Critical)
-            })
-            .map(|alert| alert.name)
-            .collect();
-        let is_evaluated = |rules: &Rules| {
-            let mut rules = rules.status().flat_map(|(_, group, _)| group.rules());
-            rules.any(|rule| alerts.contains(rule.name()))
-        };
-        if !is_built_in && !alerts.is_empty() && !self.rules.manager.read(is_evaluated) {
-            let others = if keeps_pages { "apart from those on outages and safety, " } else { "" };
-            let message = format!(
-                "{others}the alerts of the bundle {:?} are not evaluated, because the rules configured \
-                 under [rules] or [alerts] replace them; to evaluate both, set \
-                 `keep_built_in = true` under [rules]",
-                bundle.title()
-            );
-            log_message(Level::Info, message);
-        }
+    fn reload(&mut self) {
+        let files = self.bundle_rules.files();
+        self.rules.update(|parts| parts.built_in = files);
     }
 }
 

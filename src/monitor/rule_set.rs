@@ -4,11 +4,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use tachometer_alerting::health::{Health, set_rules_off};
 use tachometer_alerting::rules::built_in::{expect_latency, record_roles, remove_overridden};
 use tachometer_alerting::rules::recipes::AlertConfig;
 use tachometer_alerting::rules::{RuleFile, RuleManager};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_support::sync::Mutex;
+
+const ALL_REPLACED: &str = "The built-in alerts are off, so an outage may not show. To evaluate them \
+                            beside the rule files, remove `keep_built_in = false` under [rules].";
 
 /// A monitor's rules by origin, and the settings that combine them.
 #[derive(Debug, Default)]
@@ -22,31 +26,26 @@ pub(super) struct RuleParts {
     pub(super) app_files: Vec<RuleFile>,
     /// The rules of the bundles, or the application's default rules. Empty if rule files replace them.
     pub(super) built_in: Vec<RuleFile>,
-    pub(super) keep_built_in: bool,
+    /// Whether rule files replace the built-in rules.
+    pub(super) replaces_built_in: bool,
     pub(super) expected_latency: Option<Duration>,
     pub(super) label_roles: BTreeMap<String, String>,
-    /// The names of the built-in rules that were last logged as overridden.
-    pub(super) overridden: Vec<String>,
+    /// What was last reported about the built-in rules that are off.
+    pub(super) rules_off: Option<String>,
 }
 
 impl RuleParts {
-    /// Returns the rules to evaluate, in order.
-    pub(super) fn combine(&mut self) -> Vec<RuleFile> {
+    /// Returns the rules to evaluate, in order, and tells `health` which built-in ones are off.
+    pub(super) fn combine(&mut self, health: &Health) -> Vec<RuleFile> {
+        let mut built_in = self.built_in.clone();
+        let mut overridden = remove_overridden(&mut built_in, &self.files);
+        overridden.extend(remove_overridden(&mut built_in, &self.app_files));
+        self.report_rules_off(overridden, health);
+        // A threshold's alert differs from the built-in one of its name by the limit, so nothing is off.
+        remove_overridden(&mut built_in, self.thresholds.as_slice());
+
         let own = self.files.iter().chain(&self.thresholds).chain(&self.app_files);
         let mut files: Vec<_> = own.cloned().collect();
-        let mut built_in = self.built_in.clone();
-        if !self.keep_built_in && self.thresholds.is_some() {
-            AlertConfig::remove_replaced(&mut built_in);
-        }
-        if self.keep_built_in || self.thresholds.is_some() {
-            let overridden = remove_overridden(&mut built_in, &files);
-            if overridden != self.overridden && !overridden.is_empty() {
-                let names = overridden.join(", ");
-                let message = format!("rules of the same name replace the built-in {names}");
-                log_message(Level::Info, message);
-            }
-            self.overridden = overridden;
-        }
         files.extend(built_in);
         record_roles(&mut files, &self.label_roles);
         if let Some(latency) = self.expected_latency {
@@ -55,6 +54,28 @@ impl RuleParts {
         self.alerts.move_limits(&mut files);
         files
     }
+
+    /// Says in the log and in the health report which built-in rules are off, if that has changed.
+    fn report_rules_off(&mut self, mut overridden: Vec<String>, health: &Health) {
+        overridden.sort();
+        overridden.dedup();
+        let sentence = if self.replaces_built_in {
+            Some(ALL_REPLACED.to_owned())
+        } else if overridden.is_empty() {
+            None
+        } else {
+            Some(format!("Rules of the same name replace the built-in {}.", overridden.join(", ")))
+        };
+        if sentence == self.rules_off {
+            return;
+        }
+
+        set_rules_off(health, sentence.as_deref());
+        if let Some(sentence) = &sentence {
+            log_message(Level::Info, sentence);
+        }
+        self.rules_off = sentence;
+    }
 }
 
 /// A running rule manager, and the parts of its rules.
@@ -62,12 +83,13 @@ impl RuleParts {
 pub(super) struct RuleSet {
     pub(super) manager: RuleManager,
     parts: Mutex<RuleParts>,
+    health: Health,
 }
 
 impl RuleSet {
     /// `manager` must have the rules of `parts`.
-    pub(super) fn new(manager: RuleManager, parts: RuleParts) -> Arc<RuleSet> {
-        Arc::new(RuleSet { manager, parts: Mutex::new(parts) })
+    pub(super) fn new(manager: RuleManager, parts: RuleParts, health: &Health) -> Arc<RuleSet> {
+        Arc::new(RuleSet { manager, parts: Mutex::new(parts), health: health.clone() })
     }
 
     /// Changes a part, and reloads the rules.
@@ -75,6 +97,6 @@ impl RuleSet {
         // Stay locked during the reload, so that a concurrent one cannot restore outdated rules.
         let mut parts = self.parts.lock();
         change(&mut parts);
-        self.manager.replace(parts.combine());
+        self.manager.replace(parts.combine(&self.health));
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics, RaftOperationMetrics};
-use tachometer::config::{AlertConfig, Config, RulesConfig, SharedConfig, Span};
+use tachometer::config::{Config, RulesConfig, Span};
 use tachometer::rules::{Alert, AlertState, Evaluation, RuleFile, RuleObserver, Rules, Transition};
 use tachometer_alerting::rules::status::Diagnosis;
 
@@ -34,17 +34,21 @@ pub fn rule_files(paths: &[PathBuf]) -> anyhow::Result<Option<Vec<RuleFile>>> {
     if paths.is_empty() {
         return Ok(None);
     }
-    if paths.iter().any(|path| path == Path::new(OFF)) {
+    if is_off(paths) {
         return Ok(Some(Vec::new()));
     }
     Ok(Some(RulesConfig { files: paths.to_vec(), ..RulesConfig::default() }.load()?))
 }
 
-/// Applies the `--rules` flag. Returns rules that replace the configured rules, or `None` if the
+fn is_off(paths: &[PathBuf]) -> bool {
+    paths.iter().any(|path| path == Path::new(OFF))
+}
+
+/// Applies the `--rules` flag. Returns rules that replace the configured files, or `None` if the
 /// monitor should load its rules from `config`.
 ///
-/// If possible, this function stores `paths` in `config`, clears the configured alert thresholds
-/// and returns `None`. The monitor then loads the files itself, and reloads them when they change.
+/// If possible, this function stores `paths` in `config` and returns `None`. The monitor then loads
+/// the files itself, and reloads them when they change.
 pub fn configure_rules(
     config: &mut Config,
     paths: &[PathBuf],
@@ -52,33 +56,11 @@ pub fn configure_rules(
     let Some(files) = rule_files(paths)? else { return Ok(None) };
     // Only regular files can be reloaded, because a pipe can be read only once.
     let are_regular = files.iter().all(|file| Path::new(file.name()).is_file());
-    if files.is_empty() || !are_regular || !config.history.enabled {
+    if is_off(paths) || !are_regular || !config.history.enabled {
         return Ok(Some(files));
     }
     config.rules.files = paths.to_vec();
-    config.alerts = AlertConfig::default();
     Ok(None)
-}
-
-/// Returns what to tell the user if `config`, or the `rules` from [`configure_rules`], replace the
-/// built-in alerts.
-pub(crate) fn replacement_notice(
-    config: &Config,
-    shared: &SharedConfig,
-    rules: Option<&[RuleFile]>,
-) -> Option<String> {
-    let has_own_rules = rules.map_or(config.has_rules(), |files| !files.is_empty());
-    let which = if rules.is_none() && config.rules.files.is_empty() {
-        "apart from those on outages and safety"
-    } else {
-        "which start the diagnosis"
-    };
-    (has_own_rules && !shared.keep_built_in).then(|| {
-        format!(
-            "your rules replace the built-in alerts, {which}; to evaluate both, set \
-             `keep_built_in = true` under [rules], or TACHOMETER_RULES_KEEP_BUILT_IN=true",
-        )
-    })
 }
 
 /// Parses the value of `--expected-latency`.
@@ -303,5 +285,15 @@ groups:
         assert!(rule_files(&[OFF.into()]).unwrap().is_some_and(|files| files.is_empty()));
         let error = rule_files(&["/nowhere/rules.yml".into()]).unwrap_err();
         assert!(format!("{error:#}").contains("/nowhere/rules.yml"), "{error:#}");
+    }
+
+    #[test]
+    fn a_wildcard_without_a_match_is_watched_and_leaves_the_thresholds() {
+        let mut config = Config::default();
+        config.alerts.disk = Some(0.5);
+        let paths = [PathBuf::from("/nowhere/*.yml")];
+        assert!(configure_rules(&mut config, &paths).unwrap().is_none());
+        assert_eq!(config.rules.files, paths);
+        assert_eq!(config.alerts.disk, Some(0.5));
     }
 }

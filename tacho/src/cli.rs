@@ -128,8 +128,8 @@ pub struct RunArgs {
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
 
-    /// Prometheus rule file to evaluate every second, or `off`. Can be repeated [default: the
-    /// configured rules, or the built-in rules].
+    /// Prometheus rule file to evaluate every second beside the built-in rules, or `off` for no
+    /// rules at all. Can be repeated [default: the configured files].
     #[arg(long, value_name = "FILE")]
     pub rules: Vec<PathBuf>,
 

@@ -49,7 +49,7 @@ impl Monitor {
     }
 
     /// Starts the engine and its components from `config`. `listen` and `rules` override the
-    /// configured address and rules. `built_in_rules` apply if no other rules are given.
+    /// configured address and rule files. By default, `built_in_rules` are evaluated too.
     pub fn start_configured(
         config: &Config,
         shared: &SharedConfig,

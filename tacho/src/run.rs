@@ -46,7 +46,6 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     // without metrics needs no monitor.
     let (mut config, shared) = settings::load(flags.config.as_deref())?;
     let rules = alerts::configure_rules(&mut config, &flags.rules)?;
-    let notice = alerts::replacement_notice(&config, &shared, rules.as_deref());
     let monitor = if has_metrics {
         let listen = flags.listen.clone();
         let built_in_rules = S::DESCRIPTOR.built_in_rules;
@@ -59,9 +58,6 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     }
     if let Some(location) = monitor.as_ref().and_then(Monitor::metrics_location) {
         terminal::log_line(format_args!("metrics at {location}"));
-    }
-    if let Some(notice) = notice.filter(|_| has_metrics) {
-        terminal::log_line(notice);
     }
 
     let registry = monitor.as_ref().map(Monitor::registry);

@@ -8,11 +8,16 @@ use tachometer::config::{
 };
 use tachometer::rules::RuleFile;
 use tachometer::{Monitor, MonitorBuilder, Registry};
+use tachometer_alerting::health::set_rules_off;
 
 use crate::terminal;
 
 /// The timeout for the first request to a query backend.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// What the health report says if the command line leaves no built-in rules.
+const BUILT_IN_OFF: &str = "The built-in alerts are off, so an outage may not show. To evaluate them, \
+                            use neither `--rules off` nor `keep_built_in = false`.";
 
 /// A function that returns the built-in rules of a system, such as Raft.
 pub type RuleLoader = fn() -> anyhow::Result<Vec<RuleFile>>;
@@ -53,8 +58,8 @@ pub(crate) fn load_with(
 
 /// Starts everything in `config` except the listener, on a registry of its own.
 ///
-/// `rules` come from the command line and replace those of `config`. `built_in_rules` are used if
-/// neither the command line nor `config` has rules, or with `keep_built_in`, unless `rules` is empty.
+/// `rules` come from the command line and replace the rule files of `config`. An empty list turns all
+/// alerts off. Otherwise `built_in_rules` are evaluated too, unless `keep_built_in` is `false`.
 pub fn start(
     mut builder: MonitorBuilder,
     mut config: Config,
@@ -69,13 +74,18 @@ pub fn start(
              server that serves queries, and its alerts are shown here"
         );
         config.rules.files.clear();
-        config.alerts = AlertConfig::default();
+        if files.is_empty() {
+            config.alerts = AlertConfig::default();
+        }
     }
     let allows_built_in = allows_built_in(rules.as_deref(), &shared);
     builder = builder.default_rules(if allows_built_in { built_in_rules()? } else { Vec::new() });
     builder = rules.into_iter().flatten().fold(builder, MonitorBuilder::rules);
     let monitor =
         builder.registry(&Registry::new()).config(config, shared).start_without_listener()?;
+    if !allows_built_in {
+        set_rules_off(monitor.health(), Some(BUILT_IN_OFF));
+    }
     check_backend(&monitor.config().history)?;
     Ok(monitor)
 }

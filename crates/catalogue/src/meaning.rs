@@ -88,11 +88,3 @@ pub fn limit(alert: &str) -> Option<Limit> {
 pub fn is_about_safety(alert: &str) -> bool {
     matches!(topic(alert), Some(Topic::Safety | Topic::SeveralLeaders))
 }
-
-/// Whether no threshold can stand in for a bundle's alert with this name. Of those that page, only the
-/// alerts on latency give way to the user's own limits.
-pub fn is_irreplaceable(alert: &str, pages: bool) -> bool {
-    let declared = [crate::hotstuff2::IRREPLACEABLE, crate::node::IRREPLACEABLE];
-    let is_outage = pages && !matches!(topic(alert), Some(Topic::SlowWrites | Topic::SlowReads));
-    is_outage || is_about_safety(alert) || declared.iter().any(|names| names.contains(&alert))
-}

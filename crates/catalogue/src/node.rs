@@ -15,9 +15,6 @@ use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Combine, Counter, Family, Gauge, LabelEnum, Unit, bundle, labels};
 
-/// This alert says why those on usage, including a threshold's, ignore a node.
-pub(crate) const IRREPLACEABLE: &[&str] = &["NodeUsageOutOfRange"];
-
 labels! {
     /// The direction of network traffic.
     pub enum Flow("direction") {

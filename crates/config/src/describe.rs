@@ -31,9 +31,10 @@ impl Config {
         lines.extend(self.rules.summary());
         lines.extend(self.alerts_line());
         if self.has_rules() {
-            let fate = match shared.keep_built_in {
-                true => "evaluated too",
-                false => "replaced; `rules.keep_built_in = true` keeps them",
+            let fate = if shared.keep_built_in || self.rules.files.is_empty() {
+                "evaluated too"
+            } else {
+                "replaced by the rule files, because of `rules.keep_built_in = false`"
             };
             lines.push(format!("built-in alerts: {fate}"));
         }

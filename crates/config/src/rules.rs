@@ -31,9 +31,10 @@ settings! {
         /// labels take precedence. By default, alerts get the engine's labels and `instance`. An
         /// empty value omits a label.
         pub external_labels: BTreeMap<String, String>,
-        /// Whether the built-in alerts are evaluated in addition to `files` and `[alerts]`, which
-        /// otherwise replace them. A rule with the name of a built-in one still replaces that one.
-        pub keep_built_in: bool = false,
+        /// Whether the built-in alerts are evaluated in addition to `files`. If `false`, the files
+        /// replace them, and `unchecked` in `/health` says so. A rule with the name of a built-in
+        /// one always replaces that one.
+        pub keep_built_in: bool = true,
         /// The time within which the clients of a Raft group expect a response, from 1us to 1m. The
         /// latency limits of the built-in Raft alerts and of the diagnosis follow from it. If unset,
         /// it is 250ms.

@@ -5,7 +5,7 @@ use super::canary::CanaryConfig;
 use super::error::KeyError;
 use super::filter::FilterKeys;
 use super::schema::{Table, set_if_some, settings};
-use super::{Config, ConfigError, Span, WorstConfig};
+use super::{Config, ConfigError, Schema, Span, WorstConfig};
 use std::collections::BTreeMap;
 use std::path::Path;
 use tachometer_alerting::{check_expected_latency, check_label_role};
@@ -20,7 +20,7 @@ use tachometer_support::limits::{
 };
 
 /// The process-wide sections that are not fields of [`Config`].
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct SharedConfig {
     /// Query limits and language options.
@@ -39,7 +39,7 @@ pub struct SharedConfig {
     /// passes them to `NotifierBuilder::external_label` and `RuleSettings::external_labels`.
     pub external_labels: BTreeMap<String, String>,
     /// `rules.keep_built_in`: whether a `Monitor` evaluates its default rules in addition to the
-    /// configured ones.
+    /// configured rule files. The default is `true`.
     pub keep_built_in: bool,
     /// `rules.expected_latency`: the time within which the clients of a Raft group expect a
     /// response. A `Monitor` derives the latency limits of the Raft alerts from it.
@@ -48,6 +48,12 @@ pub struct SharedConfig {
     pub label_roles: BTreeMap<String, String>,
     /// `[canary.NAME]`, which a `Monitor` starts.
     pub(super) canaries: BTreeMap<String, CanaryConfig>,
+}
+
+impl Default for SharedConfig {
+    fn default() -> SharedConfig {
+        Schema::default().split().1
+    }
 }
 
 impl SharedConfig {
@@ -133,7 +139,7 @@ pub(super) fn discard_shared((config, shared): (Config, SharedConfig)) -> Config
     for (key, is_set) in [
         ("external_labels", !shared.external_labels.is_empty()),
         ("label_roles", !shared.label_roles.is_empty()),
-        ("keep_built_in", shared.keep_built_in),
+        ("keep_built_in", !shared.keep_built_in),
         ("expected_latency", shared.expected_latency.is_some()),
     ] {
         keys.extend(is_set.then(|| format!("`rules.{key}`")));

@@ -95,7 +95,7 @@ pub struct TrialRunner<'a, S: System> {
     config: Config,
     /// The process-wide sections of the configuration.
     shared: SharedConfig,
-    /// The rules given with `--rules`, if any.
+    /// The rules given with `--rules`, unless `config` has their paths.
     rules: Option<Vec<RuleFile>>,
     trial_duration: Duration,
     stalled: StallCounts,
@@ -107,12 +107,13 @@ pub struct TrialRunner<'a, S: System> {
 impl<'a, S: System> TrialRunner<'a, S> {
     pub fn new(args: &'a S::Args) -> anyhow::Result<Self> {
         let flags = args.run_args();
-        let (config, shared) = settings::load(flags.config.as_deref())?;
+        let (mut config, shared) = settings::load(flags.config.as_deref())?;
+        let rules = alerts::configure_rules(&mut config, &flags.rules)?;
         Ok(Self {
             args,
             config,
             shared,
-            rules: alerts::rule_files(&flags.rules)?,
+            rules,
             trial_duration: flags.duration.unwrap_or(DEFAULT_TRIAL_DURATION),
             stalled: StallCounts::default(),
             consecutive_stalls: 0,

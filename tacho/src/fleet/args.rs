@@ -32,8 +32,8 @@ pub struct FleetArgs {
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
 
-    /// Prometheus rule file, or `off`. Can be repeated [default: the configured rules, or those of
-    /// the bundles in use].
+    /// Prometheus rule file to evaluate beside the rules of the bundles in use, or `off` for no
+    /// rules at all. Can be repeated [default: the configured files].
     #[arg(long, value_name = "FILE")]
     pub rules: Vec<PathBuf>,
 

@@ -69,9 +69,6 @@ pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
         Some(location) => terminal::log_line(format_args!("{targets}; dashboard at {location}")),
         None => terminal::log_line(format_args!("{targets}; nothing is served")),
     }
-    if let Some(notice) = &fleet.notice {
-        terminal::log_line(notice);
-    }
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
@@ -87,8 +84,6 @@ pub struct Fleet {
     /// `None` with a manual clock.
     watcher: Option<WatcherHandle>,
     dashboard_location: Option<String>,
-    /// Says that the user's rules replace the built-in alerts, if they do.
-    notice: Option<String>,
     sources: Sources,
     monitor: Arc<Monitor>,
 }
@@ -160,7 +155,6 @@ impl Fleet {
 
         let rules = alerts::configure_rules(&mut config, &args.rules)?;
         let uses_built_in_rules = settings::allows_built_in(rules.as_deref(), &process_sections);
-        let notice = alerts::replacement_notice(&config, &process_sections, rules.as_deref());
         let mut sections = process_sections.clone();
         sections.expected_latency = args.expected_latency.map(Span).or(sections.expected_latency);
         sections.label_roles.extend(args.label_roles.iter().cloned());
@@ -238,7 +232,7 @@ impl Fleet {
             backend,
             uses_built_in_rules,
         };
-        let fleet = Self { watcher: None, dashboard_location, notice, sources, monitor };
+        let fleet = Self { watcher: None, dashboard_location, sources, monitor };
         Ok((fleet, Watcher::new(shared, context)))
     }
 

@@ -117,8 +117,9 @@ fn rules_fire_and_resolve_while_a_follower_is_cut_off() {
             has_in_order(err, &[&cut_off, &alert("firing"), &alert("resolved")])
         })
     };
-    let (output, out, err) =
-        output_until(tacho(line).arg(&file), |err| recovered_node(err).is_some());
+    let mut command = tacho(line);
+    command.arg(&file).env("TACHOMETER_RULES_KEEP_BUILT_IN", "false");
+    let (output, out, err) = output_until(&mut command, |err| recovered_node(err).is_some());
     assert!(output.status.success(), "{err}");
     let summary: serde_json::Value = serde_json::from_str(&out).expect("JSON");
     let events = summary["events"].as_array().expect("events");

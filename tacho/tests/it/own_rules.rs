@@ -10,7 +10,7 @@ use test_support::loopback::wait_until;
 use crate::common::command::tacho;
 use crate::common::process::Process;
 
-const NOTICE: &str = "keep_built_in = true";
+const ALL_OFF: &str = "The built-in alerts are off";
 
 /// Calls `test` with the command lines of a run and of a fleet, which both have the Raft bundle.
 fn with_each_command(test: impl Fn(&str)) {
@@ -27,7 +27,7 @@ fn rule(name: &str) -> String {
 }
 
 #[test]
-fn own_rules_replace_the_built_in_alerts_with_a_notice_unless_those_are_kept() {
+fn own_rules_add_to_the_built_in_alerts_unless_those_are_turned_off() {
     with_each_command(|line| {
         let folder = tempfile::tempdir().expect("a folder");
         let file = folder.path().join("rules.yml");
@@ -35,23 +35,33 @@ fn own_rules_replace_the_built_in_alerts_with_a_notice_unless_those_are_kept() {
         let start = |keep: &str| {
             let mut command = tacho(&format!("{line} --rules"));
             command.arg(&file).env("TACHOMETER_RULES_KEEP_BUILT_IN", keep);
-            let mut process = Process::spawn(&mut command);
+            let mut process = Process::spawn(command.env("TACHOMETER_ALERTS_DISK", "0.5"));
             let address = process.wait_for_address();
-            (process, move |name: &str| get(address, "/api/v1/rules").body.contains(name))
+            (process, address, move |name: &str| get(address, "/api/v1/rules").body.contains(name))
         };
 
-        let (mut process, has_rule) = start("");
-        process.wait_for_line(NOTICE);
-        wait_until("the user's rule", || has_rule("Before"));
+        let (process, address, has_rule) = start("false");
+        wait_until("the user's rules", || has_rule("Before") && has_rule("NodeDiskFull"));
         assert!(!has_rule("RaftNoLeader"), "{line}");
+        assert!(get(address, "/health").body.contains(ALL_OFF), "{line}");
         drop(process);
 
-        let (process, has_rule) = start("true");
+        // An empty variable leaves the default.
+        let (_process, address, has_rule) = start("");
         wait_until("both rules", || has_rule("Before") && has_rule("RaftNoLeader"));
         fs::write(&file, rule("After")).expect("the file is written");
         wait_until("the reload", || has_rule("After"));
         assert!(has_rule("RaftNoLeader") && !has_rule("Before"), "{line}");
-        assert!(!process.log().concat().contains(NOTICE), "{line}");
+        assert!(!get(address, "/health").body.contains(ALL_OFF), "{line}");
+    });
+}
+
+#[test]
+fn the_health_report_says_that_the_rules_are_off() {
+    with_each_command(|line| {
+        let mut process = Process::spawn(&mut tacho(&format!("{line} --rules off")));
+        let health = get(process.wait_for_address(), "/health").body;
+        assert!(health.contains(ALL_OFF), "{line}: {health}");
     });
 }
 

@@ -2,8 +2,9 @@
 //!
 //! Applications use this module through `tachometer::health`, which has the overview.
 //!
-//! That module omits two items. [`probe`] is for the HTTP listener and `tacho open`, and
-//! [`self_monitoring_declarations`] is for generating the reference documentation of the metrics.
+//! That module omits three items. [`probe`] is for the HTTP listener and `tacho open`,
+//! [`set_rules_off`] is for the `Monitor` and `tacho`, and [`self_monitoring_declarations`] is for
+//! generating the reference documentation of the metrics.
 
 #[cfg(feature = "rules")]
 mod alerts;
@@ -98,6 +99,17 @@ impl Health {
         let (_, json) = probe::report_with_json(self, with_details);
         json
     }
+}
+
+/// Sets the entry of [`HealthReport::unchecked`] that says which built-in rules are not evaluated.
+pub fn set_rules_off(health: &Health, sentence: Option<&str>) {
+    // In a forked child process, a lock may be held by a thread that no longer exists.
+    if health.shared.engine.is_inherited() {
+        return;
+    }
+    let mut rollup = health.shared.rollup.lock();
+    rollup.rules_off = sentence.map(report::truncate_text);
+    rollup.invalidate();
 }
 
 /// Updates health from each rule evaluation, copying the data that it needs.

@@ -97,8 +97,9 @@ pub struct HealthReport {
     /// The diagnoses of the firing alerts about a Raft cluster, the most important first. The list
     /// is empty in the JSON summary that clients without credentials receive.
     pub diagnoses: Vec<DiagnosisReport>,
-    /// What could not be checked in a cluster, each with the call or the series that would show it. This
-    /// does not affect the status. It is omitted from the JSON if it is empty, and from the summary.
+    /// What could not be checked in a cluster, each with the call, the series or the setting that would
+    /// show it. This does not affect the status. It is omitted from the JSON if it is empty, and from
+    /// the summary.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unchecked: Vec<String>,
     /// The components, sorted by name. They are omitted from the JSON summary that clients without

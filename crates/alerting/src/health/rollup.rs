@@ -27,6 +27,8 @@ pub(super) struct RollUp {
     pub(super) declared_components: Arc<BTreeSet<String>>,
     pub(super) checks: Vec<Check>,
     pub(super) rule_summary: Option<RuleSummary>,
+    /// Says which built-in rules are not evaluated, if any.
+    pub(super) rules_off: Option<String>,
     /// The expected interval between rule evaluations, if the application declared one.
     pub(super) rules_interval: Option<Duration>,
     /// The start of the evaluation in progress, on the monotonic clock.
@@ -271,8 +273,9 @@ impl RollUp {
 
         let since_ms = self.update_since(&mut components, status, changed_at_ms);
         let degradations = inputs.degradations.iter().take(MAX_HEALTH_ISSUES);
+        let unchecked = self.rule_summary.iter().flat_map(|summary| &summary.unchecked);
         PreparedReport {
-            unchecked: self.rule_summary.iter().flat_map(|it| it.unchecked.clone()).collect(),
+            unchecked: self.rules_off.iter().chain(unchecked).cloned().collect(),
             diagnoses: self
                 .rule_summary
                 .iter()

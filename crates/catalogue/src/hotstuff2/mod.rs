@@ -72,9 +72,6 @@ pub(crate) const MEANINGS: &[Meaning] = &[
     ("HotStuff*", Topic::Chain, None),
 ];
 
-/// No threshold shows an absent validator.
-pub(crate) const IRREPLACEABLE: &[&str] = &["HotStuffValidatorAbsent"];
-
 /// All metrics of one HotStuff-2 replica. See the module documentation for an example.
 #[derive(Clone, Debug)]
 pub struct HotStuffMetrics {

@@ -50,7 +50,7 @@ fn a_running_engine_picks_up_a_new_bundle() {
 }
 
 #[test]
-fn configured_rules_replace_those_of_bundles_and_reach_a_webhook() {
+fn configured_rules_add_to_those_of_bundles_and_reach_a_webhook() {
     let hook = FakeServer::always_ok("127.0.0.1:0");
     let text = format!(
         "rules.files = ['queue.yml']\n[notify.hook]\ntype = 'webhook'\nurls = ['{}']",
@@ -64,38 +64,33 @@ fn configured_rules_replace_those_of_bundles_and_reach_a_webhook() {
     let (builder, clock) = manual_builder(&registry);
     let monitor = builder.config_file(file).start().unwrap();
     advance(&monitor, &clock, 8);
-    assert!(has_alert(&monitor, "QueueLong") && !has_alert(&monitor, "RaftNoLeader"));
-    hook.wait_for(1);
-    assert!(hook.requests()[0].body.contains("QueueLong"));
+    assert!(has_alert(&monitor, "QueueLong") && has_alert(&monitor, "RaftNoLeader"));
+    test_support::push::fake::wait_until("the configured alert is sent", || {
+        hook.requests().iter().any(|request| request.body.contains("QueueLong"))
+    });
 }
 
 #[test]
-fn registering_a_bundle_whose_alerts_were_replaced_logs_one_message() {
+fn rule_files_that_replace_the_built_in_alerts_are_reported_and_logged_once() {
     // `isolated_stderr` runs the closure in a child process, and returns `None` in that child.
     let Some(log) = isolated_stderr(|| {
-        let file = config_file("replaced", "rules.files = ['queue.yml']");
-        std::fs::write(file.with_file_name("queue.yml"), RULES).unwrap();
-        for keeps_alerts in [true, false] {
-            let registry = Registry::new();
-            let (mut builder, clock) = manual_builder(&registry);
-            if keeps_alerts {
-                let rules = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]);
-                builder = builder.rules(rules.unwrap());
-            }
-            let monitor = builder.config_file(&file).start().unwrap();
-            advance(&monitor, &clock, 2);
-            eprintln!("registering");
-            let _raft = register_leaderless_raft(&registry);
-            advance(&monitor, &clock, 3);
-        }
+        let text = "rules.files = ['queue.yml']\nrules.keep_built_in = false";
+        let file = config_file("replaced", text);
+        let rules = file.with_file_name("queue.yml");
+        std::fs::write(&rules, RULES).unwrap();
+        let registry = Registry::new();
+        let (builder, clock) = manual_builder(&registry);
+        let monitor = builder.config_file(&file).start().unwrap();
+        let _raft = register_leaderless_raft(&registry);
+        std::fs::write(&rules, RULES.replace("10", "20")).unwrap();
+        advance(&monitor, &clock, 8);
+        assert!(!has_alert(&monitor, "RaftNoLeader"));
+        let unchecked = monitor.health().report().unchecked;
+        assert!(unchecked[0].contains("`keep_built_in = false`"), "{unchecked:?}");
     }) else {
         return;
     };
-    // Only the second iteration, which does not keep the bundle's alerts, logs the message.
-    let (before, after) = log.rsplit_once("registering").unwrap();
-    assert!(!before.contains("are not evaluated"), "{log}");
-    let message = "the alerts of the bundle \"Raft\" are not evaluated";
-    assert_eq!(after.matches(message).count(), 1, "{log}");
+    assert_eq!(log.matches("The built-in alerts are off").count(), 1, "{log}");
 }
 
 #[test]

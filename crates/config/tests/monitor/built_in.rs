@@ -17,6 +17,23 @@ fn firing(monitor: &Monitor) -> Vec<String> {
     })
 }
 
+/// Returns the names of the firing alerts that are critical.
+fn paging(monitor: &Monitor) -> Vec<String> {
+    monitor.rules().unwrap().read(|rules| {
+        let pages = rules.alerts().filter(|(.., alert)| {
+            alert.state == AlertState::Firing && alert.labels.get("severity") == Some("critical")
+        });
+        pages.map(|(_, name, _)| name.to_owned()).collect()
+    })
+}
+
+/// Returns the entries of `unchecked` about built-in rules.
+fn rules_off(monitor: &Monitor) -> Vec<String> {
+    let mut unchecked = monitor.health().report().unchecked;
+    unchecked.retain(|sentence| sentence.contains("built-in"));
+    unchecked
+}
+
 /// Returns the expressions of the rules with this name.
 fn expressions(monitor: &Monitor, name: &str) -> Vec<String> {
     monitor.rules().unwrap().read(|rules| {
@@ -34,7 +51,7 @@ fn rule(name: &str, expr: &str) -> String {
 
 #[test]
 fn kept_alerts_survive_reloads_and_give_way_to_a_rule_of_the_same_name() {
-    let config = config_file("keep", "[rules]\nfiles = ['own.yml']\nkeep_built_in = true");
+    let config = config_file("keep", "[rules]\nfiles = ['own.yml']");
     let file = config.with_file_name("own.yml");
     fs::write(&file, rule("First", "vector(1)")).unwrap();
     let registry = Registry::new();
@@ -56,21 +73,29 @@ fn kept_alerts_survive_reloads_and_give_way_to_a_rule_of_the_same_name() {
     assert_eq!(reload("Third", "vector(1)"), ["Third", "RaftNoLeader"]);
     assert_eq!(reload("RaftNoLeader", "vector(0) > 1"), [""; 0]);
     assert_eq!(expressions(&monitor, "RaftCommitsStalled").len(), 1);
+    assert_eq!(rules_off(&monitor), ["Rules of the same name replace the built-in RaftNoLeader."]);
     assert_eq!(reload("Fourth", "vector(1)"), ["Fourth", "RaftNoLeader"]);
+    assert_eq!(rules_off(&monitor), [""; 0]);
 }
 
 #[test]
-fn default_rules_are_kept_beside_thresholds_only_on_request() {
-    for keep in [false, true] {
-        let config =
-            config_file("keep-default", &format!("alerts.cpu = 0.9\nrules.keep_built_in = {keep}"));
+fn only_rule_files_replace_the_default_rules_and_only_on_request() {
+    assert!(SharedConfig::default().keep_built_in);
+    for (text, is_kept) in [
+        ("", true),
+        ("rules.keep_built_in = false", true),
+        ("rules.files = ['none/*.yml']", true),
+        ("rules.files = ['none/*.yml']\nrules.keep_built_in = false", false),
+    ] {
+        let config = config_file("keep-default", &format!("alerts.cpu = 0.9\n{text}"));
         let description = Config::check_file(&config).unwrap().1;
-        assert_eq!(description.contains("built-in alerts: replaced"), !keep, "{description}");
+        assert_eq!(description.contains("built-in alerts: replaced"), !is_kept, "{description}");
         let default = RuleFile::parse("default.yml", &rule("Default", "up")).unwrap();
         let builder = manual_builder(&Registry::new()).0.default_rules([default]);
         let monitor = builder.config_file(config).start().unwrap();
         assert_eq!(expressions(&monitor, "NodeCpuHigh").len(), 1);
-        assert_eq!(expressions(&monitor, "Default").len(), usize::from(keep));
+        assert_eq!(expressions(&monitor, "Default").len(), usize::from(is_kept), "{text}");
+        assert_eq!(rules_off(&monitor).is_empty(), is_kept, "{text}");
     }
 }
 
@@ -119,27 +144,23 @@ fn an_absurd_expected_latency_is_refused() {
 
 #[test]
 fn a_threshold_moves_the_limit_of_its_alert_and_leaves_safety_alone() {
-    for keep in [false, true] {
-        let text = format!(
-            "rules.keep_built_in = {keep}\n[alerts]\nmax_block_time = '20s'\nsafety_violations = 5"
-        );
-        let registry = Registry::new();
-        let (builder, clock) = manual_builder(&registry);
-        let monitor = builder.config_file(config_file("moved", &text)).start().unwrap();
-        let metrics = HotStuffMetrics::register(&registry).unwrap().consensus;
-        metrics.safety_violations.at(SafetyViolation::ConflictingCommit).inc();
-        advance(&monitor, &clock, 3);
-        assert_eq!(firing(&monitor), ["HotStuffSafetyViolation"]);
-        let own = expressions(&monitor, "ConsensusBlockTimeHigh");
-        assert_eq!(expressions(&monitor, "HotStuffBlockTimeHigh"), own[..usize::from(keep)]);
-    }
+    let text = "[alerts]\nmax_block_time = '20s'\nsafety_violations = 5";
+    let registry = Registry::new();
+    let (builder, clock) = manual_builder(&registry);
+    let monitor = builder.config_file(config_file("moved", text)).start().unwrap();
+    let metrics = HotStuffMetrics::register(&registry).unwrap().consensus;
+    metrics.safety_violations.at(SafetyViolation::ConflictingCommit).inc();
+    advance(&monitor, &clock, 3);
+    assert_eq!(firing(&monitor), ["HotStuffSafetyViolation"]);
+    let own = expressions(&monitor, "ConsensusBlockTimeHigh");
+    assert_eq!(expressions(&monitor, "HotStuffBlockTimeHigh"), own[..1]);
 
-    let text = "rules.keep_built_in = true\n[alerts]\nconsensus = 'raft'\nmax_block_time = '7s'\n\
+    let text = "[alerts]\nconsensus = 'raft'\nmax_block_time = '7s'\n\
                 view_change_rate = 0.5\nmessage_loss_rate = 0.75\nnetwork_latency = '9s'\nstale_data = '77s'";
     let registry = Registry::new();
     let _bundles = (RaftMetrics::register(&registry), RaftConditionMetrics::register(&registry));
     let monitor =
-        manual_builder(&registry).0.config_file(config_file("moved", text)).start().unwrap();
+        manual_builder(&registry).0.config_file(config_file("moved-raft", text)).start().unwrap();
     for (alert, limit) in [
         ("CommitLatencyHigh", "> 7"),
         ("LeaderFlapping", "> 150"),
@@ -160,29 +181,40 @@ fn a_lost_quorum_pages_beside_an_unrelated_threshold() {
     let monitor = builder.config_file(config_file("quorum", "alerts.cpu = 0.9")).start().unwrap();
     condition.quorum_absent.set(10.0);
     advance(&monitor, &clock, 10);
-    assert_eq!(firing(&monitor), ["RaftNoQuorum"]);
+    assert_eq!(paging(&monitor), ["RaftNoQuorum"]);
     assert_eq!(expressions(&monitor, "RaftClientsUnserved").len(), 1);
 }
 
 #[test]
-fn thresholds_leave_each_page_once_except_those_on_latency() {
-    let [all, kept] = ["", "alerts.disk = 0.5"].map(|text| {
+fn settings_leave_each_alert_once_and_with_its_severity() {
+    let alerts_with = |text: &str| {
         let registry = Registry::new();
         let _raft = (RaftMetrics::register(&registry), RaftConditionMetrics::register(&registry));
         let _others = (HotStuffMetrics::register(&registry), NodeMetrics::register(&registry));
         let builder = manual_builder(&registry).0.config_file(config_file("pages", text));
-        let mut pages = builder.start().unwrap().rules().unwrap().read(|rules| {
-            let rules = rules.status().flat_map(|(_, group, _)| group.rules());
-            let pages = rules.filter(|rule| rule.labels().any(|it| it == ("severity", "critical")));
-            Vec::from_iter(pages.map(|rule| rule.name().to_owned()))
+        let monitor = builder.start().unwrap();
+        assert_eq!(rules_off(&monitor), [""; 0], "{text}");
+        let mut alerts = monitor.rules().unwrap().read(|rules| {
+            let mut alerts = Vec::new();
+            for rule in rules.status().flat_map(|(_, group, _)| group.rules()) {
+                if let Some((_, severity)) = rule.labels().find(|(name, _)| *name == "severity") {
+                    alerts.push(format!("{} {severity}", rule.name()));
+                }
+            }
+            alerts
         });
-        pages.sort();
-        pages
-    });
-    let (replaced, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|it| !kept.contains(it));
-    // The threshold has a warning of the first name.
-    assert_eq!(replaced, ["NodeDiskFull", "RaftReadsSlow", "RaftWritesSlow"]);
-    assert_eq!(kept, others);
+        alerts.sort();
+        alerts
+    };
+    let built_in = alerts_with("");
+    assert!(built_in.iter().any(|alert| alert == "NodeDiskFull critical"), "{built_in:?}");
+    for text in ["alerts.disk = 0.5", "alerts.cpu = 0.5", "rules.files = ['none/*.yml']"] {
+        assert_eq!(alerts_with(text), built_in, "{text}");
+    }
+
+    let mut alerts = alerts_with("[alerts]\nconsensus = 'raft'\nmax_block_time = '1s'");
+    alerts.retain(|alert| alert != "ConsensusBlockTimeHigh critical");
+    assert_eq!(alerts, built_in);
 }
 
 #[test]
@@ -197,7 +229,7 @@ fn a_halt_pages_beside_thresholds_once_it_exceeds_the_block_time() {
     for (seconds, expected) in [(110, &[][..]), (110, &[]), (125, &["HotStuffCommitsStalled"])] {
         blocks.inc();
         advance(&monitor, &clock, seconds);
-        assert_eq!(firing(&monitor), expected);
+        assert_eq!(paging(&monitor), expected);
     }
 }
 

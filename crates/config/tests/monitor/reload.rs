@@ -94,7 +94,8 @@ fn a_broken_or_missing_file_leaves_the_rules_running_and_degrades_health() {
 #[test]
 fn a_running_engine_reloads_its_files() {
     let (config, file) = write_config_and_rules("reload-running", &["Old"]);
-    let builder = Monitor::builder().registry(&Registry::new()).config_file(config);
+    let builder =
+        Monitor::builder().registry(&Registry::new()).process_metrics(false).config_file(config);
     let monitor = builder.start_without_listener().unwrap();
     fs::write(&file, rules(&["New"])).unwrap();
     wait_until("the new rule fires", || firing_names(&monitor) == ["New"]);
@@ -126,7 +127,7 @@ fn a_wildcard_without_files_stands_for_no_rules() {
     let (builder, clock) = manual_builder(&Registry::new());
     let monitor = builder.config_file(&config).start().unwrap();
     let group_count = || monitor.rules().unwrap().read(|rules| rules.status().count());
-    assert_eq!(group_count(), 0, "the rules of bundles do not take their place");
+    assert_eq!(group_count(), 0);
     let directory = config.with_file_name("alert-rules");
     fs::create_dir(&directory).unwrap();
     fs::write(directory.join("a.yml"), rules(&["Added"])).unwrap();
@@ -147,7 +148,8 @@ fn a_wildcard_without_files_stands_for_no_rules() {
 #[cfg(unix)]
 fn a_file_that_was_briefly_a_pipe_is_reloaded() {
     let (config, file) = write_config_and_rules("reload-pipe", &["Old"]);
-    let builder = Monitor::builder().registry(&Registry::new()).config_file(config);
+    let builder =
+        Monitor::builder().registry(&Registry::new()).process_metrics(false).config_file(config);
     let monitor = builder.start_without_listener().unwrap();
     let next = file.with_file_name("next");
     assert!(std::process::Command::new("mkfifo").arg(&next).status().unwrap().success());

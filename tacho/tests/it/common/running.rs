@@ -30,11 +30,13 @@ groups:
 pub const BUILT_IN_RULES: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/../crates/alerting/src/rules/raft.yml");
 
-/// Writes [`election_rule`] to `folder`, and returns the flags that load it and the built-in rules.
+/// Writes [`election_rule`] to `folder`, and returns the flags that load only it and [`BUILT_IN_RULES`].
 pub fn rules(folder: &Path, window: &str) -> Vec<String> {
-    let rules = folder.join("rules.yml");
+    let (rules, config) = (folder.join("rules.yml"), folder.join("only-files.toml"));
     std::fs::write(&rules, election_rule(window)).expect("the file is written");
-    ["--rules", BUILT_IN_RULES, "--rules", &rules.display().to_string()].map(str::to_owned).into()
+    std::fs::write(&config, "rules.keep_built_in = false").expect("the file is written");
+    let (rules, config) = (rules.display().to_string(), config.display().to_string());
+    ["--rules", BUILT_IN_RULES, "--rules", &rules, "--config", &config].map(str::to_owned).into()
 }
 
 /// A `tacho` process that serves a dashboard at `address`. The process receives SIGKILL on drop.

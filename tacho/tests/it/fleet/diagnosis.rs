@@ -188,7 +188,10 @@ fn the_rules_and_alerts_of_the_backend_stay_visible() {
     let file = folder.path().join("rules.yml");
     let ours = [group("c", "Ours", "none"), group("d", "Shared", "none")];
     fs::write(&file, json!({ "groups": ours }).to_string()).expect("the file is written");
-    let fleet = reading(&backend.url, |args| args.rules = vec![file]);
+    let config = folder.path().join("fleet.toml");
+    fs::write(&config, "rules.keep_built_in = false").expect("the file is written");
+    let fleet =
+        reading(&backend.url, |args| (args.config, args.rules) = (Some(config), vec![file]));
 
     wait_for_health(&fleet, "warning", "Theirs is firing");
     assert_eq!(get_text(&fleet, "/health").0, 200);

@@ -193,7 +193,7 @@ impl Comparison {
 }
 
 fn start_fleet(folder: &Path, members: &[Member]) -> Fleet {
-    let mut config = "[engine]\ninterval = \"500ms\"\n".to_owned();
+    let mut config = "rules.keep_built_in = false\n[engine]\ninterval = \"500ms\"\n".to_owned();
     for Member { name, metrics, .. } in members {
         config += &format!(
             "[sources.{name}]\ntype = \"page\"\nurl = \"http://{metrics}/metrics\"\n\

@@ -11,7 +11,7 @@ use crate::rules::sampling::visit;
 use crate::thresholds::{AlertConfig, ConsensusKind};
 use std::time::Duration;
 use tachometer_catalogue::hotstuff2::HotStuffMetrics;
-use tachometer_catalogue::meaning::{is_about_safety, is_irreplaceable};
+use tachometer_catalogue::meaning::is_about_safety;
 use tachometer_catalogue::node::NodeMetrics;
 use tachometer_engine::declare::{Alert, Bundle, Condition};
 use tachometer_query::duration;
@@ -190,27 +190,6 @@ impl AlertConfig {
             None => Condition::Beyond { expression, bound: Bound::Above(value) },
         };
         Alert { condition, ..alert }
-    }
-
-    /// Whether thresholds replace the built-in rule with this name, unless `keep_built_in` is set.
-    #[doc(hidden)]
-    pub fn replaces(rule: &str, pages: bool) -> bool {
-        !is_irreplaceable(rule, pages)
-    }
-
-    /// Removes the alerts that thresholds [replace](Self::replaces). The others may read recorded series.
-    #[doc(hidden)]
-    pub fn remove_replaced(built_in: &mut Vec<RuleFile>) {
-        for file in &mut *built_in {
-            for group in &mut file.groups {
-                group.rules.retain(|rule| {
-                    let pages = group.is_from_bundle && rule.pages();
-                    !rule.is_alert || !AlertConfig::replaces(&rule.name, pages)
-                });
-            }
-            file.groups.retain(|group| !group.rules.is_empty());
-        }
-        built_in.retain(|file| !file.groups.is_empty());
     }
 
     /// Moves the limits of the bundles' alerts in `files` to the thresholds. Alerts on safety, and those
