@@ -221,6 +221,7 @@
 //! | [`MIN_LOAD_RATE`], [`MAX_LOAD_RATE`], [`MAX_NETWORK_NODES`], [`MAX_NETWORK_PARTITIONS`] | The load or network is rejected. | An error |
 //! | [`MAX_TEST_LINES`] in a list of an assertion message | The remaining lines are only counted. | The message |
 //! | [`MAX_WAITED_VALUES`] reported by a wait that times out | The values in the middle are omitted. | The message, `testing::Waited::left_out` |
+//! | [`MAX_SOAK_WINDOWS`] in the report of a soak test | Neighbouring windows are merged, after each has been judged. | The start and end of each window |
 //! | [`MAX_ARTIFACT_EVENTS`] per run | The earliest and the latest events are kept, in equal numbers. | The artifact's `dropped_events` |
 //! | [`MAX_ARTIFACT_READINGS`] of memory usage | Every other reading is dropped, except the first and the latest. | – |
 //! | [`MAX_ARTIFACT_FACTS`] named values (facts) per run | Further facts are dropped. | The artifact's `dropped_facts` |

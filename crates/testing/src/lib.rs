@@ -12,6 +12,7 @@
 //! - [`OpenLoop`], [`ClosedLoop`] and [`Network`] generate load and network conditions from a seed,
 //!   using [`Random`].
 //! - [`Workload`] holds values with exactly known quantiles, for checking a histogram.
+//! - [`Soak`] judges a long run by its progress, latency, errors and memory.
 //! - [`overhead`] measures the cost of instrumentation.
 //! - [`artifact`] (with the `json` feature) writes a run report to a file that stays valid even if
 //!   the process is killed.
@@ -45,6 +46,7 @@ mod network;
 mod overhead;
 mod random;
 mod recorded;
+mod soak;
 mod waiting;
 
 pub use accuracy::{Accuracy, QuantileError, Workload};
@@ -56,6 +58,7 @@ pub use network::{Fate, Link, Network, NetworkBuilder, Partition};
 pub use overhead::{Overhead, overhead};
 pub use random::Random;
 pub use recorded::{Labels, Recorded};
+pub use soak::{Soak, SoakBuilder, SoakReport, SoakWindow};
 pub use waiting::{Waited, try_wait_until, wait_until};
 
 /// Returns an [`InvalidSetting`](tachometer_engine::Error::InvalidSetting) error.

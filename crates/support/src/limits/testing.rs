@@ -20,6 +20,8 @@ pub const MAX_WAITED_VALUES: usize = 24;
 /// long because a debugger or a stalled machine can stop a thread in the middle of an update for a
 /// long time.
 pub const TEST_CUT_TIMEOUT: Duration = Duration::from_secs(60);
+/// The maximum number of windows in the report of a soak test.
+pub const MAX_SOAK_WINDOWS: usize = 512;
 /// The minimum interval between writes of a run artifact. The final result and panics are written
 /// immediately.
 pub const ARTIFACT_PERIOD: Duration = Duration::from_secs(1);

@@ -1,0 +1,93 @@
+//! The settings of a soak test.
+
+use super::Soak;
+use super::limits::{Growth, Limits};
+use super::selector::Selector;
+use crate::{Labels, invalid};
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer_engine::{Error, Snapshot};
+
+/// A builder for a [`Soak`]. By default, the only limit is that operations keep succeeding.
+#[derive(Clone, Debug)]
+#[must_use = "the test does not start until `start` is called"]
+pub struct SoakBuilder {
+    pub(super) latency: Selector,
+    pub(super) errors: Option<Selector>,
+    pub(super) limits: Limits,
+}
+
+impl SoakBuilder {
+    /// Sets the counter of failed operations. The series must exist by the end of the test, even if
+    /// nothing fails.
+    pub fn errors(mut self, counter: &str, labels: Labels<'_>) -> Self {
+        self.errors = Some(Selector::new(counter, labels));
+        self
+    }
+
+    /// Sets the length of a window. The default is 10 seconds.
+    pub fn window(mut self, length: Duration) -> Self {
+        self.limits.window = length;
+        self
+    }
+
+    /// Sets how long memory may grow freely at the start. The default is one minute.
+    pub fn warm_up(mut self, length: Duration) -> Self {
+        self.limits.warm_up = length;
+        self
+    }
+
+    /// Limits the 99th percentile of latency in each window.
+    pub fn max_p99(mut self, latency: Duration) -> Self {
+        self.limits.p99 = Some(latency);
+        self
+    }
+
+    /// Limits the share of operations that fail in each window, from 0 to 1. This requires
+    /// [`SoakBuilder::errors`].
+    pub fn max_error_rate(mut self, share: f64) -> Self {
+        self.limits.error_rate = Some(share);
+        self
+    }
+
+    /// Limits the growth of memory to a share of its size after the warm-up: 0.2 allows 20%. This
+    /// replaces a limit in bytes.
+    pub fn max_memory_growth(mut self, share: f64) -> Self {
+        self.limits.memory_growth = Some(Growth::Share(share));
+        self
+    }
+
+    /// Limits the growth of memory after the warm-up, in bytes. This replaces a limit that is a
+    /// share.
+    pub fn max_memory_growth_bytes(mut self, bytes: u64) -> Self {
+        self.limits.memory_growth = Some(Growth::Bytes(bytes));
+        self
+    }
+
+    /// Starts the test at the time of `snapshot`. Earlier operations do not count.
+    ///
+    /// # Errors
+    /// Returns an error if the window is zero, a share is out of range, or the error rate is
+    /// limited without a counter of errors.
+    pub fn start(self, snapshot: &Arc<Snapshot>) -> Result<Soak, Error> {
+        if self.limits.window.is_zero() {
+            return invalid("window", "it must be longer than zero".to_owned());
+        }
+        if let Some(share) = self.limits.error_rate {
+            if !(0.0..=1.0).contains(&share) {
+                return invalid("max_error_rate", format!("{share} is not between 0 and 1"));
+            }
+            if self.errors.is_none() {
+                let reason = "name the counter of failed operations with `errors`";
+                return invalid("max_error_rate", reason.to_owned());
+            }
+        }
+        if let Some(Growth::Share(share)) = self.limits.memory_growth
+            && !(0.0..f64::INFINITY).contains(&share)
+        {
+            let reason = format!("{share} is not a finite number of 0 or more");
+            return invalid("max_memory_growth", reason);
+        }
+        Ok(Soak::new(self, snapshot))
+    }
+}
