@@ -1,7 +1,7 @@
 //! The contents of an artifact (the report of a test run), and their rendering as JSON.
 
 use super::read::{Event, Reading};
-use crate::ProcessMemory;
+use crate::{ProcessMemory, SoakWindow};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
@@ -117,6 +117,7 @@ pub(super) struct Contents {
     /// oldest one in this queue.
     last_events: VecDeque<Event>,
     dropped_events: u64,
+    pub(super) windows: Vec<SoakWindow>,
     pub(super) metrics: Option<Arc<Snapshot>>,
     encoder: JsonEncoder,
 }
@@ -143,6 +144,7 @@ impl Contents {
             first_events: Vec::new(),
             last_events: VecDeque::new(),
             dropped_events: 0,
+            windows: Vec::new(),
             metrics: None,
             encoder: JsonEncoder::new(),
         }
@@ -252,6 +254,10 @@ impl Contents {
         for (name, value) in fields {
             bytes.extend_from_slice(format!(",\n\"{name}\":{value}").as_bytes());
         }
+        if !self.windows.is_empty() {
+            let windows: Value = self.windows.iter().map(window_json).collect();
+            bytes.extend_from_slice(format!(",\n\"windows\":{windows}").as_bytes());
+        }
 
         // Allow 64 bytes for the remaining field names and punctuation.
         let remaining_bytes = metrics.as_ref().map_or(0, Vec::len) + 64;
@@ -265,6 +271,17 @@ impl Contents {
         bytes.extend_from_slice(b"}\n");
         bytes
     }
+}
+
+fn window_json(window: &SoakWindow) -> Value {
+    json!({
+        "start_ns": nanos_json(window.start),
+        "end_ns": nanos_json(window.end),
+        "succeeded": integer_json(window.succeeded),
+        "failed": integer_json(window.failed),
+        "p99_ns": window.p99.map_or(Value::Null, nanos_json),
+        "resident_bytes": window.resident_bytes.map_or(Value::Null, integer_json),
+    })
 }
 
 fn nanos_json(duration: Duration) -> Value {

@@ -41,6 +41,7 @@
 //! | `facts` | An object whose values are strings, numbers or booleans |
 //! | `memory` | A list of objects with `at_ns`, `resident_bytes`, `virtual_bytes` and `threads` |
 //! | `events` | A list of objects with `at_ns`, `name` and `text` |
+//! | `windows` | Only for a soak test: a list of objects with `start_ns`, `end_ns`, `succeeded`, `failed`, and `p99_ns` and `resident_bytes`, which may be `null` |
 //! | `dropped_events`, `dropped_facts`, `failed_writes` | Counts of what could not be kept or written |
 //! | `metrics_left_out` | Whether the metrics were omitted because of their size |
 //! | `metrics` | The output of [`JsonEncoder`](tachometer_export::JsonEncoder), with lossless histograms, or `null` |

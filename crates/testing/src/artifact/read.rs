@@ -3,7 +3,7 @@
 
 use super::contents::{FORMAT, Fact, Status};
 use super::file::io_error;
-use crate::ProcessMemory;
+use crate::{ProcessMemory, SoakWindow};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::Path;
@@ -84,20 +84,16 @@ impl Run {
     /// Returns an error if the file cannot be read or [`Run::parse`] fails. The error includes the
     /// path.
     pub fn read(path: impl AsRef<Path>) -> Result<Run, Error> {
-        let path = path.as_ref();
-        let bytes = File::open(path).and_then(|file| read_at_most(file, MAX_JSON_BYTES));
-        let bytes = bytes.map_err(|error| io_error("read", path, &error))?;
-        let bytes = bytes.ok_or_else(|| Error::Unreadable {
-            what: FILE_KIND,
-            at: format!("{}, its end", path.display()),
-            reason: format!("the file is too large; the limit is {MAX_JSON_BYTES} bytes"),
-        })?;
-        Run::parse(&bytes).map_err(|error| match error {
-            Error::Unreadable { what, at, reason } => {
-                Error::Unreadable { what, at: format!("{}, {at}", path.display()), reason }
-            }
-            other => other,
-        })
+        read_file(path.as_ref(), Run::parse)
+    }
+
+    /// Like [`Run::read`], but also returns the windows of a soak test. The list is empty if the
+    /// run [stored](super::Artifact::windows) none.
+    ///
+    /// # Errors
+    /// See [`Run::read`]. Also returns an error if a window is malformed.
+    pub fn read_with_windows(path: impl AsRef<Path>) -> Result<(Run, Vec<SoakWindow>), Error> {
+        read_file(path.as_ref(), |bytes| Ok((Run::parse(bytes)?, parse_windows(bytes)?)))
     }
 
     /// Parses the contents of an artifact file. Unknown fields are ignored, and a byte order mark
@@ -148,6 +144,41 @@ impl Run {
             metrics: root.optional("metrics").map(|node| read_snapshot(&node)).transpose()?,
         })
     }
+}
+
+/// Reads the file at `path` and parses it. Errors include the path.
+fn read_file<T>(path: &Path, parse: impl FnOnce(&[u8]) -> Result<T, Error>) -> Result<T, Error> {
+    let bytes = File::open(path).and_then(|file| read_at_most(file, MAX_JSON_BYTES));
+    let bytes = bytes.map_err(|error| io_error("read", path, &error))?;
+    let bytes = bytes.ok_or_else(|| Error::Unreadable {
+        what: FILE_KIND,
+        at: format!("{}, its end", path.display()),
+        reason: format!("the file is too large; the limit is {MAX_JSON_BYTES} bytes"),
+    })?;
+    parse(&bytes).map_err(|error| match error {
+        Error::Unreadable { what, at, reason } => {
+            Error::Unreadable { what, at: format!("{}, {at}", path.display()), reason }
+        }
+        other => other,
+    })
+}
+
+fn parse_windows(bytes: &[u8]) -> Result<Vec<SoakWindow>, Error> {
+    let value = node::parse(bytes, FILE_KIND)?;
+    let root = Node::root(&value, FILE_KIND);
+    let Some(windows) = root.optional("windows") else { return Ok(Vec::new()) };
+    windows.read_items(|node| parse_window(&node))
+}
+
+fn parse_window(node: &Node<'_>) -> Result<SoakWindow, Error> {
+    Ok(SoakWindow {
+        start: node.field("start_ns")?.time()?,
+        end: node.field("end_ns")?.time()?,
+        succeeded: node.field("succeeded")?.unsigned()?,
+        failed: node.field("failed")?.unsigned()?,
+        p99: node.optional("p99_ns").map(|p99| p99.time()).transpose()?,
+        resident_bytes: node.optional("resident_bytes").map(|size| size.unsigned()).transpose()?,
+    })
 }
 
 fn parse_status(node: &Node<'_>) -> Result<Status, Error> {

@@ -10,7 +10,7 @@
 
 use super::contents::{Contents, Fact, Status};
 use super::{file, panics};
-use crate::ProcessMemory;
+use crate::{ProcessMemory, SoakReport};
 use crossbeam_channel::{Receiver, Sender, bounded, select};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -209,6 +209,12 @@ impl Artifact {
     /// Sets the run's metrics, replacing the previous snapshot.
     pub fn metrics(&self, snapshot: &Arc<Snapshot>) {
         self.shared.update(|contents, _| contents.metrics = Some(snapshot.clone()));
+    }
+
+    /// Stores the windows of a soak test, replacing earlier ones. This does not change the status
+    /// of the run. [`Run::read_with_windows`](super::Run::read_with_windows) reads them back.
+    pub fn windows(&self, report: &SoakReport) {
+        self.shared.update(|contents, _| contents.windows = report.windows().to_vec());
     }
 
     /// Returns the number of panics, including caught ones, on the creating thread since the run

@@ -1,5 +1,5 @@
-//! Tests of the test utilities: collectors, assertions, waits, load, networks, accuracy and run
-//! artifacts.
+//! Tests of the test utilities: collectors, assertions, waits, load, networks, accuracy, soak tests
+//! and run artifacts.
 
 #![cfg(target_os = "linux")]
 
@@ -12,6 +12,7 @@ mod locations;
 mod networks;
 mod overhead;
 mod random;
+mod soaks;
 mod waits;
 
 use std::path::PathBuf;
