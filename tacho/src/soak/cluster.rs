@@ -28,9 +28,9 @@ pub trait SoakCluster: System {
     /// The name used by `--workload` and in the artifact (the file of the run's results).
     const NAME: &'static str;
 
-    /// The largest payload of an operation. A payload is a random number in `0..=MAX_PAYLOAD`,
-    /// which the [`Writer`] uses as a key or a value.
-    const MAX_PAYLOAD: u64;
+    /// Returns the largest payload of an operation. A payload is a random number from 0 to this
+    /// one, which the [`Writer`] uses as a key or a value.
+    fn max_payload(settings: &Settings) -> u64;
 
     /// Settings to record in the artifact, in addition to clients and faults.
     fn facts(_: &SoakArgs) -> Vec<(&'static str, Fact)> {
@@ -85,7 +85,7 @@ impl<S: SoakCluster> Workload for ClusterWorkload<S> {
         let mut clients = JoinSet::new();
         let count = settings.clients.unwrap_or(DEFAULT_CLIENTS);
         for number in 0..count {
-            let payloads = Values::uniform(0, S::MAX_PAYLOAD)?;
+            let payloads = Values::uniform(0, S::max_payload(settings))?;
             let schedule =
                 Schedule::new(settings.seed, number.into(), count, settings.rate, payloads)?;
             let writer = system.writer(number);

@@ -14,8 +14,10 @@ use crate::system::RunContext;
 impl SoakCluster for Cluster {
     const NAME: &'static str = "hotstuff";
 
-    // `Values::uniform` cannot cover all 2^64 values.
-    const MAX_PAYLOAD: u64 = u64::MAX - 1;
+    fn max_payload(_: &Settings) -> u64 {
+        // `Values::uniform` cannot cover all 2^64 values.
+        u64::MAX - 1
+    }
 
     async fn start_for_soak(settings: &Settings) -> anyhow::Result<Self> {
         Cluster::start(ClusterConfig { metrics: Some(settings.registry().clone()) }).await
