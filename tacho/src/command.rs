@@ -44,7 +44,7 @@ pub fn run(command: &Command) -> anyhow::Result<ExitCode> {
 
 /// Runs a soak test and prints its report. Returns an error if the test failed.
 fn soak(args: &SoakArgs) -> anyhow::Result<()> {
-    let report = run::runtime(args.workers)?.block_on(soak::run(args))?;
+    let report = soak::run(args)?;
     print(&report, args.json)?;
     match &report.status {
         Verdict::Failed => bail!("the soak failed: {}", report.error_message()),

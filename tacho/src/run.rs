@@ -251,7 +251,7 @@ impl StopSignals {
 
 /// Sleeps for `duration` plus the time in which the process is paused, so that a pause cannot use
 /// up a run.
-async fn sleep_excluding_pauses(duration: Duration) {
+pub(crate) async fn sleep_excluding_pauses(duration: Duration) {
     let mut now = Instant::now();
     let mut end = now + duration;
     while now < end {

@@ -17,7 +17,7 @@ pub enum ArtifactCommand {
     Show {
         /// The file that the run wrote with `--artifact`.
         file: PathBuf,
-        /// List every series separately, including the engine's own metrics.
+        /// List every window and series separately, including the engine's own metrics.
         #[arg(long)]
         all: bool,
     },
@@ -44,7 +44,10 @@ pub enum ArtifactCommand {
 pub fn run(command: &ArtifactCommand) -> anyhow::Result<String> {
     Ok(match command {
         ArtifactCommand::Pack { directory, file } => pack(directory, file)?,
-        ArtifactCommand::Show { file, all } => show::show(&Run::read(file)?, *all),
+        ArtifactCommand::Show { file, all } => {
+            let (run, windows) = Run::read_with_windows(file)?;
+            show::show(&run, &windows, *all)
+        }
         ArtifactCommand::Diff { before, after, all } => {
             diff::diff(&Run::read(before)?, &Run::read(after)?, *all)
         }

@@ -3,21 +3,25 @@
 use std::fmt::Write as _;
 
 use tachometer::Unit;
+use tachometer::testing::SoakWindow;
 use tachometer::testing::artifact::{Fact, Run, Status};
 
 use super::rows::{Row, per_second, quantile, rows};
 use crate::report::format_value;
+use crate::soak::windows::{Window, write_windows};
 use crate::terminal::escape;
 use crate::text::{format_duration, format_integer, format_mebibytes};
 
 /// The number of events shown from each end of a run, without `--all`.
 const EVENTS_PER_END: usize = 20;
 
-/// Formats the results of a run. With `show_all`, every series and every event is listed.
-pub fn show(run: &Run, show_all: bool) -> String {
+/// Formats the results of a run. With `show_all`, every window, series and event is listed.
+pub fn show(run: &Run, windows: &[SoakWindow], show_all: bool) -> String {
+    let windows: Vec<Window> = windows.iter().map(Window::new).collect();
     let mut out = String::new();
     // Writing to a `String` cannot fail.
     let _ = write_heading(&mut out, run);
+    let _ = write_windows(&mut out, &windows, show_all);
     let _ = write_memory(&mut out, run);
     let _ = write_metrics(&mut out, run, show_all);
     let _ = write_events(&mut out, run, show_all);

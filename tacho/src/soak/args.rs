@@ -5,12 +5,27 @@ use std::time::Duration;
 
 use anyhow::bail;
 use clap::{Args, ValueEnum};
+use tachometer::testing::SoakBuilder;
 
 use super::faults;
-use super::limits::{Growth, Limits};
+use super::growth::Growth;
+use super::operations;
 use crate::hotstuff::fault;
 use crate::raft::config::LogKind;
 use crate::text::duration;
+
+/// The length of a window, unless the rate is too low for it.
+const DEFAULT_WINDOW: Duration = Duration::from_secs(10);
+
+/// The shortest window. A run is observed once per second.
+const MIN_WINDOW: Duration = Duration::from_secs(1);
+
+/// The mean number of operations that must be due in a window. With random arrivals, one in 500
+/// million windows is then empty by chance.
+const MIN_OPERATIONS_PER_WINDOW: f64 = 20.0;
+
+/// The longest time for which memory may grow freely.
+const MAX_WARM_UP: Duration = Duration::from_secs(60);
 
 /// The workload of a soak test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -67,15 +82,22 @@ pub struct SoakArgs {
     #[arg(long, value_name = "FOLDER")]
     pub folder: Option<PathBuf>,
 
-    /// Fail if resident memory grows by more than this after warm-up, such as `20%` or `64MiB`.
+    /// The length of the windows in which errors and latency are judged. The run fails if no
+    /// operation succeeds for this long [default: 10s, or the time for 20 operations at a lower
+    /// rate].
+    #[arg(long, value_name = "DURATION", value_parser = duration, allow_hyphen_values = true)]
+    pub window: Option<Duration>,
+
+    /// Fail if the trend of resident memory after warm-up rises by more than this, such as `20%` or
+    /// `64MiB`.
     #[arg(long, value_name = "GROWTH", allow_hyphen_values = true)]
     pub max_memory_growth: Option<Growth>,
 
-    /// Fail if the error rate exceeds this, such as `0.1%` or `0.001`.
+    /// Fail if the error rate of a window exceeds this, such as `0.1%` or `0.001`.
     #[arg(long, value_name = "SHARE", value_parser = share, allow_hyphen_values = true)]
     pub max_error_rate: Option<f64>,
 
-    /// Fail if the 99th percentile latency exceeds this, such as `20ms`.
+    /// Fail if the 99th percentile latency of a window exceeds this, such as `20ms`.
     #[arg(long, value_name = "DURATION", value_parser = duration, allow_hyphen_values = true)]
     pub max_p99: Option<Duration>,
 
@@ -116,15 +138,43 @@ impl SoakArgs {
                 "--faults must be {longest} or less for hotstuff, or the replica cannot catch up"
             );
         }
+        if self.window() < self.shortest_window() {
+            let shortest = humantime::format_duration(self.shortest_window());
+            bail!("--window must be at least {shortest}, or it may have no operation by chance");
+        }
         Ok(())
     }
 
-    /// Returns the limits that the run must stay within.
-    pub fn limits(&self) -> Limits {
-        Limits {
-            memory_growth: self.max_memory_growth,
-            error_rate: self.max_error_rate,
-            p99: self.max_p99,
+    /// Returns the length of a window.
+    pub fn window(&self) -> Duration {
+        self.window.unwrap_or(DEFAULT_WINDOW.max(self.shortest_window()))
+    }
+
+    fn shortest_window(&self) -> Duration {
+        match self.rate {
+            Some(rate) => Duration::from_secs_f64((MIN_OPERATIONS_PER_WINDOW / rate).ceil()),
+            None => MIN_WINDOW,
+        }
+    }
+
+    /// Returns the time for which memory may grow freely.
+    pub fn warm_up(&self) -> Duration {
+        MAX_WARM_UP.min(self.duration / 10)
+    }
+
+    /// Returns a soak test with the limits of these flags.
+    pub fn limits(&self) -> SoakBuilder {
+        let mut builder = operations::soak_builder().window(self.window()).warm_up(self.warm_up());
+        if let Some(latency) = self.max_p99 {
+            builder = builder.max_p99(latency);
+        }
+        if let Some(share) = self.max_error_rate {
+            builder = builder.max_error_rate(share);
+        }
+        match self.max_memory_growth {
+            Some(Growth::Share(share)) => builder.max_memory_growth(share),
+            Some(Growth::Bytes(bytes)) => builder.max_memory_growth_bytes(bytes),
+            None => builder,
         }
     }
 }

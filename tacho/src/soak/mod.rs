@@ -2,22 +2,24 @@
 //! growth, errors or latency. A random seed determines the load and the injected faults.
 //!
 //! A [`workload::Workload`] generates the load and records each operation in
-//! [`operations::Operations`]. `run` starts any workload, checks it regularly and stops it.
-//! [`cluster`] has the code shared by the cluster workloads, [`limits`] checks the limits, and
-//! [`faults`] plans the Raft faults.
+//! [`operations::Operations`]. [`runner`] runs it on threads of its own, while `run` observes it
+//! and has [`tachometer::testing::Soak`] judge it. [`cluster`] has the code shared by the cluster
+//! workloads, and [`faults`] plans the Raft faults.
 
 pub mod args;
 pub mod cluster;
 pub mod faults;
+pub mod growth;
 pub mod hotstuff;
-pub mod limits;
 pub mod operations;
 pub mod progress;
 pub mod raft;
 pub mod record;
 pub mod report;
 pub mod run;
+pub mod runner;
 pub mod schedule;
+pub mod windows;
 pub mod workload;
 
 pub use args::SoakArgs;

@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
+use tachometer::testing::{Soak, SoakBuilder};
 use tachometer::{Counter, EnumFamily, Error, Histogram, Registry, Snapshot, Unit};
-
-use super::limits::Results;
 
 tachometer::labels! {
     /// The outcome of an operation.
@@ -42,10 +41,20 @@ impl Operations {
     }
 }
 
-/// Reads the operation counts and latency from a snapshot. [`Results::memory`] is left as `None`.
-pub fn results(snapshot: &Snapshot) -> Results {
+/// Returns a builder for a soak test that judges these metrics.
+pub fn soak_builder() -> SoakBuilder {
+    Soak::builder(LATENCY, &[]).errors(TOTAL, &[("result", "failed")])
+}
+
+/// The numbers of operations since the start of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Totals {
+    pub succeeded: u64,
+    pub failed: u64,
+}
+
+/// Reads the numbers of operations from a snapshot.
+pub fn totals(snapshot: &Snapshot) -> Totals {
     let count = |result| snapshot.counter_with(TOTAL, &[("result", result)]).unwrap_or(0);
-    let latency = snapshot.histogram(LATENCY).ok();
-    let p99 = latency.and_then(|latency| latency.quantile_duration(0.99));
-    Results { succeeded: count("ok"), failed: count("failed"), p99, memory: None }
+    Totals { succeeded: count("ok"), failed: count("failed") }
 }

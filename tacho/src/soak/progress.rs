@@ -2,7 +2,11 @@
 
 use std::time::Duration;
 
-use crate::text::{format_duration, format_integer, format_mebibytes};
+use tachometer::Snapshot;
+use tachometer::testing::ProcessMemory;
+
+use super::operations::{LATENCY, totals};
+use crate::text::{format_duration, format_integer, format_mebibytes, rate};
 
 /// The width of the bar, in characters.
 const WIDTH: usize = 24;
@@ -19,6 +23,26 @@ pub struct Progress {
     /// The number of failed operations since the start of the run.
     pub failed: u64,
     pub resident_bytes: Option<u64>,
+}
+
+/// Computes the values of a progress line. The rate and latency cover the time since `previous`.
+pub fn measure(
+    previous: &Snapshot,
+    snapshot: &Snapshot,
+    elapsed: Duration,
+    total_duration: Duration,
+) -> Progress {
+    let delta = snapshot.since(previous);
+    let latency = delta.histogram(LATENCY).ok();
+    let (before, now) = (totals(previous), totals(snapshot));
+    Progress {
+        elapsed,
+        total_duration,
+        per_second: rate(now.succeeded.saturating_sub(before.succeeded), delta.span()),
+        p99: latency.and_then(|latency| latency.quantile_duration(0.99)),
+        failed: now.failed,
+        resident_bytes: ProcessMemory::read().map(|memory| memory.resident_bytes),
+    }
 }
 
 /// Formats a progress line.

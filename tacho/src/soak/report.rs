@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 use tachometer::testing::ProcessMemory;
 
+use super::windows::{Window, write_windows};
 use crate::summary::{Distribution, write_distributions, write_events, write_facts};
 use crate::text::{format_duration, format_integer, format_mebibytes};
 use crate::timeline::{TimedEvent, as_seconds};
@@ -49,6 +50,8 @@ pub struct Report {
     pub seed: u64,
     pub status: Verdict,
     pub errors: Vec<String>,
+    /// The limits that could not be checked.
+    pub warnings: Vec<String>,
     #[serde(serialize_with = "as_seconds", rename = "seconds")]
     pub duration: Duration,
     pub operations: u64,
@@ -57,6 +60,7 @@ pub struct Report {
     pub per_second: f64,
     /// The latency of successful operations, or `None` if there were none.
     pub latency: Option<Distribution>,
+    pub windows: Vec<Window>,
     pub memory: Vec<MemoryReading>,
     pub events: Vec<TimedEvent>,
     /// The number of events dropped because the timeline was full.
@@ -82,6 +86,9 @@ impl fmt::Display for Report {
         for error in &self.errors {
             writeln!(f, "  {error}")?;
         }
+        for warning in &self.warnings {
+            writeln!(f, "  warning: {warning}")?;
+        }
         let rows = [
             ("duration", format_duration(self.duration)),
             ("operations", format_integer(self.operations)),
@@ -91,6 +98,7 @@ impl fmt::Display for Report {
         ];
         write_facts(f, rows)?;
         write_distributions(f, self.latency.as_slice())?;
+        write_windows(f, &self.windows, false)?;
         writeln!(f, "\n{:<12}{:>14}{:>14}{:>10}", "memory", "resident", "virtual", "threads")?;
         let count = self.memory.len();
         let step = count.div_ceil(MEMORY_ROWS);
@@ -122,12 +130,14 @@ mod tests {
             seed: 42,
             status: Verdict::Failed,
             errors: vec!["too slow".to_owned(), "too large".to_owned()],
+            warnings: vec!["too short".to_owned()],
             duration: Duration::from_secs(60),
             operations: 60_006,
             succeeded: 60_000,
             failed: 6,
             per_second: 1_000.0,
             latency: None,
+            windows: Vec::new(),
             memory: vec![reading(0, 10), reading(60, 12)],
             events: Vec::new(),
             dropped_events: 0,
@@ -136,6 +146,7 @@ mod tests {
 soak of raft, seed 42: failed
   too slow
   too large
+  warning: too short
   duration                            60.0 s
   operations                          60,006
   succeeded                           60,000

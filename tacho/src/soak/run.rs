@@ -1,68 +1,63 @@
-//! The main loop of a soak test, shared by all workloads.
+//! Observes the workload of a soak test and reports on it. Every wait for the workload has a
+//! timeout, so a run ends with a report even if the workload hangs.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::Context;
-use tachometer::testing::ProcessMemory;
+use anyhow::{Context, anyhow, bail};
 use tachometer::testing::artifact::{Artifact, ArtifactBuilder};
+use tachometer::testing::{ProcessMemory, Soak};
 use tachometer::{Engine, Registry, Snapshot};
-use tokio::time::MissedTickBehavior;
 
 use super::args::{SoakArgs, WorkloadKind};
 use super::cluster::ClusterWorkload;
-use super::limits::{Limits, Results};
-use super::operations::{LATENCY, Operations, results};
-use super::progress::{self, Progress};
+use super::operations::{LATENCY, Operations, totals};
+use super::progress;
 use super::record::RecordWorkload;
 use super::report::{MemoryReading, Report, Verdict};
+use super::runner::Runner;
+use super::windows::Window;
 use super::workload::{Settings, Workload};
-use crate::run::{StopReason, wait_for_stop};
+use crate::run::{StopReason, StopSignals, sleep_excluding_pauses};
 use crate::status_line::StatusPrinter;
 use crate::terminal;
 use crate::text::rate;
-use crate::timeline::Timeline;
+use crate::timeline::{TimedEvent, Timeline};
 use crate::{hotstuff, raft, report};
 
-/// The interval between checks of the workload.
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The interval between observations of the run.
+const OBSERVATION_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The interval between memory readings and limit checks.
-const LIMIT_CHECK_INTERVAL: Duration = Duration::from_secs(60);
+/// The interval between the memory readings that the report lists.
+const MEMORY_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The maximum interval between progress lines when standard error is not a terminal.
 const MAX_LINE_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The maximum time before the baseline for memory growth is read.
-const MAX_WARM_UP: Duration = Duration::from_secs(60);
-
 /// The maximum number of memory readings kept for the report.
 const MAX_MEMORY_READINGS: usize = 2_000;
 
-/// Runs a soak test. An exceeded limit appears in the report, not as an error.
-pub async fn run(args: &SoakArgs) -> anyhow::Result<Report> {
+/// The run fails if the last write of the artifact takes longer than this.
+const ARTIFACT_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Runs a soak test. A failure of the workload or an exceeded limit appears in the report, not as
+/// an error.
+pub fn run(args: &SoakArgs) -> anyhow::Result<Report> {
     args.check()?;
     match args.workload {
-        WorkloadKind::Raft => soak::<ClusterWorkload<raft::cluster::Cluster>>(args).await,
-        WorkloadKind::HotStuff => soak::<ClusterWorkload<hotstuff::cluster::Cluster>>(args).await,
-        WorkloadKind::Record => soak::<RecordWorkload>(args).await,
+        WorkloadKind::Raft => run_workload::<ClusterWorkload<raft::cluster::Cluster>>(args),
+        WorkloadKind::HotStuff => run_workload::<ClusterWorkload<hotstuff::cluster::Cluster>>(args),
+        WorkloadKind::Record => run_workload::<RecordWorkload>(args),
     }
 }
 
-/// The state of a soak test, apart from its workload.
-struct Soak<'a> {
-    args: &'a SoakArgs,
-    seed: u64,
-    engine: Arc<Engine>,
-    timeline: Arc<Timeline>,
-    /// The file to which the results are written during the run, if `--artifact` was given.
-    artifact: Option<Artifact>,
-    limits: Limits,
-    memory: Vec<MemoryReading>,
-    /// Resident memory after warm-up, in bytes.
-    baseline_memory: Option<u64>,
-    /// The number of timeline events already reported.
-    reported_events: usize,
+fn run_workload<W: Workload>(args: &SoakArgs) -> anyhow::Result<Report> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = runtime.context("cannot start a runtime")?;
+    let result = runtime.block_on(soak::<W>(args));
+    // Dropping the runtime would wait for a write of the artifact that hangs.
+    runtime.shutdown_background();
+    result
 }
 
 async fn soak<W: Workload>(args: &SoakArgs) -> anyhow::Result<Report> {
@@ -73,28 +68,21 @@ async fn soak<W: Workload>(args: &SoakArgs) -> anyhow::Result<Report> {
         Some(file) => Some(artifact_builder::<W>(args, seed).create(file)?),
         None => None,
     };
-    let (settings, workload) = match start_workload::<W>(args, seed).await {
-        Ok(started) => started,
-        Err(error) => {
-            if let Some(artifact) = artifact {
-                artifact.fail(format!("{error:#}"))?;
-            }
-            return Err(error);
-        }
-    };
-    let Settings { engine, timeline, .. } = settings;
-    let soak = Soak {
+    let mut signals = StopSignals::listen()?;
+    let settings = settings::<W>(args, seed)?;
+    let mut observer = Observer {
         args,
         seed,
-        engine,
-        timeline,
+        engine: settings.engine.clone(),
+        timeline: settings.timeline.clone(),
         artifact,
-        limits: args.limits(),
+        soak: args.limits().start(&settings.engine.refresh())?,
         memory: Vec::new(),
-        baseline_memory: None,
         reported_events: 0,
     };
-    soak.run_workload(workload).await
+    let mut runner = Runner::spawn::<W>(settings, args.workers)?;
+    let watch_result = observer.watch::<W>(&mut runner, &mut signals).await;
+    Ok(observer.finish::<W>(runner, watch_result).await)
 }
 
 /// Picks a seed for a run without `--seed`.
@@ -107,6 +95,7 @@ fn random_seed() -> u64 {
 fn artifact_builder<W: Workload>(args: &SoakArgs, seed: u64) -> ArtifactBuilder {
     let mut builder = Artifact::builder(format!("soak {}", W::NAME)).seed(seed).watch_process();
     builder = builder.fact("for", humantime::format_duration(args.duration).to_string());
+    builder = builder.fact("window", humantime::format_duration(args.window()).to_string());
     builder = builder.fact("workers", u32::from(args.workers));
     for (name, fact) in W::facts(args) {
         builder = builder.fact(name, fact);
@@ -117,11 +106,11 @@ fn artifact_builder<W: Workload>(args: &SoakArgs, seed: u64) -> ArtifactBuilder 
     builder.fact("version", env!("CARGO_PKG_VERSION"))
 }
 
-async fn start_workload<W: Workload>(args: &SoakArgs, seed: u64) -> anyhow::Result<(Settings, W)> {
+fn settings<W: Workload>(args: &SoakArgs, seed: u64) -> anyhow::Result<Settings> {
     let registry = Registry::new();
     let engine = Engine::builder().registry(&registry).label("workload", W::NAME);
     let engine = Arc::new(engine.start().context("cannot start the engine")?);
-    let settings = Settings {
+    Ok(Settings {
         seed,
         clients: args.clients,
         rate: args.rate,
@@ -131,33 +120,112 @@ async fn start_workload<W: Workload>(args: &SoakArgs, seed: u64) -> anyhow::Resu
         operations: Operations::register(&registry)?,
         engine,
         timeline: Arc::new(Timeline::begin()),
-    };
-    let workload = W::start(&settings).await?;
-    Ok((settings, workload))
+    })
 }
 
-impl Soak<'_> {
-    async fn run_workload<W: Workload>(mut self, mut workload: W) -> anyhow::Result<Report> {
-        let watch_result = self.watch(&mut workload).await;
-        let duration = self.timeline.elapsed();
-        // Read the memory usage first, because stopping the workload frees some memory.
-        self.read_memory();
-        let stop_result = workload.stop().await;
-        let last_snapshot = self.engine.stop();
-        self.report_events();
-        let results = self.results(&last_snapshot);
+/// The state of a soak test, apart from its workload.
+struct Observer<'a> {
+    args: &'a SoakArgs,
+    seed: u64,
+    engine: Arc<Engine>,
+    timeline: Arc<Timeline>,
+    /// The file to which the results are written during the run, if `--artifact` was given.
+    artifact: Option<Artifact>,
+    soak: Soak,
+    memory: Vec<MemoryReading>,
+    /// The number of timeline events already reported.
+    reported_events: usize,
+}
 
-        let was_interrupted = matches!(watch_result, Ok(StopReason::Interrupted));
-        let mut errors = watch_result.err().unwrap_or_default();
-        if let Err(error) = stop_result {
+impl Observer<'_> {
+    /// Waits for the workload to start, and observes it until the run ends. Returns `None` if a
+    /// failure ends the run, which the runner or the soak test then reports.
+    async fn watch<W: Workload>(
+        &mut self,
+        runner: &mut Runner,
+        signals: &mut StopSignals,
+    ) -> anyhow::Result<Option<StopReason>> {
+        tokio::select! {
+            has_started = runner.wait_for_start() => {
+                if !has_started {
+                    return Ok(None);
+                }
+            }
+            reason = signals.wait(Some(W::START_TIMEOUT)) => {
+                if reason == StopReason::Elapsed {
+                    bail!("the workload did not start within {:?}", W::START_TIMEOUT);
+                }
+                return Ok(Some(reason));
+            }
+        }
+        // Start again, so that the time until now does not count as a stall.
+        self.soak = self.args.limits().start(&self.engine.refresh())?;
+        Ok(self.watch_load(runner, signals).await)
+    }
+
+    async fn watch_load(
+        &mut self,
+        runner: &Runner,
+        signals: &mut StopSignals,
+    ) -> Option<StopReason> {
+        let total_duration = self.args.duration;
+        let printer = StatusPrinter::stderr();
+        let line_interval = (total_duration / 10).clamp(OBSERVATION_INTERVAL, MAX_LINE_INTERVAL);
+        let end = signals.wait(Some(total_duration));
+        tokio::pin!(end);
+        self.read_memory();
+        let mut previous = self.engine.snapshot();
+        let mut next_reading = self.args.warm_up();
+        let mut next_line = Duration::ZERO;
+
+        let reason = loop {
+            // The workload gets a full interval even if the process is paused, so that the pause
+            // does not look like a stall.
+            tokio::select! {
+                biased;
+                () = sleep_excluding_pauses(OBSERVATION_INTERVAL) => {}
+                reason = &mut end => break Some(reason),
+            }
+            let snapshot = self.observe();
+            let elapsed = self.timeline.elapsed();
+            if elapsed >= next_reading {
+                next_reading = elapsed + MEMORY_INTERVAL;
+                self.read_memory();
+            }
+            let events = self.report_events();
+            if printer.overwrites() || elapsed >= next_line || !events.is_empty() {
+                let progress = progress::measure(&previous, &snapshot, elapsed, total_duration);
+                printer.show(&events, &progress::line(&progress));
+                next_line = elapsed + line_interval;
+                previous = snapshot;
+            }
+            if self.soak.has_failed() || runner.has_failed() {
+                break None;
+            }
+        };
+        printer.finish();
+        reason
+    }
+
+    /// Stops the workload, and completes the report and the artifact.
+    async fn finish<W: Workload>(
+        mut self,
+        runner: Runner,
+        watch_result: anyhow::Result<Option<StopReason>>,
+    ) -> Report {
+        // Judge the run first, because stopping the workload ends its progress and frees memory.
+        let duration = self.timeline.elapsed();
+        self.observe();
+        self.read_memory();
+        let judged = self.soak.report();
+
+        let was_interrupted = matches!(watch_result, Ok(Some(StopReason::Interrupted)));
+        let mut errors = Vec::new();
+        if let Err(error) = watch_result {
             errors.push(format!("{error:#}"));
         }
-        if errors.is_empty() {
-            errors = self.limits.violations(&results);
-        }
-        if results.succeeded == 0 {
-            errors.push(format!("no operation succeeded in {duration:.1?}"));
-        }
+        errors.extend(runner.stop(W::STOP_TIMEOUT).await);
+        errors.extend_from_slice(judged.failures());
         if let Some(panics @ 1..) = self.artifact.as_ref().map(Artifact::panics) {
             errors.push(format!("{panics} threads panicked; their messages are in the artifact"));
         }
@@ -169,90 +237,49 @@ impl Soak<'_> {
             Verdict::Passed
         };
 
-        let per_second = rate(results.succeeded, duration);
-        let report = Report {
+        let last_snapshot = self.engine.stop();
+        self.report_events();
+        let totals = totals(&last_snapshot);
+        let mut report = Report {
             workload: W::NAME,
             seed: self.seed,
             status,
             errors,
+            warnings: judged.unchecked().to_vec(),
             duration,
-            operations: results.succeeded + results.failed,
-            succeeded: results.succeeded,
-            failed: results.failed,
-            per_second,
+            operations: totals.succeeded + totals.failed,
+            succeeded: totals.succeeded,
+            failed: totals.failed,
+            per_second: rate(totals.succeeded, duration),
             latency: report::distribution(&last_snapshot, "latency", LATENCY, &[]),
+            windows: judged.windows().iter().map(Window::new).collect(),
             memory: self.memory,
             events: self.timeline.events_from(0),
             dropped_events: self.timeline.dropped(),
         };
-        if let Some(artifact) = self.artifact {
-            end_artifact(artifact, &report, &last_snapshot)?;
+        if let Some(artifact) = self.artifact
+            && let Err(error) = end_artifact_in_time(artifact, report.clone(), last_snapshot).await
+        {
+            report.status = Verdict::Failed;
+            report.errors.push(format!("{error:#}"));
         }
-        Ok(report)
+        report
     }
 
-    /// Monitors the run until it ends. If the workload fails or exceeds a limit, returns one
-    /// message for each problem.
-    async fn watch<W: Workload>(&mut self, workload: &mut W) -> Result<StopReason, Vec<String>> {
-        let total_duration = self.args.duration;
-        let printer = StatusPrinter::stderr();
-        let line_interval = (total_duration / 10).clamp(CHECK_INTERVAL, MAX_LINE_INTERVAL);
-        let warm_up = MAX_WARM_UP.min(total_duration / 10);
-        let end = wait_for_stop(Some(total_duration));
-        tokio::pin!(end);
-        let mut ticks = tokio::time::interval(CHECK_INTERVAL);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        self.read_memory();
-        let mut previous = self.engine.snapshot();
-        let mut next_limit_check = LIMIT_CHECK_INTERVAL;
-        let mut next_line = Duration::ZERO;
-
-        let result = loop {
-            tokio::select! {
-                result = &mut end => break result.map_err(|error| vec![format!("{error:#}")]),
-                _ = ticks.tick() => {}
-            }
-            if let Err(error) = workload.check().await {
-                break Err(vec![format!("{error:#}")]);
-            }
-
-            let snapshot = self.engine.snapshot();
-            let elapsed = self.timeline.elapsed();
-            if self.baseline_memory.is_none() && elapsed >= warm_up {
-                self.baseline_memory = self.read_memory();
-            }
-            if let Some(artifact) = &self.artifact {
-                artifact.metrics(&snapshot);
-            }
-            let events = self.report_events();
-            if printer.overwrites() || elapsed >= next_line || !events.is_empty() {
-                let line = progress::line(&progress(&previous, &snapshot, elapsed, total_duration));
-                printer.show(&events, &line);
-                next_line = elapsed + line_interval;
-                previous = snapshot.clone();
-            }
-            if elapsed >= next_limit_check {
-                next_limit_check += LIMIT_CHECK_INTERVAL;
-                self.read_memory();
-                let violations = self.limits.violations(&self.results(&snapshot));
-                if !violations.is_empty() {
-                    break Err(violations);
-                }
-            }
-        };
-        printer.finish();
-        result
+    /// Takes a snapshot, and passes it to the soak test and the artifact.
+    fn observe(&mut self) -> Arc<Snapshot> {
+        let snapshot = self.engine.refresh();
+        self.soak.observe(&snapshot, ProcessMemory::read().map(|memory| memory.resident_bytes));
+        if let Some(artifact) = &self.artifact {
+            artifact.metrics(&snapshot);
+            artifact.windows(&self.soak.report());
+        }
+        snapshot
     }
 
-    /// Returns the results so far.
-    fn results(&self, snapshot: &Snapshot) -> Results {
-        let resident_bytes = self.memory.last().map(|reading| reading.resident_bytes);
-        Results { memory: self.baseline_memory.zip(resident_bytes), ..results(snapshot) }
-    }
-
-    /// Records a memory reading and returns the resident bytes.
-    fn read_memory(&mut self) -> Option<u64> {
-        let memory = ProcessMemory::read()?;
+    /// Adds a memory reading to the report and the artifact.
+    fn read_memory(&mut self) {
+        let Some(memory) = ProcessMemory::read() else { return };
         if self.memory.len() == MAX_MEMORY_READINGS {
             // Drop every second reading, which halves the resolution.
             self.memory = self.memory.iter().step_by(2).copied().collect();
@@ -261,11 +288,10 @@ impl Soak<'_> {
         if let Some(artifact) = &self.artifact {
             artifact.memory(memory);
         }
-        Some(memory.resident_bytes)
     }
 
     /// Returns the events since the last call, and adds them to the artifact.
-    fn report_events(&mut self) -> Vec<crate::timeline::TimedEvent> {
+    fn report_events(&mut self) -> Vec<TimedEvent> {
         let events = self.timeline.events_from(self.reported_events);
         self.reported_events += events.len();
         if let Some(artifact) = &self.artifact {
@@ -277,24 +303,19 @@ impl Soak<'_> {
     }
 }
 
-/// Computes the values of a progress line. The rate and latency cover the time since `previous`.
-fn progress(
-    previous: &Snapshot,
-    snapshot: &Snapshot,
-    elapsed: Duration,
-    total_duration: Duration,
-) -> Progress {
-    let delta = snapshot.since(previous);
-    let latency = delta.histogram(LATENCY).ok();
-    let succeeded_before = results(previous).succeeded;
-    let totals = results(snapshot);
-    Progress {
-        elapsed,
-        total_duration,
-        per_second: rate(totals.succeeded.saturating_sub(succeeded_before), delta.span()),
-        p99: latency.and_then(|latency| latency.quantile_duration(0.99)),
-        failed: totals.failed,
-        resident_bytes: ProcessMemory::read().map(|memory| memory.resident_bytes),
+/// Calls [`end_artifact`] on another thread, because the artifact may be on a disk that hangs.
+async fn end_artifact_in_time(
+    artifact: Artifact,
+    report: Report,
+    last_snapshot: Arc<Snapshot>,
+) -> anyhow::Result<()> {
+    let path = artifact.path().to_owned();
+    let task = tokio::task::spawn_blocking(move || end_artifact(artifact, &report, &last_snapshot));
+    tokio::select! {
+        result = task => result.context("cannot write the artifact")?,
+        () = sleep_excluding_pauses(ARTIFACT_TIMEOUT) => {
+            Err(anyhow!("cannot write the artifact {} within {ARTIFACT_TIMEOUT:?}", path.display()))
+        }
     }
 }
 
@@ -315,4 +336,74 @@ fn end_artifact(
         Verdict::Failed => artifact.fail(report.error_message())?,
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+    use tachometer::testing::artifact::Fact;
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        args: SoakArgs,
+    }
+
+    /// A workload that does nothing, and blocks its thread forever when it starts or stops.
+    struct Hanging<const STARTS: bool>;
+
+    fn hang() -> anyhow::Result<()> {
+        loop {
+            std::thread::park();
+        }
+    }
+
+    impl<const STARTS: bool> Workload for Hanging<STARTS> {
+        const NAME: &'static str = "hanging";
+        const START_TIMEOUT: Duration = Duration::from_millis(if STARTS { 3_600_000 } else { 10 });
+        const STOP_TIMEOUT: Duration = Duration::from_millis(10);
+
+        fn facts(_: &SoakArgs) -> Vec<(&'static str, Fact)> {
+            Vec::new()
+        }
+
+        async fn start(_: &Settings) -> anyhow::Result<Self> {
+            if !STARTS {
+                hang()?;
+            }
+            Ok(Self)
+        }
+
+        async fn check(&mut self) -> anyhow::Result<()> {
+            Ok(())
+        }
+
+        async fn stop(self) -> anyhow::Result<()> {
+            hang()
+        }
+    }
+
+    #[test]
+    fn a_workload_that_hangs_ends_with_a_failed_report() {
+        let args = Line::parse_from(["soak", "--for", "1h", "--window", "1s"]).args;
+        let report = run_workload::<Hanging<true>>(&args).unwrap();
+        assert_eq!((&report.status, report.errors.len()), (&Verdict::Failed, 2), "{report}");
+        assert!(report.errors[0].starts_with("the workload did not stop within 10ms"), "{report}");
+        assert!(report.errors[1].starts_with("no operation succeeded from 0.0 s"), "{report}");
+
+        let report = run_workload::<Hanging<false>>(&args).unwrap();
+        assert_eq!(report.status, Verdict::Failed);
+        assert_eq!(report.errors[0], "the workload did not start within 10ms");
+    }
+
+    #[test]
+    fn the_window_is_long_enough_for_the_rate() {
+        let args = |line: &str| Line::parse_from(line.split(' ')).args;
+        assert_eq!(args("soak --rate 100").window(), Duration::from_secs(10));
+        assert_eq!(args("soak --rate 0.5").window(), Duration::from_secs(40));
+        let error = run(&args("soak --rate 0.5 --window 30s")).unwrap_err().to_string();
+        assert!(error.starts_with("--window must be at least 40s"), "{error}");
+    }
 }

@@ -45,9 +45,15 @@ impl Settings {
 
 /// A load that runs until it is stopped, and records each operation in [`Settings::operations`].
 #[allow(async_fn_in_trait, reason = "used in this package alone, on one task")]
-pub trait Workload: Sized {
+pub trait Workload: Sized + 'static {
     /// The name used by `--workload` and in the artifact (the file of the run's results).
     const NAME: &'static str;
+
+    /// The run fails if [`Workload::start`] takes longer than this.
+    const START_TIMEOUT: Duration = Duration::from_secs(30);
+
+    /// The run fails if [`Workload::stop`] takes longer than this.
+    const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 
     /// Settings to record in the artifact.
     fn facts(args: &SoakArgs) -> Vec<(&'static str, Fact)>;

@@ -10,9 +10,13 @@ use serde_json::Value;
 use tachometer::JsonValue;
 use tachometer::testing::artifact::{Fact, Run, Status};
 
+/// A window so long that a busy machine cannot make a run look stalled.
+const WINDOW: &str = "--window 1h";
+
 /// Runs a short soak of the engine itself, and returns its result, report and standard error.
 fn soak_record_workload(line: &str, file: &Path) -> (Output, Value, String) {
-    let line = format!("soak --for 2s --workload record --rate 400 --json {line} --artifact");
+    let line =
+        format!("soak --for 2s --workload record --rate 400 {WINDOW} --json {line} --artifact");
     let (output, out, err) = output(tacho(&line).arg(file));
     let report = serde_json::from_str(&out).unwrap_or_else(|error| panic!("{error}: {out}{err}"));
     (output, report, err)
@@ -47,7 +51,10 @@ fn passed_and_failed_soaks_leave_artifacts_that_can_be_compared() {
         assert!(number(&reading["virtual_bytes"]) > number(&reading["resident_bytes"]));
     }
 
-    let run = Run::read(&file).expect("an artifact");
+    let (run, windows) = Run::read_with_windows(&file).expect("an artifact");
+    assert_eq!(windows.len(), 1);
+    assert_eq!(report["windows"][0]["succeeded"], windows[0].succeeded);
+    assert!(windows[0].p99.is_some() && windows[0].resident_bytes.is_some(), "{windows:?}");
     assert_eq!((run.status, run.seed, &*run.name), (Status::Passed, Some(7), "soak record"));
     assert_eq!(run.facts["succeeded"], Fact::Number(succeeded));
     assert_eq!((&run.facts["clients"], run.facts.get("log")), (&Fact::Number(2.0), None));
@@ -66,6 +73,7 @@ fn passed_and_failed_soaks_leave_artifacts_that_can_be_compared() {
     for part in [
         "seed                        7\n",
         "soak_operation_duration_seconds",
+        "\nwindows ",
         "resident",
         "soak_first_of_pair_total",
     ] {
@@ -103,7 +111,7 @@ fn check_exceeded_limit_fails_the_run(file: &Path) {
     let error = report["errors"][0].as_str().expect("an error");
     assert!(
         error.starts_with("the 99th percentile of latency is ")
-            && error.ends_with("the limit is 1 ns")
+            && error.ends_with("the limit is 1ns")
     );
     assert!(err.contains("tacho: the soak failed: the 99th percentile"), "{err}");
     let run = Run::read(file).expect("an artifact");
@@ -156,7 +164,7 @@ fn has_operations(file: &Path) -> bool {
 
 /// Starts a soak and waits until its artifact shows operations.
 fn start_soak(line: &str, file: &Path) -> Child {
-    let mut command = tacho(line);
+    let mut command = tacho(&format!("{line} {WINDOW}"));
     command.arg("--artifact").arg(file).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().expect("the command runs");
     let errors = child.stderr.take().expect("a pipe");
@@ -195,7 +203,7 @@ fn a_kill_leaves_an_artifact_that_can_be_shown() {
 /// Runs a soak of a cluster with the flags in `line`, and asserts that the report and the artifact
 /// have the same events. Returns the report and the names of the events.
 fn soak_cluster(line: &str, file: &Path) -> (Value, Vec<String>) {
-    let line = format!("soak --seed 8 --json {line} --artifact");
+    let line = format!("soak --seed 8 {WINDOW} --json {line} --artifact");
     let (output, out, err) = output(tacho(&line).arg(file));
     assert!(output.status.success(), "{err}");
     let report: Value = serde_json::from_str(&out).expect("JSON");
