@@ -322,6 +322,10 @@ struct Canaries;
 #[doc = include_str!("../docs/simulation.md")]
 struct Simulation;
 
+#[cfg(all(doctest, feature = "json", feature = "testing"))]
+#[doc = include_str!("../docs/soak.md")]
+struct SoakTests;
+
 #[cfg(all(doctest, feature = "start", feature = "consensus"))]
 #[doc = include_str!("../docs/consensus.md")]
 struct Consensus;
