@@ -54,11 +54,19 @@
 //! provider with the same registry and scope. Building requires a lookup, so on a hot path, build
 //! the instrument once and reuse it.
 //!
-//! Building an observable instrument again adds its callbacks. If several callbacks observe the
-//! same attributes, the newest callback wins. When an instrument has more than 64 callbacks, a
-//! callback is dropped if newer callbacks have overwritten all of its observations, and a warning
-//! is logged. When an instrument has more than 16,384 callbacks, the oldest callback that has not
-//! run yet is dropped and counted as refused.
+//! Building an observable instrument again adds its callbacks. If several callbacks of one meter
+//! observe the same attributes, the newest callback wins. Meters differ if their name, version,
+//! schema URL or attributes do. If different meters observe the same attributes:
+//!
+//! | Instrument | Exported value |
+//! |---|---|
+//! | Counter | The sum. It does not fall if one meter resets its value or stops observing. |
+//! | Up-down counter | The sum of the current observations |
+//! | Gauge | That of the newest callback. The others are counted as refused. |
+//!
+//! When an instrument has more than 64 callbacks, a callback is dropped if newer callbacks have
+//! overwritten all of its observations, and a warning is logged. When an instrument has more than
+//! 16,384 callbacks, the oldest callback that has not run yet is dropped and counted as refused.
 //!
 //! # Cost
 //!
@@ -74,10 +82,12 @@
 //! record nothing.
 
 mod observable;
+mod observation;
 
 use super::cache::{Cache, HASHER};
 use super::registrar::{Conversion, NativeMetric, RefusalCounters, Registrar, ResolvedSeries};
 use observable::ObservableInstrument;
+use observation::Reporter;
 use opentelemetry::metrics::{
     self as api, AsyncInstrumentBuilder, HistogramBuilder, InstrumentBuilder, InstrumentProvider,
     Meter, SyncInstrument,
@@ -127,8 +137,9 @@ impl MeterProvider {
 }
 
 impl api::MeterProvider for MeterProvider {
-    fn meter_with_scope(&self, _: InstrumentationScope) -> Meter {
-        Meter::new(self.instruments.clone())
+    fn meter_with_scope(&self, scope: InstrumentationScope) -> Meter {
+        let (instruments, id) = (self.instruments.clone(), HASHER.hash_one(scope));
+        Meter::new(Arc::new(ScopedMeter { instruments, id }))
     }
 }
 
@@ -354,6 +365,13 @@ struct Instruments {
     cache: Cache<InstrumentKey, Arc<dyn Any + Send + Sync>>,
 }
 
+/// One meter of a provider.
+struct ScopedMeter {
+    instruments: Arc<Instruments>,
+    /// The hash of the meter's instrumentation scope.
+    id: u64,
+}
+
 /// The arguments that identify an instrument.
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct InstrumentKey {
@@ -418,7 +436,7 @@ macro_rules! instruments {
         fn $name(&self, builder: InstrumentBuilder<'_, api::$handle<$number>>) -> api::$handle<$number> {
             let InstrumentBuilder { name, description, unit, .. } = builder;
             let fallback = Conversion::INTEGERS;
-            api::$handle::new(self.instrument::<$metric, _>(name, description, unit, None, $record, fallback))
+            api::$handle::new(self.instruments.instrument::<$metric, _>(name, description, unit, None, $record, fallback))
         }
     )* };
 }
@@ -431,33 +449,35 @@ macro_rules! histograms {
             let HistogramBuilder { name, description: help, unit, boundaries: bounds, .. } = builder;
             let fallback = Conversion::$conversion;
             if has_trace_source() {
-                api::Histogram::new(self.instrument::<Histogram, _>(name, help, unit, bounds, $record::<true>, fallback))
+                api::Histogram::new(self.instruments.instrument::<Histogram, _>(name, help, unit, bounds, $record::<true>, fallback))
             } else {
-                api::Histogram::new(self.instrument::<Histogram, _>(name, help, unit, bounds, $record::<false>, fallback))
+                api::Histogram::new(self.instruments.instrument::<Histogram, _>(name, help, unit, bounds, $record::<false>, fallback))
             }
         }
     )* };
 }
 
 /// Implements the methods for observable instruments. Each row gives the method, the API's handle
-/// type, and the `Kind` of metric that is exported.
+/// type, the `Kind` of metric that is exported, and whether the values of different meters add up.
 macro_rules! observable {
-    ($($name:ident: $handle:ident<$number:ty>, $kind:ident;)*) => { $(
+    ($($name:ident: $handle:ident<$number:ty>, $kind:ident, is_additive: $is_additive:literal;)*) => { $(
         fn $name(
             &self,
             builder: AsyncInstrumentBuilder<'_, api::$handle<$number>, $number>,
         ) -> api::$handle<$number> {
             let AsyncInstrumentBuilder { name, description, callbacks, .. } = builder;
+            let registrar = &self.instruments.registrar;
             if let Some(help) = description {
-                self.registrar.describe(Kind::$kind, &name, &help, None);
+                registrar.describe(Kind::$kind, &name, &help, None);
             }
-            ObservableInstrument::register(&self.registrar, Kind::$kind, name, callbacks, |value| value as f64);
+            let reporter = Reporter { meter: self.id, is_additive: $is_additive };
+            ObservableInstrument::register(registrar, Kind::$kind, name, reporter, callbacks, |value| value as f64);
             api::$handle::new()
         }
     )* };
 }
 
-impl InstrumentProvider for Instruments {
+impl InstrumentProvider for ScopedMeter {
     instruments! {
         u64_counter: Counter<u64>, Counter, add;
         f64_counter: Counter<f64>, FloatCounter, AddFloat;
@@ -474,12 +494,12 @@ impl InstrumentProvider for Instruments {
     }
 
     observable! {
-        u64_observable_counter: ObservableCounter<u64>, Counter;
-        f64_observable_counter: ObservableCounter<f64>, FloatCounter;
-        i64_observable_up_down_counter: ObservableUpDownCounter<i64>, Gauge;
-        f64_observable_up_down_counter: ObservableUpDownCounter<f64>, Gauge;
-        u64_observable_gauge: ObservableGauge<u64>, Gauge;
-        i64_observable_gauge: ObservableGauge<i64>, Gauge;
-        f64_observable_gauge: ObservableGauge<f64>, Gauge;
+        u64_observable_counter: ObservableCounter<u64>, Counter, is_additive: true;
+        f64_observable_counter: ObservableCounter<f64>, FloatCounter, is_additive: true;
+        i64_observable_up_down_counter: ObservableUpDownCounter<i64>, Gauge, is_additive: true;
+        f64_observable_up_down_counter: ObservableUpDownCounter<f64>, Gauge, is_additive: true;
+        u64_observable_gauge: ObservableGauge<u64>, Gauge, is_additive: false;
+        i64_observable_gauge: ObservableGauge<i64>, Gauge, is_additive: false;
+        f64_observable_gauge: ObservableGauge<f64>, Gauge, is_additive: false;
     }
 }

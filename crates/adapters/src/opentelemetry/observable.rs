@@ -2,8 +2,9 @@
 //! only the series that the callbacks observed in that run are exported.
 //!
 //! Building an instrument again adds the new callbacks to the existing instrument. If several
-//! callbacks observe the same attributes, the newest callback wins.
+//! callbacks of one meter observe the same attributes, the newest callback wins.
 
+use super::observation::{Observation, Reporter, Total};
 use crate::registrar::{Labels, Registrar};
 use opentelemetry::KeyValue;
 use opentelemetry::metrics::{AsyncInstrument, Callback};
@@ -39,6 +40,8 @@ pub(super) struct ObservableInstrument {
     warn_superseded: Once,
     callbacks: ForkLock<Callbacks>,
     observations: ForkLock<Observations>,
+    /// For a counter, the total of each series in the last snapshot.
+    totals: ForkLock<HashMap<Labels, Total>>,
     /// The exported series, whose values are replaced before each snapshot.
     table: ForkLock<Table>,
 }
@@ -55,8 +58,8 @@ struct Callbacks {
 /// The observations for the next snapshot.
 #[derive(Default)]
 struct Observations {
-    /// Each value, with the position of the callback that observed it.
-    values: HashMap<Labels, (f64, usize)>,
+    /// The observations of each series, at most one per meter.
+    values: HashMap<Labels, Vec<Observation>>,
     /// For each callback, the number of its observations that are still in `values`. `None` if the
     /// callback observed nothing, and `Some(0)` if it is superseded.
     live_counts: Vec<Option<usize>>,
@@ -68,6 +71,7 @@ impl ObservableInstrument {
         registrar: &Arc<Registrar>,
         kind: Kind,
         name: Cow<'static, str>,
+        reporter: Reporter,
         callbacks: Vec<Callback<T>>,
         to_f64: fn(T) -> f64,
     ) {
@@ -81,11 +85,12 @@ impl ObservableInstrument {
             warn_superseded: Once::new(),
             callbacks: ForkLock::default(),
             observations: ForkLock::default(),
+            totals: ForkLock::default(),
             table: ForkLock::new(Table::new(&registry, Origin::Observed)),
         });
         for callback in callbacks {
             instrument.add(Arc::new(move |instrument, position| {
-                callback(&Observer { instrument, position, to_f64 });
+                callback(&Observer { instrument, reporter, position, to_f64 });
             }));
         }
         let _no_fork = Busy::enter();
@@ -127,7 +132,7 @@ impl ObservableInstrument {
         // Drop the superseded callbacks after unlocking; see `add`.
         std::mem::swap(&mut self.callbacks.lock().active, &mut callbacks);
         drop(callbacks);
-        self.publish(&values);
+        self.publish(&self.combine(values));
         if let Some(panic) = panic {
             resume_unwind(panic);
         }
@@ -158,14 +163,30 @@ impl ObservableInstrument {
         }
     }
 
-    fn publish(&self, observations: &HashMap<Labels, (f64, usize)>) {
+    /// Returns the value of each series over all meters.
+    fn combine(&self, observed: HashMap<Labels, Vec<Observation>>) -> Vec<(Labels, f64)> {
+        let mut totals = self.totals.lock();
+        totals.retain(|labels, _| observed.contains_key(labels));
+        let mut values = Vec::with_capacity(observed.len());
+        for (labels, observations) in observed {
+            let value: f64 = if self.kind == Kind::Gauge {
+                observations.iter().map(|observation| observation.value).sum()
+            } else {
+                totals.entry(labels.clone()).or_default().update(&observations)
+            };
+            values.push((labels, value));
+        }
+        values
+    }
+
+    fn publish(&self, observations: &[(Labels, f64)]) {
         // Reserve the metric's name only if there is a series to export.
         let is_empty = observations.is_empty();
         let definition =
             if is_empty { None } else { self.registrar.reserve_definition(self.kind, &self.name) };
         let refusals = self.table.lock().update(|update| {
             let Some(definition) = &definition else { return };
-            for (labels, (value, _)) in observations {
+            for (labels, value) in observations {
                 let key = SeriesKey::new("", labels);
                 let value = ExternalValue::Number(*value);
                 update.set(key, self.kind, value, || (definition.clone(), labels.clone()));
@@ -179,6 +200,7 @@ impl ObservableInstrument {
 /// The observer that is passed to one callback.
 struct Observer<'a, T> {
     instrument: &'a ObservableInstrument,
+    reporter: Reporter,
     position: usize,
     to_f64: fn(T) -> f64,
 }
@@ -195,9 +217,18 @@ impl<T> AsyncInstrument<T> for Observer<'_, T> {
             return registrar.refused.limit.inc();
         }
         *live_counts[self.position].get_or_insert(0) += 1;
-        let value = (self.to_f64)(value);
-        if let Some((_, previous_position)) = values.insert(labels, (value, self.position)) {
-            live_counts[previous_position] = live_counts[previous_position].map(|count| count - 1);
-        }
+        let (reporter, position) = (self.reporter, self.position);
+        let series = values.entry(labels).or_default();
+        series.retain(|earlier| {
+            if !reporter.replaces(earlier.reporter) {
+                return true;
+            }
+            live_counts[earlier.position] = live_counts[earlier.position].map(|count| count - 1);
+            if earlier.reporter.meter != reporter.meter {
+                registrar.refused.conflict.inc();
+            }
+            false
+        });
+        series.push(Observation { reporter, position, value: (self.to_f64)(value) });
     }
 }

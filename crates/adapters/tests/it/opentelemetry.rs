@@ -173,6 +173,67 @@ fn a_snapshot_has_only_the_current_observations() {
 }
 
 #[test]
+fn the_observations_of_two_meters_add_up_except_for_gauges() {
+    let registry = Registry::new();
+    let provider = MeterProvider::new(&registry).unwrap();
+    // The second `gossip` is the same meter as the first, so it replaces that one's values.
+    for (scope, value) in [("replication", 500_u32), ("gossip", 1), ("gossip", 700)] {
+        let meter = provider.meter(scope);
+        let sent = meter.u64_observable_counter("sent");
+        sent.with_callback(move |observer| observer.observe(u64::from(value), &[])).build();
+        let joules = meter.f64_observable_counter("joules");
+        joules.with_callback(move |observer| observer.observe(f64::from(value), &[])).build();
+        let open = meter.i64_observable_up_down_counter("open");
+        open.with_callback(move |observer| observer.observe(-i64::from(value), &[])).build();
+        let level = meter.f64_observable_gauge("level");
+        level.with_callback(move |observer| observer.observe(f64::from(value), &[])).build();
+    }
+    let now = manual_engine(&registry).refresh();
+    assert_eq!((now.counter("sent"), now.float_counter("joules")), (Ok(1_200), Ok(1_200.0)));
+    assert_eq!((now.gauge("open"), now.gauge("level")), (Ok(-1_200.0), Ok(700.0)));
+    let refused = [("facade", "opentelemetry"), ("reason", "conflict")];
+    assert_eq!(now.counter_with("tachometer_facade_refused_total", &refused), Ok(1));
+}
+
+#[test]
+fn a_shared_counter_does_not_fall_when_one_meter_resets_or_pauses() {
+    let registry = Registry::new();
+    let provider = MeterProvider::new(&registry).unwrap();
+    let steady = [Some(500), Some(510), Some(520), Some(530)];
+    let unsteady = [Some(700), None, Some(705), Some(3)];
+    for (scope, values) in [("replication", steady), ("gossip", unsteady)] {
+        let (meter, round) = (provider.meter(scope), AtomicU64::new(0));
+        let sent = meter.u64_observable_counter("sent").with_callback(move |observer| {
+            if let Some(value) = values[round.fetch_add(1, Ordering::Relaxed) as usize] {
+                observer.observe(value, &[]);
+            }
+        });
+        sent.build();
+    }
+    let engine = manual_engine(&registry);
+    for expected in [1_200, 1_210, 1_225, 1_238] {
+        assert_eq!(engine.refresh().counter("sent"), Ok(expected));
+    }
+}
+
+/// Beyond 64 callbacks, an instrument drops those that are superseded.
+#[test]
+fn no_callback_is_dropped_for_that_of_another_meter() {
+    let registry = Registry::new();
+    let provider = MeterProvider::new(&registry).unwrap();
+    for shard in 0..100 {
+        let scope = opentelemetry::InstrumentationScope::builder(format!("shard {shard}")).build();
+        let meter = provider.meter_with_scope(scope);
+        let open = meter.i64_observable_up_down_counter("open");
+        open.with_callback(|observer| observer.observe(2, &[])).build();
+    }
+    let engine = manual_engine(&registry);
+    for _ in 0..2 {
+        assert_eq!(engine.refresh().gauge("open"), Ok(200.0));
+    }
+}
+
+#[test]
 fn conflicts_and_concurrent_label_floods_are_counted() {
     let registry = Registry::new();
     let provider = MeterProvider::new(&registry).unwrap().limit(10);
