@@ -28,9 +28,30 @@
 //! to a route that ends in `/events` or `/events/batch`, and is late after one second. No other route has a
 //! latency, unless `HttpLayer::latency` states one. A store that records `http_requests` without that layer
 //! is judged by status: 5xx, `error` and `panicked` fail, and an ingest that is `cancelled` is late.
+//!
+//! # Projections that fall behind
+//!
+//! A projection that processes nothing may have stopped, or may have no events to process. To tell which,
+//! record positions in [`EventStoreConditionMetrics`]. `ProjectionBehind` then warns of each projection
+//! that stays more than a minute behind the log, also while it is rebuilt.
+//!
+//! ```
+//! use tachometer::Registry;
+//! use tachometer::catalogue::event_store::EventStoreConditionMetrics;
+//! let condition = EventStoreConditionMetrics::register(&Registry::new())?;
+//! // After an append:
+//! condition.log_position.set(1_042.0);
+//! // The series exists for as long as this handle, so keep it even if the projection's task ends.
+//! let orders = condition.projection_position.member(["orders"]);
+//! // After a batch, even if the projection skipped all of its events:
+//! orders.set(1_040.0);
+//! # Ok::<(), tachometer::Error>(())
+//! ```
 
+mod condition;
 mod routes;
 
+pub use condition::EventStoreConditionMetrics;
 pub use routes::RouteMetrics;
 #[doc(hidden)]
 pub use routes::stated_latency;
@@ -65,6 +86,11 @@ const TRICKLE_SHARE: f64 = 0.01;
 /// counters of one event do not rise at the same instant.
 const MISTAKEN_SHARE: f64 = 0.9;
 
+/// PromQL for how far each projection is behind the position that the log had a minute ago. The minimum
+/// also holds for a log that has started again.
+const PROJECTION_BACKLOG: &str = "min_over_time(allsource_log_position[1m]) \
+                                  - ignoring (projection) group_right () allsource_projection_position";
+
 /// Returns PromQL for the rate of rejected events, unless they are a trickle or the mistakes of clients.
 fn ingestion_failures() -> String {
     let errors = "rate(allsource_ingestion_errors_total[1m])";
@@ -81,7 +107,7 @@ fn ingestion_failures() -> String {
 // takes a PromQL query and a legend, which may be empty.
 bundle! {
     /// Metrics of an event store.
-    pub struct EventStoreMetrics("allsource_", "Event store"; beside RouteMetrics) {
+    pub struct EventStoreMetrics("allsource_", "Event store"; beside RouteMetrics, EventStoreConditionMetrics) {
         "Ingestion":
         /// Events ingested.
         pub events_ingested: Counter = "events_ingested_total"
@@ -161,7 +187,14 @@ bundle! {
         /// Events that a projection processed.
         pub projection_events_processed: Family<Counter, 1> =
             "projection_events_processed", keys(["projection"])
-            => asks("Do projections keep up?"), titled("Events projected");
+            => asks("Do projections keep up?"), titled("Events projected"),
+               alert(Alert::when_beyond("ProjectionBehind", PROJECTION_BACKLOG, Bound::Above(0.0))
+                   .plotted_apart("Projection backlog", "How far is each projection behind the log of a minute ago?", PanelUnit::Number)
+                   .hold(Duration::from_secs(60))
+                   .component("projections")
+                   .summary("Projection {{ $labels.projection }} has stopped or is behind")
+                   .description("It is {{ $value | humanize }} positions behind where the log was a minute ago.")
+                   .action("Check that the projection is running, and compare its rate with that of ingestion."));
         /// Events that a projection failed to process.
         pub projection_errors: Family<Counter, 1> = "projection_errors_total", keys(["projection"])
             => asks("Which projection is failing?"), titled("Projection errors in 5 minutes"), shown_in(PanelUnit::Number),

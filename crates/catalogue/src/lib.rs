@@ -56,6 +56,7 @@ pub fn declarations() -> Vec<Bundle> {
         canary::CanaryMetrics::declaration(),
         http::HttpMetrics::declaration(),
         event_store::RouteMetrics::declaration(),
+        event_store::EventStoreConditionMetrics::declaration(),
     ]);
     all
 }

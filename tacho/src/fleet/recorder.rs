@@ -60,6 +60,8 @@ impl FleetRecorder {
     pub fn register(registry: &Registry, prefix: &str) -> Result<Self, tachometer::Error> {
         let mut bundles = catalogue::declarations();
         bundles.push(EventStoreMetrics::declaration_as(prefix));
+        // A target may have metrics of its own with these names, of any type.
+        bundles.retain(|bundle| bundle.name() != "EventStoreConditionMetrics");
         Ok(Self {
             registry: registry.clone(),
             declared_types: DeclaredTypes::from_bundles(&bundles),

@@ -35,7 +35,12 @@ const DASHBOARDS: &[(&str, &[BundleSections])] = &[
     ("System", &[("ProcessMetrics", &[]), ("StarvationMetrics", &[]), ("SystemMetrics", &[])]),
     (
         "Event store",
-        &[("EventStoreMetrics", &[]), ("ControlPlaneMetrics", &[]), ("RouteMetrics", &[])],
+        &[
+            ("EventStoreMetrics", &[]),
+            ("EventStoreConditionMetrics", &[]),
+            ("ControlPlaneMetrics", &[]),
+            ("RouteMetrics", &[]),
+        ],
     ),
     ("Nodes", &[("NodeMetrics", &[]), ("DeploymentMetrics", &[])]),
 ];

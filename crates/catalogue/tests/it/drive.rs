@@ -6,7 +6,9 @@
 use std::collections::BTreeMap;
 use tachometer::catalogue::canary::CanaryMetrics;
 use tachometer::catalogue::deployment::DeploymentMetrics;
-use tachometer::catalogue::event_store::{ControlPlaneMetrics, EventStoreMetrics, RouteMetrics};
+use tachometer::catalogue::event_store::{
+    ControlPlaneMetrics, EventStoreConditionMetrics, EventStoreMetrics, RouteMetrics,
+};
 use tachometer::catalogue::fleet::FleetMetrics;
 use tachometer::catalogue::hotstuff2::{
     ConsensusMetrics, NetworkMetrics, ParticipationMetrics, PerformanceMetrics, StateMetrics,
@@ -486,4 +488,5 @@ pub fn record_all(registry: &Registry, recording: &mut Recording) {
         registry,
         RouteMetrics { outcomes, overdue, control_plane_outcomes, control_plane_overdue }
     );
+    drive!(recording, registry, EventStoreConditionMetrics { log_position, projection_position });
 }

@@ -6,6 +6,7 @@ mod artefacts;
 mod custom;
 mod declared;
 mod drive;
+mod event_store;
 mod giving_way;
 mod inventory;
 mod prefixes;
@@ -228,6 +229,7 @@ fn handle_names(bundle: &str) -> Option<&'static [&'static str]> {
         ("CanaryMetrics", catalogue::canary::CanaryMetrics::NAMES),
         ("HttpMetrics", catalogue::http::HttpMetrics::NAMES),
         ("RouteMetrics", event_store::RouteMetrics::NAMES),
+        ("EventStoreConditionMetrics", event_store::EventStoreConditionMetrics::NAMES),
     ];
     all.into_iter().find(|(name, _)| *name == bundle).map(|(_, names)| names)
 }

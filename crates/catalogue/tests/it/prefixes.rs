@@ -25,6 +25,7 @@ fn declarations_as(prefix: &str) -> Vec<Bundle> {
         catalogue::canary::CanaryMetrics::declaration_as(prefix),
         catalogue::http::HttpMetrics::declaration_as(prefix),
         event_store::RouteMetrics::declaration_as(prefix),
+        event_store::EventStoreConditionMetrics::declaration_as(prefix),
     ];
     all.extend(hotstuff2::HotStuffMetrics::declarations_as(prefix));
     all

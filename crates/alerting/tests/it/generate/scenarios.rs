@@ -224,6 +224,8 @@ scenarios! {
     "StorageNearCapacity": {"allsource_storage_size_bytes" "11000000000x200"} / {"allsource_storage_size_bytes" "9000000000x200"};
     "ProjectionErrors": {"allsource_projection_errors_total{projection=\"p\"}" "0x130 1x70"}
         / {"allsource_projection_errors_total{projection=\"p\"}" "0x200"};
+    "ProjectionBehind": {"allsource_log_position" "0+10x200"} {"allsource_projection_position{projection=\"p\"}" "0+9x200"}
+        / {"allsource_log_position" "100+10x200"} {"allsource_projection_position{projection=\"p\"}" "0+10x200"};
     "ReplaysFailed": {"allsource_replays_failed_total" "0x130 1x70"} / {"allsource_replays_failed_total" "0x200"};
     "WebsocketErrors": {"allsource_websocket_errors_total" "0+1x200"} / {"allsource_websocket_errors_total" "3x200"};
     "HttpErrors":

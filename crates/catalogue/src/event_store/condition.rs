@@ -1,0 +1,18 @@
+//! What an event store states about its condition, because its counters do not show it.
+
+use tachometer_engine::{Combine, Family, Gauge, bundle};
+
+bundle! {
+    /// The condition of an event store, which the alerts of the event store's bundle read. Register it with
+    /// the same scope and prefix as that bundle.
+    #[non_exhaustive]
+    pub struct EventStoreConditionMetrics("allsource_", "Event store condition") {
+        "Progress":
+        /// Position of the newest event in the store's log, such as its sequence number.
+        pub log_position: Gauge = "log_position"
+            => asks("How far has the log grown?"), titled("Position of the log"), combined(Combine::Max);
+        /// Position in the log up to which a projection has processed or skipped every event.
+        pub projection_position: Family<Gauge, 1> = "projection_position", keys(["projection"])
+            => asks("How far has each projection read?"), titled("Positions of projections"), combined(Combine::Min);
+    }
+}
