@@ -29,6 +29,11 @@
 //! latency, unless `HttpLayer::latency` states one. A store that records `http_requests` without that layer
 //! is judged by status: 5xx, `error` and `panicked` fail, and an ingest that is `cancelled` is late.
 //!
+//! # Storage
+//!
+//! `StorageNearCapacity` warns when 85% of [`EventStoreConditionMetrics::storage_capacity`] is in use. It is
+//! silent for a store that does not set its capacity.
+//!
 //! # Projections that fall behind
 //!
 //! A projection that processes nothing may have stopped, or may have no events to process. To tell which,
@@ -85,6 +90,9 @@ const TRICKLE_SHARE: f64 = 0.01;
 /// The share of the rejected events from which the clients are to blame. It is below 1, because the
 /// counters of one event do not rise at the same instant.
 const MISTAKEN_SHARE: f64 = 0.9;
+
+/// PromQL for the fraction of the capacity that is in use. It is absent if the capacity is unknown.
+const STORAGE_USAGE: &str = "allsource_storage_size_bytes / (allsource_storage_capacity_bytes > 0)";
 
 /// PromQL for how far each projection is behind the position that the log had a minute ago. The minimum
 /// also holds for a log that has started again.
@@ -163,11 +171,12 @@ bundle! {
         /// Bytes stored.
         pub storage_size: Gauge = "storage_size_bytes", unit(Unit::Bytes)
             => asks("How much is stored, and is storage near its capacity?"), titled("Storage"), headline(),
-               alert(Alert::when_beyond("StorageNearCapacity", "allsource_storage_size_bytes", Bound::Above(10e9))
+               alert(Alert::when_beyond("StorageNearCapacity", STORAGE_USAGE, Bound::Above(0.85))
+                   .plotted_apart("Storage in use", "What fraction of the capacity is in use?", PanelUnit::Ratio)
                    .hold(Duration::from_secs(60))
                    .component("storage")
                    .summary("Storage is near its capacity")
-                   .description("{{ $value | humanize1024 }}B are stored.")
+                   .description("{{ $value | humanizePercentage }} of the capacity is in use.")
                    .action("Run a compaction, delete data that is no longer needed, or add capacity.")),
                plots_apart(
                    "Storage growth",

@@ -1,6 +1,6 @@
 //! What an event store states about its condition, because its counters do not show it.
 
-use tachometer_engine::{Combine, Family, Gauge, bundle};
+use tachometer_engine::{Combine, Family, Gauge, Unit, bundle};
 
 bundle! {
     /// The condition of an event store, which the alerts of the event store's bundle read. Register it with
@@ -14,5 +14,10 @@ bundle! {
         /// Position in the log up to which a projection has processed or skipped every event.
         pub projection_position: Family<Gauge, 1> = "projection_position", keys(["projection"])
             => asks("How far has each projection read?"), titled("Positions of projections"), combined(Combine::Min);
+
+        "Capacity":
+        /// Bytes that the store can hold; 0 if unknown.
+        pub storage_capacity: Gauge = "storage_capacity_bytes", unit(Unit::Bytes)
+            => asks("How much can the store hold?"), titled("Capacity of the store");
     }
 }

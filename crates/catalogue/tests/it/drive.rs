@@ -488,5 +488,9 @@ pub fn record_all(registry: &Registry, recording: &mut Recording) {
         registry,
         RouteMetrics { outcomes, overdue, control_plane_outcomes, control_plane_overdue }
     );
-    drive!(recording, registry, EventStoreConditionMetrics { log_position, projection_position });
+    drive!(
+        recording,
+        registry,
+        EventStoreConditionMetrics { log_position, projection_position, storage_capacity }
+    );
 }

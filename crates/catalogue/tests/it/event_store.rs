@@ -73,3 +73,16 @@ fn a_log_that_starts_again_leaves_no_projection_behind() {
     });
     assert_eq!(summaries, [""; 0]);
 }
+
+#[test]
+fn storage_is_judged_by_its_capacity() {
+    let fired_at = |size: f64, capacity: f64| {
+        fired(|store, condition, _| {
+            store.storage_size.set(size);
+            condition.storage_capacity.set(capacity);
+        })
+    };
+    assert_eq!(fired_at(500e9, 0.0), [""; 0], "the capacity is unknown");
+    assert_eq!(fired_at(500e9, 2e12), [""; 0]);
+    assert_eq!(fired_at(0.9e9, 1e9), ["Storage is near its capacity"]);
+}

@@ -221,7 +221,8 @@ scenarios! {
         {"allsource_ingestion_duration_seconds_bucket{le=\"+Inf\"}" "0+10x200"};
     "HighErrorRate": {"allsource_ingestion_errors_total" "0+1x200"}
         / {"allsource_ingestion_errors_total" "0+1x200"} {"allsource_events_ingested_total" "0+900x200"};
-    "StorageNearCapacity": {"allsource_storage_size_bytes" "11000000000x200"} / {"allsource_storage_size_bytes" "9000000000x200"};
+    "StorageNearCapacity": {"allsource_storage_size_bytes" "90x200"} {"allsource_storage_capacity_bytes" "100x200"}
+        / {"allsource_storage_size_bytes" "500000000000x200"} {"allsource_storage_capacity_bytes" "0x200"};
     "ProjectionErrors": {"allsource_projection_errors_total{projection=\"p\"}" "0x130 1x70"}
         / {"allsource_projection_errors_total{projection=\"p\"}" "0x200"};
     "ProjectionBehind": {"allsource_log_position" "0+10x200"} {"allsource_projection_position{projection=\"p\"}" "0+9x200"}
