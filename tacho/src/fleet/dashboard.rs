@@ -164,7 +164,7 @@ impl Dashboard {
             )));
         };
         let limit = request.parameter("limit").unwrap_or("10");
-        let limit = limit.parse().ok().filter(|limit| (1..=MAX_ENTITIES).contains(limit));
+        let limit = limit.parse::<usize>().ok().filter(|limit| (1..=MAX_ENTITIES).contains(limit));
         let limit = limit.ok_or_else(|| {
             bad_request(format!("`limit` must be a number from 1 to {MAX_ENTITIES}"))
         })?;
@@ -172,25 +172,39 @@ impl Dashboard {
         let prefix = self.bundle.prefix();
         let rate_range = promql_duration(range);
         let counter = format!("{prefix}{counter}");
-        let query =
-            format!("topk({limit}, sum by ({label}) (increase({counter}[{rate_range}])) > 0)");
+        let query = format!("sum by ({label}) (increase({counter}[{rate_range}])) > 0");
         let result = self.instant_query(&query)?;
         let Answer::Vector(samples) = result else { return Ok(Value::Null) };
-        let mut entities: Vec<(String, f64)> = samples
-            .iter()
-            .filter_map(|sample| {
-                let entity = sample.labels.get(label).unwrap_or_default().to_owned();
-                Some((entity, sample.value.as_float()?))
-            })
-            .collect();
+        let mut entities: Vec<(&str, f64)> = Vec::new();
+        // A store counts the entities beyond its limit of series in one series without the label.
+        let mut unnamed = 0.0;
+        for sample in &samples {
+            let Some(events) = sample.value.as_float() else { continue };
+            match sample.labels.get(label).unwrap_or_default() {
+                "" => unnamed += events,
+                entity => entities.push((entity, events)),
+            }
+        }
         // Sort by descending number of events, and then by name.
-        entities.sort_by(|a, b| b.1.total_cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
-        let range_seconds = range.as_secs_f64();
-        let rows = entities.iter().map(|(entity, events)| {
-            json!({"entity": entity, "events": events, "events_per_second": events / range_seconds})
+        entities.sort_by(|a, b| b.1.total_cmp(&a.1).then_with(|| a.0.cmp(b.0)));
+        let (listed, unlisted) = entities.split_at(entities.len().min(limit));
+        let remainder = unnamed + unlisted.iter().map(|(_, events)| events).sum::<f64>();
+
+        let seconds = range.as_secs_f64();
+        let rows = listed.iter().map(|&(entity, events)| {
+            json!({"entity": entity, "events": events, "events_per_second": events / seconds})
         });
-        let entities: Vec<Value> = rows.collect();
-        Ok(json!({"by": by, "range_seconds": range_seconds, "entities": entities}))
+        let rows: Vec<Value> = rows.collect();
+        Ok(json!({
+            "by": by,
+            "range_seconds": range.as_secs_f64(),
+            "entities": rows,
+            "remainder": {
+                "events": remainder,
+                "events_per_second": remainder / seconds,
+                "unnamed_events": unnamed,
+            },
+        }))
     }
 
     /// Finds a series of the bundle by name, with or without the prefix. Series that a recording

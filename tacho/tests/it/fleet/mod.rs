@@ -4,6 +4,7 @@
 mod backend;
 mod blind;
 mod canary;
+mod dashboard;
 mod diagnosis;
 mod etcd;
 mod etcd_cluster;

@@ -1,0 +1,45 @@
+//! The routes that summarize a fleet's event stores.
+
+use serde_json::Value;
+use tacho::fleet::Fleet;
+use test_support::loopback::wait;
+
+use super::fixtures::{Node, args, get_json, wait_for_number};
+
+/// Requests a route until `is_ready` accepts the answer, and returns that answer.
+fn answer(fleet: &Fleet, route: &str, is_ready: impl Fn(&Value) -> bool) -> Value {
+    wait(|| {
+        let (status, answer) = get_json(fleet, &format!("/api/v1/dashboard/{route}"));
+        assert_eq!(status, 200, "{answer}");
+        if is_ready(&answer) { Ok(answer) } else { Err(answer.to_string()) }
+    })
+}
+
+fn number(value: &Value) -> f64 {
+    value.as_f64().unwrap_or(f64::NAN)
+}
+
+#[test]
+fn entities_without_a_series_are_part_of_the_remainder() {
+    let node = Node::start();
+    let by_type = &node.store.events_ingested_by_type;
+    // The last of these is beyond the limit of series.
+    for index in 0..=1_000 {
+        by_type.at([&format!("type{index}")]).add(1_000_000);
+    }
+    let fleet = Fleet::start(&args(&[node.target("a")])).expect("the fleet starts");
+    wait_for_number(&fleet, "count(allsource_events_ingested_by_type)", 1_001.0);
+    for (name, events) in [("type0", 20), ("type1", 10), ("late", 400)] {
+        by_type.at([name]).add(events);
+    }
+    wait_for_number(&fleet, "count(increase(allsource_events_ingested_by_type[1h]) > 0)", 3.0);
+
+    let top = answer(&fleet, "top_entities?limit=1&range=1h", |top| top["entities"][0].is_object());
+    assert_eq!(top["entities"][0]["entity"], "type0", "{top}");
+    assert!(top["entities"][1].is_null(), "{top}");
+    // All increases are extrapolated by the same factor.
+    let factor = number(&top["entities"][0]["events"]) / 20.0;
+    let remainder = |key: &str| (number(&top["remainder"][key]) / factor).round();
+    assert_eq!((remainder("events"), remainder("unnamed_events")), (410.0, 400.0), "{top}");
+    fleet.stop();
+}
