@@ -14,6 +14,7 @@ use tachometer::declare::{Bundle, Series};
 use tachometer::query::{Answer, Query, Settings, Source};
 use tachometer::serve::{EndpointError, EndpointRequest, rate_window};
 
+use super::coverage::Coverage;
 use crate::time::{now_ms, to_ms};
 
 /// The maximum number of points in a time series.
@@ -70,7 +71,6 @@ impl Dashboard {
     pub fn overview(&self, nodes: &[Node]) -> JsonResult {
         let prefix = self.bundle.prefix();
         let rate_range = promql_duration(self.min_rate_window());
-        let rate = |window: &str| format!("sum(rate({prefix}events_ingested_total[{window}]))");
         let ingestion = format!("{prefix}ingestion_duration_seconds");
         // Use the native histogram if there is one, and otherwise the classic sum and count.
         let mean = format!(
@@ -92,12 +92,12 @@ impl Dashboard {
                 "total_nodes": nodes.len(),
                 "healthy_nodes": healthy,
                 "total_events": query_number(&format!("sum({prefix}storage_events_total)"))?,
-                "ingestion_rate": query_number(&rate("5m"))?,
+                "ingestion_rate": self.ingestion_rate(Duration::from_secs(300))?,
             },
             "performance": {
                 "avg_ingestion_latency_ms": milliseconds(query_number(&mean)?),
                 "p95_query_latency_ms": milliseconds(query_number(&self.p95_query("query_duration_seconds", &rate_range))?),
-                "events_per_second": query_number(&rate(&rate_range))?,
+                "events_per_second": self.ingestion_rate(self.min_rate_window())?,
             },
             "health": {
                 "status": status,
@@ -116,15 +116,24 @@ impl Dashboard {
         })?;
         let series = self.find_series(name)?;
         let range = parse_range(request, Duration::from_secs(3_600))?;
-        let step = (range / MAX_POINTS).max(self.interval).max(Duration::from_secs(1));
+        let full_name = series.full_name();
+        let now = now_ms();
+        let covered = self.covered(full_name, range, now)?;
+        let first = covered.map(|(first, _)| first).filter(|first| *first > now - to_ms(range));
+        // Spend the points on the time that has data. Halving keeps the step the same for a while.
+        let mut shown = range;
+        while shown / 2 >= MIN_RANGE && first.is_some_and(|first| now - first <= to_ms(shown / 2)) {
+            shown /= 2;
+        }
+        let step = (shown / MAX_POINTS).max(self.interval).max(Duration::from_secs(1));
         let step_ms = to_ms(step);
         // Round down to a whole step, so that repeated requests use the same points in time.
-        let end = now_ms() / step_ms * step_ms;
-        let start = end - to_ms(range);
+        let end = now / step_ms * step_ms;
+        let start = end - to_ms(shown);
 
-        let full_name = series.full_name();
         let source_window = rate_window(&*self.source, full_name, (start, end), step);
-        let rate_range = promql_duration(source_window.max(self.min_rate_window()));
+        let window = source_window.max(self.min_rate_window());
+        let rate_range = promql_duration(window);
         let (query, statistic) = match series.kind() {
             Kind::Counter => (format!("sum(rate({full_name}[{rate_range}]))"), "rate"),
             Kind::Histogram => (self.p95_query(series.name(), &rate_range), "p95"),
@@ -132,20 +141,25 @@ impl Dashboard {
         };
         let result =
             Query::parse(&query)?.range(&*self.source, (start, end), step_ms, &self.settings)?;
-        let points: Vec<Value> = match result {
-            Answer::Matrix(lines) => {
-                let floats = lines.iter().flat_map(|line| &line.floats);
-                let finite = floats.filter(|(_, value)| value.is_finite());
-                finite
-                    .map(|(time, value)| json!({"time": *time as f64 / 1e3, "value": value}))
-                    .collect()
+        let mut points = Vec::new();
+        if let Answer::Matrix(lines) = result {
+            for &(time, value) in lines.iter().flat_map(|line| &line.floats) {
+                let value = match first {
+                    Some(first) if series.kind() == Kind::Counter => {
+                        rate_since(first, time, window, value)
+                    }
+                    _ => value,
+                };
+                if value.is_finite() {
+                    points.push(json!({"time": time as f64 / 1e3, "value": value}));
+                }
             }
-            _ => Vec::new(),
-        };
+        }
         Ok(json!({
             "metric": full_name,
             "shows": statistic,
             "range_seconds": range.as_secs_f64(),
+            "covered_seconds": covered_seconds(covered),
             "step_seconds": step.as_secs_f64(),
             "points": points,
         }))
@@ -173,7 +187,8 @@ impl Dashboard {
         let rate_range = promql_duration(range);
         let counter = format!("{prefix}{counter}");
         let query = format!("sum by ({label}) (increase({counter}[{rate_range}])) > 0");
-        let result = self.instant_query(&query)?;
+        let now = now_ms();
+        let result = Query::parse(&query)?.instant(&*self.source, now, &self.settings)?;
         let Answer::Vector(samples) = result else { return Ok(Value::Null) };
         let mut entities: Vec<(&str, f64)> = Vec::new();
         // A store counts the entities beyond its limit of series in one series without the label.
@@ -190,7 +205,7 @@ impl Dashboard {
         let (listed, unlisted) = entities.split_at(entities.len().min(limit));
         let remainder = unnamed + unlisted.iter().map(|(_, events)| events).sum::<f64>();
 
-        let seconds = range.as_secs_f64();
+        let seconds = covered_seconds(self.covered(&counter, range, now)?);
         let rows = listed.iter().map(|&(entity, events)| {
             json!({"entity": entity, "events": events, "events_per_second": events / seconds})
         });
@@ -198,6 +213,7 @@ impl Dashboard {
         Ok(json!({
             "by": by,
             "range_seconds": range.as_secs_f64(),
+            "covered_seconds": seconds,
             "entities": rows,
             "remainder": {
                 "events": remainder,
@@ -205,6 +221,38 @@ impl Dashboard {
                 "unnamed_events": unnamed,
             },
         }))
+    }
+
+    /// Returns the start and the end of the time that has data, within `range` before `now`.
+    ///
+    /// That is the time for which the stores were watched, as their total of ingested events shows.
+    /// Only if they have no such total is `metric` searched, which may have thousands of series.
+    fn covered(
+        &self,
+        metric: &str,
+        range: Duration,
+        now: i64,
+    ) -> Result<Option<(i64, i64)>, EndpointError> {
+        let (coverage, times) = (self.coverage(), (now - to_ms(range), now));
+        let total = format!("{}events_ingested_total", self.bundle.prefix());
+        match coverage.of(&total, times)? {
+            None if metric != total => coverage.of(metric, times),
+            covered => Ok(covered),
+        }
+    }
+
+    fn coverage(&self) -> Coverage<'_> {
+        Coverage { source: &*self.source, settings: &self.settings, interval: self.interval }
+    }
+
+    /// Returns the events per second over the last `window`, or since the data began.
+    fn ingestion_rate(&self, window: Duration) -> Result<Option<f64>, EndpointError> {
+        let total = format!("{}events_ingested_total", self.bundle.prefix());
+        let query = format!("sum(rate({total}[{}]))", promql_duration(window));
+        let Some(rate) = self.query_number(&query)? else { return Ok(None) };
+        let now = now_ms();
+        let covered = self.coverage().of(&total, (now - to_ms(window), now))?;
+        Ok(covered.map(|(first, _)| rate_since(first, now, window, rate)))
     }
 
     /// Finds a series of the bundle by name, with or without the prefix. Series that a recording
@@ -252,6 +300,21 @@ impl Dashboard {
             _ => None,
         };
         Ok(number.filter(|value| value.is_finite()))
+    }
+}
+
+fn covered_seconds(covered: Option<(i64, i64)>) -> f64 {
+    covered.map_or(0.0, |(start, end)| (end - start) as f64 / 1e3)
+}
+
+/// Corrects a `rate` over the `window` before `time` for data that began only at `first`. PromQL
+/// divides by the whole window.
+fn rate_since(first: i64, time: i64, window: Duration, rate: f64) -> f64 {
+    let (covered_ms, window_ms) = (time - first, to_ms(window));
+    if (1..window_ms).contains(&covered_ms) {
+        rate * window_ms as f64 / covered_ms as f64
+    } else {
+        rate
     }
 }
 

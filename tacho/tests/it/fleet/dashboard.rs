@@ -43,3 +43,25 @@ fn entities_without_a_series_are_part_of_the_remainder() {
     assert_eq!((remainder("events"), remainder("unnamed_events")), (410.0, 400.0), "{top}");
     fleet.stop();
 }
+
+#[test]
+fn a_young_fleet_divides_by_the_time_that_it_covers() {
+    let node = Node::start();
+    let fleet = Fleet::start(&args(&[node.target("a")])).expect("the fleet starts");
+    let top = answer(&fleet, "top_entities?by=node&range=30d", |top| {
+        node.store.events_ingested.add(100);
+        top["entities"][0].is_object()
+    });
+    let (covered, entity) = (number(&top["covered_seconds"]), &top["entities"][0]);
+    assert_eq!(top["range_seconds"], 2_592_000.0);
+    assert!(covered > 0.0 && covered < 86_400.0, "{top}");
+    let events = number(&entity["events_per_second"]) * covered;
+    assert!((events / number(&entity["events"]) - 1.0).abs() < 1e-9, "{top}");
+
+    // With 300 points over 30 days, the step would be 8,640 s.
+    let route = "timeseries?metric=events_ingested_total&range=30d";
+    let series = answer(&fleet, route, |series| series["points"][0].is_object());
+    assert!(number(&series["step_seconds"]) < 8_640.0, "{series}");
+    assert!(number(&series["covered_seconds"]) < 86_400.0, "{series}");
+    fleet.stop();
+}
