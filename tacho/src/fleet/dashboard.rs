@@ -111,9 +111,11 @@ impl Dashboard {
     /// `/api/v1/dashboard/timeseries?metric=&range=`: one metric across all nodes. Counters become
     /// rates per second, and histograms their p95.
     pub fn timeseries(&self, request: &EndpointRequest<'_>) -> JsonResult {
-        let name = request.parameter("metric").ok_or_else(|| {
-            bad_request("the parameter `metric` is required; give a metric name, such as events_ingested_total")
-        })?;
+        let name = match request.parameter("metric") {
+            // This is AllSource's name for the rate, and its default.
+            None | Some("ingestion_rate") => "events_ingested_total",
+            Some(name) => name,
+        };
         let series = self.find_series(name)?;
         let range = parse_range(request, Duration::from_secs(3_600))?;
         let full_name = series.full_name();

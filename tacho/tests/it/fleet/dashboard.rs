@@ -20,6 +20,18 @@ fn number(value: &Value) -> f64 {
 }
 
 #[test]
+fn the_default_time_series_is_the_ingestion_rate() {
+    let node = Node::start();
+    let fleet = Fleet::start(&args(&[node.target("a")])).expect("the fleet starts");
+    for route in ["timeseries", "timeseries?metric=ingestion_rate"] {
+        let series = answer(&fleet, route, |series| series["points"][0].is_object());
+        assert_eq!(series["metric"], "allsource_events_ingested_total");
+        assert_eq!(series["shows"], "rate");
+    }
+    fleet.stop();
+}
+
+#[test]
 fn entities_without_a_series_are_part_of_the_remainder() {
     let node = Node::start();
     let by_type = &node.store.events_ingested_by_type;

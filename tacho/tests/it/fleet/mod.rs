@@ -264,7 +264,6 @@ fn dashboard_endpoints_aggregate_all_nodes_and_reject_invalid_requests() {
         points.iter().any(|point| point["value"] == 1_234.0)
     });
     for (path, code, word) in [
-        ("timeseries", 400, "metric"),
         ("timeseries?metric=nothing", 404, "events_ingested_total"),
         ("timeseries?metric=queries_total&range=soon", 400, "15m"),
         ("timeseries?metric=queries_total&range=1s", 400, "1m to 30d"),
@@ -276,9 +275,9 @@ fn dashboard_endpoints_aggregate_all_nodes_and_reject_invalid_requests() {
         let reason = response["error"].as_str().expect("an error");
         assert!(reason.contains(word), "{path}: {reason}");
     }
-    // The fleet counts the requests to these endpoints. Five of those above had status 400.
+    // The fleet counts the requests to these endpoints. Four of those above had status 400.
     let refused = "sum(allsource_control_plane_http_requests_total{status=\"400\"})";
-    wait_for_number(&fleet, refused, 5.0);
+    wait_for_number(&fleet, refused, 4.0);
     fleet.stop();
 }
 
