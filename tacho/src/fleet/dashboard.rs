@@ -77,6 +77,9 @@ impl Dashboard {
             "histogram_avg(sum(rate({ingestion}[{rate_range}]))) \
              or sum(rate({ingestion}_sum[{rate_range}])) / sum(rate({ingestion}_count[{rate_range}]))"
         );
+        let capacity = format!("{prefix}storage_capacity_bytes > 0");
+        let usage =
+            format!("100 * sum({prefix}storage_size_bytes and {capacity}) / sum({capacity})");
         let query_number = |query: &str| self.query_number(query);
         let milliseconds = |value: Option<f64>| value.map(|seconds| seconds * 1_000.0);
         let healthy = nodes.iter().filter(|node| node.healthy).count();
@@ -102,6 +105,7 @@ impl Dashboard {
             "health": {
                 "status": status,
                 "storage_size_bytes": query_number(&format!("sum({prefix}storage_size_bytes)"))?,
+                "storage_usage_percent": query_number(&usage)?,
                 "wal_segments": query_number(&format!("sum({prefix}wal_segments_total)"))?,
                 "nodes": nodes.iter().map(|node| json!({"node": node.name, "healthy": node.healthy})).collect::<Vec<_>>(),
             },

@@ -77,3 +77,18 @@ fn a_young_fleet_divides_by_the_time_that_it_covers() {
     assert!(number(&series["covered_seconds"]) < 86_400.0, "{series}");
     fleet.stop();
 }
+
+#[test]
+fn storage_usage_is_that_of_the_stores_with_a_capacity() {
+    let nodes = [Node::start(), Node::start()];
+    nodes[0].store.storage_size.set(250.0);
+    nodes[1].store.storage_size.set(9_000.0);
+    let targets = [nodes[0].target("a"), nodes[1].target("b")];
+    let fleet = Fleet::start(&args(&targets)).expect("the fleet starts");
+    let unknown = answer(&fleet, "overview", |all| all["health"]["storage_size_bytes"] == 9_250.0);
+    assert_eq!(unknown["health"].get("storage_usage_percent"), Some(&Value::Null));
+    nodes[0].set_capacity(1_000.0);
+    let known = answer(&fleet, "overview", |all| !all["health"]["storage_usage_percent"].is_null());
+    assert_eq!(known["health"]["storage_usage_percent"], 25.0);
+    fleet.stop();
+}

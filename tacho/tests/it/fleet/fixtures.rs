@@ -8,7 +8,7 @@ use test_support::loopback::wait;
 
 use serde_json::Value;
 use tacho::fleet::{Fleet, FleetArgs};
-use tachometer::catalogue::event_store::EventStoreMetrics;
+use tachometer::catalogue::event_store::{EventStoreConditionMetrics, EventStoreMetrics};
 use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::{Engine, Listener, Registry};
 
@@ -20,7 +20,7 @@ pub struct Node {
     pub raft: RaftMetrics,
     pub store: EventStoreMetrics,
     pub listener: Listener,
-    _engine: Engine,
+    engine: Engine,
 }
 
 impl Node {
@@ -30,7 +30,13 @@ impl Node {
         let store = EventStoreMetrics::register(&registry).expect("a registry of its own");
         let engine = Engine::builder().registry(&registry).start().expect("an engine");
         let listener = Listener::bind(&engine, "127.0.0.1:0").expect("a port");
-        Node { raft, store, listener, _engine: engine }
+        Node { raft, store, listener, engine }
+    }
+
+    /// Sets the number of bytes that the node's store can hold.
+    pub fn set_capacity(&self, bytes: f64) {
+        let condition = EventStoreConditionMetrics::register(self.engine.registry());
+        condition.expect("a registry of its own").storage_capacity.set(bytes);
     }
 
     /// Returns the `--target` value for this node, in the form `NAME=ADDRESS`.
