@@ -4,8 +4,9 @@
 //! Self-monitoring values come from the latest snapshot, and are null if self-monitoring is off.
 
 use crate::health::degradations_json;
-use crate::json::{Value, fields, list, object};
+use crate::json::{Value, fields, list, map, object};
 use crate::service::Service;
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use tachometer_engine::columns::{SnapshotExt as _, is_histogram};
 use tachometer_engine::limits::{MAX_HISTOGRAMS, MAX_SCALARS};
@@ -20,6 +21,7 @@ pub(super) fn report(service: &Service) -> impl Value {
     let totals = &service.metrics.totals;
     let limits = &service.config.limits;
     let with_text = true;
+    let points = service.engine.if_alive().map(points_per_metric).unwrap_or_default();
 
     // The files that currently cannot be written. Their data is held in memory in the meantime.
     let write_errors = tachometer_records::write_errors().into_iter();
@@ -68,7 +70,21 @@ pub(super) fn report(service: &Service) -> impl Value {
         "processor": cpu(CpuUsage::now()),
         "degraded": degradations_json(service.engine.degradations(), with_text),
         "not_written": list(write_errors),
+        // These keys are those of fog-compute's exporter.
+        "total_metrics": points.len(),
+        "registered_metrics": list(points.keys().map(String::as_str)),
+        "buffer_stats": map(points.iter().map(|(name, count)| (name.as_str(), *count))),
     }
+}
+
+/// The number of points of each metric in the latest snapshot, which has one per series.
+fn points_per_metric(handle: &EngineHandle) -> BTreeMap<String, usize> {
+    let latest = handle.latest();
+    let mut points: BTreeMap<String, usize> = BTreeMap::new();
+    for family in latest.columns().layout.families.iter() {
+        *points.entry(family.definition.name.clone()).or_default() += family.series.len();
+    }
+    points
 }
 
 fn label_value<L: LabelEnum>(value: L) -> &'static str {

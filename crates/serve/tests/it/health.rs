@@ -130,6 +130,27 @@ fn engine_is_live_but_not_ready_before_its_first_snapshot() {
 }
 
 #[test]
+fn stats_list_the_metrics() {
+    let registry = Registry::new();
+    for node in ["a", "b"] {
+        registry.scope([("node", node)]).unwrap().counter("events_total", "Events.").unwrap().inc();
+    }
+    registry.gauge("depth", "Depth.").unwrap().set(1.0);
+    let engine = Engine::builder().registry(&registry).start().unwrap();
+    let listener = Listener::bind(&engine, "127.0.0.1:0").unwrap();
+    get(listener.local_addr(), "/metrics");
+    let body = get(listener.local_addr(), "/stats").body;
+    let stats: serde_json::Value = serde_json::from_str(&body).unwrap();
+    // The engine's own metrics follow.
+    let names = stats["registered_metrics"].as_array().unwrap();
+    assert_eq!(names[0], "depth");
+    assert_eq!(names[1], "events_total");
+    assert_eq!(stats["total_metrics"], names.len());
+    assert_eq!(stats["buffer_stats"]["depth"], 1);
+    assert_eq!(stats["buffer_stats"]["events_total"], 2);
+}
+
+#[test]
 fn stats_report_resource_usage() {
     let registry = Registry::new();
     registry.counter("events_total", "Events.").unwrap().inc();
