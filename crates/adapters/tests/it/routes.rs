@@ -7,7 +7,9 @@ use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::Pin;
 use std::time::Duration;
-use tachometer::catalogue::event_store::{ControlPlaneMetrics, EventStoreMetrics, Validation};
+use tachometer::catalogue::event_store::{
+    ControlPlaneMetrics, EventStoreConditionMetrics, EventStoreMetrics, Validation,
+};
 use tachometer::facade::tower::HttpLayer;
 use tachometer::rules::AlertState;
 use tachometer::{ManualClock, Monitor, Registry};
@@ -336,6 +338,16 @@ fn what_cannot_be_judged_is_unchecked() {
             assert!(process.unchecked().starts_with("In 1 event store, no route is seen"));
             let of_store = process.store_layer();
             Call::start(&of_store, Method::POST, INGEST).meet(Fate::Status(201));
+            assert_eq!(process.unchecked(), "");
+
+            store.projection("orders").events_processed.inc();
+            assert!(process.unchecked().starts_with("In 1 event store, a projection that stops"));
+            let condition = EventStoreConditionMetrics::register(&process.registry).unwrap();
+            condition.projection_position.at(["orders"]).set(0.0);
+            assert_eq!(process.unchecked(), "");
+            store.storage_size.set(5e11);
+            assert!(process.unchecked().starts_with("In 1 event store, storage that is nearly"));
+            condition.storage_capacity.set(1e12);
             assert_eq!(process.unchecked(), "");
         });
         with_process(|process| {

@@ -1,10 +1,10 @@
-//! What is missing to tell whether the clients of HTTP routes are served.
+//! What is missing to judge an HTTP service or an event store.
 
 use super::Run;
 use tachometer_query::QueryError;
 
 /// The labels in which the series of one service differ.
-const WITHIN_SERVICE: &str = "method, route, endpoint, status, result, overflow";
+const WITHIN_SERVICE: &str = "method, route, endpoint, status, result, projection, overflow";
 
 /// A service has a gap if it `has` some series, and `lacks` others.
 struct Gap {
@@ -14,7 +14,7 @@ struct Gap {
     text: &'static str,
 }
 
-const GAPS: [Gap; 4] = [
+const GAPS: [Gap; 6] = [
     Gap {
         // Other programs have one of the layer's common names, but seldom both with these labels.
         has: r#"http_route_outcomes_total or http_route_requests_overdue
@@ -47,6 +47,20 @@ const GAPS: [Gap; 4] = [
         text: "no route is seen to have a latency, so requests that are late or hang are not checked. \
                That needs the series allsource_http_route_*, which HttpLayer::event_store records for \
                ingests and for the routes given to HttpLayer::latency.",
+    },
+    Gap {
+        has: "allsource_projection_events_processed",
+        lacks: "allsource_projection_position and ignoring (projection) allsource_log_position",
+        service: "event store",
+        text: "a projection that stops or falls behind would not show. Set log_position and \
+               projection_position of EventStoreConditionMetrics.",
+    },
+    Gap {
+        has: "allsource_storage_size_bytes > 0",
+        lacks: "allsource_storage_capacity_bytes > 0",
+        service: "event store",
+        text: "storage that is nearly full would not show. Set storage_capacity of \
+               EventStoreConditionMetrics.",
     },
 ];
 
