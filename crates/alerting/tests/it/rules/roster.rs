@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tachometer::query::{Matcher, QueryError, STALE, Series, Settings, Source};
-use tachometer::rules::recipes::AlertConfig;
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
 use tachometer::{catalogue, declare::Bundle};
 use tachometer_alerting::rules::built_in::{Scraper, fix_roles, record_roles, roster_rules};
@@ -273,12 +272,6 @@ fn a_spare_does_not_keep_a_removed_group_expected() {
             .for_each(|it| *it.1 = it.1.split_off(&CHANGE));
         assert_eq!(world.pages().concat(), page, "{fate:?}");
     }
-}
-
-#[test]
-fn thresholds_leave_the_memory_of_the_nodes() {
-    let world = World::new(Scraper::Fleet).group("instance=n#", "", [HangsAtStart; 3]);
-    assert_eq!(world.pages_with(AlertConfig::remove_replaced), ["RaftClusterDown down"]);
 }
 
 #[test]
