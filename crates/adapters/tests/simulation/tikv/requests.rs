@@ -116,7 +116,7 @@ impl Requests {
 
     /// Records a time in which the loop could not see responses.
     pub fn blocked(&mut self, time: Range<Duration>) {
-        if time.end - time.start >= ms(50) {
+        if time.end.saturating_sub(time.start) >= ms(50) {
             self.stall = time;
         }
     }
