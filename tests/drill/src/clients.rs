@@ -58,9 +58,32 @@ impl Request {
 /// What became of a write.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Outcome {
-    /// The node of its first attempt, if that node gave any answer.
+    /// The node of its first attempt, if the first round of attempts led to a result or an error, and each node
+    /// on the way answered.
     pub first_answered_by: Option<usize>,
     pub accepted_by: Option<usize>,
+}
+
+/// A node's answer to a write.
+#[derive(Clone, Copy, PartialEq)]
+enum Answer {
+    Accepted,
+    Redirected,
+    Failed,
+}
+
+impl Answer {
+    fn of(response: &Result<Value, String>) -> Answer {
+        /// The words with which the two applications send a client to the leader.
+        const REDIRECTS: [&str; 2] = ["not the leader", "has to forward request"];
+        match response {
+            Ok(_) => Answer::Accepted,
+            Err(reason) if REDIRECTS.iter().any(|words| reason.contains(words)) => {
+                Answer::Redirected
+            }
+            Err(_) => Answer::Failed,
+        }
+    }
 }
 
 pub struct Connection(BufReader<TcpStream>);
@@ -136,9 +159,11 @@ fn flood(
         scope.spawn(move || {
             for start in starts {
                 let response = if is_lost.load(Relaxed) { None } else { connection.receive().ok() };
+                let answer = response.as_ref().map(Answer::of);
+                let is_handled = matches!(answer, Some(Answer::Accepted | Answer::Failed));
                 let outcome = Outcome {
-                    first_answered_by: response.is_some().then_some(node),
-                    accepted_by: matches!(response, Some(Ok(_))).then_some(node),
+                    first_answered_by: is_handled.then_some(node),
+                    accepted_by: (answer == Some(Answer::Accepted)).then_some(node),
                 };
                 let is_refusal = |reason: String| reason.contains("leader");
                 is_lost.store(response.is_none_or(|it| it.is_err_and(is_refusal)), Relaxed);
@@ -177,31 +202,37 @@ impl Client {
         let (key, value) = (format!("key{}", self.writes % 50), self.writes.to_string());
         let request = json!({ "put": { "key": key, "value": value } });
         let start = Instant::now();
-        let (mut outcome, mut is_first) = (Outcome::default(), true);
+        let mut outcome = Outcome::default();
+        // The first node, until one gives no answer or the first round ends.
+        let mut first = Some(self.current);
         while start.elapsed() < GIVE_UP {
             for _ in 0..self.nodes.len() {
-                let answer = self.attempt(&request);
-                if is_first && answer.is_ok() {
-                    outcome.first_answered_by = Some(self.current);
+                match self.attempt(&request) {
+                    Ok(Answer::Accepted) => {
+                        outcome.first_answered_by = outcome.first_answered_by.or(first);
+                        outcome.accepted_by = Some(self.current);
+                        return outcome;
+                    }
+                    Ok(Answer::Failed) => {
+                        outcome.first_answered_by = outcome.first_answered_by.or(first);
+                    }
+                    Ok(Answer::Redirected) => {}
+                    Err(_) => first = None,
                 }
-                if matches!(answer, Ok(true)) {
-                    outcome.accepted_by = Some(self.current);
-                    return outcome;
-                }
-                is_first = false;
                 self.current = (self.current + 1) % self.nodes.len();
             }
+            first = None;
             sleep(Duration::from_millis(300));
         }
         outcome
     }
 
-    /// Returns whether the current node accepts the request. Fails if it gives no answer.
-    fn attempt(&mut self, request: &Value) -> anyhow::Result<bool> {
+    /// Sends the request to the current node. Fails if that gives no answer.
+    fn attempt(&mut self, request: &Value) -> anyhow::Result<Answer> {
         let open = || Connection::open(self.nodes[self.current]);
         let mut connection = self.connection.take().map_or_else(open, Ok)?;
-        let is_accepted = connection.exchange(request)?.is_ok();
-        self.connection = is_accepted.then_some(connection);
-        Ok(is_accepted)
+        let answer = Answer::of(&connection.exchange(request)?);
+        self.connection = (answer == Answer::Accepted).then_some(connection);
+        Ok(answer)
     }
 }

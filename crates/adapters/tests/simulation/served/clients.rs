@@ -27,7 +27,7 @@ pub struct Logged {
     pub took: Duration,
     pub has_failed: bool,
     pub operation: Operation,
-    /// Whether a try went to a process that was dead, paused or not listening.
+    /// Whether a try went to a process that was dead, paused or not listening, or got only redirects.
     pub missed_a_handler: bool,
 }
 
@@ -149,7 +149,10 @@ impl Clients {
             }
             Some(Ok(Response::Redirect(leader))) if request.hops < HOPS => leader.unwrap_or(next),
             Some(Err(TryRecvError::Closed)) if request.hops < HOPS => next,
-            Some(_) => {
+            Some(response) => {
+                if response.is_ok_and(|response| response != Response::Failed) {
+                    logged.missed_a_handler = true;
+                }
                 if client.node == request.node {
                     client.node = next;
                 }

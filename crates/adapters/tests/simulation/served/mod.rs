@@ -49,7 +49,7 @@ fn interruptions_that_clients_hardly_notice_do_not_page() {
 
 /// The leaders fail in turn, a fault comes with an election, or the fleet starts just after a single one.
 #[test]
-fn an_election_excuses_only_its_own_cost() {
+fn an_election_hides_no_outage() {
     check([100_497, 100_000, 100_123].into_iter());
 }
 
@@ -57,6 +57,12 @@ fn an_election_excuses_only_its_own_cost() {
 #[test]
 fn restarts_are_routine_while_they_leave_a_quorum() {
     check([200_320, 300_473, 200_350].into_iter());
+}
+
+/// Without a canary, no node can tell that the clients whom it redirects find no leader.
+#[test]
+fn redirects_alone_require_no_page() {
+    check([75, 472].into_iter());
 }
 
 fn check(seeds: impl Iterator<Item = u64> + Send) {

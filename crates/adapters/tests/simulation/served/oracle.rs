@@ -1,7 +1,7 @@
 //! Judges the pages of a run by the clients' log, with the [table](test_support::oracle) that the drill uses too.
 //!
-//! With a canary, all requests can demand a page. Without one, only those can that reached a handler. A rolling
-//! restart that hands over the lead must not page, whatever it costs.
+//! With a canary, all requests can demand a page. Without one, only those can that reached a handler which did
+//! more than redirect them. A rolling restart that hands over the lead must not page, whatever it costs.
 
 use super::Record;
 use super::clients::Logged;
