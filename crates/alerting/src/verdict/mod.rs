@@ -58,10 +58,10 @@ impl Verdict {
             return;
         }
         self.reviewed_ms = Some(reading.now_ms);
-        let unchecked = self
-            .reader
-            .read_roster(reading)
-            .and_then(|roster| served::unchecked(&roster, &mut |text| reading.run(text)));
+        let unchecked = self.reader.read_roster(reading).and_then(|roster| {
+            let latency = self.reader.limits(reading)?.request;
+            served::unchecked(&roster, latency, &mut |text| reading.run(text))
+        });
         self.unchecked =
             unchecked.unwrap_or_else(|error| vec![format!("The roster cannot be read: {error}")]);
     }

@@ -160,6 +160,17 @@ impl Reader {
         examples::places(alerts, name, |group| self.alerting.contains_key(group))
     }
 
+    /// Returns the limits for the latency that the rules expect.
+    pub(super) fn limits(&self, reading: &mut Reading<'_>) -> Result<Latencies, QueryError> {
+        if let Some(latency) = self.expected_latency {
+            return Ok(Latencies::expecting(latency));
+        }
+        let recorded = reading.run(&format!("max({EXPECTED_LATENCY_SERIES} > 0)"))?;
+        Ok(recorded
+            .first()
+            .map_or(Latencies::DEFAULT, |(_, latency)| Latencies::expecting(*latency)))
+    }
+
     /// Reads the evidence for the alerts with these labels, or for all groups if there are none.
     /// The roster must be up to date. `are_examples` is set if the alerts stand for many others.
     pub(crate) fn read<'a>(
@@ -178,11 +189,10 @@ impl Reader {
             self.of_all.follow(pace);
             self.of_alerting.follow(pace);
         }
-        let recorded = self.of_all.run(reading, &format!("max({EXPECTED_LATENCY_SERIES} > 0)"))?;
-        let latency = expected_latency
-            .or(self.expected_latency)
-            .or(recorded.first().map(|(_, seconds)| *seconds));
-        let limits = latency.map_or(Latencies::DEFAULT, Latencies::expecting);
+        let limits = match expected_latency {
+            Some(latency) => Latencies::expecting(latency),
+            None => self.limits(reading)?,
+        };
         let relays = Relays::new(&self.of_all.run(reading, RELAYS)?);
         let mut evidence = Evidence::new(self.roster.clone(), relays, limits);
         evidence.pace = self.of_all.pace;

@@ -66,11 +66,16 @@ fn suffering_shares(
     let mut shares = Vec::new();
     for requests in groups_and_canaries(&window) {
         let text = share(&requests.suffering(&nodes, &window), &requests.all(&nodes, &window));
-        let mut root = Query::parse(&text)?.root().clone();
-        move_limit(&mut root, DEFAULT_LATENCY, evidence.limits.request);
-        shares.extend(run(&root.to_string())?);
+        shares.extend(run(&expecting(evidence.limits.request, &text)?)?);
     }
     Ok(shares)
+}
+
+/// Returns `query` with `latency` in place of the default, as the rules have it.
+fn expecting(latency: f64, query: &str) -> Result<String, QueryError> {
+    let mut root = Query::parse(query)?.root().clone();
+    move_limit(&mut root, DEFAULT_LATENCY, latency);
+    Ok(root.to_string())
 }
 
 /// Returns a sentence for each of the [`MISSING_SERIES`] whose value is at least `least`.
@@ -86,12 +91,16 @@ pub(super) fn missing(least: u8, run: Run<'_>) -> Result<Vec<String>, QueryError
 }
 
 /// Returns what cannot be checked, each with the call, the series or the setting that would show it.
-pub(super) fn unchecked(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, QueryError> {
+pub(super) fn unchecked(
+    roster: &Roster,
+    latency: f64,
+    run: Run<'_>,
+) -> Result<Vec<String>, QueryError> {
     let mut sentences = Vec::from_iter(roster.ambiguity.clone());
     sentences.extend(missing(0, run)?);
     sentences.extend(super::routes::unchecked(run)?);
     sentences.extend(missing_inputs(REPLICAS, &REPLICA_INPUTS, roster, run)?);
-    sentences.extend(missing_requests(roster, run)?);
+    sentences.extend(missing_requests(roster, latency, run)?);
     if roster.identities.is_empty() {
         return Ok(sentences);
     }
@@ -130,8 +139,29 @@ pub(super) fn unchecked(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, Qu
 }
 
 /// Returns a sentence for each input of the clients' page that a node lacks, although it reports its requests.
-pub(super) fn missing_requests(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, QueryError> {
-    missing_inputs(&format!("{REPLICAS} and {REPORTS}"), &REQUEST_INPUTS, roster, run)
+pub(super) fn missing_requests(
+    roster: &Roster,
+    latency: f64,
+    run: Run<'_>,
+) -> Result<Vec<String>, QueryError> {
+    let mut sentences =
+        missing_inputs(&format!("{REPLICAS} and {REPORTS}"), &REQUEST_INPUTS, roster, run)?;
+    let groups = format!("group without (operation, le, {})", roster.roles.nodes());
+
+    let without_results = format!("{groups} (raft_requests_total{{result=\"\"}})");
+    let gap = "raft_requests_total has no label result, so the failure of requests is not checked. \
+               Exempt that label from filters and sum_over.";
+    sentences.extend(in_groups(count(&without_results, run)?, gap));
+
+    let durations = "raft_request_duration_seconds";
+    let without_bound = format!(
+        "{groups} ({durations}_bucket{{le=\"+Inf\"}} unless ignoring (le) {durations} \
+         unless ignoring (le) last_over_time({durations}_bucket{{le=\"{DEFAULT_LATENCY}\"}}[5m]))"
+    );
+    let gap = "raft_request_duration_seconds lacks the default bucket bound at or above the expected \
+               latency, so the latency of requests is not checked. Export that bound, or a native histogram.";
+    sentences.extend(in_groups(count(&expecting(latency, &without_bound)?, run)?, gap));
+    Ok(sentences)
 }
 
 /// Returns a sentence for each of the `inputs` that some of the `replicas` lack.

@@ -96,7 +96,7 @@ pub fn survey(
         ));
     }
     doubts.extend(served::missing(1, run)?);
-    doubts.extend(served::missing_requests(roster, run)?);
+    doubts.extend(served::missing_requests(roster, evidence.limits.request, run)?);
     let mut unserved = HashMap::new();
     for (labels, share) in served::unserved(evidence, run)? {
         // A sum over groups has no replica, and a canary can fail for a reason outside its group.
@@ -152,7 +152,7 @@ pub fn survey(
         groups: evidence.groups.len(),
         faults: rows.into_iter().map(|(finding, group)| fault(evidence, finding, group)).collect(),
         doubts: doubts.into_iter().collect(),
-        unchecked: served::unchecked(roster, run)?,
+        unchecked: served::unchecked(roster, evidence.limits.request, run)?,
     })
 }
 

@@ -136,6 +136,31 @@ fn scraped(mut source: MemorySource, labels: &[(&str, &str)], first_dead: u8) ->
 }
 
 #[test]
+fn requests_without_their_result_or_without_the_bound_of_their_latency_are_a_doubt() {
+    let doubts = |result: &[(&str, &str)], bound: &str, latency_ms| {
+        let mut source = scraped(MemorySource::default(), &[], 4);
+        let buckets = "raft_request_duration_seconds_bucket";
+        for (name, own) in [
+            ("raft_requests_total", result),
+            (buckets, &[("le", bound)][..]),
+            (buckets, &[("le", "+Inf")][..]),
+        ] {
+            let labels = [&[("__name__", name), ("instance", "n1"), ("operation", "write")], own];
+            source = source.with(&labels.concat(), &[(285_000, 1.0), (300_000, 1.0)]);
+        }
+        let latency = Some(Duration::from_millis(latency_ms));
+        let survey = survey(&source, 300_000, &Settings::default(), latency, &[]).unwrap();
+        ["no label result", "bucket bound"].map(|words| survey.doubts.concat().contains(words))
+    };
+    let result = [("result", "error")];
+    assert_eq!(doubts(&result, "0.25", 250), [false, false]);
+    assert_eq!(doubts(&[], "0.25", 250), [true, false]);
+    assert_eq!(doubts(&result, "0.2", 250), [false, true]);
+    assert_eq!(doubts(&result, "0.25", 700), [false, true]);
+    assert_eq!(doubts(&result, "1.0", 700), [false, false]);
+}
+
+#[test]
 fn a_dead_node_is_found_in_its_own_cluster_whatever_the_names_of_the_others() {
     for label in ["job", "cluster", "namespace"] {
         for (first_dead, expected) in [(3, "3 down"), (1, "- down")] {
