@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::Pin;
 use std::time::Duration;
+use tachometer::catalogue::canary::CanaryMetrics;
 use tachometer::catalogue::event_store::{
     ControlPlaneMetrics, EventStoreConditionMetrics, EventStoreMetrics, Validation,
 };
@@ -354,9 +355,44 @@ fn what_cannot_be_judged_is_unchecked() {
             let layer = HttpLayer::new(&process.registry).unwrap();
             Call::start(&layer, Method::GET, "/").meet(Fate::Status(200));
             assert!(process.unchecked().starts_with("In 1 HTTP service, no route is seen"));
-            let _layer = layer.latency(Method::GET, "/", SECOND);
+            let layer = layer.latency(Method::GET, "/", SECOND);
             assert_eq!(process.unchecked(), "");
+            let _layer = layer.latency(Method::GET, "/misspelt", SECOND);
+            assert!(process.unchecked().starts_with("In 1 HTTP service, a route has a latency"));
         });
+        with_process(|process| {
+            let _layer = HttpLayer::new(&process.registry).unwrap();
+            let summed = process.registry.scope([("canary", "write")]).unwrap();
+            let _requests = summed.counter("canary_requests_total", "Of all results.").unwrap();
+            assert!(process.unchecked().starts_with("In 1 service, the canary is not checked"));
+        });
+    });
+}
+
+#[test]
+fn requests_that_cease_are_unchecked_unless_there_is_a_canary() {
+    run_isolated(|| {
+        for service in ["HTTP service", "event store"] {
+            with_process(|process| {
+                let layer = match service {
+                    "event store" => process.store_layer(),
+                    _ => HttpLayer::new(&process.registry).unwrap(),
+                };
+                let layer = layer.latency(Method::GET, "/", SECOND);
+                process.run(30, |_| {
+                    for _ in 0..10 {
+                        Call::start(&layer, Method::GET, "/").meet(Fate::Status(200));
+                    }
+                });
+                assert_eq!(process.unchecked(), "");
+                process.run(60, |_| {});
+                let ceased = format!("In 1 {service}, steady requests have ceased");
+                assert!(process.unchecked().starts_with(&ceased));
+                let canary = CanaryMetrics::register(&process.registry).unwrap();
+                canary.requests.at(["get", "ok"]).inc();
+                assert_eq!(process.unchecked(), "");
+            });
+        }
     });
 }
 

@@ -3,6 +3,7 @@
 
 use super::causes::evidence::Evidence;
 use super::roster::Roster;
+use super::routes::{WITHIN_SERVICE, in_services};
 use super::{Run, Samples};
 use crate::latency::move_limit;
 use tachometer_catalogue::served::{OUTAGE_SHARE, groups_and_canaries, share};
@@ -37,6 +38,15 @@ const REQUEST_INPUTS: [(&str, &str); 3] = [
     ("raft_request_duration_seconds", "the latency of requests"),
     ("raft_requests_overdue", "whether requests hang"),
 ];
+
+/// The counters of the services other than Raft groups, each with the name of its kind of service.
+const ROUTE_COUNTERS: [(&str, &str); 2] = [
+    ("http_route_outcomes_total", "HTTP service"),
+    ("allsource_http_requests_total", "event store"),
+];
+
+const ADD_CANARY: &str = "no node can tell whether its clients get through. To make that a page, add a canary: \
+                          a section [canary.NAME] in the configuration.";
 
 /// The requests within an hour after which a minute without any is worth a mention.
 const STEADY_REQUESTS: u32 = 100;
@@ -99,6 +109,7 @@ pub(super) fn unchecked(
     let mut sentences = Vec::from_iter(roster.ambiguity.clone());
     sentences.extend(missing(0, run)?);
     sentences.extend(super::routes::unchecked(run)?);
+    sentences.extend(unvisited(roster, run)?);
     sentences.extend(missing_inputs(REPLICAS, &REPLICA_INPUTS, roster, run)?);
     sentences.extend(missing_requests(roster, latency, run)?);
     if roster.identities.is_empty() {
@@ -221,22 +232,40 @@ fn unanswered(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, QueryError> 
     let mut sentences = Vec::new();
     for (groups, gap) in gaps {
         // A follower that sees only itself has no requests of its own. Sums of requests have lost their group.
-        let mut groups = run(&format!(
+        let groups = run(&format!(
             "{groups} unless (group without ({nodes}) (raft_serving) unless ignoring ({nodes}) raft_serving == 1)"
         ))?;
-        if !groups.is_empty() {
-            let canaries = run(&format!(
-                "group without (canary, result, job, {nodes}) (canary_requests_total{{canary!=\"\"}})"
-            ))?;
-            groups.retain(|(group, _)| !canaries.iter().any(|(canary, _)| covers(canary, group)));
-        }
-        let gap = format!(
-            "{gap}, and no node can tell whether its clients get through. To make that a page, add a canary: \
-             a section [canary.NAME] in the configuration."
-        );
-        sentences.extend(in_groups(groups.len(), &gap));
+        let count = without_canary(groups, &nodes, run)?;
+        sentences.extend(in_groups(count, &format!("{gap}, and {ADD_CANARY}")));
     }
     Ok(sentences)
+}
+
+/// Like [`unanswered`], for the services that have routes.
+fn unvisited(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, QueryError> {
+    let nodes = roster.roles.nodes();
+    let mut sentences = Vec::new();
+    for (counter, service) in ROUTE_COUNTERS {
+        let [minute, minutes, hour] = ["1m", "4m", "1h"].map(|window| {
+            format!("sum without ({WITHIN_SERVICE}, {nodes}) (increase({counter}[{window}]))")
+        });
+        let services =
+            run(&format!("({minute} or {minutes}) == 0 and {hour} > {STEADY_REQUESTS}"))?;
+        let gap = format!("steady requests have ceased on all nodes, and {ADD_CANARY}");
+        sentences.extend(in_services(without_canary(services, &nodes, run)?, service, &gap));
+    }
+    Ok(sentences)
+}
+
+/// Returns how many of the `services` have no canary.
+fn without_canary(mut services: Samples, nodes: &str, run: Run<'_>) -> Result<usize, QueryError> {
+    if !services.is_empty() {
+        let canaries = run(&format!(
+            "group without (canary, result, job, {nodes}) (canary_requests_total{{canary!=\"\"}})"
+        ))?;
+        services.retain(|(service, _)| !canaries.iter().any(|(canary, _)| covers(canary, service)));
+    }
+    Ok(services.len())
 }
 
 /// Whether no label of a canary says that it is for another group.
@@ -249,9 +278,5 @@ fn count(query: &str, run: Run<'_>) -> Result<usize, QueryError> {
 }
 
 fn in_groups(count: usize, gap: &str) -> Option<String> {
-    match count {
-        0 => None,
-        1 => Some(format!("In 1 group, {gap}")),
-        _ => Some(format!("In {count} groups, {gap}")),
-    }
+    in_services(count, "group", gap)
 }
