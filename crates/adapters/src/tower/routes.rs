@@ -31,10 +31,12 @@ const RESULTS: [(Outcome, &str); 3] =
     [(Outcome::Served, "ok"), (Outcome::Failed, "error"), (Outcome::Late, "late")];
 
 impl Outcome {
-    /// Returns the outcome of a request that was not late, from its label `status`.
+    /// Returns the outcome of a request that was within its route's latency, from its label `status`.
     pub(super) fn of_status(status: &str) -> Outcome {
         match status.as_bytes() {
             [b'5', ..] | b"error" | b"panicked" => Outcome::Failed,
+            // A timeout layer answers with this, so it is seldom the client's mistake.
+            b"408" => Outcome::Late,
             [b'4', ..] | b"cancelled" => Outcome::Ignored,
             _ => Outcome::Served,
         }

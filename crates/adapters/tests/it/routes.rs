@@ -158,6 +158,8 @@ fn each_request_has_one_outcome() {
                 (in_time, Fate::Status(200), "ok"),
                 (in_time, Fate::EndlessBody, "ok"),
                 (in_time, Fate::Status(404), "none"),
+                (in_time, Fate::Status(408), "late"),
+                (in_time, Fate::Status(429), "none"),
                 (in_time, Fate::Cancelled, "none"),
                 (in_time, Fate::UnknownGrpcMethod, "none"),
                 (in_time, Fate::Status(503), "error"),
