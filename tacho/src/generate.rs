@@ -8,11 +8,14 @@ use clap::{Args, Subcommand};
 use tachometer::catalogue;
 use tachometer::catalogue::canary::CanaryMetrics;
 use tachometer::catalogue::event_store::EventStoreMetrics;
+use tachometer::catalogue::http::HttpMetrics;
 use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::declare::Bundle;
 use tachometer::generate::{self, Scrape};
 use tachometer_alerting::generate::draw_expected_latency;
-use tachometer_alerting::rules::built_in::{Scraper, expect_latency, fix_roles, roster_rules};
+use tachometer_alerting::rules::built_in::{
+    Scraper, evaluate_every, expect_latency, fix_roles, roster_rules,
+};
 use tachometer_alerting::rules::portable::make_portable;
 
 use crate::{access, alerts, output};
@@ -140,6 +143,10 @@ fn rule_files(
     if let Some(latency) = args.expected_latency {
         expect_latency(&mut files, latency);
     }
+    if server == Server::Any {
+        // With Prometheus's default of a minute, the recording rules would miss most samples.
+        evaluate_every(&mut files, interval.max(Duration::from_secs(1)));
+    }
     Ok(files.iter().map(|file| (format!("{directory}{}", file.name()), file.to_yaml())).collect())
 }
 
@@ -167,7 +174,9 @@ impl Files {
         }
         let is_selected = |id: &str| self.bundles.iter().any(|name| selects(name, id));
         // A service with clients may have a canary. Its rules are silent if there is none.
-        let has_clients = is_selected(&raft) || is_selected(&EventStoreMetrics::declaration().id());
+        let services =
+            [raft.clone(), EventStoreMetrics::declaration().id(), HttpMetrics::declaration().id()];
+        let has_clients = services.iter().any(|id| is_selected(id));
         let canary = CanaryMetrics::declaration().id();
         bundles
             .retain(|bundle| is_selected(&bundle.id()) || (has_clients && bundle.id() == canary));

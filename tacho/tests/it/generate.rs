@@ -48,6 +48,8 @@ fn the_requested_files_are_written() {
         8,
         "six HotStuff bundles, the canary and the event store, without its control plane: {log}"
     );
+    let rules = fs::read_to_string(out.join("rules/event_store.yml")).expect("the file is written");
+    assert!(rules.contains("\n  interval: 10s\n"), "{rules}");
     let (succeeded, log) =
         generate("prometheus --target 10.0.0.1:9464 --interval 2s", &out.join("prometheus"));
     assert!(succeeded, "{log}");

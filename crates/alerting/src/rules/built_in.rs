@@ -89,6 +89,13 @@ pub fn roster_rules(scraper: Scraper, interval: Duration) -> RuleFile {
     file.sampled_every(interval)
 }
 
+/// Lets a server evaluate `files` once per `interval`, whatever its own default is.
+pub fn evaluate_every(files: &mut [RuleFile], interval: Duration) {
+    for group in files.iter_mut().flat_map(|file| &mut file.groups) {
+        group.interval = Some(interval);
+    }
+}
+
 /// Declares that the recording rules of `file` need only two samples, so that no alert waits for their
 /// ranges to fill.
 pub fn unbiased(mut file: RuleFile) -> RuleFile {
