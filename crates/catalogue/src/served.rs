@@ -22,7 +22,7 @@ const WARNING_SHARE: f64 = 0.01;
 const PAGE_HOLD: Duration = Duration::from_secs(8);
 /// With the window of 15 s, this makes a fault that returns within a minute one page.
 const PAGE_KEEP_FIRING: Duration = Duration::from_secs(45);
-/// One interruption has left the minute by then.
+/// One interruption has left both windows by then, unless rare samples have widened them.
 const WARNING_HOLD: Duration = Duration::from_secs(90);
 
 /// The series in which a service counts its requests. Each field but `outcome` is PromQL.
