@@ -159,7 +159,9 @@ pub(super) fn missing_requests(
         missing_inputs(&format!("{REPLICAS} and {REPORTS}"), &REQUEST_INPUTS, roster, run)?;
     let groups = format!("group without (operation, le, {})", roster.roles.nodes());
 
-    let without_results = format!("{groups} (raft_requests_total{{result=\"\"}})");
+    let without_results = format!(
+        "{groups} (raft_requests_total{{result=\"\"}} and ignoring (operation) raft_requests_overdue)"
+    );
     let gap = "raft_requests_total has no label result, so the failure of requests is not checked. \
                Exempt that label from filters and sum_over.";
     sentences.extend(in_groups(count(&without_results, run)?, gap));

@@ -142,6 +142,7 @@ fn requests_without_their_result_or_without_the_bound_of_their_latency_are_a_dou
         let buckets = "raft_request_duration_seconds_bucket";
         for (name, own) in [
             ("raft_requests_total", result),
+            ("raft_requests_overdue", &[][..]),
             (buckets, &[("le", bound)][..]),
             (buckets, &[("le", "+Inf")][..]),
         ] {
