@@ -143,14 +143,34 @@ fn a_usage_in_percent_is_explained_and_can_be_aggregated() {
     fleet.stop();
 }
 
+/// Starts two event stores. `series` rises on the second.
+fn two_stores(series: &'static str) -> [String; 2] {
+    [0, 100].map(|rate| {
+        target(move || {
+            let events = "allsource_storage_events_total";
+            format!("# TYPE {events} gauge\n{events} 1\n{series} {}\n", rate * now())
+        })
+    })
+}
+
 #[test]
 fn an_event_store_that_pages_is_not_healthy() {
-    let stores = [0, 100].map(|rate| {
-        target(move || {
-            format!("# TYPE allsource_storage_events_total gauge\nallsource_storage_events_total 1\nallsource_http_requests_total{{method=\"POST\",endpoint=\"/events\",status=\"500\"}} {}\n", rate * now())
-        })
-    });
-    let fleet = Fleet::start(&args(&stores)).expect("the fleet starts");
+    // The built-in alert of this name waits for 90 s.
+    let rules = tempfile::NamedTempFile::new().expect("a file");
+    let rule = "{alert: HighErrorRate, expr: allsource_ingestion_errors_total > 0, labels: {severity: critical}}";
+    std::fs::write(&rules, format!("groups: [{{name: store, rules: [{rule}]}}]")).expect("a file");
+    let mut args = args(&two_stores("allsource_ingestion_errors_total"));
+    args.rules.push(rules.path().to_owned());
+    let fleet = Fleet::start(&args).expect("the fleet starts");
     wait_for_json(&fleet, "/api/v1/dashboard/overview", |it| it["health"]["status"] == "degraded");
+    fleet.stop();
+}
+
+#[test]
+fn a_route_that_pages_makes_the_whole_event_store_unhealthy() {
+    let failed = r#"allsource_http_requests_total{method="POST",endpoint="/events",status="500"}"#;
+    let fleet = Fleet::start(&args(&two_stores(failed))).expect("the fleet starts");
+    wait_for_firing(&fleet, "HttpErrors");
+    wait_for_json(&fleet, "/api/v1/dashboard/overview", |it| it["health"]["status"] == "unhealthy");
     fleet.stop();
 }
