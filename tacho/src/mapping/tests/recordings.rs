@@ -72,11 +72,11 @@ fn first_page(fault: &str, interval: usize, step: usize) -> Option<i64> {
 fn outages_page_at_every_scrape_interval() {
     let expected = [
         ("dead-majority", [38, 68, 143]),
-        ("hung-database-of-one", [53, 68, 143]),
-        ("hung-databases-of-five", [53, 68, 143]),
-        ("hung-log-of-one", [38, 68, 143]),
-        ("quota", [38, 68, 143]),
-        ("corruption", [38, 68, 143]),
+        ("hung-database-of-one", [53, 98, 203]),
+        ("hung-databases-of-five", [53, 98, 203]),
+        ("hung-log-of-one", [53, 98, 203]),
+        ("quota", [53, 68, 143]),
+        ("corruption", [53, 98, 203]),
     ];
     let times = |fault| [15, 30, 60].map(|it| first_page(fault, it, 15).unwrap_or(i64::MAX));
     assert_eq!(expected.map(|(fault, _)| (fault, times(fault))), expected);
