@@ -118,6 +118,7 @@ fn series(name: &str, instance: &str, is_native: bool) -> Vec<TestSeries> {
     };
     // Each part has a name suffix, an `le` label, and its value as a multiple of the count.
     let parts = [
+        ("_bucket", Some("0.25"), 0.0),
         ("_bucket", Some("1"), 0.0),
         ("_bucket", Some("2"), 1.0),
         ("_bucket", Some("+Inf"), 1.0),
