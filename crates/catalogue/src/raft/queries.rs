@@ -41,7 +41,7 @@ fn failing_on_leader(counter: &str) -> String {
 /// that does not serve at all.
 pub(super) fn failing_proposals() -> String {
     format!(
-        "{} and ignoring (result) changes(raft_proposals_total{{result=\"error\"}}[10s]) > 2",
+        "{} and ignoring (result) changes(raft_proposals_total{{result=\"error\"}}[15s]) > 2",
         failing_on_leader("raft_proposals_total")
     )
 }
