@@ -88,6 +88,12 @@ pub(crate) fn is_reviewed(alert_name: &str) -> bool {
     matches!(alert_name, "HttpClientsUnserved" | "HttpErrors")
 }
 
+/// Whether any series shows a service that could have a gap. If not, this one query spares a server all others.
+pub(super) fn has_services(run: Run<'_>) -> Result<bool, QueryError> {
+    let signs = GAPS.map(|gap| format!("group({})", gap.has));
+    Ok(!run(&signs.join(" or "))?.is_empty())
+}
+
 /// Returns what cannot be checked, each with the call or the series that would show it.
 pub(super) fn unchecked(run: Run<'_>) -> Result<Vec<String>, QueryError> {
     let mut sentences = Vec::new();

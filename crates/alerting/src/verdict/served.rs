@@ -108,8 +108,10 @@ pub(super) fn unchecked(
 ) -> Result<Vec<String>, QueryError> {
     let mut sentences = Vec::from_iter(roster.ambiguity.clone());
     sentences.extend(missing(0, run)?);
-    sentences.extend(super::routes::unchecked(run)?);
-    sentences.extend(unvisited(roster, run)?);
+    if super::routes::has_services(run)? {
+        sentences.extend(super::routes::unchecked(run)?);
+        sentences.extend(unvisited(roster, run)?);
+    }
     sentences.extend(missing_inputs(REPLICAS, &REPLICA_INPUTS, roster, run)?);
     sentences.extend(missing_requests(roster, latency, run)?);
     if roster.identities.is_empty() {
