@@ -3,10 +3,10 @@
 //! `cargo bench --bench groups` measures everything. Arguments select one
 //! measurement:
 //!
-//! - `watch GROUPS [BUSY] [idle] [peer|quorum|slow|hung] [churn] [real]`: the CPU time and the memory of
-//!   monitoring, in health and with that fault in all groups. Only `BUSY` groups have writes. The others
-//!   tick, unless they are `idle`. `churn` replaces a group every two seconds, and `real` uses the
-//!   system's clock.
+//! - `watch GROUPS [BUSY] [idle] [peer|quorum|slow|hung] [one] [requests] [churn] [real]`: the CPU time and
+//!   the memory of monitoring, in health and with that fault in all groups, or in `one`. Only `BUSY` groups
+//!   have writes. The others tick, unless they are `idle`. With `requests`, the groups report the requests of
+//!   their clients. `churn` replaces a group every two seconds, and `real` uses the system's clock.
 //! - `memory GROUPS`: the memory of a busy group without a history or rules.
 //! - `dashboard GROUPS SECONDS`: the CPU time of monitoring for one more minute, while Chromium
 //!   shows the dashboard.
@@ -45,8 +45,8 @@ type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
 const START_UNIX_TIME: Duration = Duration::from_secs(1_800_000_000);
 /// One group in this many has no quorum.
 const FAULTY_EVERY: usize = 100;
-const USAGE: &str = "usage: groups [watch GROUPS [BUSY] [idle] [peer|quorum|slow|hung] [churn] [real] \
-                     | dashboard|open GROUPS SECONDS | memory|scrape|worst GROUPS]";
+const USAGE: &str = "usage: groups [watch GROUPS [BUSY] [idle] [peer|quorum|slow|hung] [one] \
+                     [requests] [churn] [real] | dashboard|open GROUPS SECONDS | memory|scrape|worst GROUPS]";
 const SCRAPE_INTERVAL: Duration = Duration::from_secs(15);
 const MIB: f64 = (1 << 20) as f64;
 

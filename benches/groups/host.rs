@@ -4,7 +4,9 @@ use super::Result;
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 use tachometer::catalogue::raft::Rpc;
-use tachometer::facade::consensus::{Node, PendingWrite, Probe, Request, Role, Writes};
+use tachometer::facade::consensus::{
+    Node, PendingRequest, PendingWrite, Probe, Reply, Request, Requests, Role, Writes,
+};
 use tachometer::{ManualClock, Registry};
 use test_support::random::Random;
 
@@ -39,7 +41,13 @@ pub enum Fault {
 struct Entry {
     index: u64,
     turn: u64,
-    client: Option<PendingWrite>,
+    client: Option<Client>,
+}
+
+/// A client that waits for its write. It has failed if it is dropped.
+struct Client {
+    request: Option<PendingRequest>,
+    write: PendingWrite,
 }
 
 pub struct Group {
@@ -48,7 +56,9 @@ pub struct Group {
     load: Load,
     node: Node,
     writes: Writes,
-    _probe: Probe,
+    probe: Probe,
+    /// Set if the application reports how it answers its clients.
+    handlers: Option<Requests>,
     last_index: u64,
     applied: u64,
     requests: [Option<Request>; 2],
@@ -67,7 +77,8 @@ impl Group {
             load,
             node,
             writes,
-            _probe: probe,
+            probe,
+            handlers: None,
             last_index,
             applied,
             requests,
@@ -87,7 +98,8 @@ impl Group {
             entry.client.take_if(|_| turn - entry.turn > CLIENT_TIMEOUT_TURNS);
         }
         if self.load == Load::Busy || turn < TURNS_PER_SECOND {
-            let client = Some(self.writes.start());
+            let request = self.handlers.as_ref().map(Requests::start_write);
+            let client = Some(Client { request, write: self.writes.start() });
             if self.in_flight.len() < MAX_ENTRIES_IN_FLIGHT {
                 self.last_index += 1;
                 let index = self.last_index;
@@ -124,8 +136,10 @@ impl Group {
         self.node.apply_ended(self.applied);
         let count = self.in_flight.partition_point(|entry| entry.index <= self.applied);
         for entry in self.in_flight.drain(..count) {
-            if let Some(client) = entry.client {
-                client.succeeded(entry.index);
+            let Some(client) = entry.client else { continue };
+            client.write.succeeded(entry.index);
+            if let Some(request) = client.request {
+                request.reply(Reply::Served);
             }
         }
     }
@@ -165,10 +179,22 @@ impl Host {
         on_clock(self.clock.clone(), run)
     }
 
+    /// Lets all groups report the requests of their clients.
+    pub fn report_requests(&mut self) {
+        on_clock(self.clock.clone(), || {
+            for group in &mut self.groups {
+                group.handlers = Some(group.probe.requests());
+            }
+        });
+    }
+
     /// Replaces the oldest group, for the `nth` time.
     pub fn replace_group(&mut self, nth: usize) -> Result {
         let count = self.groups.len();
-        let new = self.timed(|| Group::start(&self.registry, count + nth, Load::Busy))?;
+        let mut new = self.timed(|| Group::start(&self.registry, count + nth, Load::Busy))?;
+        if self.groups[nth % count].handlers.is_some() {
+            new.handlers = Some(self.timed(|| new.probe.requests()));
+        }
         let old = std::mem::replace(&mut self.groups[nth % count], new);
         self.timed(move || old.scope.unregister());
         Ok(())

@@ -10,10 +10,15 @@ use test_support::process::cpu_time;
 /// The name of each phase, and its length in seconds.
 const PHASES: [(&str, u32); 3] = [("start", 70), ("health", 30), ("incident", 60)];
 
+const RULE_DURATIONS: &str = "tachometer_rule_evaluation_duration_seconds";
+
 struct Workload {
     busy: usize,
     rest: Load,
     fault: Option<Fault>,
+    /// Whether the fault hits only one group.
+    is_local: bool,
+    has_requests: bool,
     has_churn: bool,
     is_real: bool,
 }
@@ -24,6 +29,8 @@ impl Workload {
             busy: groups,
             rest: Load::Ticking,
             fault: None,
+            is_local: false,
+            has_requests: false,
             has_churn: false,
             is_real: false,
         };
@@ -34,6 +41,8 @@ impl Workload {
                 "quorum" => it.fault = Some(Fault::Quorum),
                 "slow" => it.fault = Some(Fault::Slow),
                 "hung" => it.fault = Some(Fault::Hung),
+                "one" => it.is_local = true,
+                "requests" => it.has_requests = true,
                 "churn" => it.has_churn = true,
                 "real" => it.is_real = true,
                 _ => it.busy = word.parse().map_err(|_| super::USAGE)?,
@@ -56,6 +65,12 @@ fn thread_time() -> Duration {
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
+/// Returns the time that the evaluations of the rules have taken, including the diagnosis.
+fn seconds_in_rules(monitor: &Monitor) -> f64 {
+    let durations = monitor.engine().snapshot().histogram(RULE_DURATIONS);
+    durations.map_or(0.0, |durations| durations.sum() as f64 / 1e9)
+}
+
 /// Returns the number of firing alerts, and whether one of them pages. Fails if a rule has.
 fn firing(monitor: &Monitor) -> Result<(usize, bool)> {
     monitor.rules().ok_or("there are no rules")?.read(|rules| {
@@ -67,7 +82,8 @@ fn firing(monitor: &Monitor) -> Result<(usize, bool)> {
 }
 
 pub fn measure(groups: usize, words: &[&str]) -> Result {
-    let Workload { busy, rest, fault, has_churn, is_real } = Workload::parse(groups, words)?;
+    let Workload { busy, rest, fault, is_local, has_requests, has_churn, is_real } =
+        Workload::parse(groups, words)?;
     let clock = (!is_real).then(|| ManualClock::at(START_UNIX_TIME));
     let builder = match &clock {
         Some(clock) => Monitor::builder().manual(clock).process_metrics(false),
@@ -78,11 +94,17 @@ pub fn measure(groups: usize, words: &[&str]) -> Result {
     let loads =
         (0..groups).map(|number| if number * busy % groups < busy { Load::Busy } else { rest });
     let mut host = Host::start(Registry::global(), clock, loads)?;
+    if has_requests {
+        host.report_requests();
+    }
     println!("{groups} groups {}", words.join(" "));
     let mut age = 0_usize;
     for (name, seconds) in PHASES.into_iter().take(2 + usize::from(fault.is_some())) {
         let fault = fault.filter(|_| name == "incident");
-        host.groups.iter_mut().for_each(|group| group.fault = fault);
+        for group in host.groups.iter_mut().take(if is_local { 1 } else { groups }) {
+            group.fault = fault;
+        }
+        let rules_before = seconds_in_rules(&monitor);
         let (began, cpu_before, own_before) = (Instant::now(), cpu_time(), thread_time());
         let elapsed =
             |second: u32| if is_real { began.elapsed().as_secs_f64() } else { second.into() };
@@ -106,10 +128,12 @@ pub fn measure(groups: usize, words: &[&str]) -> Result {
         }
         let own = thread_time() - own_before - refreshing;
         let percent = 100.0 * (cpu_time() - cpu_before - own).as_secs_f64() / elapsed(seconds);
+        let in_rules = 100.0 * (seconds_in_rules(&monitor) - rules_before) / elapsed(seconds);
         let history = monitor.history().ok_or("there is no history")?.bytes() as f64;
         let (count, pages) = firing(&monitor)?;
         println!(
-            "  {name}: {percent:.2} % of a core, {:.0} MB of history and {:.0} MB besides, {count} alerts",
+            "  {name}: {percent:.3} % of a core, of which rules {in_rules:.3} %, {:.0} MB of history \
+             and {:.0} MB besides, {count} alerts",
             history / 1e6,
             (resident_bytes()? - history) / 1e6
         );
