@@ -47,7 +47,7 @@ use tachometer_query::current::charge;
 use tachometer_query::{
     Ends, InstantSample, Labels, Matcher, Metadata, QueryError, Sample, Series, Source, VisitBatch,
 };
-use window_reader::{current_time, for_each_ends, for_each_latest};
+use window_reader::{Histograms, current_time, for_each_ends, for_each_latest};
 
 impl Source for History {
     fn select(
@@ -205,10 +205,17 @@ fn latest_samples(
 ) -> Option<Vec<InstantSample>> {
     let (entries, labels) = SelectedEntry::all(stored);
     let mut samples = Vec::with_capacity(entries.len());
-    for_each_latest(store, &entries, from_ms, to_ms, |index, time_ms, value| {
-        let labels = labels[index as usize].clone();
-        samples.push(InstantSample { labels, time_ms, value: Sample::Float(value) });
-    })?;
+    for_each_latest(
+        store,
+        &entries,
+        from_ms,
+        to_ms,
+        Histograms::FallBack,
+        |index, time_ms, value| {
+            let labels = labels[index as usize].clone();
+            samples.push(InstantSample { labels, time_ms, value: Sample::Float(value) });
+        },
+    )?;
     Some(samples)
 }
 

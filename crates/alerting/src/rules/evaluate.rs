@@ -12,7 +12,7 @@ use super::windows::{Interruption, WindowCheck};
 use crate::binding::BindingBudget;
 use std::collections::HashSet;
 use std::time::Duration;
-use tachometer_query::bound::{Inputs, Outcome};
+use tachometer_query::bound::{Inputs, Laziness, Outcome};
 use tachometer_query::{
     Answer, InstantSample, Labels, METRIC_NAME, MatchOp, Matcher, Query, Sample, SharedLabel,
     Source, clone_labels,
@@ -89,7 +89,7 @@ impl RuleContext<'_> {
         let was_partial = self.is_partial();
         let outcome = match binding_inputs {
             Some(inputs) => budget.with_bindings(&mut state.bindings, |bindings| {
-                bindings.set_lazy(self.is_from_bundle);
+                bindings.set_laziness(self.laziness(rule));
                 bindings.evaluate(&rule.query, inputs, time_ms, settings)
             }),
             None => rule.query.instant(self.source, time_ms, settings).map(Outcome::from),
@@ -118,6 +118,15 @@ impl RuleContext<'_> {
             return Err(format!("exceeded limit of {} with {} series", self.limit, samples.len()));
         }
         Ok(RuleOutput { samples, ..RuleOutput::default() })
+    }
+
+    /// Only an alerting rule reports that it has no data.
+    fn laziness(&self, rule: &Rule) -> Laziness {
+        match (self.is_from_bundle, rule.is_alert) {
+            (false, _) => Laziness::Strict,
+            (true, true) => Laziness::AfterData,
+            (true, false) => Laziness::Always,
+        }
     }
 
     fn is_partial(&self) -> bool {

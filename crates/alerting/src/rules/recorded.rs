@@ -48,8 +48,7 @@ impl OverlaySeries {
     fn for_each_recorded(&self, from_ms: i64, to_ms: i64, mut visit: impl FnMut(i64, &Sample)) {
         let table = self.recorded.read();
         let Some(series) = table.series.get(&self.labels) else { return };
-        let first = series.samples.partition_point(|(time, _)| *time < from_ms);
-        for (time, sample) in series.samples.range(first..).take_while(|(time, _)| *time <= to_ms) {
+        for (time, sample) in series.within(from_ms, to_ms) {
             visit(*time, sample);
         }
     }

@@ -8,7 +8,7 @@ use super::rule_inputs::is_selected;
 use super::sliding::SlidingWindow;
 use super::steps::{IdleSteps, is_idle_from};
 use super::window_reader::{
-    self, WindowReader, for_each_ends, for_each_latest, is_float, scraped_series,
+    self, Histograms, WindowReader, for_each_ends, for_each_latest, is_float, scraped_series,
 };
 use crate::History;
 use crate::reading::{Rows, SeriesData};
@@ -271,6 +271,22 @@ impl SelectedSeries {
     }
 }
 
+impl BoundSelection {
+    fn read_latest(
+        &mut self,
+        from_ms: i64,
+        to_ms: i64,
+        histograms: Histograms,
+        each: &mut dyn FnMut(u32, i64, f64),
+    ) -> Option<ReadResult> {
+        let BoundSelection { history, series } = self;
+        let store = history.store_for_latest(from_ms, to_ms);
+        series.update(history, &store)?;
+        let has_data = for_each_latest(&store, &series.entries, from_ms, to_ms, histograms, each)?;
+        series.read_result(history, &store, has_data)
+    }
+}
+
 impl Selection for BoundSelection {
     fn latest(
         &mut self,
@@ -278,11 +294,16 @@ impl Selection for BoundSelection {
         to_ms: i64,
         each: &mut dyn FnMut(u32, i64, f64),
     ) -> Option<ReadResult> {
-        let BoundSelection { history, series } = self;
-        let store = history.store_for_latest(from_ms, to_ms);
-        series.update(history, &store)?;
-        let has_data = for_each_latest(&store, &series.entries, from_ms, to_ms, each)?;
-        series.read_result(history, &store, has_data)
+        self.read_latest(from_ms, to_ms, Histograms::FallBack, each)
+    }
+
+    fn present(
+        &mut self,
+        from_ms: i64,
+        to_ms: i64,
+        each: &mut dyn FnMut(u32, i64, f64),
+    ) -> Option<ReadResult> {
+        self.read_latest(from_ms, to_ms, Histograms::Present, each)
     }
 
     fn ends(

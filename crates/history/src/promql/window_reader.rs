@@ -28,6 +28,14 @@ pub(super) fn current_time(store: &Store, from_ms: i64, to_ms: i64) -> Option<i6
     store.timeline().now().filter(|time| store.layout_id() > 0 && (from_ms..=to_ms).contains(time))
 }
 
+/// What [`for_each_latest`] does with a histogram.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Histograms {
+    FallBack,
+    /// It has the value 1.
+    Present,
+}
+
 /// Calls `each` with the [`SelectedEntry::index`], time and value of each series that is
 /// present in the window's last row. Series that are absent from that row have ended, and are
 /// skipped.
@@ -39,6 +47,7 @@ pub(super) fn for_each_latest(
     entries: &[SelectedEntry],
     from_ms: i64,
     to_ms: i64,
+    histograms: Histograms,
     mut each: impl FnMut(u32, i64, f64),
 ) -> Option<bool> {
     let Some(row_ms) = current_time(store, from_ms, to_ms) else {
@@ -54,7 +63,8 @@ pub(super) fn for_each_latest(
         if let Some(upcoming) = entries.get(position + PREFETCH_BATCH) {
             store.series().prefetch_value(upcoming.id);
         }
-        if !is_float(store, entry) {
+        let is_float = is_float(store, entry);
+        if !is_float && histograms == Histograms::FallBack {
             return None;
         }
         if !entry.is_live {
@@ -64,7 +74,8 @@ pub(super) fn for_each_latest(
             Some(series) => last_scrape(store, series, row_ms).filter(|time| *time >= from_ms)?,
             None => row_ms,
         };
-        each(entry.index, time_ms, entry.exported(store.series().value(entry.id)));
+        let value = if is_float { entry.exported(store.series().value(entry.id)) } else { 1.0 };
+        each(entry.index, time_ms, value);
         has_data = true;
     }
     Some(has_data)

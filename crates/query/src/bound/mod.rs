@@ -12,6 +12,7 @@
 //! in the same order, and the same errors.
 
 mod groups;
+mod histograms;
 mod insertion;
 mod operators;
 mod outcome;
@@ -28,7 +29,7 @@ pub use selection::{
 pub use series_table::SeriesTable;
 pub use tachometer_support::changes::{ChangeLog, IndexSet, LogPosition};
 
-use crate::ast::{HistogramNeeds, Node, Type};
+use crate::ast::{Binary, HistogramNeeds, Node, Op, Type};
 use crate::context::Context;
 use crate::error::{QueryError, Result};
 use crate::eval::Evaluator;
@@ -40,6 +41,7 @@ use crate::settings::Settings;
 use crate::source::Source;
 use crate::value::Steps;
 use groups::SeriesGroups;
+use histograms::Statistic;
 use std::fmt;
 
 /// The maximum number of consecutive evaluations in which a node uses the stateless evaluator
@@ -63,22 +65,34 @@ impl fmt::Debug for Inputs<'_> {
     }
 }
 
+/// When a right operand is skipped because the left one leaves no result. Its errors then go unreported.
+/// This makes a cheap first test enough for a healthy system.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Laziness {
+    /// Only if it cannot fail.
+    #[default]
+    Strict,
+    /// Once any selector has had data, so that [`Inputs::on_read`] still tells whether the query has any.
+    AfterData,
+    /// Whenever that leaves the result as it is.
+    Always,
+}
+
 /// The state that one query keeps between evaluations.
 ///
 /// A `Bindings` value must always be used with the same query and the same source of series.
 #[derive(Default)]
 pub struct Bindings {
     root: NodeState,
-    is_lazy: bool,
+    laziness: Laziness,
 }
 
 tachometer_engine::debug! { Bindings {} }
 
 impl Bindings {
-    /// Sets whether a right operand is skipped whenever the left one leaves no result, although its
-    /// errors then go unreported. This makes a cheap first test enough for a healthy system.
-    pub fn set_lazy(&mut self, is_lazy: bool) {
-        self.is_lazy = is_lazy;
+    /// Sets which operands the next evaluations skip.
+    pub fn set_laziness(&mut self, laziness: Laziness) {
+        self.laziness = laziness;
     }
 
     /// Evaluates `query` at `time_ms`, with the same result as [`Query::instant`].
@@ -113,8 +127,10 @@ impl Bindings {
             let steps = Steps { start_ms: time_ms, step_ms: 1, count: 1 };
             let stateless = Evaluator::new(inputs.source, &context, steps, None);
             let mut evaluator =
-                BoundEvaluator { stateless, inputs, is_lazy: self.is_lazy, has_data: false };
-            if let Some(vector) = evaluator.try_bound(&mut self.root, &query.root)? {
+                BoundEvaluator { stateless, inputs, laziness: self.laziness, has_data: false };
+            if let Some(vector) =
+                evaluator.try_bound(&mut self.root, &query.root, HistogramNeeds::All)?
+            {
                 return Ok(Outcome::bound(vector, time_ms));
             }
         }
@@ -195,22 +211,23 @@ struct BoundEvaluator<'a> {
     /// The stateless evaluator, which also enforces the limits of the request.
     stateless: Evaluator<'a>,
     inputs: Inputs<'a>,
-    /// See [`Bindings::set_lazy`].
-    is_lazy: bool,
-    /// Whether a selector has had data. Until then, skipping one could make the query seem to have none.
+    laziness: Laziness,
+    /// Whether a selector has had data.
     has_data: bool,
 }
 
 impl BoundEvaluator<'_> {
     /// Evaluates an operand from its bindings, or falls back to the stateless evaluator. Returns
-    /// `None` if the result contains histograms.
+    /// `None` if the result contains histograms, unless only their presence matters.
     fn operand(&mut self, state: &mut NodeState, node: &Node, needs: HistogramNeeds) -> NodeResult {
-        if let Some(vector) = self.try_bound(state, node)? {
+        if let Some(vector) = self.try_bound(state, node, needs)? {
             return Ok(Some(vector));
         }
         let (vector, _) = self.stateless.vector_with_needs(node, needs)?;
         let nonempty_series = vector.iter().filter(|series| !series.points.is_empty());
-        let floats = nonempty_series.clone().map(|series| series.points[0].value.as_float());
+        let placeholder = (needs == HistogramNeeds::Presence).then_some(1.0);
+        let floats =
+            nonempty_series.clone().map(|series| series.points[0].value.as_float().or(placeholder));
         let samples = floats.zip(0..).map(|(value, index)| Some((index, value?)));
         let Some(samples) = samples.collect() else { return Ok(None) };
         let labels = nonempty_series.map(|series| &series.labels);
@@ -224,14 +241,19 @@ impl BoundEvaluator<'_> {
 
     /// Evaluates a node from its bindings, and applies the limits to the result. Returns `None` if
     /// the node needs the stateless evaluator, or needed it recently and is still backing off.
-    fn try_bound(&mut self, state: &mut NodeState, node: &Node) -> NodeResult {
+    fn try_bound(
+        &mut self,
+        state: &mut NodeState,
+        node: &Node,
+        needs: HistogramNeeds,
+    ) -> NodeResult {
         if state.backoff_left > 0 {
             state.backoff_left -= 1;
             return Ok(None);
         }
         let request = self.stateless.request.clone();
         let (bytes, samples) = (request.bytes(), request.samples());
-        let Some(vector) = self.dispatch(state, node.unwrap_parens())? else {
+        let Some(vector) = self.dispatch(state, node.unwrap_parens(), needs)? else {
             request.rewind(bytes, samples);
             // A failed attempt wastes work, so wait for exponentially more evaluations each time.
             state.backoff_left = state.next_backoff;
@@ -246,8 +268,16 @@ impl BoundEvaluator<'_> {
     }
 
     /// Calls the bound implementation of the node's operation. Returns `None` if there is none.
-    fn dispatch(&mut self, state: &mut NodeState, node: &Node) -> NodeResult {
+    fn dispatch(
+        &mut self,
+        state: &mut NodeState,
+        node: &Node,
+        needs: HistogramNeeds,
+    ) -> NodeResult {
         match node {
+            Node::Selector(selector) if needs == HistogramNeeds::Presence => {
+                self.present_series(state, selector)
+            }
             Node::Selector(selector) => self.instant_selector(state, selector, SampleField::Value),
             Node::Binary(expr) => self.binary(state, expr),
             Node::Aggregate(expr) => self.aggregate(state, expr),
@@ -255,6 +285,12 @@ impl BoundEvaluator<'_> {
                 (_, Body::Math(function), _) => self.math_function(state, function, args),
                 (_, Body::Range(function), _) => self.range_function(state, function, args),
                 ("histogram_quantile", _, [q, inner]) => self.histogram_quantile(state, q, inner),
+                ("histogram_fraction", _, [lower, upper, inner]) => {
+                    self.histogram_fraction(state, [lower, upper], inner)
+                }
+                ("histogram_count", _, [inner]) => {
+                    self.statistic_of_each(state, Statistic::Count, inner, &mut true)
+                }
                 ("label_replace", ..) => self.label_replace(state, args),
                 ("absent", _, [inner]) => self.absent(state, inner),
                 ("timestamp", _, [inner]) => match inner.unwrap_parens() {
@@ -267,6 +303,16 @@ impl BoundEvaluator<'_> {
             },
             _ => Ok(None),
         }
+    }
+
+    /// Whether the right operand of `expr` is skipped if the left one is empty.
+    fn skips_rhs(&self, expr: &Binary) -> bool {
+        let is_lazy = match self.laziness {
+            Laziness::Strict => false,
+            Laziness::AfterData => self.has_data,
+            Laziness::Always => true,
+        };
+        (is_lazy && expr.op != Op::Or) || expr.skips_rhs_if_empty()
     }
 
     fn scalar(&mut self, node: &Node) -> Result<f64> {

@@ -116,12 +116,14 @@ impl BoundEvaluator<'_> {
             let scalar = self.scalar(&expr.rhs)?;
             return self.with_scalar(state, expr, lhs, |value| (value, scalar));
         }
-        let may_skip =
-            || (self.is_lazy && self.has_data && expr.op != Op::Or) || expr.skips_rhs_if_empty();
-        if lhs.samples.is_empty() && may_skip() {
+        if lhs.samples.is_empty() && self.skips_rhs(expr) {
             return Ok(Some(lhs));
         }
-        let rhs = self.operand(state.operand(1), &expr.rhs, HistogramNeeds::All)?;
+        let needs = match expr.op {
+            Op::And | Op::Unless => HistogramNeeds::Presence,
+            _ => HistogramNeeds::All,
+        };
+        let rhs = self.operand(state.operand(1), &expr.rhs, needs)?;
         let Some(rhs) = rhs else { return Ok(None) };
         self.combine(state, expr, lhs, rhs)
     }

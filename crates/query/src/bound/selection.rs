@@ -31,6 +31,14 @@ pub trait Selection: Send {
         visit: &mut dyn FnMut(u32, i64, f64),
     ) -> Option<ReadResult>;
 
+    /// Like [`latest`](Self::latest), but also supports histograms, which have an arbitrary number as their value.
+    fn present(
+        &mut self,
+        from_ms: i64,
+        to_ms: i64,
+        visit: &mut dyn FnMut(u32, i64, f64),
+    ) -> Option<ReadResult>;
+
     /// Reads the same values as [`Source::ends`](crate::Source::ends).
     fn ends(
         &mut self,
@@ -69,19 +77,39 @@ pub struct ReadResult {
 }
 
 /// The samples of one float series in a window.
+#[derive(Clone, Copy)]
 pub enum FloatSamples<'a> {
     /// The times of the window, which are the same for all series of one read, and the steps of the
     /// series. Each has the index of a time, and the bits of the value from then on. There are no
     /// samples before the first step.
     Steps(&'a [i64], &'a [(usize, u64)]),
+    /// The time and the value of each sample.
+    Samples(&'a [(i64, f64)]),
     /// The evaluator must call [`Series::floats`].
     Series(&'a dyn Series),
+}
+
+impl FloatSamples<'_> {
+    /// Appends the samples to `out`. `from_ms..=to_ms` is the window that was read.
+    pub fn append_to(self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
+        match self {
+            FloatSamples::Steps(times, steps) => {
+                let ends = steps.iter().skip(1).map(|(start, _)| *start).chain([times.len()]);
+                for (&(start, bits), end) in steps.iter().zip(ends) {
+                    out.extend(times[start..end].iter().map(|&time| (time, f64::from_bits(bits))));
+                }
+            }
+            FloatSamples::Samples(samples) => out.extend_from_slice(samples),
+            FloatSamples::Series(series) => series.floats(from_ms, to_ms, out),
+        }
+    }
 }
 
 impl fmt::Debug for FloatSamples<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             FloatSamples::Steps(_, steps) => steps.fmt(f),
+            FloatSamples::Samples(samples) => samples.fmt(f),
             FloatSamples::Series(series) => series.labels().fmt(f),
         }
     }
@@ -178,5 +206,41 @@ impl BucketIncreases<'_> {
         let rank_in_bucket = target_rank - (cumulative.min(total) - scaled(count));
         let [lower, upper] = (self.bounds)(index as usize);
         lower + (upper - lower) * (rank_in_bucket / scaled(count)).min(1.0)
+    }
+
+    /// Returns the share of the observations from `lower` to `upper`, which is greater, with the rounding of
+    /// [`Distribution::fraction`](crate::Distribution::fraction) for the counts multiplied by `factor`.
+    pub(super) fn fraction(&self, lower: f64, upper: f64, factor: f64) -> f64 {
+        let Some(last) = self.blocks.last() else { return f64::NAN };
+        // The usual question is how many observations exceed a limit, and the usual answer is none.
+        let highest = last.counts.iter().rposition(|count| *count > 0).unwrap_or_default();
+        let [_, maximum] = (self.bounds)(last.first as usize + highest);
+        if maximum < lower {
+            return 0.0;
+        }
+        let total = self.total as f64 * factor;
+        (self.rank_of(upper, factor).min(total) - self.rank_of(lower, factor).min(total)) / total
+    }
+
+    /// Returns the number of observations below `value`, multiplied by `factor`.
+    fn rank_of(&self, value: f64, factor: f64) -> f64 {
+        let mut rank = 0.0;
+        for block in self.blocks {
+            for (index, count) in (block.first..).zip(block.counts) {
+                if count == 0 {
+                    continue;
+                }
+                let count = f64::from(count) * factor;
+                let [lower, upper] = (self.bounds)(index as usize);
+                if value <= lower {
+                    return rank;
+                }
+                if value < upper {
+                    return rank + count * ((value - lower) / (upper - lower));
+                }
+                rank += count;
+            }
+        }
+        rank
     }
 }

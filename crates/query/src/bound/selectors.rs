@@ -4,16 +4,12 @@
 //! `Ok(None)` if the stateless evaluator, which keeps no such state, must evaluate the node
 //! instead.
 
-use super::{
-    BoundEvaluator, BucketIncreases, FloatSamples, HistogramIncrease, NodeResult, NodeState,
-    ReadResult, Selection, Vector,
-};
-use crate::ast::{AggregateOp, Node, Op, Selector, Type};
+use super::{BoundEvaluator, FloatSamples, NodeResult, NodeState, ReadResult, Selection, Vector};
+use crate::ast::{Node, Selector, Type};
 use crate::current::set_counts_from_zero;
 use crate::distribution::Distribution;
-use crate::functions::Body;
 use crate::functions::range::RangeFunction;
-use crate::functions::rate::{EndsFunction, SampledPeriod};
+use crate::functions::rate::EndsFunction;
 use crate::functions::window::{Span, Window};
 use crate::labels::Labels;
 use crate::select::SampleField;
@@ -53,7 +49,7 @@ impl BoundEvaluator<'_> {
     }
 
     /// Like [`BoundEvaluator::selection`], for a range selector.
-    fn range_selection<'s>(
+    pub(super) fn range_selection<'s>(
         &self,
         state: &'s mut NodeState,
         matrix: &Node,
@@ -65,7 +61,7 @@ impl BoundEvaluator<'_> {
     /// Builds the result from `samples`, which are pairs of a series index and a value.
     /// `read_count` is the number of samples read from the source, which counts towards the query's
     /// limit. The metric name is dropped unless `keeps_name` is set.
-    fn build_result(
+    pub(super) fn build_result(
         &mut self,
         state: &mut NodeState,
         read: Option<ReadResult>,
@@ -108,6 +104,27 @@ impl BoundEvaluator<'_> {
         });
         let keeps_name = field == SampleField::Value;
         self.build_result(state, read, samples, read_count, keeps_name)
+    }
+
+    /// Evaluates an instant selector whose values do not matter, so that it can select histograms too.
+    pub(super) fn present_series(
+        &mut self,
+        state: &mut NodeState,
+        selector: &Selector,
+    ) -> NodeResult {
+        let lookback_ms = self.stateless.settings.lookback_ms();
+        let mut samples = Vec::with_capacity(state.expected_samples);
+        let Some((selection, span)) = self.selection(state, selector, lookback_ms) else {
+            return Ok(None);
+        };
+        let mut read_count = 0;
+        let read = selection.present(span.oldest_ms(), span.to_ms, &mut |index, _, value| {
+            read_count += 1;
+            if !is_stale(value) {
+                samples.push((index, value));
+            }
+        });
+        self.build_result(state, read, samples, read_count, /* keeps_name */ true)
     }
 
     /// Evaluates a function of a range selector.
@@ -161,20 +178,14 @@ impl BoundEvaluator<'_> {
                 FloatSamples::Steps(times, steps) => {
                     read_count += steps.first().map_or(0, |(start, _)| times.len() - start);
                     if last_steps != steps {
-                        let ends =
-                            steps.iter().skip(1).map(|(start, _)| *start).chain([times.len()]);
-                        for (&(start, bits), end) in steps.iter().zip(ends) {
-                            floats.extend(
-                                times[start..end].iter().map(|&time| (time, f64::from_bits(bits))),
-                            );
-                        }
+                        read.append_to(span.oldest_ms(), span.to_ms, &mut floats);
                         steps.clone_into(&mut last_steps);
                         last_result = evaluate(&mut floats);
                     }
                     last_result
                 }
-                FloatSamples::Series(series) => {
-                    series.floats(span.oldest_ms(), span.to_ms, &mut floats);
+                FloatSamples::Samples(_) | FloatSamples::Series(_) => {
+                    read.append_to(span.oldest_ms(), span.to_ms, &mut floats);
                     read_count += floats.len();
                     evaluate(&mut floats)
                 }
@@ -185,7 +196,7 @@ impl BoundEvaluator<'_> {
     }
 
     /// Returns a window without histograms.
-    fn window<'w>(
+    pub(super) fn window<'w>(
         &'w self,
         floats: &'w [(i64, f64)],
         series: &'w dyn Series,
@@ -226,85 +237,5 @@ impl BoundEvaluator<'_> {
             return Ok(None);
         }
         self.build_result(state, read, samples, read_count, function.keeps_name)
-    }
-
-    /// Evaluates `histogram_quantile` of the `rate` or `increase` of native histograms, or of their sums
-    /// if no sum has observations of two histograms. That is the case if a rule adds up the nodes of each
-    /// group, and the process is one of them.
-    pub(super) fn histogram_quantile(
-        &mut self,
-        state: &mut NodeState,
-        q: &Node,
-        inner: &Node,
-    ) -> NodeResult {
-        let &Node::Number(q @ 0.0..=1.0) = q.unwrap_parens() else { return Ok(None) };
-        let mut is_plain = true;
-        let sum = match inner.unwrap_parens() {
-            Node::Aggregate(sum) if sum.op == AggregateOp::Sum => sum,
-            _ => return self.quantile_of_each(state, q, inner, &mut is_plain),
-        };
-        let vector = self.quantile_of_each(state.operand(0), q, &sum.inner, &mut is_plain)?;
-        let Some(vector) = vector else { return Ok(None) };
-        let groups = &mut state.results;
-        groups
-            .update(&self.stateless.request, &[&vector], |name| sum.grouping.is_key_label(name))?;
-        // An empty histogram has no quantile. It leaves a sum as it is, unless it has other bounds.
-        let add = |(terms, quantile): &mut (u32, f64), value: f64| {
-            *terms += u32::from(!value.is_nan() || !is_plain);
-            *quantile = quantile.max(value);
-        };
-        let sums = groups.accumulate(&vector.samples, || (0, f64::NAN), add).into_iter();
-        let samples: Option<_> =
-            sums.map(|(id, (terms, value))| (terms < 2).then_some((id, value))).collect();
-        Ok(samples.map(|samples| groups.vector(samples)))
-    }
-
-    /// Clears `is_plain` if a histogram with observations may have other than HDR buckets.
-    fn quantile_of_each(
-        &mut self,
-        state: &mut NodeState,
-        q: f64,
-        inner: &Node,
-        is_plain: &mut bool,
-    ) -> NodeResult {
-        if let Node::Binary(either) = inner.unwrap_parens()
-            && either.op == Op::Or
-        {
-            let Some(lhs) = self.quantile_of_each(state.operand(0), q, &either.lhs, is_plain)?
-            else {
-                return Ok(None);
-            };
-            let rhs = self.quantile_of_each(state.operand(1), q, &either.rhs, is_plain)?;
-            return rhs.map_or(Ok(None), |rhs| self.combine(state, either, lhs, rhs));
-        }
-        let Node::Call(_, function, args) = inner.unwrap_parens() else { return Ok(None) };
-        let (Body::Range(function), [matrix]) = (function.body, &args[..]) else { return Ok(None) };
-        let mut samples = Vec::with_capacity(state.expected_samples);
-        let Some((selection, span)) = self.range_selection(state, matrix) else { return Ok(None) };
-        let Some(scale) = function.counter_scale(span) else { return Ok(None) };
-        let _scope = set_counts_from_zero(function.counts_from_zero);
-
-        let quantile = |increase: HistogramIncrease<'_>| match increase {
-            // There are no observations to take a quantile of.
-            HistogramIncrease::Unchanged => Some(f64::NAN),
-            HistogramIncrease::Counts(
-                counts @ BucketIncreases { first_ms, last_ms, samples, initial, total, .. },
-            ) => {
-                let period = SampledPeriod { first_ms, last_ms, samples };
-                let factor = period.histogram_factor(span, initial as f64, total as f64);
-                Some(counts.quantile(q, factor * scale))
-            }
-            HistogramIncrease::Series(series) => {
-                // Given a window without samples, the function reads the increase from `series`.
-                let increase =
-                    (function.eval_window)(&self.window(&[], series, span, [f64::NAN; 2]))?;
-                Some(increase.as_histogram()?.quantile_with(q, span.is_prometheus_2))
-            }
-        };
-        let read = selection.increases(span.oldest_ms(), span.to_ms, &mut |index, increase| {
-            *is_plain &= !matches!(increase, HistogramIncrease::Series(_));
-            samples.extend(quantile(increase).map(|value| (index, value)));
-        });
-        self.build_result(state, read, samples, /* read_count */ 0, function.keeps_name)
     }
 }

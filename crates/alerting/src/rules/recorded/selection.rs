@@ -2,7 +2,7 @@
 //! selection, remembers which series it matches from one evaluation to the next.
 
 use super::union::{Layer, Union};
-use super::{Layers, Recorded, is_current};
+use super::{Layers, Map, Recorded, is_current};
 use std::sync::Arc;
 use tachometer_query::bound::{Bind, FloatSamples, HistogramIncrease, ReadResult, Selection};
 use tachometer_query::{Ends, Matcher};
@@ -20,8 +20,8 @@ impl Bind for Layers<&Recorded, &dyn Bind> {
 
 /// A selector that is bound to both layers of an [`Overlay`](super::Overlay).
 ///
-/// Only `latest` can read recorded series. If any recorded series matches, the other
-/// methods return `None`, which makes the query read the overlay through the `Source` trait instead.
+/// If any recorded series matches, `ends` and `increases`
+/// return `None`, which makes the query read the overlay through the `Source` trait instead.
 struct OverlaySelection {
     /// The same selector, bound to the underlying source.
     base: Box<dyn Selection>,
@@ -50,6 +50,41 @@ impl OverlaySelection {
         let all_positions = || table.select(matchers).map(|position| position as u32).collect();
         self.union.update(Layer::Recorded, &table.changes, matching_labels, all_positions);
         !self.union.members.is_empty()
+    }
+
+    /// Returns the base's samples in the window that are older than the recorded ones, by the index of their
+    /// member. The union must be up to date.
+    fn earlier_samples(&mut self, from_ms: i64, to_ms: i64) -> Option<Map<u32, Vec<(i64, f64)>>> {
+        // For each index in the base, that of the member and the time of its first recorded sample.
+        let mut wanted = Map::default();
+        let table = self.recorded.read();
+        for member in &self.union.members {
+            let recorded = member.position(Layer::Recorded);
+            let first =
+                recorded.and_then(|position| table.series[position as usize].samples.front());
+            let first_ms = first.map_or(i64::MAX, |(time_ms, _)| *time_ms);
+            if let Some(base_index) = member.position(Layer::Base)
+                && first_ms > from_ms
+            {
+                wanted.insert(base_index, (member.index, first_ms));
+            }
+        }
+        drop(table);
+
+        let mut earlier = Map::default();
+        if wanted.is_empty() {
+            return Some(earlier);
+        }
+        let read = self.base.floats(from_ms, to_ms, &mut |base_index, read| {
+            if let Some(&(index, first_ms)) = wanted.get(&base_index) {
+                let mut samples = Vec::new();
+                read.append_to(from_ms, to_ms, &mut samples);
+                samples.retain(|(time_ms, _)| *time_ms < first_ms);
+                earlier.insert(index, samples);
+            }
+        })?;
+        // Another thread may have changed the base's series since the union was updated.
+        self.union.is_up_to_date(Layer::Base, read.series_table.changes()).then_some(earlier)
     }
 }
 
@@ -95,6 +130,19 @@ impl Selection for OverlaySelection {
         Some(ReadResult { series_table: self.union.series_table.clone(), has_data })
     }
 
+    fn present(
+        &mut self,
+        from_ms: i64,
+        to_ms: i64,
+        visit: &mut dyn FnMut(u32, i64, f64),
+    ) -> Option<ReadResult> {
+        if self.update_recorded() {
+            self.latest(from_ms, to_ms, visit)
+        } else {
+            self.base.present(from_ms, to_ms, visit)
+        }
+    }
+
     fn ends(
         &mut self,
         from_ms: i64,
@@ -110,7 +158,30 @@ impl Selection for OverlaySelection {
         to_ms: i64,
         visit: &mut dyn FnMut(u32, FloatSamples<'_>),
     ) -> Option<ReadResult> {
-        if self.update_recorded() { None } else { self.base.floats(from_ms, to_ms, visit) }
+        if !self.update_recorded() {
+            return self.base.floats(from_ms, to_ms, visit);
+        }
+        // This brings the union up to date, and tells whether any series lasts to the window's end.
+        let read = self.latest(from_ms, to_ms, &mut |_, _, _| {})?;
+        let mut earlier = self.earlier_samples(from_ms, to_ms)?;
+
+        let table = self.recorded.read();
+        let mut samples = Vec::new();
+        for member in &self.union.members {
+            samples.clear();
+            if let Some(earlier) = earlier.remove(&member.index) {
+                samples.extend(earlier);
+            }
+            if let Some(position) = member.position(Layer::Recorded) {
+                for (time_ms, sample) in table.series[position as usize].within(from_ms, to_ms) {
+                    samples.push((*time_ms, sample.as_float()?));
+                }
+            }
+            if !samples.is_empty() {
+                visit(member.index, FloatSamples::Samples(&samples));
+            }
+        }
+        Some(read)
     }
 
     fn increases(

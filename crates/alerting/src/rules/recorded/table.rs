@@ -17,6 +17,12 @@ pub(super) struct RecordedSeries {
 }
 
 impl RecordedSeries {
+    /// Returns the samples in `from_ms..=to_ms`.
+    pub(super) fn within(&self, from_ms: i64, to_ms: i64) -> impl Iterator<Item = &(i64, Sample)> {
+        let first = self.samples.partition_point(|(time, _)| *time < from_ms);
+        self.samples.range(first..).take_while(move |(time, _)| *time <= to_ms)
+    }
+
     /// Returns the last sample at or before `to_ms`, which may be a staleness marker.
     #[inline]
     pub(super) fn last_at_or_before(&self, to_ms: i64) -> Option<&(i64, Sample)> {

@@ -98,6 +98,11 @@ impl Union {
         }
     }
 
+    /// Whether `layer` has not changed since its last update.
+    pub(super) fn is_up_to_date(&self, layer: Layer, log: &ChangeLog) -> bool {
+        self.log_positions[layer as usize] == log.end()
+    }
+
     /// Sets the positions of series in `layer`, and adds members for those that are new.
     fn insert(&mut self, layer: Layer, mut added: Vec<(&Labels, u32)>) {
         added.sort_by_key(|(labels, _)| *labels);

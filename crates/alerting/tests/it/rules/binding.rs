@@ -122,9 +122,20 @@ fn expression(random: &mut Random, depth: u32) -> String {
         }
         3 => {
             let names = ["wait_seconds", "wait_seconds", "wait_seconds", "large", "explicit"];
-            let q = pick(random, &["0", "0.5", "0.99", "1"]);
+            let calls = [
+                "quantile(0, ",
+                "quantile(0.5, ",
+                "quantile(0.99, ",
+                "quantile(1, ",
+                "fraction(0.00005, +Inf, ",
+                "fraction(0.0000501, 0.000052, ",
+                "fraction(0.1, +Inf, ",
+                "fraction(1, 0, ",
+                "count(",
+            ];
+            let call = pick(random, &calls);
             let function = pick(random, &["rate", "increase"]);
-            format!("histogram_quantile({q}, {function}({}))", selector(random, &names, range))
+            format!("histogram_{call}{function}({}))", selector(random, &names, range))
         }
         4 => {
             let fixed_queries = [
@@ -134,6 +145,9 @@ fn expression(random: &mut Random, depth: u32) -> String {
                 "rate(wait_seconds[10s])",
                 "topk(2, jobs_total)",
                 "vector(time())",
+                "(level unless wait_seconds)",
+                "(level and ignoring (b) explicit offset 3s)",
+                "count by (a) (wait_seconds)",
             ];
             pick(random, &fixed_queries).to_owned()
         }
@@ -279,6 +293,9 @@ fn windows_stay_bound_while_they_slide_across_blocks() {
     let mut queries = [
         "histogram_quantile(0.9, rate(wait_seconds[20s]))",
         "histogram_quantile(0.5, increase(wait_seconds[5m]))",
+        "histogram_fraction(0.0000502, +Inf, increase(wait_seconds[15s]))",
+        "histogram_count(rate(wait_seconds[15s]))",
+        "jobs_total unless wait_seconds",
         "sum without (b) (rate(jobs_total[1m])) / on (a) limit",
         "count_over_time(level[30s]) unless jobs_total offset 8s > 20",
         "label_replace(rate(jobs_total[10s]), 'c', '$1', 'a', '(0|1)') or level",
@@ -442,6 +459,9 @@ fn rules_that_read_recorded_series_match_the_general_evaluator() {
         {record: 'jobs:rate', expr: 'rate(jobs_total[3s]) > 0'}, \
         {record: both, expr: 'level:positive + jobs:rate'}, \
         {record: earlier, expr: 'jobs:rate{b=\"x\"} offset 2s'}, \
+        {record: lately, expr: 'sum_over_time(jobs:rate[5s])'}, \
+        {record: partly_stored, expr: 'sum_over_time(level:positive[20s] offset 3s)'}, \
+        {alert: Seen, expr: 'last_over_time(jobs:rate{a=\"2\"}[15s]) unless level:positive'}, \
         {record: alerts, expr: count by (a) (ALERTS)}, \
         {record: unnamed, expr: 'count({a=\"0\", __name__=~\".+:.+\"})'}]}]";
     let file = RuleFile::parse("rules.yml", text).unwrap();
