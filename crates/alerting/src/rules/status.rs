@@ -13,14 +13,22 @@ pub use crate::verdict::causes::Diagnosis;
 pub use crate::verdict::causes::write::explain_write;
 pub use crate::verdict::layout::Layout;
 pub use crate::verdict::pace::is_of_diagnosis;
-pub use crate::verdict::served::MISSING_SERIES;
 pub use crate::verdict::survey::{Fault, Survey, survey};
+pub use crate::verdict::unchecked::groups::MISSING_SERIES;
 
-use super::{Rule, RuleFile, Rules};
+use super::{Evaluation, Rule, RuleFile, Rules};
+use std::time::Duration;
+use tachometer_query::Source;
 
 /// Returns the groups with their current state, for tests.
 pub fn groups(rules: &Rules) -> &[GroupState] {
     &rules.groups
+}
+
+/// Like [`Rules::evaluate`], but with the bindings that a manager keeps, for tests. Each call needs the same `source`.
+pub fn evaluate_bound(rules: &mut Rules, now_ms: i64, source: &dyn Source) -> Evaluation {
+    let bind = source.as_bind();
+    rules.evaluate_due(Duration::ZERO, now_ms, source, bind, /* is_fresh */ true, None)
 }
 
 /// Returns the rule's expression as the Prometheus API formats it.

@@ -1,7 +1,8 @@
 //! Decides how a cluster is doing, by three questions in this order:
 //!
 //! 1. Who should be there? The [`roster`] knows the clusters, groups and nodes.
-//! 2. Are its clients [`served`]? That decides whether an outage pages, and needs no cause.
+//! 2. Are its clients [`served`]? That decides whether an outage pages, and needs no cause. What is
+//!    missing to tell is [`unchecked`].
 //! 3. Why not? The [`causes`] explain the alerts.
 //!
 //! The answers that page are PromQL, so that Prometheus can evaluate them too. The rule engine asks
@@ -15,9 +16,9 @@ pub(crate) mod layout;
 pub(crate) mod pace;
 pub(crate) mod reader;
 pub(crate) mod roster;
-pub(crate) mod routes;
 pub(crate) mod served;
 pub(crate) mod survey;
+pub(crate) mod unchecked;
 
 use reader::{Reader, Reading};
 use roster::roles::Roles;
@@ -58,10 +59,7 @@ impl Verdict {
             return;
         }
         self.reviewed_ms = Some(reading.now_ms);
-        let unchecked = self.reader.read_roster(reading).and_then(|roster| {
-            let latency = self.reader.limits(reading)?.request;
-            served::unchecked(&roster, latency, &mut |text| reading.run(text))
-        });
+        let unchecked = self.reader.read_unchecked(reading);
         self.unchecked =
             unchecked.unwrap_or_else(|error| vec![format!("The roster cannot be read: {error}")]);
     }

@@ -4,18 +4,18 @@
 //! The queries about replicas select only the series of those groups. Like rules, all queries stay
 //! bound to their series from one evaluation to the next.
 
-use super::Samples;
 use super::causes::evidence::Evidence;
 use super::examples::{self, Place};
 use super::pace::Pace;
 use super::roster::memory;
 use super::roster::roles::{ROLE_SERIES, Roles};
+use super::{Samples, unchecked};
 use crate::binding::{BindingBudget, BindingSlot};
 use crate::verdict::roster::Roster;
 use crate::verdict::roster::relays::{RELAYS, Relays};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use tachometer_query::bound::{Bind, Inputs, Outcome, Selection, SeriesKey, any_of};
+use tachometer_query::bound::{Bind, Inputs, Laziness, Outcome, Selection, SeriesKey, any_of};
 use tachometer_query::{
     Answer, Labels, Matcher, Query, QueryError, Settings, Source, forward_source,
 };
@@ -93,6 +93,10 @@ pub(crate) struct Reader {
     of_all: Queries,
     /// The queries about the groups that have alerts.
     of_alerting: Queries,
+    /// The queries for what is unchecked.
+    of_review: Queries,
+    /// The roles and the latency that those were written for.
+    reviewed_for: (Roles, f64),
 }
 
 impl Reader {
@@ -154,6 +158,17 @@ impl Reader {
         Ok(self.roster.clone())
     }
 
+    /// Brings the roster up to date, and returns what cannot be checked.
+    pub fn read_unchecked(&mut self, reading: &mut Reading<'_>) -> Result<Vec<String>, QueryError> {
+        let roster = self.read_roster(reading)?;
+        let latency = self.limits(reading)?.request;
+        if self.reviewed_for.0 != roster.roles || self.reviewed_for.1 != latency {
+            self.of_review = Queries::default();
+            self.reviewed_for = (roster.roles.clone(), latency);
+        }
+        unchecked::all(&roster, latency, &mut |text| self.of_review.run(reading, text))
+    }
+
     /// Chooses examples among the `alerts` of many groups. The [roster](Self::read_roster) must be up to date.
     pub(super) fn places(&self, alerts: &[&Labels]) -> Option<Vec<Place>> {
         let (name, _) = self.roster.dividing_label.as_ref()?;
@@ -161,11 +176,11 @@ impl Reader {
     }
 
     /// Returns the limits for the latency that the rules expect.
-    pub(super) fn limits(&self, reading: &mut Reading<'_>) -> Result<Latencies, QueryError> {
+    fn limits(&mut self, reading: &mut Reading<'_>) -> Result<Latencies, QueryError> {
         if let Some(latency) = self.expected_latency {
             return Ok(Latencies::expecting(latency));
         }
-        let recorded = reading.run(&format!("max({EXPECTED_LATENCY_SERIES} > 0)"))?;
+        let recorded = self.of_all.run(reading, &format!("max({EXPECTED_LATENCY_SERIES} > 0)"))?;
         Ok(recorded
             .first()
             .map_or(Latencies::DEFAULT, |(_, latency)| Latencies::expecting(*latency)))
@@ -238,8 +253,8 @@ impl Reader {
     }
 
     pub(crate) fn bindings(&self) -> impl Iterator<Item = &BindingSlot> {
-        let queries = self.of_all.by_text.values().chain(self.of_alerting.by_text.values());
-        queries.map(|(_, bindings)| bindings)
+        let queries = [&self.of_all, &self.of_alerting, &self.of_review];
+        queries.into_iter().flat_map(|queries| queries.by_text.values()).map(|(_, slot)| slot)
     }
 }
 
@@ -289,7 +304,7 @@ impl Queries {
             Some(bind) => reading.budget.with_bindings(slot, |bindings| {
                 let inputs =
                     Inputs { source, bind: &Restricted(bind, restriction), on_read: &|_| {} };
-                bindings.set_lazy(true);
+                bindings.set_laziness(Laziness::Always);
                 bindings.evaluate(query, inputs, now_ms, settings)
             }),
             None => query.instant(source, now_ms, settings).map(Outcome::from),

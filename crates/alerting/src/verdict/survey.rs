@@ -9,7 +9,7 @@ use super::causes::group::GroupFindings;
 use super::causes::node::of_process;
 use super::reader::{Reader, Reading};
 use super::roster::memory::{MEMORY_HOURS, vanished};
-use super::served;
+use super::{served, unchecked};
 use crate::binding::BindingBudget;
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -95,8 +95,8 @@ pub fn survey(
              remembered for {MEMORY_HOURS} hours after it has left the targets."
         ));
     }
-    doubts.extend(served::missing(1, run)?);
-    doubts.extend(served::missing_requests(roster, evidence.limits.request, run)?);
+    doubts.extend(unchecked::groups::missing(1, run)?);
+    doubts.extend(unchecked::groups::missing_requests(roster, evidence.limits.request, run)?);
     let mut unserved = HashMap::new();
     for (labels, share) in served::unserved(evidence, run)? {
         // A sum over groups has no replica, and a canary can fail for a reason outside its group.
@@ -152,7 +152,7 @@ pub fn survey(
         groups: evidence.groups.len(),
         faults: rows.into_iter().map(|(finding, group)| fault(evidence, finding, group)).collect(),
         doubts: doubts.into_iter().collect(),
-        unchecked: served::unchecked(roster, evidence.limits.request, run)?,
+        unchecked: unchecked::all(roster, evidence.limits.request, run)?,
     })
 }
 

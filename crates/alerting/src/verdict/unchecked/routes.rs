@@ -1,11 +1,19 @@
 //! What is missing to judge an HTTP service, an event store or a canary.
 
-use super::Run;
+use super::ceased::{ADD_CANARY, Traffic, without_canary};
+use super::in_services;
+use crate::verdict::Run;
 use tachometer_query::QueryError;
 
 /// The labels in which the series of one service differ.
-pub(super) const WITHIN_SERVICE: &str =
-    "method, route, endpoint, status, result, projection, overflow";
+const WITHIN_SERVICE: &str = "method, route, endpoint, status, result, projection, overflow";
+
+/// The counters of all requests, each with the name of its kind of service.
+const COUNTERS: [(&str, &str); 3] = [
+    ("http_route_outcomes_total", "HTTP service"),
+    ("allsource_http_requests_total", "event store"),
+    ("allsource_control_plane_http_requests_total", "control plane"),
+];
 
 /// A service has a gap if it `has` some series, and `lacks` others if any are given.
 struct Gap {
@@ -15,7 +23,7 @@ struct Gap {
     text: &'static str,
 }
 
-const GAPS: [Gap; 8] = [
+const GAPS: [Gap; 10] = [
     Gap {
         // Other programs have one of the layer's common names, but seldom both with these labels.
         has: r#"http_route_outcomes_total or http_route_requests_overdue
@@ -48,6 +56,22 @@ const GAPS: [Gap; 8] = [
         text: "no route is seen to have a latency, so requests that are late or hang are not checked. \
                That needs the series allsource_http_route_*, which HttpLayer::event_store records for \
                ingests and for the routes given to HttpLayer::latency.",
+    },
+    Gap {
+        has: "allsource_control_plane_http_requests_total or allsource_control_plane_http_route_outcomes_total",
+        lacks: Some(r#"allsource_control_plane_http_route_outcomes_total{method!="", endpoint!="", result!=""}
+            or allsource_control_plane_http_requests_total{method!="", endpoint!="", status!=""}"#),
+        service: "control plane",
+        text: "the routes are not checked one by one. That needs allsource_control_plane_http_requests_total \
+               with its labels method, endpoint and status, which HttpLayer::control_plane records.",
+    },
+    Gap {
+        has: "allsource_control_plane_http_requests_total or allsource_control_plane_http_route_outcomes_total",
+        lacks: Some("allsource_control_plane_http_route_requests_overdue"),
+        service: "control plane",
+        text: "no route is seen to have a latency, so requests that are late or hang are not checked. \
+               State one with HttpLayer::latency, and let the scraper keep \
+               allsource_control_plane_http_route_requests_overdue.",
     },
     Gap {
         has: "(http_route_requests_overdue == 0 unless ignoring (result) http_route_outcomes_total > 0)
@@ -85,12 +109,13 @@ const GAPS: [Gap; 8] = [
 
 /// Whether [`unchecked`] lists what the alert with this name lacks.
 pub(crate) fn is_reviewed(alert_name: &str) -> bool {
-    matches!(alert_name, "HttpClientsUnserved" | "HttpErrors")
+    matches!(alert_name, "HttpClientsUnserved" | "HttpErrors" | "ControlPlaneClientsUnserved")
 }
 
 /// Whether any series shows a service that could have a gap. If not, this one query spares a server all others.
 pub(super) fn has_services(run: Run<'_>) -> Result<bool, QueryError> {
-    let signs = GAPS.map(|gap| format!("group({})", gap.has));
+    let signs = GAPS.iter().map(|gap| gap.has).chain(COUNTERS.map(|(counter, _)| counter));
+    let signs = Vec::from_iter(signs.map(|sign| format!("group({sign})")));
     Ok(!run(&signs.join(" or "))?.is_empty())
 }
 
@@ -108,11 +133,15 @@ pub(super) fn unchecked(run: Run<'_>) -> Result<Vec<String>, QueryError> {
     Ok(sentences)
 }
 
-/// Returns the sentence for a `gap` that `count` services of one kind have, unless there are none.
-pub(super) fn in_services(count: usize, service: &str, gap: &str) -> Option<String> {
-    match count {
-        0 => None,
-        1 => Some(format!("In 1 {service}, {gap}")),
-        _ => Some(format!("In {count} {service}s, {gap}")),
+/// Returns sentences about the services that have no canary, and whose routes get no more requests.
+pub(super) fn unvisited(nodes: &str, run: Run<'_>) -> Result<Vec<String>, QueryError> {
+    let gap = format!("steady requests have ceased on all nodes, and {ADD_CANARY}");
+    let mut sentences = Vec::new();
+    for (counter, service) in COUNTERS {
+        let without = format!("{WITHIN_SERVICE}, {nodes}");
+        let traffic = Traffic { counters: counter.to_owned(), without };
+        let services = run(&traffic.has_ceased(&traffic))?;
+        sentences.extend(in_services(without_canary(services, nodes, run)?, service, &gap));
     }
+    Ok(sentences)
 }
