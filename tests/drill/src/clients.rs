@@ -165,8 +165,7 @@ fn flood(
                     first_answered_by: is_handled.then_some(node),
                     accepted_by: (answer == Some(Answer::Accepted)).then_some(node),
                 };
-                let is_refusal = |reason: String| reason.contains("leader");
-                is_lost.store(response.is_none_or(|it| it.is_err_and(is_refusal)), Relaxed);
+                is_lost.store(!is_handled, Relaxed);
                 recorder.log(|record| &mut record.requests, start, outcome);
             }
         });

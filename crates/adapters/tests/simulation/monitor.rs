@@ -7,6 +7,7 @@ use tachometer::declare::Bundle;
 use tachometer::query::Labels;
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
 use tachometer::{Clock as _, Engine, History, ManualClock, Registry, Snapshot, catalogue};
+use tachometer_alerting::rules::status::evaluate_bound;
 use test_support::manual_engine_with_clock;
 
 pub struct Monitor {
@@ -14,6 +15,8 @@ pub struct Monitor {
     engine: Engine,
     history: History,
     rules: Rules,
+    /// Whether every operand is evaluated, as in Prometheus. An application's rules skip some, and are faster.
+    is_eager: bool,
 }
 
 /// Returns the declarations of the Raft bundles.
@@ -22,12 +25,12 @@ pub fn bundles() -> Vec<Bundle> {
 }
 
 impl Monitor {
-    pub fn new(registry: &Registry, clock: &ManualClock) -> Monitor {
+    pub fn new(registry: &Registry, clock: &ManualClock, is_eager: bool) -> Monitor {
         let engine = manual_engine_with_clock(registry, clock);
         let history = History::builder().start(&engine).unwrap();
         let file = RuleFile::of_bundles("raft.yml", &bundles()).unwrap();
         let rules = Rules::new([file], RuleSettings::default());
-        Monitor { clock: clock.clone(), engine, history, rules }
+        Monitor { clock: clock.clone(), engine, history, rules, is_eager }
     }
 
     pub fn take_snapshot(&self) -> Arc<Snapshot> {
@@ -35,8 +38,12 @@ impl Monitor {
     }
 
     pub fn evaluate_rules(&mut self) {
-        let evaluation =
-            self.rules.evaluate(self.clock.now().unix.as_millis() as i64, &self.history);
+        let now_ms = self.clock.now().unix.as_millis() as i64;
+        let evaluation = if self.is_eager {
+            self.rules.evaluate(now_ms, &self.history)
+        } else {
+            evaluate_bound(&mut self.rules, now_ms, &self.history)
+        };
         assert_eq!(evaluation.failures, 0, "{:?}", self.rules.status().collect::<Vec<_>>());
     }
 

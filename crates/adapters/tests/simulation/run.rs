@@ -27,7 +27,7 @@ pub fn simulate<C: Cluster>(setup: Setup, episodes: &[Episode], alerts: &[&str])
     let (registry, clock) = (Registry::new(), ManualClock::at(EPOCH));
     clock.drive_timers(|| {
         let mut run = Run {
-            monitor: Monitor::new(&registry, &clock),
+            monitor: Monitor::new(&registry, &clock, /* is_eager */ setup.seed % 10 == 1),
             cluster: C::new(setup, &registry, Environment::new(setup, &clock)),
             clock: clock.clone(),
             episode: Episode::Steady,
