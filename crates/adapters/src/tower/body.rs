@@ -1,7 +1,7 @@
 //! Wraps a response body of any type, to record the request when the body ends.
 
 use super::HttpLayer;
-use super::request::{InFlightRequest, Phase, Streaming};
+use super::request::{InFlightRequest, Phase, Streaming, count_unready};
 use super::service::HttpFuture;
 use bytes::Buf as _;
 use http::{Request, Response};
@@ -41,7 +41,8 @@ where
     type Future = BodyFuture<S::Future>;
 
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
-        self.inner.poll_ready(context)
+        let result = ready!(self.inner.poll_ready(context));
+        Poll::Ready(result.inspect_err(|_| count_unready(&self.layer.metrics)))
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {

@@ -29,6 +29,9 @@
 //! [family limit](tachometer_engine::limits::DEFAULT_FAMILY_LIMIT) share the series
 //! `overflow="true"`.
 //!
+//! An error from the service's `poll_ready` counts as a failed request without a duration. The
+//! request is not known yet, so it has `method="other"` and `route="unready"`.
+//!
 //! [`HttpLayer::exemplars`] records each duration with the request's trace, which links a slow
 //! bucket to one of its requests: `HttpLayer::new(registry)?.exemplars(traceparent)`.
 //!

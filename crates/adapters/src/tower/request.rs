@@ -13,6 +13,12 @@ use tachometer_engine::{Histogram, Lookup};
 /// The `route` label of a request that has no route template, such as `/users/{id}`.
 const UNMATCHED: &str = "unmatched";
 
+/// The `route` label of a request that the layer never sees, because `poll_ready` has failed.
+const UNREADY: &str = "unready";
+
+/// The `method` label of a method that is not standard, or not known.
+const OTHER_METHOD: &str = "other";
+
 /// How far a request has come, which determines what is recorded if it is dropped.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Phase {
@@ -225,6 +231,15 @@ impl Streaming {
     }
 }
 
+/// Counts an error of `poll_ready` as a failed request. It has no duration, because it never began.
+#[cold]
+pub(super) fn count_unready(metrics: &HttpMetrics) {
+    metrics.requests.at([OTHER_METHOD, UNREADY, "error"]).inc();
+    if let Some(routes) = &metrics.routes {
+        routes.count(OTHER_METHOD, UNREADY, Outcome::Failed);
+    }
+}
+
 /// Returns the value of the `method` label.
 pub(super) fn method_label(method: &Method) -> &'static str {
     match *method {
@@ -237,6 +252,6 @@ pub(super) fn method_label(method: &Method) -> &'static str {
         Method::OPTIONS => "OPTIONS",
         Method::CONNECT => "CONNECT",
         Method::TRACE => "TRACE",
-        _ => "other",
+        _ => OTHER_METHOD,
     }
 }

@@ -2,7 +2,7 @@
 //! type as the service it wraps.
 
 use super::HttpLayer;
-use super::request::{InFlightRequest, Phase};
+use super::request::{InFlightRequest, Phase, count_unready};
 use http::{Request, Response};
 use pin_project_lite::pin_project;
 use std::fmt;
@@ -33,7 +33,8 @@ where
     type Future = HttpFuture<S::Future>;
 
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
-        self.inner.poll_ready(context)
+        let result = ready!(self.inner.poll_ready(context));
+        Poll::Ready(result.inspect_err(|_| count_unready(&self.layer.metrics)))
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {

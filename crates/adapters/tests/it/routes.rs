@@ -6,6 +6,7 @@ use http::{Method, Request, Response};
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::Pin;
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tachometer::catalogue::canary::CanaryMetrics;
 use tachometer::catalogue::event_store::{
@@ -220,6 +221,45 @@ fn a_suffering_route_pages_beside_a_busy_one_and_says_how() {
                 });
             }
         }
+    });
+}
+
+/// A service whose `poll_ready` always returns this.
+struct Readiness(Poll<Result<(), ()>>);
+
+impl tower::Service<Request<()>> for Readiness {
+    type Response = Response<Body>;
+    type Error = ();
+    type Future = std::future::Ready<Result<Response<Body>, ()>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), ()>> {
+        self.0
+    }
+
+    fn call(&mut self, _: Request<()>) -> Self::Future {
+        std::future::ready(respond(Fate::Status(200)))
+    }
+}
+
+#[test]
+fn a_service_that_fails_to_become_ready_pages() {
+    run_isolated(|| {
+        with_process(|process| {
+            let layer = HttpLayer::new(&process.registry).unwrap();
+            let body_layer = layer.clone().follow_bodies();
+            let mut context = Context::from_waker(Waker::noop());
+            let fired = process.run(TIME_TO_PAGE, |_| {
+                for state in [Poll::Pending, Poll::Ready(Ok(())), Poll::Ready(Err(()))] {
+                    assert_eq!(layer.layer(Readiness(state)).poll_ready(&mut context), state);
+                    assert_eq!(body_layer.layer(Readiness(state)).poll_ready(&mut context), state);
+                }
+            });
+            let text = "100% of the recent requests to other unready were failing.";
+            assert_eq!(fired, only("HttpClientsUnserved", text));
+            let snapshot = process.monitor.engine().refresh();
+            let errors = snapshot.counter_with("http_requests_total", &[("status", "error")]);
+            assert_eq!(errors, Ok(2 * u64::from(TIME_TO_PAGE)));
+        });
     });
 }
 
