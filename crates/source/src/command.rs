@@ -8,7 +8,7 @@ mod process;
 
 use super::{Mapping, PageFormat, PollLimits, Samples, Source, SourceError, format};
 #[cfg(unix)]
-use process::run;
+use process::{run, run_to_exit};
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -19,6 +19,11 @@ const UNIX_ONLY: &str = "commands run in Unix process groups, which this system 
 
 #[cfg(not(unix))]
 fn run(_: &std::path::Path, _: &[OsString], _: &PollLimits) -> Result<Vec<u8>, SourceError> {
+    Err(SourceError::failed(UNIX_ONLY))
+}
+
+#[cfg(not(unix))]
+fn run_to_exit(_: &std::path::Path, _: &[OsString], _: Duration) -> Result<(), SourceError> {
     Err(SourceError::failed(UNIX_ONLY))
 }
 
@@ -113,12 +118,12 @@ impl Source for CommandSource {
     }
 }
 
-/// Runs the program of `command`, and discards its output.
+/// Runs the program of `command`, and discards its output. When the program exits or times out,
+/// the rest of its process group is killed.
 ///
 /// # Errors
 ///
-/// Returns an error unless the program exits with 0, within `timeout` and the default byte limit.
+/// Returns an error unless the program exits with 0 within `timeout`.
 pub fn run_command(command: &CommandSource, timeout: Duration) -> Result<(), SourceError> {
-    let limits = PollLimits { time: timeout, ..PollLimits::default() };
-    run(&command.program, &command.arguments, &limits).map(drop)
+    run_to_exit(&command.program, &command.arguments, timeout)
 }

@@ -84,7 +84,6 @@ fn command(program: &str, arguments: &[String], timeout: Duration) -> Result<Att
     let command = CommandSource::new("canary", program, arguments)?;
     let describe = |error| match error {
         SourceError::TimedOut { limit } => format!("the command was killed after {limit:?}"),
-        SourceError::TooLarge { limit } => format!("the command printed more than {limit} bytes"),
         other => other.to_string(),
     };
     Ok(Box::new(move || run_command(&command, timeout).map_err(describe)))

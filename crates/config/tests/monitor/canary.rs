@@ -194,6 +194,10 @@ fn a_command_is_judged_by_its_exit_status_within_its_timeout() {
     for (script, timeout, result, other) in [
         ("echo any text", "1h", "ok", "error"),
         ("exit 3", "1h", "error", "ok"),
+        // A child holds the output open.
+        ("sleep 90 & exit 0", "1m", "ok", "error"),
+        // The output ends before the command, which then writes more than a pipe holds.
+        ("exec >/dev/null; sleep 0.1; head -c 300000 /dev/zero >&2", "1h", "ok", "error"),
         ("sleep 30", "10ms", "error", "ok"),
     ] {
         let keys = format!("command = ['/bin/sh', '-c', '{script}']\ntimeout = '{timeout}'");

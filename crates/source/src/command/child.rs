@@ -87,12 +87,24 @@ impl Child {
     /// Returns `true` if the child has been reaped. If the application ignores `SIGCHLD`, the
     /// system reaps the child as soon as it exits.
     pub(super) fn is_reaped(&self) -> bool {
+        self.peek().is_none()
+    }
+
+    /// Returns `true` if the child has exited, without reaping it.
+    pub(super) fn has_exited(&self) -> bool {
+        self.peek().is_none_or(|info| info.si_signo != 0)
+    }
+
+    /// Returns the child's state, which is all zeros while it runs, or `None` if it has been reaped.
+    fn peek(&self) -> Option<libc::siginfo_t> {
         let id = self.id.as_raw_nonzero().get() as libc::id_t;
         let options = libc::WEXITED | libc::WNOHANG | libc::WNOWAIT;
-        let mut info = MaybeUninit::<libc::siginfo_t>::zeroed();
         // `WNOWAIT` queries the child without reaping it. The call fails if the child is gone.
-        // SAFETY: `info` is valid for writes.
-        unsafe { libc::waitid(libc::P_PID, id, info.as_mut_ptr(), options) != 0 }
+        // SAFETY: all zeros are a valid `siginfo_t`, and `info` is valid for writes.
+        unsafe {
+            let mut info: libc::siginfo_t = std::mem::zeroed();
+            (libc::waitid(libc::P_PID, id, &mut info, options) == 0).then_some(info)
+        }
     }
 
     /// Reaps the child if it has exited. Its ID must not be used after that.

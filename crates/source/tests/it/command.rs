@@ -83,6 +83,28 @@ fn ignoring_sigchld_is_not_reported_as_a_timeout() {
     });
 }
 
+/// Waits until the `sleep` whose ID is in `file` has exited, and removes the file.
+fn wait_for_end_of_sleep(file: &Path) {
+    let sleep_pid = fs::read_to_string(file).unwrap().trim().to_owned();
+    // The process has exited if it is missing, if it is a zombie (state `Z`), or if another program
+    // has reused its ID.
+    wait_until("the background process to exit", || {
+        let stat = fs::read_to_string(format!("/proc/{sleep_pid}/stat"));
+        stat.map_or(true, |stat| stat.contains(") Z ") || !stat.contains("(sleep)"))
+    });
+    fs::remove_file(file).unwrap();
+}
+
+#[test]
+fn run_command_ends_at_the_exit_and_kills_what_is_left() {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR"));
+    let file = folder.join(format!("run-command-{}", std::process::id()));
+    let text = format!("sleep 3600 & echo $! > {}; echo no leader >&2; exit 3", file.display());
+    let error = tachometer_source::run_command(&script(&text), LONG_TIMEOUT).unwrap_err();
+    assert!(error.to_string().ends_with("3: no leader"), "{error}");
+    wait_for_end_of_sleep(&file);
+}
+
 #[test]
 fn timeout_kills_the_process_group() {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR"));
@@ -92,14 +114,7 @@ fn timeout_kills_the_process_group() {
     // The timeout leaves the script time to write the file.
     let error = poll(&text, Duration::from_secs(3)).unwrap_err();
     assert_eq!(error, SourceError::TimedOut { limit: Duration::from_secs(3) });
-    let sleep_pid = fs::read_to_string(&file).unwrap().trim().to_owned();
-    // The process has exited if it is missing, if it is a zombie (state `Z`), or if another program
-    // has reused its ID.
-    wait_until("the background process to exit", || {
-        let stat = fs::read_to_string(format!("/proc/{sleep_pid}/stat"));
-        stat.map_or(true, |stat| stat.contains(") Z ") || !stat.contains("(sleep)"))
-    });
-    fs::remove_file(&file).unwrap();
+    wait_for_end_of_sleep(&file);
     // The first command closes stdout but keeps running. The second exits, but its child keeps
     // stdout open.
     for text in ["exec >&-; sleep 3600", "(sleep 3600 &)"] {
