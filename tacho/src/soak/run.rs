@@ -1,10 +1,11 @@
 //! Observes the workload of a soak test and reports on it. Every wait for the workload has a
 //! timeout, so a run ends with a report even if the workload hangs.
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, anyhow, bail};
+use anyhow::{Context, anyhow};
 use tachometer::testing::artifact::{Artifact, ArtifactBuilder};
 use tachometer::testing::{ProcessMemory, Soak};
 use tachometer::{Engine, Registry, Snapshot};
@@ -70,19 +71,48 @@ async fn soak<W: Workload>(args: &SoakArgs) -> anyhow::Result<Report> {
     };
     let mut signals = StopSignals::listen()?;
     let settings = settings::<W>(args, seed)?;
+    let (engine, timeline) = (settings.engine.clone(), settings.timeline.clone());
+    let before_start = engine.refresh();
+    let mut runner = Runner::spawn::<W>(settings, args.workers)?;
+    let start = wait_for_start::<W>(&mut runner, &mut signals).await;
+    // The time that a successful start takes must not count as a stall.
+    let first_snapshot = if start.is_continue() { engine.refresh() } else { before_start };
+    let soak = args.limits().start(&first_snapshot)?;
     let mut observer = Observer {
         args,
         seed,
-        engine: settings.engine.clone(),
-        timeline: settings.timeline.clone(),
+        engine,
+        timeline,
         artifact,
-        soak: args.limits().start(&settings.engine.refresh())?,
+        soak,
         memory: Vec::new(),
         reported_events: 0,
     };
-    let mut runner = Runner::spawn::<W>(settings, args.workers)?;
-    let watch_result = observer.watch::<W>(&mut runner, &mut signals).await;
+    let watch_result = match start {
+        ControlFlow::Continue(()) => Ok(observer.watch(&runner, &mut signals).await),
+        ControlFlow::Break(result) => result,
+    };
     Ok(observer.finish::<W>(runner, watch_result).await)
+}
+
+/// Waits for the workload to start. If the run ends first, breaks with the reason, which is `None`
+/// for a failure that the runner reports.
+async fn wait_for_start<W: Workload>(
+    runner: &mut Runner,
+    signals: &mut StopSignals,
+) -> ControlFlow<anyhow::Result<Option<StopReason>>> {
+    tokio::select! {
+        has_started = runner.wait_for_start() => {
+            if has_started { ControlFlow::Continue(()) } else { ControlFlow::Break(Ok(None)) }
+        }
+        reason = signals.wait(Some(W::START_TIMEOUT)) => {
+            if reason == StopReason::Elapsed {
+                let error = anyhow!("the workload did not start within {:?}", W::START_TIMEOUT);
+                return ControlFlow::Break(Err(error));
+            }
+            ControlFlow::Break(Ok(Some(reason)))
+        }
+    }
 }
 
 /// Picks a seed for a run without `--seed`.
@@ -138,36 +168,9 @@ struct Observer<'a> {
 }
 
 impl Observer<'_> {
-    /// Waits for the workload to start, and observes it until the run ends. Returns `None` if a
-    /// failure ends the run, which the runner or the soak test then reports.
-    async fn watch<W: Workload>(
-        &mut self,
-        runner: &mut Runner,
-        signals: &mut StopSignals,
-    ) -> anyhow::Result<Option<StopReason>> {
-        tokio::select! {
-            has_started = runner.wait_for_start() => {
-                if !has_started {
-                    return Ok(None);
-                }
-            }
-            reason = signals.wait(Some(W::START_TIMEOUT)) => {
-                if reason == StopReason::Elapsed {
-                    bail!("the workload did not start within {:?}", W::START_TIMEOUT);
-                }
-                return Ok(Some(reason));
-            }
-        }
-        // Start again, so that the time until now does not count as a stall.
-        self.soak = self.args.limits().start(&self.engine.refresh())?;
-        Ok(self.watch_load(runner, signals).await)
-    }
-
-    async fn watch_load(
-        &mut self,
-        runner: &Runner,
-        signals: &mut StopSignals,
-    ) -> Option<StopReason> {
+    /// Observes the workload until the run ends. Returns `None` if a failure ends the run, which
+    /// the runner or the soak test then reports.
+    async fn watch(&mut self, runner: &Runner, signals: &mut StopSignals) -> Option<StopReason> {
         let total_duration = self.args.duration;
         let printer = StatusPrinter::stderr();
         let line_interval = (total_duration / 10).clamp(OBSERVATION_INTERVAL, MAX_LINE_INTERVAL);

@@ -13,7 +13,7 @@ use tachometer_export::JsonSnapshot;
 use tachometer_export::json::node::{self, Node};
 use tachometer_export::json::{LATEST_VERSION, read_snapshot};
 use tachometer_export::limits::MAX_JSON_BYTES;
-use tachometer_support::input::{read_at_most, text::utf8};
+use tachometer_support::input::{json::Document, read_at_most, text::utf8};
 
 /// What error messages call the file.
 const FILE_KIND: &str = "run artifact";
@@ -93,7 +93,11 @@ impl Run {
     /// # Errors
     /// See [`Run::read`]. Also returns an error if a window is malformed.
     pub fn read_with_windows(path: impl AsRef<Path>) -> Result<(Run, Vec<SoakWindow>), Error> {
-        read_file(path.as_ref(), |bytes| Ok((Run::parse(bytes)?, parse_windows(bytes)?)))
+        read_file(path.as_ref(), |bytes| {
+            let document = parse_json(bytes)?;
+            let root = Node::root(&document, FILE_KIND);
+            Ok((parse_run(&root)?, parse_windows(&root)?))
+        })
     }
 
     /// Parses the contents of an artifact file. Unknown fields are ignored, and a byte order mark
@@ -105,44 +109,7 @@ impl Run {
     /// an error if the input is longer than [`MAX_JSON_BYTES`] or its metrics are too large for
     /// [`JsonSnapshot::parse`].
     pub fn parse(bytes: &[u8]) -> Result<Run, Error> {
-        if utf8(bytes).iter().all(u8::is_ascii_whitespace) {
-            let reason = "it is empty".to_owned();
-            let at = "its beginning".to_owned();
-            return Err(Error::Unreadable { what: FILE_KIND, at, reason });
-        }
-
-        let value = node::parse(bytes, FILE_KIND)?;
-        let root = Node::root(&value, FILE_KIND);
-        if root.field("format")?.text()? != FORMAT {
-            return Err(root.error(format!("the format is not {FORMAT:?}")));
-        }
-        let version = root.field("version")?;
-        if !(1..=LATEST_VERSION).contains(&version.unsigned()?) {
-            return Err(version.error(format!(
-                "expected version 1 to {LATEST_VERSION}; upgrade this program to read the file"
-            )));
-        }
-
-        let count = |name: &str| root.field(name)?.unsigned();
-        Ok(Run {
-            name: root.field("name")?.text()?.to_owned(),
-            run_id: root.field("run_id")?.text()?.to_owned(),
-            seed: root.optional("seed").map(|seed| seed.unsigned()).transpose()?,
-            status: parse_status(&root.field("status")?)?,
-            error: root.optional("error").map(|e| e.text().map(str::to_owned)).transpose()?,
-            started: root.field("started_unix_ns")?.time()?,
-            written: root.field("written_unix_ns")?.time()?,
-            duration: root.field("duration_ns")?.time()?,
-            panics: count("panics")?,
-            facts: root.field("facts")?.entries(|node| parse_fact(&node))?,
-            memory: root.field("memory")?.read_items(|node| parse_reading(&node))?,
-            events: root.field("events")?.read_items(|node| parse_event(&node))?,
-            dropped_events: count("dropped_events")?,
-            dropped_facts: count("dropped_facts")?,
-            failed_writes: count("failed_writes")?,
-            metrics_left_out: root.field("metrics_left_out")?.boolean()?,
-            metrics: root.optional("metrics").map(|node| read_snapshot(&node)).transpose()?,
-        })
+        parse_run(&Node::root(&parse_json(bytes)?, FILE_KIND))
     }
 }
 
@@ -163,9 +130,49 @@ fn read_file<T>(path: &Path, parse: impl FnOnce(&[u8]) -> Result<T, Error>) -> R
     })
 }
 
-fn parse_windows(bytes: &[u8]) -> Result<Vec<SoakWindow>, Error> {
-    let value = node::parse(bytes, FILE_KIND)?;
-    let root = Node::root(&value, FILE_KIND);
+fn parse_json(bytes: &[u8]) -> Result<Document, Error> {
+    if utf8(bytes).iter().all(u8::is_ascii_whitespace) {
+        let reason = "it is empty".to_owned();
+        let at = "its beginning".to_owned();
+        return Err(Error::Unreadable { what: FILE_KIND, at, reason });
+    }
+    node::parse(bytes, FILE_KIND)
+}
+
+fn parse_run(root: &Node<'_>) -> Result<Run, Error> {
+    if root.field("format")?.text()? != FORMAT {
+        return Err(root.error(format!("the format is not {FORMAT:?}")));
+    }
+    let version = root.field("version")?;
+    if !(1..=LATEST_VERSION).contains(&version.unsigned()?) {
+        return Err(version.error(format!(
+            "expected version 1 to {LATEST_VERSION}; upgrade this program to read the file"
+        )));
+    }
+
+    let count = |name: &str| root.field(name)?.unsigned();
+    Ok(Run {
+        name: root.field("name")?.text()?.to_owned(),
+        run_id: root.field("run_id")?.text()?.to_owned(),
+        seed: root.optional("seed").map(|seed| seed.unsigned()).transpose()?,
+        status: parse_status(&root.field("status")?)?,
+        error: root.optional("error").map(|e| e.text().map(str::to_owned)).transpose()?,
+        started: root.field("started_unix_ns")?.time()?,
+        written: root.field("written_unix_ns")?.time()?,
+        duration: root.field("duration_ns")?.time()?,
+        panics: count("panics")?,
+        facts: root.field("facts")?.entries(|node| parse_fact(&node))?,
+        memory: root.field("memory")?.read_items(|node| parse_reading(&node))?,
+        events: root.field("events")?.read_items(|node| parse_event(&node))?,
+        dropped_events: count("dropped_events")?,
+        dropped_facts: count("dropped_facts")?,
+        failed_writes: count("failed_writes")?,
+        metrics_left_out: root.field("metrics_left_out")?.boolean()?,
+        metrics: root.optional("metrics").map(|node| read_snapshot(&node)).transpose()?,
+    })
+}
+
+fn parse_windows(root: &Node<'_>) -> Result<Vec<SoakWindow>, Error> {
     let Some(windows) = root.optional("windows") else { return Ok(Vec::new()) };
     windows.read_items(|node| parse_window(&node))
 }

@@ -25,29 +25,16 @@ impl SoakBuilder {
         self
     }
 
-    /// Sets the length of a window. The default is 10 seconds.
-    pub fn window(mut self, length: Duration) -> Self {
-        self.limits.window = length;
-        self
-    }
-
-    /// Sets how long memory may grow freely at the start. The default is one minute.
-    pub fn warm_up(mut self, length: Duration) -> Self {
-        self.limits.warm_up = length;
-        self
-    }
-
-    /// Limits the 99th percentile of latency in each window.
-    pub fn max_p99(mut self, latency: Duration) -> Self {
-        self.limits.p99 = Some(latency);
-        self
-    }
-
-    /// Limits the share of operations that fail in each window, from 0 to 1. This requires
-    /// [`SoakBuilder::errors`].
-    pub fn max_error_rate(mut self, share: f64) -> Self {
-        self.limits.error_rate = Some(share);
-        self
+    tachometer_engine::setters! {
+        /// Sets the length of a window. The default is 10 seconds.
+        window(length: Duration) => limits.window;
+        /// Sets how long memory may grow freely at the start. The default is one minute.
+        warm_up(length: Duration) => limits.warm_up;
+        /// Limits the 99th percentile of latency in each window.
+        max_p99(latency: Duration) => limits.p99;
+        /// Limits the share of operations that fail in each window, from 0 to 1. This requires
+        /// [`SoakBuilder::errors`].
+        max_error_rate(share: f64) => limits.error_rate;
     }
 
     /// Limits the growth of memory to a share of its size after the warm-up: 0.2 allows 20%. This
