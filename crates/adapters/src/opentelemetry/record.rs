@@ -1,0 +1,108 @@
+//! Records a value of the OpenTelemetry API in a series of each metric type.
+
+use crate::registrar::{RefusalCounters, ResolvedSeries};
+use tachometer_engine::adapter::current_trace;
+use tachometer_engine::{Counter, FloatCounter, Gauge, Histogram, UpDownCounter};
+
+/// Records an OpenTelemetry value of type `T` in a series of type `M`.
+pub(super) trait Record<M, T>: Copy + Send + Sync + 'static {
+    /// Whether `value` is valid. An invalid value must not create a series.
+    #[inline(always)]
+    fn accepts(self, _value: T) -> bool {
+        true
+    }
+
+    fn record(self, resolved: &ResolvedSeries<M>, value: T, refused: &RefusalCounters);
+}
+
+impl<M, T, F: Fn(&ResolvedSeries<M>, T, &RefusalCounters) + Copy + Send + Sync + 'static>
+    Record<M, T> for F
+{
+    #[inline(always)]
+    fn record(self, resolved: &ResolvedSeries<M>, value: T, refused: &RefusalCounters) {
+        self(resolved, value, refused);
+    }
+}
+
+/// A `Record` implementation that adds floats. It refuses values that are not finite. A counter
+/// also refuses negative values.
+#[derive(Clone, Copy)]
+pub(super) struct AddFloat;
+
+/// Implements `Record` for `AddFloat` on `$metric`. `$minimum` is the smallest accepted value.
+macro_rules! impl_add_float {
+    ($metric:ident, $minimum:expr) => {
+        impl Record<$metric, f64> for AddFloat {
+            #[inline(always)]
+            fn accepts(self, value: f64) -> bool {
+                ($minimum..=f64::MAX).contains(&value)
+            }
+
+            #[inline(always)]
+            fn record(
+                self,
+                resolved: &ResolvedSeries<$metric>,
+                value: f64,
+                refused: &RefusalCounters,
+            ) {
+                if Record::<$metric, f64>::accepts(self, value) {
+                    resolved.metric.add(value);
+                } else {
+                    refused.value.inc();
+                }
+            }
+        }
+    };
+}
+impl_add_float!(FloatCounter, 0.0);
+impl_add_float!(Gauge, f64::MIN);
+
+#[inline]
+pub(super) fn add(resolved: &ResolvedSeries<Counter>, value: u64, _: &RefusalCounters) {
+    resolved.metric.add(value);
+}
+
+#[inline]
+pub(super) fn add_signed(
+    resolved: &ResolvedSeries<UpDownCounter>,
+    value: i64,
+    _: &RefusalCounters,
+) {
+    resolved.metric.add(value);
+}
+
+/// Records an integer without converting it to a float, which could round it.
+#[inline]
+pub(super) fn record_integer<const IS_TRACED: bool>(
+    resolved: &ResolvedSeries<Histogram>,
+    value: u64,
+    _: &RefusalCounters,
+) {
+    let recorded = match resolved.conversion.scale {
+        1.0 => value,
+        scale => value.saturating_mul(scale as u64),
+    };
+    observe::<IS_TRACED>(&resolved.metric, recorded);
+}
+
+#[inline]
+pub(super) fn record_float<const IS_TRACED: bool>(
+    resolved: &ResolvedSeries<Histogram>,
+    value: f64,
+    refused: &RefusalCounters,
+) {
+    match resolved.conversion.to_integer(value) {
+        Some(recorded) => observe::<IS_TRACED>(&resolved.metric, recorded),
+        None => refused.value.inc(),
+    }
+}
+
+/// Records `value`, with an exemplar if `IS_TRACED` is set and there is a current trace.
+#[inline(always)]
+fn observe<const IS_TRACED: bool>(histogram: &Histogram, value: u64) {
+    if IS_TRACED && let Some((trace_id, span_id)) = current_trace() {
+        histogram.record_with_exemplar(value, trace_id, span_id);
+    } else {
+        histogram.record(value);
+    }
+}
