@@ -28,6 +28,32 @@ pub(super) struct Filter {
 }
 
 impl Filter {
+    /// Adds a parameter if it is `name[]` or `label[NAME]`, and returns whether it is. On failure,
+    /// returns a message for the client.
+    pub(super) fn add(&mut self, key: &str, value: &str) -> Result<bool, String> {
+        let label = key.strip_prefix("label[").and_then(|rest| rest.strip_suffix(']'));
+        let values = match (key, label) {
+            ("name[]", _) if value.is_empty() => {
+                return Err("name[] needs a metric name".to_owned());
+            }
+            ("name[]", _) => &mut self.names,
+            (_, Some("")) => return Err("label[] needs a name, as in label[peer]=a".to_owned()),
+            (_, Some(name)) => self.labels.entry(name.to_owned()).or_default(),
+            _ => return Ok(false),
+        };
+        values.insert(value.to_owned());
+        Ok(true)
+    }
+
+    /// Returns each restricted label with its accepted values. The metric's name is `__name__`.
+    pub(super) fn into_conditions(self) -> Vec<(String, BTreeSet<String>)> {
+        let mut conditions = Vec::from_iter(self.labels);
+        if !self.names.is_empty() {
+            conditions.push(("__name__".to_owned(), self.names));
+        }
+        conditions
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.names.is_empty() && self.labels.is_empty()
     }
@@ -49,33 +75,22 @@ pub(super) fn parse(query: &str) -> Result<ScrapeOptions, String> {
     let mut filter_count = 0;
     for pair in pairs(query) {
         let (key, value) = pair?;
-        let label = key.strip_prefix("label[").and_then(|rest| rest.strip_suffix(']'));
-        match (&*key, label) {
-            ("refresh", _) if value == "0" || value == "1" => {
-                options.allow_cached = value == "0";
-                continue;
-            }
-            ("refresh", _) => {
+        if key == "refresh" {
+            if value != "0" && value != "1" {
                 return Err(format!(
                     "refresh is {}, but must be 0 (the latest snapshot) or 1 (a fresh one)",
                     excerpt(&value)
                 ));
             }
-            ("name[]", _) if value.is_empty() => {
-                return Err("name[] needs a metric name".to_owned());
-            }
-            ("name[]", _) => options.filter.names.insert(value),
-            (_, Some("")) => return Err("label[] needs a name, as in label[peer]=a".to_owned()),
-            (_, Some(name)) => {
-                options.filter.labels.entry(name.to_owned()).or_default().insert(value)
-            }
-            _ => {
-                return Err(format!(
-                    "unknown parameter {}; the parameters are refresh, name[] and label[NAME]",
-                    excerpt(&key)
-                ));
-            }
-        };
+            options.allow_cached = value == "0";
+            continue;
+        }
+        if !options.filter.add(&key, &value)? {
+            return Err(format!(
+                "unknown parameter {}; the parameters are refresh, name[] and label[NAME]",
+                excerpt(&key)
+            ));
+        }
         filter_count += 1;
         if filter_count > MAX_HTTP_FILTERS {
             return Err(format!("more than {MAX_HTTP_FILTERS} name[] and label[NAME] filters"));

@@ -12,29 +12,42 @@
 //!
 //! A decrease in a counter is a reset to zero. With `by=label`, series that have the same value of
 //! that label are pooled. Series without samples in the window are omitted.
+//!
+//! A large selection is read in batches. Only the statistics outlive a batch, or with `by` the
+//! values of one metric, so the memory does not grow with the product of series and samples.
+
+mod group;
+mod page;
 
 use super::parameters::{duration_ns, time};
-use super::serialize::{escape_label, number, response_too_large};
-use super::{ApiError, Form, excerpt};
+use super::{ApiError, Form, SET_ENTRY_BYTES, excerpt};
+use crate::query_string::Filter;
+use crate::reply::Body;
+use group::Group;
+use page::Page;
 use std::collections::{BTreeMap, HashSet};
-use std::fmt::Write as _;
-use tachometer_query::current::charge;
-use tachometer_query::number::{quantile_of_sorted, sort};
+use tachometer_query::bound::any_of;
 use tachometer_query::{
-    Content, Distribution, Labels, Layout, QueryError, Request, Source, is_label_name, is_stale,
+    Content, Labels, MatchOp, Matcher, QueryError, Request, Series, Source, is_label_name, is_stale,
 };
-use tachometer_support::limits::{DEFAULT_AGGREGATION_WINDOW, MAX_HTTP_ANSWER_BYTES};
+use tachometer_support::limits::DEFAULT_AGGREGATION_WINDOW;
 
-const STATISTICS: [&str; 7] = ["avg", "min", "max", "sum", "p50", "p95", "p99"];
-const QUANTILES: [f64; 3] = [0.5, 0.95, 0.99];
+/// A generous estimate of the memory that a selected series needs, without its samples.
+const SERIES_BYTES: usize = 2 << 10;
+/// The memory that each sample of a selected series needs.
+const SAMPLE_BYTES: usize = 32;
+/// A series is assumed to have a sample every second, but at most this many. Longer windows read
+/// coarser tiers of the history.
+const MAX_ASSUMED_SAMPLES: i64 = 86_400;
 
-/// Returns the response text. `now_ms` is the default end of the window.
+/// Returns the body of the response, and the bytes of memory that it holds until it is sent.
+/// `now_ms` is the default end of the window.
 pub(super) fn render(
     source: &dyn Source,
     request: &Request,
     now_ms: i64,
     form: &Form,
-) -> Result<String, ApiError> {
+) -> Result<(Body, usize), ApiError> {
     let window_ms = match duration_ns(form, "window")? {
         Some(ns) => ns / 1_000_000,
         None => DEFAULT_AGGREGATION_WINDOW.as_millis() as i64,
@@ -60,183 +73,174 @@ pub(super) fn render(
     let from_ms =
         to_ms.saturating_sub(window_ms).saturating_add(i64::from(request.settings().left_open));
 
-    let metadata = source.metadata(None);
-    let counters = metadata.iter().filter(|entry| entry.kind == "counter");
-    let counters: HashSet<&str> = counters.map(|entry| &*entry.metric).collect();
-    let with_metadata: HashSet<&str> = metadata.iter().map(|entry| &*entry.metric).collect();
-
-    // Metadata may list a counter with or without its `_total` suffix. A metric with that suffix
-    // and no metadata under its full name is assumed to be a counter.
-    let is_counter = |name: &str| {
-        let family = name.strip_suffix("_total");
-        counters.contains(name)
-            || family.is_some_and(|family| counters.contains(family))
-            || (family.is_some() && !with_metadata.contains(name))
+    let matchers = filter_matchers(form)?;
+    let mut aggregation = Aggregation {
+        request,
+        from_ms,
+        to_ms,
+        by,
+        kinds: Kinds::of(source),
+        metric: String::new(),
+        is_counter: false,
+        groups: BTreeMap::new(),
+        group_bytes: 0,
+        floats: Vec::new(),
+        page: Page::new(window_ms, as_label),
     };
 
-    let mut groups: BTreeMap<(String, Labels), Group> = BTreeMap::new();
-    let mut floats = Vec::new();
-    for series in source.select(&[], from_ms, to_ms)? {
-        let Some(name) = series.labels().metric() else { continue };
-        let labels = match by {
+    // Leave half of the memory for the statistics.
+    let samples = (window_ms / 1000).min(MAX_ASSUMED_SAMPLES) as usize;
+    let max_series = request.bytes_left() / 2 / (SERIES_BYTES + samples * SAMPLE_BYTES);
+    let mut add_batch =
+        |batch: &dyn Source, matchers: &[Matcher]| aggregation.add_batch(batch, matchers);
+    if !source.for_each_batch(&matchers, max_series, &mut add_batch)? {
+        add_batch(source, &matchers)?;
+    }
+    aggregation.finish_groups();
+    Ok(aggregation.page.into_body(request)?)
+}
+
+/// Returns the matchers for the parameters `name[]` and `label[NAME]`.
+fn filter_matchers(form: &Form) -> Result<Vec<Matcher>, ApiError> {
+    let mut filter = Filter::default();
+    for (key, value) in form.pairs() {
+        filter.add(key, value).map_err(ApiError::bad_data)?;
+    }
+    let mut matchers = Vec::new();
+    for (label, values) in filter.into_conditions() {
+        matchers.push(match values.first() {
+            // A source finds the series of an equality matcher faster.
+            Some(value) if values.len() == 1 => Matcher::new(&label, MatchOp::Equal, value)?,
+            _ => any_of(&label, values),
+        });
+    }
+    Ok(matchers)
+}
+
+/// The names in a source's metadata.
+struct Kinds {
+    counters: HashSet<String>,
+    others: HashSet<String>,
+}
+
+impl Kinds {
+    fn of(source: &dyn Source) -> Kinds {
+        let mut kinds = Kinds { counters: HashSet::new(), others: HashSet::new() };
+        for entry in source.metadata(None) {
+            if entry.kind == "counter" {
+                kinds.counters.insert(entry.metric);
+            } else {
+                kinds.others.insert(entry.metric);
+            }
+        }
+        kinds
+    }
+
+    /// Metadata may list a counter with or without its `_total` suffix. A metric with that suffix
+    /// and no metadata under its full name is assumed to be a counter.
+    fn is_counter(&self, name: &str) -> bool {
+        if self.counters.contains(name) {
+            return true;
+        }
+        let Some(family) = name.strip_suffix("_total") else { return false };
+        self.counters.contains(family) || !self.others.contains(name)
+    }
+}
+
+/// Turns series into the rows of a page, one metric after the other.
+struct Aggregation<'a> {
+    request: &'a Request,
+    from_ms: i64,
+    to_ms: i64,
+    by: Option<&'a str>,
+    kinds: Kinds,
+    /// The name of the metric that is being read.
+    metric: String,
+    is_counter: bool,
+    /// The groups of that metric that may get more series.
+    groups: BTreeMap<Labels, Group>,
+    /// The memory that `groups` uses.
+    group_bytes: usize,
+    /// A buffer for the samples of one series.
+    floats: Vec<(i64, f64)>,
+    page: Page,
+}
+
+impl Aggregation<'_> {
+    /// Reads the series of one batch. The batches of a metric must be consecutive.
+    fn add_batch(&mut self, source: &dyn Source, matchers: &[Matcher]) -> Result<(), QueryError> {
+        let before_selection = self.request.bytes().saturating_sub(self.bytes());
+        let mut selection = source.select(matchers, self.from_ms, self.to_ms)?;
+        let with_selection = self.request.bytes().saturating_sub(self.bytes());
+        selection.sort_by(|a, b| a.labels().metric().cmp(&b.labels().metric()));
+        for series in selection {
+            let Some(name) = series.labels().metric() else { continue };
+            if name != self.metric {
+                self.finish_groups();
+                self.metric = name.to_owned();
+                self.is_counter = self.kinds.is_counter(name);
+            }
+            self.add_series(&*series)?;
+            self.request.set_bytes_since(with_selection, self.bytes())?;
+            self.request.check()?;
+        }
+        if self.by.is_none() {
+            self.finish_groups();
+        }
+        self.request.set_bytes_since(before_selection, self.bytes())
+    }
+
+    fn add_series(&mut self, series: &dyn Series) -> Result<(), QueryError> {
+        let labels = match self.by {
             None => series.labels().without_name(),
             Some(label) => Labels::new(series.labels().get(label).map(|value| (label, value))),
         };
-        let group_bytes = labels.bytes() + name.len() + size_of::<Group>();
-        let previous_len = groups.len();
-        let group = groups.entry((name.to_owned(), labels)).or_default();
+        let entry_bytes = labels.bytes() + size_of::<Group>() + SET_ENTRY_BYTES;
+        let group = self.groups.entry(labels).or_insert_with(|| {
+            self.group_bytes += entry_bytes;
+            Group::default()
+        });
         let previous_bytes = group.bytes();
 
-        floats.clear();
+        self.floats.clear();
         // Skip the floats of a histogram series, because they are all staleness markers.
         if series.content() != Content::Histograms {
-            series.floats(from_ms, to_ms, &mut floats);
-            floats.retain(|(_, value)| !is_stale(*value));
+            series.floats(self.from_ms, self.to_ms, &mut self.floats);
+            self.floats.retain(|(_, value)| !is_stale(*value));
         }
-        group.add_floats(&floats, is_counter(name));
+        group.add_floats(&self.floats, self.is_counter);
 
-        let mut samples_read = floats.len();
+        let mut samples = self.floats.len();
         if series.content() != Content::Floats
-            && let Some(increase) = series.increase(from_ms, to_ms)
+            && let Some(increase) = series.increase(self.from_ms, self.to_ms)
         {
             // Each bucket counts as one sample, and so does the histogram itself.
-            samples_read += increase.delta.buckets().len() + 1;
-            group.histogram.add(&increase.delta);
+            samples += increase.delta.buckets().len() + 1;
+            group.add_histogram(&increase.delta);
         }
+        self.group_bytes += group.bytes().saturating_sub(previous_bytes);
 
-        request.charge(group.bytes().saturating_sub(previous_bytes))?;
-        request.count_samples(samples_read)?;
-        request.check()?;
-        // If the group is new, count it towards the request's memory limit.
-        request.charge((groups.len() - previous_len) * group_bytes)?;
+        // Each series is a query of its own. The timeout limits the work for all of them.
+        let limit = self.request.settings().max_samples;
+        if samples as u64 > limit {
+            let advice = "use a shorter window, or raise max_samples";
+            return Err(QueryError::TooMany { what: "samples in one series", limit, advice });
+        }
+        Ok(())
     }
 
-    let mut out = String::new();
-    let rows = groups.iter_mut().filter_map(|((name, labels), group)| {
-        Some(Row { name, labels, statistics: group.statistics()? })
-    });
-    for metric_rows in rows.collect::<Vec<_>>().chunk_by(|a, b| a.name == b.name) {
-        write_metric(&mut out, metric_rows, window_ms, as_label)?;
-    }
-    Ok(out)
-}
-
-/// Series that are aggregated together.
-#[derive(Default)]
-struct Group {
-    /// The float samples or, for counters, the per-second rates between consecutive samples.
-    values: Vec<f64>,
-    /// The total increase of the counters. `None` if the group has no counter rates.
-    counter_increase: Option<f64>,
-    /// The values that the histograms recorded in the window.
-    histogram: Distribution,
-}
-
-impl Group {
-    fn add_floats(&mut self, floats: &[(i64, f64)], is_counter: bool) {
-        self.values.reserve(floats.len());
-        if is_counter {
-            for (&(old_ms, old), &(new_ms, new)) in floats.iter().zip(floats.iter().skip(1)) {
-                let delta = if new < old { new } else { new - old };
-                self.values.push(delta / ((new_ms - old_ms) as f64 / 1000.0));
-                *self.counter_increase.get_or_insert(0.0) += delta;
+    /// Replaces the values of the groups with their statistics.
+    fn finish_groups(&mut self) {
+        for (labels, mut group) in std::mem::take(&mut self.groups) {
+            if let Some(statistics) = group.statistics() {
+                self.page.add(&self.metric, &labels, statistics);
             }
-        } else {
-            self.values.extend(floats.iter().map(|(_, value)| *value));
         }
+        self.group_bytes = 0;
     }
 
+    /// Returns the memory that outlives a batch.
     fn bytes(&self) -> usize {
-        self.values.capacity() * size_of::<f64>() + self.histogram.bytes()
+        self.group_bytes + self.page.bytes()
     }
-
-    /// Returns the values of [`STATISTICS`] in order, or `None` if the group is empty. If the group
-    /// has both histogram values and floats, the floats are ignored.
-    fn statistics(&mut self) -> Option<[Option<f64>; 7]> {
-        let histogram = &self.histogram;
-        if histogram.count() > 0.0 {
-            let is_explicit = matches!(histogram.layout(), Layout::Custom(_));
-            let buckets = if is_explicit { &[] } else { histogram.buckets() };
-            let low = buckets.first().map(|bucket| bucket.lower);
-            let high = buckets.last().map(|bucket| bucket.upper);
-            let [p50, p95, p99] = QUANTILES.map(|q| Some(histogram.quantile(q)));
-            let average = histogram.sum() / histogram.count();
-            return Some([Some(average), low, high, Some(histogram.sum()), p50, p95, p99]);
-        }
-
-        if self.values.is_empty() {
-            return None;
-        }
-
-        let total: f64 = self.values.iter().sum();
-        sort(&mut self.values);
-        let [p50, p95, p99] = QUANTILES.map(|q| quantile_of_sorted(q, &self.values));
-        // As in `min_over_time`, the result is NaN only if all values are NaN.
-        let low = self.values.iter().copied().fold(f64::NAN, f64::min);
-        let high = self.values.iter().copied().fold(f64::NAN, f64::max);
-        let average = total / self.values.len() as f64;
-        let sum = self.counter_increase.unwrap_or(total);
-        Some([average, low, high, sum, p50, p95, p99].map(Some))
-    }
-}
-
-/// The values of [`STATISTICS`] for one group.
-struct Row<'a> {
-    name: &'a str,
-    labels: &'a Labels,
-    statistics: [Option<f64>; 7],
-}
-
-/// Writes the gauges of one metric, and counts the text towards the request's memory limit. All
-/// `rows` must have the same metric name.
-fn write_metric(
-    out: &mut String,
-    rows: &[Row<'_>],
-    window_ms: i64,
-    as_label: bool,
-) -> Result<(), QueryError> {
-    let Some(&Row { name, .. }) = rows.first() else { return Ok(()) };
-    let seconds = window_ms as f64 / 1000.0;
-    let label_texts = Vec::from_iter(rows.iter().map(|row| format_labels(row.labels, as_label)));
-    let previous_bytes = out.capacity();
-    // Writing to a string does not fail.
-    if as_label {
-        let _ = writeln!(out, "# HELP {name} Statistics of {name} over {seconds} s.");
-        let _ = writeln!(out, "# TYPE {name} gauge");
-    }
-    for (index, statistic) in STATISTICS.iter().enumerate() {
-        if rows.iter().all(|row| row.statistics[index].is_none()) {
-            continue;
-        }
-        if !as_label {
-            let _ =
-                writeln!(out, "# HELP {name}_{statistic} {statistic} of {name} over {seconds} s.");
-            let _ = writeln!(out, "# TYPE {name}_{statistic} gauge");
-        }
-        for (row, labels) in rows.iter().zip(&label_texts) {
-            let Some(value) = row.statistics[index] else { continue };
-            match (as_label, labels.is_empty()) {
-                (true, true) => out.extend([name, "{stat=\"", statistic, "\"} "]),
-                (true, false) => out.extend([name, "{", labels, ",stat=\"", statistic, "\"} "]),
-                (false, true) => out.extend([name, "_", statistic, " "]),
-                (false, false) => out.extend([name, "_", statistic, "{", labels, "} "]),
-            }
-            number(out, value);
-            out.push('\n');
-            if out.len() > MAX_HTTP_ANSWER_BYTES {
-                return Err(response_too_large(MAX_HTTP_ANSWER_BYTES));
-            }
-        }
-    }
-    charge(out.capacity() - previous_bytes)
-}
-
-/// Formats labels for the text format, without braces. With `frees_stat`, a label `stat` is renamed as
-/// a scraper would rename it.
-fn format_labels(labels: &Labels, frees_stat: bool) -> String {
-    let pairs = labels.iter().map(|(name, value)| {
-        let is_taken = frees_stat && name.trim_start_matches("exported_") == "stat";
-        format!("{}{name}=\"{}\"", if is_taken { "exported_" } else { "" }, escape_label(value))
-    });
-    pairs.collect::<Vec<_>>().join(",")
 }

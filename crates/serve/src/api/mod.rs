@@ -19,7 +19,7 @@
 //! | `/api/v1/bundles` | | bundle declarations: see [`bundles`]; this endpoint and the next two require the `page` feature |
 //! | `/api/v1/heatmap` | `query`, `start`, `end`, `step`, `quantile` (repeated), `timeout`, `lookback_delta` | a histogram over time: see [`heatmap`] |
 //! | `/api/v1/live` | `query`, `heatmap`, `quantile`, each repeated | a stream of the newest values: see [`live`] |
-//! | `/metrics/aggregated` | `window`, `by`, `time`, `stat` | statistics of each series over a window, as Prometheus text: see [`aggregated`] |
+//! | `/metrics/aggregated` | `window`, `by`, `time`, `stat`, `name[]`, `label[NAME]` | statistics of each series over a window, as Prometheus text: see [`aggregated`] |
 //!
 //! All endpoints accept `GET`, and the ones in `Endpoint::accepts_post` also accept a form by
 //! `POST`. Times are in seconds or RFC 3339, and durations in seconds or with units. Names, errors
@@ -293,8 +293,10 @@ impl QueryHandler for Api {
         request.recover(0, 0);
         let form = expanded_form.as_ref().unwrap_or(form);
         if call.endpoint == Endpoint::Aggregated {
-            let text = aggregated::render(&*self.source, &request, self.now_ms(), form)?;
-            return Ok(Reply::uncached(Code::Ok, TextEncoder::CONTENT_TYPE, text));
+            let (body, bytes) = aggregated::render(&*self.source, &request, self.now_ms(), form)?;
+            let reservation = Some(Arc::new(request.reserve_response(bytes)?));
+            let reply = Reply::uncached(Code::Ok, TextEncoder::CONTENT_TYPE, body);
+            return Ok(Reply { reservation, ..reply });
         }
 
         // Local rules take precedence over the backend's.

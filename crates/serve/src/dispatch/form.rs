@@ -28,6 +28,11 @@ impl Form {
         self.all(name).next().filter(|value| !value.is_empty())
     }
 
+    /// Returns the name and the value of every parameter.
+    pub(crate) fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
+    }
+
     pub(crate) fn any_value_contains(&self, text: &str) -> bool {
         self.0.iter().any(|(_, value)| value.contains(text))
     }

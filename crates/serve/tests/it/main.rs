@@ -2,6 +2,7 @@
 
 mod abuse;
 mod access;
+mod aggregated;
 mod api;
 mod api_limits;
 mod axum;
