@@ -8,6 +8,7 @@ use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings, Source};
 use tachometer::serve::EndpointError;
 
+use super::batches::for_each_batch;
 use crate::time::to_ms;
 
 /// The search finds a sample to within the scrape interval divided by this number.
@@ -77,9 +78,16 @@ impl Coverage<'_> {
     /// Returns the most samples that a series of `metric` has between two times.
     fn count(&self, metric: &str, from_ms: i64, to_ms: i64) -> Result<f64, EndpointError> {
         let query = format!("max(count_over_time({metric}[{}ms]))", to_ms - from_ms);
-        let answer = Query::parse(&query)?.instant(self.source, to_ms, self.settings)?;
-        let Answer::Vector(samples) = answer else { return Ok(0.0) };
-        Ok(samples.first().and_then(|sample| sample.value.as_float()).unwrap_or(0.0))
+        let query = Query::parse(&query)?;
+        let mut most = 0.0_f64;
+        for_each_batch(self.source, metric, |batch| {
+            if let Answer::Vector(samples) = query.instant(batch, to_ms, self.settings)? {
+                let count = samples.first().and_then(|sample| sample.value.as_float());
+                most = most.max(count.unwrap_or(0.0));
+            }
+            Ok(())
+        })?;
+        Ok(most)
     }
 }
 

@@ -3,6 +3,7 @@
 //! The endpoints summarize the scrape targets that are event stores. A target is an event store if
 //! it exports the `event_store` bundle, one of the catalogue's ready-made sets of metrics.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -11,9 +12,10 @@ use tachometer::Kind;
 use tachometer::catalogue::event_store::EventStoreMetrics;
 use tachometer::config::Span;
 use tachometer::declare::{Bundle, Series};
-use tachometer::query::{Answer, Query, Settings, Source};
+use tachometer::query::{Answer, Query, QueryError, Settings, Source};
 use tachometer::serve::{EndpointError, EndpointRequest, rate_window};
 
+use super::batches::for_each_batch;
 use super::coverage::Coverage;
 use crate::time::{now_ms, to_ms};
 
@@ -137,7 +139,14 @@ impl Dashboard {
         let end = now / step_ms * step_ms;
         let start = end - to_ms(shown);
 
-        let source_window = rate_window(&*self.source, full_name, (start, end), step);
+        let mut source_window = step;
+        for_each_batch(&*self.source, full_name, |batch| {
+            // The window exceeds the step once a batch has had samples to measure.
+            if source_window <= step {
+                source_window = rate_window(batch, full_name, (start, end), step);
+            }
+            Ok(())
+        })?;
         let window = source_window.max(self.min_rate_window());
         let rate_range = promql_duration(window);
         let (query, statistic) = match series.kind() {
@@ -145,20 +154,34 @@ impl Dashboard {
             Kind::Histogram => (self.p95_query(series.name(), &rate_range), "p95"),
             _ => (format!("sum({full_name})"), "sum"),
         };
-        let result =
-            Query::parse(&query)?.range(&*self.source, (start, end), step_ms, &self.settings)?;
-        let mut points = Vec::new();
-        if let Answer::Matrix(lines) = result {
-            for &(time, value) in lines.iter().flat_map(|line| &line.floats) {
-                let value = match first {
-                    Some(first) if series.kind() == Kind::Counter => {
-                        rate_since(first, time, window, value)
-                    }
-                    _ => value,
-                };
-                if value.is_finite() {
-                    points.push(json!({"time": time as f64 / 1e3, "value": value}));
+        let query = Query::parse(&query)?;
+        let mut totals: BTreeMap<i64, f64> = BTreeMap::new();
+        let mut add = |source: &dyn Source| -> Result<(), QueryError> {
+            let answer = query.range(source, (start, end), step_ms, &self.settings)?;
+            if let Answer::Matrix(lines) = answer {
+                for &(time, value) in lines.iter().flat_map(|line| &line.floats) {
+                    *totals.entry(time).or_default() += value;
                 }
+            }
+            Ok(())
+        };
+        if series.kind() == Kind::Histogram {
+            // The quantiles of batches do not add up.
+            add(&*self.source)?;
+        } else {
+            for_each_batch(&*self.source, full_name, add)?;
+        }
+
+        let mut points = Vec::new();
+        for (time, value) in totals {
+            let value = match first {
+                Some(first) if series.kind() == Kind::Counter => {
+                    rate_since(first, time, window, value)
+                }
+                _ => value,
+            };
+            if value.is_finite() {
+                points.push(json!({"time": time as f64 / 1e3, "value": value}));
             }
         }
         Ok(json!({
@@ -189,23 +212,13 @@ impl Dashboard {
             bad_request(format!("`limit` must be a number from 1 to {MAX_ENTITIES}"))
         })?;
         let range = parse_range(request, Duration::from_secs(300))?;
-        let prefix = self.bundle.prefix();
-        let rate_range = promql_duration(range);
-        let counter = format!("{prefix}{counter}");
-        let query = format!("sum by ({label}) (increase({counter}[{rate_range}])) > 0");
+        let counter = format!("{}{counter}", self.bundle.prefix());
         let now = now_ms();
-        let result = Query::parse(&query)?.instant(&*self.source, now, &self.settings)?;
-        let Answer::Vector(samples) = result else { return Ok(Value::Null) };
-        let mut entities: Vec<(&str, f64)> = Vec::new();
+        let mut totals = self.increases(&counter, label, range, now)?;
         // A store counts the entities beyond its limit of series in one series without the label.
-        let mut unnamed = 0.0;
-        for sample in &samples {
-            let Some(events) = sample.value.as_float() else { continue };
-            match sample.labels.get(label).unwrap_or_default() {
-                "" => unnamed += events,
-                entity => entities.push((entity, events)),
-            }
-        }
+        let unnamed = totals.remove("").unwrap_or(0.0);
+        let mut entities: Vec<(&str, f64)> =
+            totals.iter().map(|(entity, events)| (entity.as_str(), *events)).collect();
         // Sort by descending number of events, and then by name.
         entities.sort_by(|a, b| b.1.total_cmp(&a.1).then_with(|| a.0.cmp(b.0)));
         let (listed, unlisted) = entities.split_at(entities.len().min(limit));
@@ -227,6 +240,31 @@ impl Dashboard {
                 "unnamed_events": unnamed,
             },
         }))
+    }
+
+    /// Returns the increase of `counter` within `range` before `now`, for each value of `label` that
+    /// has one.
+    fn increases(
+        &self,
+        counter: &str,
+        label: &str,
+        range: Duration,
+        now: i64,
+    ) -> Result<BTreeMap<String, f64>, QueryError> {
+        let range = promql_duration(range);
+        let query = Query::parse(&format!("sum by ({label}) (increase({counter}[{range}])) > 0"))?;
+        let mut totals: BTreeMap<String, f64> = BTreeMap::new();
+        for_each_batch(&*self.source, counter, |batch| {
+            if let Answer::Vector(samples) = query.instant(batch, now, &self.settings)? {
+                for sample in &samples {
+                    let Some(events) = sample.value.as_float() else { continue };
+                    let entity = sample.labels.get(label).unwrap_or_default();
+                    *totals.entry(entity.to_owned()).or_default() += events;
+                }
+            }
+            Ok(())
+        })?;
+        Ok(totals)
     }
 
     /// Returns the start and the end of the time that has data, within `range` before `now`.
@@ -348,3 +386,6 @@ fn parse_range(
         Err(invalid("the range must be from 1m to 30d".to_owned()))
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -12,6 +12,7 @@
 
 pub mod args;
 mod backend;
+mod batches;
 mod coverage;
 pub mod dashboard;
 mod diagnosis;

@@ -1,0 +1,73 @@
+//! Tests the routes on more samples than one query may read.
+
+use tachometer::serve::EndpointAnswer;
+use tachometer::{Engine, History, Listener, ManualClock, Registry};
+
+use super::*;
+use crate::time::unix_now;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Answers a request with `handler`, and returns the time at which the samples begin and the answer.
+///
+/// For 200 s, three stores each ingest N events a second of the type N, from 1 to 40.
+fn answer(
+    handler: fn(&Dashboard, &EndpointRequest<'_>) -> JsonResult,
+    parameters: &str,
+) -> (f64, Value) {
+    let registry = Registry::new();
+    let stores = ["a", "b", "c"].map(|name| {
+        EventStoreMetrics::register(&registry.scope([("store", name)]).unwrap()).unwrap()
+    });
+    let start = Duration::from_secs(unix_now().as_secs() - 300);
+    let clock = ManualClock::at(start);
+    let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
+    let history = History::builder().tier(SECOND, 3_600 * SECOND).start(&engine).unwrap();
+    for _ in 0..200 {
+        for store in &stores {
+            for events in 1..=40_u64 {
+                store.events_ingested_by_type.at([&format!("type{events}")]).add(events);
+                store.events_ingested.add(events);
+            }
+        }
+        clock.advance(SECOND);
+        engine.refresh();
+    }
+
+    // The types have 24,000 samples.
+    let settings = Settings { max_samples: 5_000, clock: Arc::new(clock), ..Settings::default() };
+    let dashboard =
+        Dashboard { settings, ..Dashboard::new(Arc::new(history), "allsource_", SECOND) };
+    let builder = Listener::builder().endpoint("/route", move |request| {
+        Ok(EndpointAnswer::json(handler(&dashboard, request)?.to_string()))
+    });
+    let responder = builder.responder(&engine).unwrap();
+    let response = responder.respond("GET", &format!("/route?range=1h&{parameters}"), []);
+    let json: Value = serde_json::from_slice(response.body()).unwrap();
+    assert_eq!(response.status(), 200, "{json}");
+    (start.as_secs_f64(), json)
+}
+
+fn number(value: &Value) -> f64 {
+    value.as_f64().unwrap_or(f64::NAN)
+}
+
+#[test]
+fn entities_are_ranked_over_all_batches() {
+    let (_, top) = answer(Dashboard::top_entities, "limit=2");
+    assert_eq!(top["entities"][0]["entity"], "type40", "{top}");
+    assert_eq!(top["entities"][1]["entity"], "type39", "{top}");
+    let rate = number(&top["entities"][0]["events_per_second"]);
+    assert!((rate - 120.0).abs() < 3.0, "{top}");
+    // The types 1 to 38 have 741 events for every 40 of the first entity.
+    let remainder = number(&top["remainder"]["events_per_second"]);
+    assert!((remainder / rate * 40.0 - 741.0).abs() < 0.01, "{top}");
+}
+
+#[test]
+fn a_time_series_is_the_sum_of_all_batches() {
+    let (start, series) = answer(Dashboard::timeseries, "metric=events_ingested_by_type");
+    let points = series["points"].as_array().unwrap();
+    let middle = points.iter().find(|point| number(&point["time"]) > start + 100.0).unwrap();
+    assert!((number(&middle["value"]) - 3.0 * 820.0).abs() < 0.01, "{series}");
+}
