@@ -79,6 +79,7 @@ const FILES: &[File] = if cfg!(not(feature = "page")) {
         "slowest.js" is SCRIPT,
         "split.js" is SCRIPT,
         "state.js" is SCRIPT,
+        "targets.js" is SCRIPT,
         "timeline.js" is SCRIPT,
         "times.js" is SCRIPT,
         "tools.js" is SCRIPT,

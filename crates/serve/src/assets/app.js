@@ -17,6 +17,7 @@ import { showRange, startRange } from "./range.js";
 import { findOperations } from "./slowest.js";
 import { isConsensus } from "./split.js";
 import { applyTheme, begin, change, follow, state, switchTheme } from "./state.js";
+import { TargetCount, hasTargets } from "./targets.js";
 import { QUANTILES } from "./heatmap.js";
 import { VALIDATOR_STATE, ValidatorTable } from "./validators.js";
 
@@ -33,6 +34,8 @@ const panels = new Map();
 let nodeTable = null;
 /** The table of a chain's validators, if there is a chain. */
 let validatorTable = null;
+/** How many targets are up, if this is a fleet. */
+let targetCount = null;
 let last = null;
 let heardAt = performance.now();
 let heardTime = Date.now() / 1000;
@@ -101,6 +104,7 @@ function soon() {
 
 /** Updates what has queries of its own instead of a part in the stream. */
 async function updateOverview() {
+  targetCount?.update(last.time);
   validatorTable?.update(last.time);
   nodeTable?.update(last.time, last.causes ?? []);
   if (await findOperations(view(last.time, interval))) for (const panel of panels.values()) panel.arrange();
@@ -300,7 +304,7 @@ function watchLayout(all, pause) {
   clearTimeout(layoutTimer);
   const timer = layoutTimer = setTimeout(async () => {
     const known = document.hidden ? null : await inventory(true).catch(() => null);
-    if (known && layoutOf(groups(known)) !== layoutOf(all)) { build(); return; }
+    if (known && (layoutOf(groups(known)) !== layoutOf(all) || hasTargets(known) !== (targetCount !== null))) { build(); return; }
     if (known && await learnRoles(known, 120)) { build({ hasRoles: true }); return; }
     if (byId("search").hidden && !document.hidden) loadGroups();
     if (timer === layoutTimer) watchLayout(all, Math.min(2 * pause, 60_000));
@@ -327,7 +331,9 @@ async function build({ hasRoles = false } = {}) {
     validatorTable = states?.length ? new ValidatorTable(states) : null;
     const tables = [validatorTable, nodeTable].filter(Boolean).map(({ element }) => element);
     const cluster = tables.length ? [make("div", { class: "cluster" }, ...tables, rolesProblem, ...totals)] : [];
-    byId("staged").replaceChildren(...cluster, ...panelsOf(all).filter(({ isInOverview }) => isInOverview).map(place));
+    targetCount = hasTargets(known) ? new TargetCount() : null;
+    const targets = targetCount ? [targetCount.element] : [];
+    byId("staged").replaceChildren(...targets, ...cluster, ...panelsOf(all).filter(({ isInOverview }) => isInOverview).map(place));
     byId("happened").replaceChildren(place(happened(known.names)));
     exploring.run();
     document.querySelector(".panel.wide")?.scrollIntoView({ block: "nearest" });

@@ -7,6 +7,7 @@ mod backend;
 mod cluster;
 mod controls;
 mod driver;
+mod fleet;
 mod groups;
 mod history;
 mod layout;
