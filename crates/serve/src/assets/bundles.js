@@ -102,7 +102,8 @@ export function groups({ bundles, metadata, names }) {
     const isRecorded = ({ metric }) => names.includes(metric) || names.includes(`${metric}_bucket`);
     const isIdle = names.length > 0 && !sections.some(({ panels }) => panels.some(isRecorded));
     const raftPrefix = bundle.name === "RaftMetrics" && !isIdle && !isMinor ? bundle.prefix : null;
-    out.push({ id: bundle.id, raftPrefix, title: bundle.title, help: bundle.help.replace(/ See the module\.$/, ""), sections, isIdle });
+    const ingestion = bundle.name === "EventStoreMetrics" && !isIdle ? `${bundle.prefix}events_ingested_total` : null;
+    out.push({ id: bundle.id, raftPrefix, ingestion, title: bundle.title, help: bundle.help.replace(/ See the module\.$/, ""), sections, isIdle });
   }
   const others = [];
   const known = new Map(Object.entries(metadata).map(([metric, all]) => [metric, all[0]]));
@@ -147,8 +148,8 @@ export function groups({ bundles, metadata, names }) {
 export const panelsOf = (all) => all.flatMap(({ sections }) => sections).flatMap(({ panels }) => panels);
 
 /**
- * Marks the latencies that are shown with the alerts, and that `layOut` leaves out: the headlines that have stages, or else a Raft
- * cluster's commit latency.
+ * Marks the panels that are shown with the alerts, and that `layOut` leaves out: an event store's ingestion, and the latencies that
+ * have stages, or else a Raft cluster's commit latency.
  */
 function markOverview(all, names) {
   const hasStages = ({ metric, kind }) => {
@@ -156,6 +157,8 @@ function markOverview(all, names) {
     return kind === "heatmap" && [stages, `${stages}_total`].some((name) => names.includes(name));
   };
   const headlines = panelsOf(all).filter(({ headline }) => headline);
+  const ingestions = all.map(({ ingestion }) => ingestion);
+  for (const panel of headlines.filter(({ metric }) => ingestions.includes(metric))) panel.isInOverview = true;
   for (const panel of headlines.filter(hasStages)) {
     Object.assign(panel, { isInOverview: true, height: STAGED_HEIGHT, question: `${panel.question} Click a time to see the stages.`.trim() });
   }

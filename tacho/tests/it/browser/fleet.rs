@@ -1,6 +1,7 @@
 //! The top of a fleet's dashboard.
 
 use tachometer::Registry;
+use tachometer::catalogue::event_store::EventStoreMetrics;
 use tachometer::catalogue::fleet::FleetMetrics;
 use tachometer::rules::RuleFile;
 
@@ -38,4 +39,26 @@ fn a_fleet_shows_how_many_targets_are_up() {
     process.advance(1);
     wait_for("strong", "970 of 1,000 up");
     wait_for(".quiet", "20 down, 10 not scraped yet");
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn the_ingestion_of_event_stores_is_on_the_first_screen() {
+    let registry = Registry::new();
+    let fleet = FleetMetrics::register(&registry).expect("a registry of its own");
+    fleet.targets.set(1.0);
+    let store = EventStoreMetrics::register(&registry).expect("a registry of its own");
+    let mut process = start(&registry);
+    for _ in 0..10 {
+        store.events_ingested.add(7);
+        process.advance(1);
+    }
+    let browser = Browser::start(1440, 900);
+    browser.go(&process.url());
+    let panel = "[data-metric=allsource_events_ingested_total]";
+    let figure = format!("#staged {panel} .figure");
+    browser.wait("the rate", |browser| browser.text(&figure).filter(|text| text == "7/s"));
+    assert_eq!(browser.count(panel), 1);
+    let bottom = format!("return document.querySelector('{panel}').getBoundingClientRect().bottom");
+    assert!(browser.run(&bottom).as_f64().is_some_and(|bottom| bottom < 900.0));
 }
