@@ -80,9 +80,9 @@
 //!
 //! [`HistoryBuilder::start`] returns immediately, and the log thread loads the directory in the
 //! background. New snapshots are added to the in-memory history in the meantime, and are written
-//! once loading has finished. Readers wait up to
-//! [`HISTORY_PATIENCE`](crate::limits::HISTORY_PATIENCE) for loading to finish, except for query
-//! API requests, which do not wait and report that the history is still loading.
+//! once loading has finished. A window or a query gets its whole range or an error. It waits up to
+//! [`HISTORY_PATIENCE`](crate::limits::HISTORY_PATIENCE) for the missing rows. Rules and query API
+//! requests wait only during the first half second.
 //! [`History::loaded`] waits with a timeout of your choice.
 //!
 //! An engine with a [manual clock](crate::ManualClock) can take snapshots faster than any disk

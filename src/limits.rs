@@ -164,7 +164,7 @@
 //! | [`DEFAULT_HISTORY_BYTES`], or a quarter of the control group's memory limit | Retention is shortened. New series are rejected once the series themselves use two thirds of the limit. Series that rules read have priority. | Health, the log, `tachometer_history_dropped_chunks_total`, `tachometer_history_refused_series_total` |
 //! | [`HISTORY_GAP`] between two snapshots | Rows do not age during a longer gap. | [`Window::longest_gap`] |
 //! | An eighth of the memory limit for the slowest operations, and 4 per metric in each step of a coarser tier | The oldest operations are dropped. A step keeps its slowest operations. | – |
-//! | [`HISTORY_PATIENCE`] for loading persisted history | Readers get what has been loaded so far. | `tachometer_history_log_replay_seconds` |
+//! | [`HISTORY_PATIENCE`] for loading persisted history | A read fails if part of its range is missing. | `tachometer_history_log_replay_seconds` |
 //! | [`DEFAULT_HISTORY_DISK_BYTES`] per directory | The oldest segments are deleted, starting with the coarsest tier. | Health (unless the limit and the tiers are the defaults), the log, `tachometer_history_log_deleted_segments_total{reason="bytes"}` |
 //! | [`MAX_HISTORY_QUEUE_ROWS`] or [`MAX_HISTORY_QUEUE_BYTES`] queued for the disk | Further rows are not written until the disk has caught up. An engine with a manual clock waits instead. | Health, the log, `tachometer_history_log_dropped_rows_total{reason="waiting"}` |
 //! | [`MAX_HISTORY_RECORD_BYTES`] per row | The row is not written. | Health, the log, `tachometer_history_log_dropped_rows_total{reason="failed"}` |

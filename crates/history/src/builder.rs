@@ -1,6 +1,7 @@
 //! [`HistoryBuilder`], which validates the settings of a history and starts it.
 
 use crate::conditions::Conditions;
+use crate::limits::LOADING_GRACE;
 use crate::log::{Directory, LogSettings, LogThread, Queue, load_read_only};
 use crate::metrics::SelfMetrics;
 use crate::owner::{Backlog, StoreOwner};
@@ -10,15 +11,16 @@ use crate::store::timeline::millis;
 use crate::{History, SharedStore, panic_hook};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 #[cfg(feature = "promql")]
 use tachometer_engine::external::request_scrape_times;
 use tachometer_engine::resources::{Claim, MemoryPart, Throttle, Work, within_cgroup};
 use tachometer_engine::runtime::{EngineExt as _, registry_age, registry_id};
 use tachometer_engine::{Engine, Error};
 use tachometer_support::limits::{
-    DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS, MAX_HISTORY_SPAN,
-    MAX_HISTORY_TIERS, MIN_HISTORY_BYTES, MIN_HISTORY_DISK_BYTES, MIN_HISTORY_STEP,
+    DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS, HISTORY_PATIENCE,
+    MAX_HISTORY_SPAN, MAX_HISTORY_TIERS, MIN_HISTORY_BYTES, MIN_HISTORY_DISK_BYTES,
+    MIN_HISTORY_STEP,
 };
 
 /// A builder for a [`History`].
@@ -142,6 +144,12 @@ impl HistoryBuilder {
         let coarsest_step_ms = tiers.last().map_or(0, |(step, _)| step.unsigned_abs());
         handle.keep_peaks_for(Duration::from_millis(2 * coarsest_step_ms));
 
+        // With a manual clock, results must not depend on the speed of loading. A new directory
+        // has no rows that a read could miss.
+        let has_rows = open_directory.is_some_and(|directory| directory.registry_id().is_some());
+        let grace = if has_rows && !handle.is_manual() { LOADING_GRACE } else { HISTORY_PATIENCE };
+        let grace_end = Instant::now() + grace;
+
         let subscriber = Arc::downgrade(&shared);
         handle.subscribe(subscriber, |latest, is_first_engine| {
             let latest = latest.map(|_| handle.latest());
@@ -152,7 +160,8 @@ impl HistoryBuilder {
             let engine = handle.clone();
             // The directory is loaded into a separate store. The backlog keeps the snapshots that
             // arrive in the meantime, so that they can be added to that store too.
-            store.backlog = open_directory.map(|_| Backlog { engine, start, items: Vec::new() });
+            store.backlog =
+                open_directory.map(|_| Backlog { engine, start, grace_end, items: Vec::new() });
         });
 
         if let Some((path, directory)) = self.directory.zip(directory) {
@@ -167,7 +176,7 @@ impl HistoryBuilder {
                 panic_hook::watch(handle, &shared);
             }
         }
-        Ok(History { shared })
+        Ok(History { shared, is_patient: true })
     }
 
     /// Opens the history in the [directory](Self::directory) read-only.

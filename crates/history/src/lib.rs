@@ -56,6 +56,7 @@ mod store;
 #[cfg(test)]
 mod tests;
 mod total;
+mod waiting;
 mod window;
 
 pub use builder::{HistoryBuilder, check};
@@ -66,9 +67,9 @@ pub use window::{Window, WindowSeries};
 use conditions::{Conditions, Status};
 use log::LogThread;
 use metrics::SelfMetrics;
-use owner::{OwnedStore, StoreOwner};
+use owner::StoreOwner;
 use reading::{Rows, SeriesData};
-use std::sync::{Arc, MutexGuard, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use store::Store;
 use store::series::Series;
@@ -87,6 +88,8 @@ use tachometer_support::limits::HISTORY_PATIENCE;
 #[must_use = "the history stops when its last clone is dropped"]
 pub struct History {
     shared: Arc<SharedStore>,
+    /// Whether reads through this handle wait for a long load; see [`waiting`].
+    is_patient: bool,
 }
 
 /// The state that all clones of a [`History`] share. It receives the engine's snapshots.
@@ -184,7 +187,7 @@ impl History {
             claim,
             throttle,
         };
-        History { shared: Arc::new(shared) }
+        History { shared: Arc::new(shared), is_patient: true }
     }
 
     /// Returns a builder for a new history.
@@ -197,7 +200,8 @@ impl History {
     ///
     /// # Errors
     ///
-    /// Returns an error if the history has no matching series in that time range.
+    /// Returns an error if the history has no matching series in that time range, or if part of
+    /// the range is still not [loaded](History::loaded).
     pub fn window(
         &self,
         name: &str,
@@ -233,19 +237,11 @@ impl History {
         self.store().slowest(from, to)
     }
 
-    /// Locks the store, after waiting for the persisted history to load. A query that is set to
-    /// skip waiting gets the store at once, with only the snapshots taken since startup.
-    fn store(&self) -> MutexGuard<'_, OwnedStore> {
-        #[cfg(feature = "promql")]
-        if self.loaded(Duration::ZERO).is_err() && tachometer_query::current::skips_waiting() {
-            return self.shared.owner.lock();
-        }
-        self.shared.owner.lock_loaded(HISTORY_PATIENCE)
-    }
-
     /// Waits until the history in the [directory](HistoryBuilder::directory) has been loaded.
     ///
-    /// Reads wait for this automatically, for up to [`HISTORY_PATIENCE`]. Recording never waits.
+    /// Reads wait for this automatically, for up to [`HISTORY_PATIENCE`]. After that, a window or a
+    /// query fails if part of its range is missing. Methods that cannot fail, such as
+    /// [`History::kept`], then describe only the part that is there. Recording never waits.
     ///
     /// # Errors
     ///
@@ -265,6 +261,13 @@ impl History {
         to: i64,
     ) -> Result<Window, Error> {
         let store = self.store();
+        if !store.is_whole_after(after) {
+            return Err(Error::Io {
+                attempt: format!("read {name} from the history"),
+                kind: std::io::ErrorKind::TimedOut,
+                reason: waiting::STILL_LOADING.to_owned(),
+            });
+        }
         let rows = Rows::of_all_tiers(&store, after, to);
         let same_name = || store.series().named(|other| other == name);
         let has_wanted_labels = |series: &&Series| has_labels(&series.key.labels, labels);

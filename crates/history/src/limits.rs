@@ -1,5 +1,6 @@
 //! Internal limits of the history. The public limits are in [`tachometer_support::limits`].
 
+use std::time::Duration;
 use tachometer_engine::limits::{MAX_HISTOGRAMS, SLOWEST_OPERATIONS};
 use tachometer_support::limits::{HISTORY_BLOCK_ROWS, MIN_HISTORY_DISK_BYTES};
 
@@ -34,6 +35,8 @@ pub(crate) const MIN_COMPRESSION_WORK: usize = 4 << 10;
 /// The maximum number of label sets that are remembered while a log is loaded, so that series can
 /// share them. The cache is cleared when it reaches this limit.
 pub(crate) const MAX_SHARED_LABEL_SETS: usize = 1 << 17;
+/// For this long after the start, even rules and the query API wait for the log to load.
+pub(crate) const LOADING_GRACE: Duration = Duration::from_millis(500);
 /// The number of slowest operations that a row of a coarser tier keeps per metric.
 pub(crate) const COARSE_SLOWEST_OPERATIONS: usize = 4;
 /// The stored slowest operations may use at most `1 / SLOWEST_DIVISOR` of the memory limit.

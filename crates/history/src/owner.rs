@@ -2,7 +2,8 @@
 //!
 //! The application keeps running during loading. Its snapshots are appended to a temporary store
 //! and also kept in a backlog. When loading finishes, the backlog is appended to the loaded store,
-//! which then replaces the temporary one. Readers wait for this replacement.
+//! which then replaces the temporary one. [`waiting`](crate::waiting) decides who may read
+//! the temporary store.
 
 use crate::log::LoadReport;
 #[cfg(feature = "promql")]
@@ -11,7 +12,7 @@ use crate::store::Store;
 use crate::store::feed::StartState;
 use std::ops::Deref;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tachometer_engine::Snapshot;
 use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::runtime::EngineHandle;
@@ -68,6 +69,17 @@ impl OwnedStore {
         &mut self.store
     }
 
+    /// Whether the store has every row that is later than the engine's time `after_ms`, and the row
+    /// before them. Only the finest tier of the temporary store counts, because the loaded store
+    /// reads that tier if it reaches back far enough.
+    pub(crate) fn is_whole_after(&self, after_ms: i64) -> bool {
+        if self.backlog.is_none() {
+            return true;
+        }
+        let after = self.timeline().to_stored_time(after_ms);
+        self.tiers()[0].oldest_time().is_some_and(|oldest| oldest <= after)
+    }
+
     pub(crate) fn append(&mut self, snapshot: &Snapshot) {
         #[cfg(feature = "promql")]
         self.recorder.end_stale(&mut self.store, snapshot.moment());
@@ -90,6 +102,8 @@ impl OwnedStore {
 pub(crate) struct Backlog {
     pub(crate) engine: EngineHandle,
     pub(crate) start: StartState,
+    /// Until this time, every read waits for loading to finish.
+    pub(crate) grace_end: Instant,
     /// In order of arrival.
     pub(crate) items: Vec<BacklogItem>,
 }

@@ -56,7 +56,7 @@ impl Source for History {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
-        let store = self.store();
+        let store = self.store_from(from_ms)?;
         let mut found: Vec<Arc<dyn Mergeable>> = Vec::new();
         let stored = self.select_stored(&store, matchers)?;
         self.read_stored(&store, stored, from_ms, to_ms, |_, series| {
@@ -86,7 +86,7 @@ impl Source for History {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Option<Vec<(Labels, Ends)>>, QueryError> {
-        let store = self.store();
+        let store = self.store_from(from_ms)?;
         let (entries, labels) = SelectedEntry::all(self.select_stored(&store, matchers)?);
         let mut found = Vec::with_capacity(entries.len());
         let push = |index: u32, ends: &Ends| found.push((labels[index as usize].clone(), *ends));
@@ -104,7 +104,7 @@ impl Source for History {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Option<Vec<InstantSample>>, QueryError> {
-        let store = self.store_for_latest(from_ms, to_ms);
+        let store = self.store_for_latest(from_ms, to_ms)?;
         let stored = self.select_stored(&store, matchers)?;
         let Some(samples) = latest_samples(&store, stored, from_ms, to_ms) else { return Ok(None) };
         let classic = self.classic_selector(&store, matchers)?;
@@ -125,7 +125,7 @@ impl Source for History {
                 series.iter().filter_map(|series| series.labels().get(name)).collect();
             return Ok(values.into_iter().map(str::to_owned).collect());
         }
-        let store = self.store();
+        let store = self.store_from(from_ms)?;
         let rows = Rows::of_one_tier(&store, from_ms, to_ms);
         let mut names = BTreeSet::new();
         for series in store.iter() {
@@ -142,7 +142,8 @@ impl Source for History {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Vec<SlowOperation>, QueryError> {
-        let all = self.slowest(duration_from_millis(from_ms), duration_from_millis(to_ms));
+        let (from, to) = (duration_from_millis(from_ms), duration_from_millis(to_ms));
+        let all = self.store_from(from_ms)?.slowest(from, to);
         charge(size_of_val(&*all))?;
         Ok(all)
     }
@@ -285,15 +286,18 @@ impl History {
         Ok(has_histogram.then_some(selector))
     }
 
-    /// Locks the store to read the last values in `from_ms..=to_ms`. If that range contains the
-    /// latest snapshot, no older rows are needed, so this does not wait for the history to load
-    /// from disk.
-    fn store_for_latest(&self, from_ms: i64, to_ms: i64) -> MutexGuard<'_, OwnedStore> {
+    /// Locks the store to read the last values in `from_ms..=to_ms`. Those are all in the last row
+    /// of that range, so no older row needs to be loaded from disk.
+    fn store_for_latest(
+        &self,
+        from_ms: i64,
+        to_ms: i64,
+    ) -> Result<MutexGuard<'_, OwnedStore>, QueryError> {
         let store = self.shared.owner.lock();
         if current_time(&store, from_ms, to_ms).is_some() {
-            return store;
+            return Ok(store);
         }
         drop(store);
-        self.store()
+        self.store_from(to_ms.saturating_add(1))
     }
 }

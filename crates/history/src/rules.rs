@@ -14,6 +14,12 @@ pub fn stores_snapshots_of(history: &History, engine: &Engine) -> bool {
     engine.handle().has_subscriber(Arc::as_ptr(&history.shared).cast())
 }
 
+/// Returns a handle whose queries fail instead of waiting for rows that are still being loaded, so
+/// that a rule about the past does not hold up the others.
+pub fn without_waiting(history: &History) -> History {
+    History { shared: history.shared.clone(), is_patient: false }
+}
+
 /// Returns the time of the latest snapshot in milliseconds since the Unix epoch, or `None` before
 /// the first.
 ///

@@ -54,6 +54,10 @@ fn keys_if_large(
     drop(store);
 
     let store = history.store();
+    // If loading finished before the batches are read, they would lack the series that it has added.
+    if store.backlog.is_some() {
+        return Ok(None);
+    }
     let (mut len, mut weight) = (0, 0);
     for series in scan(&store, matchers) {
         len += 1;
@@ -89,7 +93,7 @@ impl Source for Batch<'_> {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
-        let store = self.history.store();
+        let store = self.history.store_from(from_ms)?;
         let mut found: Vec<Arc<dyn Mergeable>> = Vec::new();
         self.history.read_stored(&store, self.stored(&store)?, from_ms, to_ms, |_, series| {
             found.push(Arc::new(series));
@@ -104,7 +108,7 @@ impl Source for Batch<'_> {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Option<Vec<InstantSample>>, QueryError> {
-        let store = self.history.store_for_latest(from_ms, to_ms);
+        let store = self.history.store_for_latest(from_ms, to_ms)?;
         Ok(latest_samples(&store, self.stored(&store)?, from_ms, to_ms))
     }
 }

@@ -141,7 +141,7 @@ impl SelectedSeries {
         to_ms: i64,
         each: &mut dyn FnMut(u32, FloatSamples<'_>),
     ) -> Option<ReadResult> {
-        let store = history.store();
+        let store = history.store_from(from_ms).ok()?;
         self.update(history, &store)?;
         let rows = Rows::of_one_tier(&store, from_ms, to_ms);
         let mut window = WindowReader::of(&store, &rows);
@@ -199,7 +199,7 @@ impl SelectedSeries {
         to_ms: i64,
         each: &mut dyn FnMut(u32, HistogramIncrease<'_>),
     ) -> Option<ReadResult> {
-        let store = history.store();
+        let store = history.store_from(from_ms).ok()?;
         self.update(history, &store)?;
         let rows = Rows::of_one_tier(&store, from_ms, to_ms);
         let mut window = WindowReader::of(&store, &rows);
@@ -280,7 +280,7 @@ impl BoundSelection {
         each: &mut dyn FnMut(u32, i64, f64),
     ) -> Option<ReadResult> {
         let BoundSelection { history, series } = self;
-        let store = history.store_for_latest(from_ms, to_ms);
+        let store = history.store_for_latest(from_ms, to_ms).ok()?;
         series.update(history, &store)?;
         let has_data = for_each_latest(&store, &series.entries, from_ms, to_ms, histograms, each)?;
         series.read_result(history, &store, has_data)
@@ -313,7 +313,7 @@ impl Selection for BoundSelection {
         each: &mut dyn FnMut(u32, &Ends),
     ) -> Option<ReadResult> {
         let BoundSelection { history, series } = self;
-        let store = history.store();
+        let store = history.store_from(from_ms).ok()?;
         series.update(history, &store)?;
         let has_data = for_each_ends(&store, &series.entries, from_ms, to_ms, each)?;
         series.read_result(history, &store, has_data)

@@ -91,6 +91,9 @@ impl RuleManagerBuilder {
     /// Starts evaluating rules, beginning with the next snapshot of `engine`. `history` must belong
     /// to that engine.
     ///
+    /// Rules do not wait for a persisted history that takes long to load. A rule whose range is not
+    /// loaded yet fails, and keeps its alerts.
+    ///
     /// A corrupt state file does not prevent startup. It is renamed to `PATH.damaged`, and
     /// [`RuleManager::saved_state`] reports it.
     ///
@@ -113,7 +116,8 @@ impl RuleManagerBuilder {
                     .to_owned(),
             });
         }
-        self.start_with(engine, Arc::new(history.clone()), Some(history.clone()))
+        let source = tachometer_history::rules::without_waiting(history);
+        self.start_with(engine, Arc::new(source), Some(history.clone()))
     }
 
     /// Like [`start`](Self::start), but evaluates rules against series that do not come from this

@@ -132,7 +132,7 @@ fn rule_results_recorded_during_loading_are_kept() {
 }
 
 #[test]
-fn a_query_that_does_not_wait_for_loading_reports_incomplete_data() {
+fn with_a_manual_clock_even_the_query_api_waits_for_loading() {
     let dir = TempDir::new();
     let (mut run, history) = start_loading(&dir);
     run.step();
@@ -142,11 +142,6 @@ fn a_query_that_does_not_wait_for_loading_reports_incomplete_data() {
     };
     let request = tachometer_query::Request::new(Default::default(), usize::MAX, None);
     let _entered = tachometer_query::current::enter(&request.clone().context());
-    let (early_count, is_incomplete) = request.without_waiting(count_series);
-    // If loading has already finished, the query finds the series. Otherwise it finds nothing, and
-    // is marked as incomplete.
-    assert_eq!(early_count, usize::from(!is_incomplete));
-    assert_eq!(count_series(), 1);
     assert_eq!(request.without_waiting(count_series), (1, false));
 }
 

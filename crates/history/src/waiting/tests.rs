@@ -1,0 +1,239 @@
+//! Reads a history whose loading is held back, and compares the answers with the loaded history.
+
+use crate::History;
+use crate::log::{Directory, LogSettings, LogThread, Queue};
+use crate::owner::Backlog;
+use crate::rules::without_waiting;
+use crate::store::Store;
+use crate::store::feed::{StartState, StartTime};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
+use tachometer_engine::resources::{Claim, MemoryPart};
+use tachometer_engine::runtime::EngineExt as _;
+use tachometer_engine::{Counter, Engine, Gauge, Histogram, ManualClock, Registry};
+use tachometer_query::{Answer, Query, QueryError, Request, Settings, Source, current};
+use test_support::loopback::WAIT_TIMEOUT;
+
+/// The Unix time in seconds at which the first process starts.
+const START: u64 = 1_700_000_000;
+/// The first process takes a snapshot in each second up to this one.
+const STOP: u64 = 600;
+/// The second in which the next process starts.
+const RESTART: u64 = 610;
+const TIERS: [(i64, i64); 2] = [(1_000, 1_200_000), (5_000, 3_600_000)];
+const MAX_BYTES: usize = 64 << 20;
+
+/// A process with a history that does not load until it is told to.
+struct Process {
+    path: PathBuf,
+    /// The second in which it started, which also serves as the ID of its registry.
+    first_second: u64,
+    clock: ManualClock,
+    engine: Engine,
+    work: Counter,
+    level: Gauge,
+    size: Histogram,
+    history: History,
+}
+
+impl Process {
+    fn start(path: &Path, first_second: u64) -> Process {
+        let registry = Registry::new();
+        let clock = ManualClock::at(Duration::from_secs(START + first_second));
+        let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
+        let claim = Claim::new(MemoryPart::History, MAX_BYTES);
+        let history = History::detached(Store::new(&TIERS, MAX_BYTES), claim);
+        let start = StartState {
+            now: engine.handle().now(),
+            latest: None,
+            is_first_engine: true,
+            start_time: StartTime::EngineStart,
+            is_same_registry: false,
+        };
+        let mut store = history.shared.owner.lock();
+        store.store_mut().attach_to_engine(&start);
+        let (grace_end, items) = (Instant::now(), Vec::new());
+        store.backlog = Some(Backlog { engine: engine.handle(), start, grace_end, items });
+        drop(store);
+        Process {
+            path: path.to_owned(),
+            first_second,
+            clock,
+            engine,
+            work: registry.counter("work_total", "Work.").unwrap(),
+            level: registry.gauge("level", "Level.").unwrap(),
+            size: registry.histogram("size", "Size.").unwrap(),
+            history: without_waiting(&history),
+        }
+    }
+
+    /// Records a process with a `level` of 9, and starts its successor.
+    fn restarted(name: &str) -> Process {
+        let name = format!("tachometer-history-{name}-{}", std::process::id());
+        let path = std::env::temp_dir().join(name);
+        let first = Process::start(&path, 0);
+        let log = first.load();
+        for _ in 0..STOP {
+            assert!(log.queue.wait_until_written(false, WAIT_TIMEOUT));
+            first.steps(1, 9.0);
+        }
+        drop(log);
+        Process::start(&path, RESTART)
+    }
+
+    /// Takes `count` snapshots a second apart. Each adds 2 to `work_total`, and a value to `size`.
+    fn steps(&self, count: u64, level: f64) {
+        for _ in 0..count {
+            self.work.add(2);
+            self.level.set(level);
+            self.size.record(100);
+            self.clock.advance(Duration::from_secs(1));
+            let snapshot = self.engine.refresh();
+            self.history.shared.owner.lock_for_append().0.append(&snapshot);
+        }
+    }
+
+    /// Loads the whole directory. Rows are written until the result is dropped.
+    fn load(&self) -> LogThread {
+        let settings = LogSettings {
+            path: self.path.clone(),
+            disk_bytes: 64 << 20,
+            registry_id: self.first_second,
+            queue: Arc::new(Queue::new(TIERS.len())),
+        };
+        let directory = Directory::open(&self.path).unwrap();
+        let log = LogThread::start(self.history.shared.owner.clone(), settings, directory).unwrap();
+        self.history.loaded(WAIT_TIMEOUT).unwrap();
+        log
+    }
+
+    /// Returns the only value of the query at `second`.
+    fn value(&self, text: &str, second: u64) -> Result<f64, QueryError> {
+        let query = Query::parse(text).unwrap();
+        match query.instant(&self.history, to_ms(second), &Settings::default())? {
+            Answer::Vector(samples) if samples.len() == 1 => {
+                Ok(samples[0].value.as_float().unwrap())
+            }
+            other => panic!("{text} returned {other:?}"),
+        }
+    }
+
+    /// Evaluates queries at each of `seconds`, loads the rest, and checks that each answer has stayed
+    /// the same. Returns how many queries had an answer, and how many were refused.
+    fn compare_with_loaded(&self, seconds: &[u64]) -> (usize, usize) {
+        let mut texts = vec!["level".to_owned(), "level offset 4s".to_owned()];
+        for range in [2, 5, 9, 10, 11, 25, 100, 250, 1_000] {
+            for function in ["rate", "increase", "resets", "count_over_time", "absent_over_time"] {
+                texts.push(format!("{function}(work_total[{range}s])"));
+            }
+            texts.push(format!("avg_over_time(level[{range}s])"));
+            texts.push(format!("histogram_count(increase(size[{range}s]))"));
+        }
+        let answer = |text: &str, second: u64| {
+            Query::parse(text).unwrap().instant(&self.history, to_ms(second), &Settings::default())
+        };
+        let (mut answered, mut refused) = (Vec::new(), 0);
+        for text in &texts {
+            for &second in seconds {
+                match answer(text, second) {
+                    Ok(early) => answered.push((text, second, early)),
+                    Err(error) => {
+                        assert!(is_loading(&error), "{text} at {second}: {error}");
+                        refused += 1;
+                    }
+                }
+            }
+        }
+        let _log = self.load();
+        for (text, second, early) in &answered {
+            assert_eq!(&answer(text, *second).unwrap(), early, "{text} at {second}");
+        }
+        (answered.len(), refused)
+    }
+
+    fn remove_directory(self) {
+        std::fs::remove_dir_all(&self.path).unwrap();
+    }
+}
+
+fn to_ms(second: u64) -> i64 {
+    (START + second) as i64 * 1_000
+}
+
+fn is_loading(error: &QueryError) -> bool {
+    matches!(error, QueryError::Unavailable { reason } if reason.contains("still being loaded"))
+}
+
+#[test]
+fn a_query_gets_the_answer_of_the_loaded_history_or_an_error() {
+    let process = Process::restarted("answers");
+    process.steps(10, 1.0);
+    let now = RESTART + 10;
+    assert_eq!(process.value("level", now).unwrap(), 1.0);
+    // A rule can be a snapshot behind.
+    assert_eq!(process.value("work_total", now - 1).unwrap(), 18.0);
+    assert_eq!(process.value("max_over_time(level[5s])", now).unwrap(), 1.0);
+    assert!(is_loading(&process.value("max_over_time(level[1m])", now).unwrap_err()));
+    assert!(is_loading(&process.value("level", STOP).unwrap_err()));
+
+    let (answered, refused) = process.compare_with_loaded(&[STOP, RESTART + 1, now - 1, now]);
+    assert!(answered > 0 && refused > 0, "{answered} answered, {refused} refused");
+    assert_eq!(process.value("max_over_time(level[1m])", now).unwrap(), 9.0);
+    process.remove_directory();
+}
+
+#[test]
+fn every_kind_of_read_refuses_a_range_that_is_not_loaded() {
+    let process = Process::restarted("refusals");
+    process.steps(10, 1.0);
+    let (from, to) = (to_ms(STOP - 10), to_ms(STOP));
+    let history = &process.history;
+    let errors = [
+        history.select(&[], from, to).err(),
+        history.latest(&[], from, to).err(),
+        history.ends(&[], from, to).err(),
+        history.label_names(&[], from, to).err(),
+        history.label_values("__name__", &[], from, to).err(),
+        history.slowest_operations(from, to).err(),
+    ];
+    assert!(errors.iter().all(|error| error.as_ref().is_some_and(is_loading)), "{errors:?}");
+    let error = history.window("level", &[], Duration::from_secs(60)).err().unwrap();
+    assert!(error.to_string().contains("still being loaded"), "{error}");
+
+    // The query API reads through an ordinary handle.
+    let patient = History { shared: history.shared.clone(), is_patient: true };
+    let request = Request::new(Settings::default(), usize::MAX, None);
+    let _entered = current::enter(&request.clone().context());
+    let (error, _) = request.without_waiting(|| patient.select(&[], from, to).err());
+    assert!(error.as_ref().is_some_and(is_loading), "{error:?}");
+    process.remove_directory();
+}
+
+#[test]
+fn a_rule_about_the_present_fires_and_one_about_the_past_keeps_its_alert() {
+    let file = "groups: [{name: g, rules: [
+        {alert: WasHigh, expr: 'max_over_time(level[2m]) > 5'}, {alert: IsLow, expr: level < 5}]}]";
+    let mut rules =
+        Rules::new([RuleFile::parse("own.yml", file).unwrap()], RuleSettings::default());
+    let firing = |rules: &Rules| {
+        let firing = rules.alerts().filter(|(.., alert)| alert.state == AlertState::Firing);
+        Vec::from_iter(firing.map(|(_, rule, _)| rule.to_owned()))
+    };
+    let process = Process::restarted("rules");
+    let earlier = History::builder().directory(&process.path).open().unwrap();
+    assert_eq!(rules.evaluate(to_ms(STOP), &earlier).failures, 0);
+    assert_eq!(firing(&rules), ["WasHigh"]);
+
+    process.steps(1, 1.0);
+    assert_eq!(rules.evaluate(to_ms(RESTART + 1), &process.history).failures, 1);
+    assert_eq!(firing(&rules), ["WasHigh", "IsLow"]);
+
+    let log = process.load();
+    process.steps(1, 1.0);
+    assert_eq!(rules.evaluate(to_ms(RESTART + 2), &process.history).failures, 0);
+    assert_eq!(firing(&rules), ["WasHigh", "IsLow"]);
+    drop(log);
+    process.remove_directory();
+}
