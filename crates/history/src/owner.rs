@@ -4,6 +4,9 @@
 //! and also kept in a backlog. When loading finishes, the backlog is appended to the loaded store,
 //! which then replaces the temporary one. [`waiting`](crate::waiting) decides who may read
 //! the temporary store.
+//!
+//! If the log is large, the temporary store first gets the log's newest rows. It never writes to
+//! disk, and the loaded store reads those rows again, so no row is stored twice.
 
 use crate::log::LoadReport;
 #[cfg(feature = "promql")]
@@ -84,6 +87,14 @@ impl OwnedStore {
         #[cfg(feature = "promql")]
         self.recorder.end_stale(&mut self.store, snapshot.moment());
         self.store.append(snapshot);
+    }
+
+    fn append_item(&mut self, item: &BacklogItem) {
+        match item {
+            BacklogItem::Snapshot(snapshot) => self.append(snapshot),
+            #[cfg(feature = "promql")]
+            BacklogItem::Recorded(samples) => self.record(samples),
+        }
     }
 
     /// Stores the output of recording rules. While the history is loading from disk, also keeps it
@@ -183,6 +194,29 @@ impl StoreOwner {
         (store, dropped)
     }
 
+    /// Makes `recent`, which has the newest rows of the log, the temporary store. The backlog is
+    /// appended to it, and is also kept for [`StoreOwner::adopt`].
+    pub(crate) fn adopt_recent(&self, mut recent: Store) {
+        // The store stays locked, because the backlog is still short.
+        let mut store = self.lock();
+        let Some(backlog) = &store.backlog else { return };
+        recent.priorities_mut().copy_from(store.priorities());
+        recent.attach_to_engine(&backlog.start);
+        recent.enforce_memory_limit();
+        let mut recent = OwnedStore::new(recent);
+        for item in &backlog.items {
+            recent.append_item(item);
+        }
+        recent.backlog = store.backlog.take();
+        #[cfg(feature = "promql")]
+        {
+            *self.series_cache() = Default::default();
+        }
+        let previous = std::mem::replace(&mut *store, recent);
+        drop(store);
+        drop(previous);
+    }
+
     /// Appends the backlog to the store `loaded`, and makes `loaded` the current store.
     ///
     /// There is no backlog if the history's directory could not be opened at startup. The current
@@ -208,11 +242,7 @@ impl StoreOwner {
             // appended without the lock, which bounds how long the application is blocked.
             let final_guard = (items.len() <= 2).then_some(store);
             for item in items {
-                match item {
-                    BacklogItem::Snapshot(snapshot) => loaded.append(&snapshot),
-                    #[cfg(feature = "promql")]
-                    BacklogItem::Recorded(samples) => loaded.record(&samples),
-                }
+                loaded.append_item(&item);
             }
 
             let Some(mut store) = final_guard else { continue };

@@ -143,6 +143,41 @@ impl Directory {
         Ok(())
     }
 
+    /// Loads the newest segments of the finest tier into the empty `store`, until they amount to
+    /// `bytes`. The result has no log, and the directory is not changed.
+    ///
+    /// Returns `None` if the other segments are no larger than `bytes`, because loading everything
+    /// is then nearly as quick. Also gives up if `is_cancelled` returns `true`, or if a file cannot
+    /// be opened a second time. [`Directory::load`] reports any damage.
+    pub(crate) fn load_recent(
+        &self,
+        mut store: Store,
+        bytes: u64,
+        is_cancelled: &dyn Fn() -> bool,
+    ) -> Option<Store> {
+        let mut recent = Vec::new();
+        let mut recent_bytes = 0;
+        for segment in self.segments.iter().rev().filter(|segment| segment.header.is_finest) {
+            if recent_bytes >= bytes {
+                break;
+            }
+            recent_bytes += segment.length;
+            recent.push(segment);
+        }
+        let total_bytes: u64 = self.segments.iter().map(|segment| segment.length).sum();
+        if recent.is_empty() || total_bytes - recent_bytes <= bytes {
+            return None;
+        }
+
+        let mut readers = Vec::new();
+        for segment in recent {
+            let file = File::open(&segment.path).ok()?;
+            readers.push(SegmentReader::new(&segment.path, file, segment.length).ok()?.ok()?);
+        }
+        replay(&mut store, &mut readers, &mut |_| !is_cancelled())?.resume(&mut []);
+        Some(store)
+    }
+
     /// Loads the segments into the empty `store`, and attaches a log that appends to the directory.
     /// Stops and returns `None` as soon as `is_cancelled` returns `true`.
     pub(super) fn load(

@@ -3,6 +3,7 @@
 
 use super::directory::Directory;
 use super::queue::Queue;
+use crate::limits::RECENT_LOG_BYTES;
 use crate::owner::StoreOwner;
 use crate::store::Store;
 use std::path::PathBuf;
@@ -78,13 +79,21 @@ fn load_and_write(
         directory = Directory::open(&settings.path).unwrap_or_else(|error| Err(error.to_string()));
     };
 
-    let mut loaded = {
+    let empty_store = || {
         let store = owner.lock();
         let tiers: Vec<_> = store.tiers().iter().map(|tier| (tier.step_ms, tier.span_ms)).collect();
         Store::new(&tiers, store.max_bytes())
     };
     // If the history stops during loading, give up, unless snapshots are waiting to be written.
     let is_cancelled = || queue.lock().should_stop && owner.is_backlog_empty();
+    // Without a backlog, the directory was opened late and its rows are not read.
+    let has_backlog = owner.lock().backlog.is_some();
+    if has_backlog
+        && let Some(recent) = directory.load_recent(empty_store(), RECENT_LOG_BYTES, &is_cancelled)
+    {
+        owner.adopt_recent(recent);
+    }
+    let mut loaded = empty_store();
     let Some((report, writer)) = directory.load(&mut loaded, settings, &is_cancelled) else {
         return;
     };

@@ -95,6 +95,20 @@ impl Process {
         }
     }
 
+    /// Loads the newest segments of the finest tier, which cover at least half a minute.
+    fn load_recent(&self) {
+        let directory = Directory::open(&self.path).unwrap().unwrap();
+        // The size of a row is not known, so double the amount until it is enough.
+        for power in 0..32 {
+            let store = Store::new(&TIERS, MAX_BYTES);
+            let recent = directory.load_recent(store, 1 << power, &|| false).unwrap();
+            if recent.tiers()[0].oldest_time().unwrap() <= to_ms(STOP - 30) {
+                return self.history.shared.owner.adopt_recent(recent);
+            }
+        }
+        panic!("the recent rows were not loaded");
+    }
+
     /// Loads the whole directory. Rows are written until the result is dropped.
     fn load(&self) -> LogThread {
         let settings = LogSettings {
@@ -235,5 +249,26 @@ fn a_rule_about_the_present_fires_and_one_about_the_past_keeps_its_alert() {
     assert_eq!(rules.evaluate(to_ms(RESTART + 2), &process.history).failures, 0);
     assert_eq!(firing(&rules), ["WasHigh", "IsLow"]);
     drop(log);
+    process.remove_directory();
+}
+
+#[test]
+fn the_recent_rows_answer_ranges_across_the_restart_and_are_stored_once() {
+    let process = Process::restarted("recent");
+    process.steps(4, 1.0);
+    process.load_recent();
+    process.steps(6, 1.0);
+    let now = RESTART + 10;
+    // The range has 20 samples from before the restart, and 10 from after it.
+    assert_eq!(process.value("sum_over_time(level[39500ms])", now).unwrap(), 190.0);
+    assert!(is_loading(&process.value("max_over_time(level[10m])", now).unwrap_err()));
+
+    let (answered, refused) = process.compare_with_loaded(&[STOP, RESTART + 1, now - 1, now]);
+    assert!(answered > 0 && refused > 0, "{answered} answered, {refused} refused");
+    let written = History::builder().directory(&process.path).open().unwrap();
+    for history in [&process.history, &written] {
+        let work = history.window("work_total", &[], Duration::from_secs(3_000)).unwrap();
+        assert_eq!(work.increase(), Ok(2 * (STOP + 10)));
+    }
     process.remove_directory();
 }
