@@ -2,6 +2,7 @@
 //!
 //! `cargo bench --bench history` first prints the tables for memory, appending
 //! and reopening. Each row of the memory table is measured in a fresh process.
+//! `-- restart [DAYS]` prints the time from a restart until rules fire, and runs only on request.
 //!
 //! The history has a fine tier for recent snapshots, and a coarse (long-term) tier that keeps one
 //! snapshot per 15 s. Memory is measured with snapshots 15 s apart, so the coarse tier keeps them
@@ -10,6 +11,7 @@
 mod append;
 mod fixture;
 mod memory;
+mod restart;
 
 use append::{BusyProcess, print_append_times, print_reopen_time};
 use bench_workloads::fresh;
@@ -113,6 +115,10 @@ fn main() {
     // `append-disk` and `reopen`), or is a criterion filter.
     let arguments: Vec<String> =
         std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
+    if arguments.first().is_some_and(|argument| argument == "restart") {
+        let days = arguments.get(1).map_or(30, |days| days.parse().expect("a number of days"));
+        return with_temp_directory(|path| restart::print_restart_times(path, days));
+    }
     let is_selected =
         |part: &str| arguments.is_empty() || arguments.iter().any(|argument| argument == part);
     if is_selected("memory") {
