@@ -19,6 +19,7 @@ mod diagnosis;
 mod environment;
 mod left_out;
 pub mod peers;
+mod present;
 mod recorder;
 mod relayed;
 #[doc(hidden)]
@@ -42,7 +43,7 @@ use parking_lot::Mutex;
 use tachometer::catalogue::fleet::FleetMetrics;
 use tachometer::config::{BackendFlags, Config, EngineConfig, SharedConfig, Span};
 use tachometer::declare::Bundle;
-use tachometer::query::Source;
+use tachometer::query::{Settings, Source};
 use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::source::Sources;
 use tachometer::{Engine, Listener, Monitor, Registry, generate};
@@ -55,6 +56,7 @@ use crate::terminal;
 use backend::Watched;
 use dashboard::{Dashboard, Node};
 use environment::Environment;
+use present::Present;
 use recorder::FleetRecorder;
 use targets::{Target, TargetConfigs};
 use watcher::{Watcher, WatcherHandle};
@@ -211,8 +213,17 @@ impl Fleet {
             nodes: Mutex::default(),
             query_source: backend.as_ref().map_or(&source, |backend| &backend.source).clone(),
         });
-        let dashboard = Dashboard::new(source, &args.event_store_prefix, args.interval);
-        listen::serve(&mut monitor, |builder| {
+        let reads_history = monitor.config().history.backend.is_none();
+        let source: Arc<dyn Source> = if reads_history {
+            Arc::new(Present::new(source, monitor.engine(), sources.clone(), args.interval))
+        } else {
+            source
+        };
+        let dashboard = Dashboard::new(source.clone(), &args.event_store_prefix, args.interval);
+        listen::serve(&mut monitor, |mut builder| {
+            if reads_history {
+                builder = builder.query(source, Settings::default());
+            }
             let builder = if backend.is_some() { builder.with_backend_rules() } else { builder };
             serve::add_endpoints(builder, dashboard, shared.clone(), recorder.control_plane())
         })?;
