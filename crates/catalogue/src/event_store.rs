@@ -66,6 +66,7 @@ use crate::served::Judges as _;
 use routes::INGESTS;
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
+use tachometer_engine::limits::MAX_FAMILY_LIMIT;
 use tachometer_engine::{
     Combine, Counter, Family, Gauge, Histogram, LabelEnum, Unit, UpDownCounter, bundle, labels,
 };
@@ -378,7 +379,7 @@ bundle! {
 
         "Core nodes":
         /// Whether the control plane considers a core node healthy: 1 or 0.
-        pub core_health_status: Family<Gauge, 1> = "control_plane_core_health_status", keys(["node_id"])
+        pub core_health_status: Family<Gauge, 1> = "control_plane_core_health_status", keys(["node_id"]), limit(MAX_FAMILY_LIMIT)
             => asks("Which core node is down?"), titled("Core nodes"), combined(Combine::Min), headline(), states(HEALTH_STATES),
                alert(Alert::when_beyond("CoreNodeUnhealthy", "allsource_control_plane_core_health_status", Bound::Below(1.0))
                    .hold(Duration::from_secs(30))
@@ -388,7 +389,7 @@ bundle! {
                    .description("The control plane has reported the node as unhealthy for 30 s.")
                    .action("Check that the node is running and responds at /health."));
         /// Events stored on a core node, as last read by the control plane.
-        pub core_events: Family<Gauge, 1> = "control_plane_core_events_total", keys(["node_id"])
+        pub core_events: Family<Gauge, 1> = "control_plane_core_events_total", keys(["node_id"]), limit(MAX_FAMILY_LIMIT)
             => asks("How many events does each core node have?"), titled("Events per core node");
     }
 }

@@ -16,6 +16,7 @@
 use crate::meaning::{Meaning, Topic};
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
+use tachometer_engine::limits::MAX_FAMILY_LIMIT;
 use tachometer_engine::{Combine, Counter, EnumFamily, Family, Gauge, Unit, bundle, labels};
 use tachometer_support::thresholds::PEER_RATIO;
 
@@ -45,6 +46,9 @@ fn stale_target() -> String {
 
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts. `plots`
 // takes a PromQL query and a legend, which may be empty.
+//
+// The series of removed targets last for some snapshots, so the default limit would not leave room for
+// those that replace them.
 bundle! {
     /// The status of a fleet's scrape targets.
     pub struct FleetMetrics("fleet_", "Fleet") {
@@ -52,7 +56,7 @@ bundle! {
         /// The number of scrape targets.
         pub targets: Gauge = "targets" => asks("How many targets are there?"), titled("Targets");
         /// Whether the last scrape of a target succeeded: 1 or 0.
-        pub target_up: Family<Gauge, 1> = "target_up", keys(["instance"])
+        pub target_up: Family<Gauge, 1> = "target_up", keys(["instance"]), limit(MAX_FAMILY_LIMIT)
             => asks("Which target is down?"), titled("Targets up"), combined(Combine::Min), headline(), states(UP_STATES),
                plots("fleet_target_up", "{{instance}}"),
                // A single failed scrape, as in a restart, is not an alert.
@@ -70,7 +74,7 @@ bundle! {
                    .description("Some or all metrics of {{ $labels.source }} have been skipped for 15 s.")
                    .action("Fix the problem in the summary, at the target or in its settings."));
         /// Whether a target's series have ended and it has had no successful scrape for three intervals: 1 or 0.
-        pub target_stale: Family<Gauge, 1> = "target_stale", keys(["instance"])
+        pub target_stale: Family<Gauge, 1> = "target_stale", keys(["instance"]), limit(MAX_FAMILY_LIMIT)
             => asks("Which targets have no recent data?"), titled("Stale targets"), combined(Combine::Max),
                alert(Alert::when("FleetTargetStale", stale_target())
                    .hold(Duration::from_secs(5))
@@ -80,13 +84,13 @@ bundle! {
                    .description("{{ $labels.instance }} has had no successful scrape for at least three intervals.")
                    .action("Check that the machine is reachable. Remove the target if it was decommissioned."));
         /// The time since a target's last successful scrape.
-        pub target_age: Family<Gauge, 1> = "target_age_seconds", unit(Unit::Seconds), keys(["instance"])
+        pub target_age: Family<Gauge, 1> = "target_age_seconds", unit(Unit::Seconds), keys(["instance"]), limit(MAX_FAMILY_LIMIT)
             => asks("How old is each target's data?"), titled("Age of samples");
         /// The number of series that a target currently has.
-        pub target_series: Family<Gauge, 1> = "target_series", keys(["instance"])
+        pub target_series: Family<Gauge, 1> = "target_series", keys(["instance"]), limit(MAX_FAMILY_LIMIT)
             => asks("How many series does each target have?"), titled("Series of targets");
         /// Series that were skipped because their type differs from that of the catalogue's metric of the same name.
-        pub contradicting: Family<Counter, 1> = "target_contradicting_series_total", keys(["instance"])
+        pub contradicting: Family<Counter, 1> = "target_contradicting_series_total", keys(["instance"]), limit(MAX_FAMILY_LIMIT)
             => asks("Which targets report a known metric with the wrong type?"), titled("Contradicting series");
         /// Configuration reloads, by result.
         pub reloads: EnumFamily<Counter, Reload> = "configuration_reloads_total"
@@ -95,7 +99,7 @@ bundle! {
         "Peers":
         /// How slow a peer is relative to the median of the other peers, by measure: `follower_lag` and `peer_latency` as the
         /// instance observes them, and `log_append` from the peer's own series.
-        pub peer_slowness: Family<Gauge, 3> = "peer_slowness_ratio", keys(["instance", "peer", "measure"])
+        pub peer_slowness: Family<Gauge, 3> = "peer_slowness_ratio", keys(["instance", "peer", "measure"]), limit(MAX_FAMILY_LIMIT)
             => asks("Which peers are slower than the others?"), titled("Slowness of peers"), combined(Combine::Max), headline(),
                plots("topk(10, fleet_peer_slowness_ratio)", "{{peer}} by {{instance}}, {{measure}}"),
                shown_in(PanelUnit::Number),

@@ -11,9 +11,9 @@ use tachometer_engine::{
 use tachometer_support::input::text::truncate;
 use tachometer_support::limits::{MAX_SOURCES, SOURCE_SERIES_IDLE};
 
-/// The series limit for a family with one series per source. It is twice the maximum number of
-/// sources, because the series of removed sources take a while to expire.
-const MAX_SERIES: usize = 2 * MAX_SOURCES;
+/// The series limit for a family with one series per source. The series of removed sources take a
+/// while to expire, so this leaves room for all sources to be replaced several times meanwhile.
+const MAX_SERIES: usize = 10 * MAX_SOURCES;
 
 tachometer_engine::bundle! {
     /// Metrics about sources.

@@ -13,6 +13,7 @@ mod fixtures;
 mod nodes;
 mod process;
 mod reload;
+mod size;
 
 use std::fs;
 use std::io::{Read, Write};
