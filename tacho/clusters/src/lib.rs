@@ -9,6 +9,7 @@ pub mod context;
 pub mod cpu_time;
 pub mod hotstuff;
 pub mod load;
+pub mod open_files;
 pub mod profiler;
 pub mod raft;
 pub mod timeline;

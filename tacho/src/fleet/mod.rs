@@ -63,6 +63,8 @@ use watcher::{Watcher, WatcherHandle};
 
 /// Scrapes the targets until the process is interrupted.
 pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
+    // Each target needs up to two connections, and the usual soft limit is 1,024.
+    tacho_clusters::open_files::raise_limit();
     let fleet = Fleet::start(args)?;
     let targets = match (fleet.sources().names().len(), &fleet.monitor.config().history.backend) {
         (0, Some(_)) => "reading the backend".to_owned(),

@@ -118,7 +118,8 @@ impl Groups {
         config.snapshot_after_entries =
             (config.snapshot_after_entries / count).max(MIN_SNAPSHOT_ENTRIES);
         if config.log == LogKind::Disk {
-            allow_more_open_files();
+            // Each replica keeps its log open.
+            crate::open_files::raise_limit();
         }
 
         let state = Mutex::new(State { next_group: count, ..State::default() });
@@ -278,18 +279,6 @@ where
         }
     }
     result
-}
-
-/// Raises the soft limit on open files to the hard limit, because each replica keeps its log open.
-/// If that is not enough, the group that cannot open its log reports the error.
-fn allow_more_open_files() {
-    #[cfg(target_os = "linux")]
-    {
-        use rustix::process::{Resource, getrlimit, setrlimit};
-        let mut limit = getrlimit(Resource::Nofile);
-        limit.current = limit.maximum;
-        let _ = setrlimit(Resource::Nofile, limit);
-    }
 }
 
 #[cfg(test)]

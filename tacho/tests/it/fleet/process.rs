@@ -115,6 +115,21 @@ fn invalid_lines_are_reported_and_valid_ones_stored() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+fn more_targets_are_scraped_than_the_soft_limit_on_open_files_allows() {
+    // The fleet keeps a connection to each node open.
+    let nodes: Vec<_> = (0..20).map(|_| Node::start()).collect();
+    let mut command = Command::new("sh");
+    command.args(["-c", "ulimit -Sn 20; exec \"$@\"", "sh", env!("CARGO_BIN_EXE_tacho")]);
+    command.args(["fleet", "--listen", "127.0.0.1:0"]);
+    for (index, node) in nodes.iter().enumerate() {
+        command.arg("--target").arg(node.target(&format!("n{index}")));
+    }
+    let mut process = Process::spawn(&mut command);
+    wait_for_number(&process.wait_for_address(), "sum(up)", 20.0);
+}
+
+#[test]
 fn an_invalid_command_line_is_reported() {
     for (line, word) in [
         ("", "--target"),
