@@ -71,14 +71,17 @@ impl Config {
         self.listener.check(inputs)?;
         self.rules.check(inputs)?;
         self.alerts.check().map_err(|(key, reason)| KeyError::at(&["alerts", key], reason))?;
-        for (section, count, limit) in [
-            ("notify", self.notify.len(), MAX_NOTIFY_ENDPOINTS),
-            ("sources", self.sources.len(), MAX_SOURCES),
-            ("targets", self.targets.len(), MAX_PUSH_TARGETS),
+        let use_backend =
+            "; for more, scrape them with Prometheus and run `tacho fleet --backend URL`";
+        for (section, count, limit, advice) in [
+            ("notify", self.notify.len(), MAX_NOTIFY_ENDPOINTS, ""),
+            ("sources", self.sources.len(), MAX_SOURCES, use_backend),
+            ("targets", self.targets.len(), MAX_PUSH_TARGETS, ""),
         ] {
             if count > limit {
-                let reason =
-                    format!("there are {count} of these sections, but the limit is {limit}");
+                let reason = format!(
+                    "there are {count} of these sections, but the limit is {limit}{advice}"
+                );
                 return Err(KeyError::at(&[section], reason));
             }
         }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use tachometer::config::{Config, SourceConfig, SourceType, Span, TargetUrl};
-use tachometer::limits::DEFAULT_SOURCE_TIME_LIMIT;
+use tachometer::limits::{DEFAULT_SOURCE_TIME_LIMIT, MAX_SOURCES};
 use tachometer::source::{PageSource, Sources};
 
 use super::environment::Environment;
@@ -84,6 +84,12 @@ pub fn merge(
             "two targets are named {name:?}; rename one with NAME=URL"
         );
     }
+    anyhow::ensure!(
+        configs.len() <= MAX_SOURCES,
+        "there are {} targets, but the limit is {MAX_SOURCES}; for more, scrape them with \
+         Prometheus and pass --backend URL",
+        configs.len()
+    );
     Ok(configs)
 }
 

@@ -25,6 +25,7 @@ use tachometer::source::SourceStatus;
 use tachometer_alerting::rules::built_in::{Scraper, roster_rules};
 use tachometer_alerting::rules::status::cluster_labels;
 use tachometer_engine::adapter::declare_bundle;
+use tachometer_engine::diagnostics::{Condition, Level, Part, registry_condition};
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_support::input::read_file;
 
@@ -92,6 +93,8 @@ pub(super) struct Watcher {
     rules_interval: Duration,
     /// Reports the series that are left out of successful scrapes.
     left_out: LeftOutReporter,
+    /// Raised from a refused change of the configuration until one is applied.
+    refusal: Condition,
     /// Whether each polled target is up.
     up: BTreeMap<String, bool>,
     up_changed_at: Option<Duration>,
@@ -106,7 +109,9 @@ pub(super) struct Watcher {
 
 impl Watcher {
     pub(super) fn new(shared: Arc<Shared>, context: WatcherContext) -> Self {
+        let recovery = "the configuration is in effect again";
         Self {
+            refusal: registry_condition(&shared.registry, Part::Source, recovery),
             shared,
             context,
             undeclared_bundles: catalogue::declarations(),
@@ -245,6 +250,13 @@ impl Watcher {
         self.context.recorder.reloads().at(outcome).inc();
 
         let file = file.display();
+        match &result {
+            Ok(()) => self.refusal.clear(),
+            Err(error) => {
+                let message = format!("the last change of the configuration was refused: {error}");
+                self.refusal.raise(Level::Warn, message);
+            }
+        }
         let count = self.context.active_targets.len();
         match result {
             Ok(()) => terminal::log_line(format_args!("{file} changed; {count} targets")),

@@ -6,9 +6,10 @@ use std::ops::Range;
 use std::path::Path;
 
 use tacho::fleet::{Fleet, FleetArgs};
+use tachometer::limits::MAX_SOURCES;
 use test_support::loopback::{NEVER, free_address, wait_until};
 
-use super::fixtures::args;
+use super::fixtures::{args, get_json};
 
 /// Replaces `file` by a configuration with a target at `address` for each of `ids`.
 fn configure(file: &Path, ids: Range<usize>, address: SocketAddr) {
@@ -43,5 +44,27 @@ fn targets_that_replace_others_have_their_own_state() {
         status.iter().all(|target| target.polls > 0) && status.iter().any(|it| it.name == "n1199")
     });
     wait_until("the new targets are down", || all_are_down(600..1_200));
+    fleet.stop();
+}
+
+#[test]
+fn too_many_targets_show_in_health_until_the_file_is_mended() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (file, dead) = (folder.path().join("fleet.toml"), free_address());
+    configure(&file, 0..0, dead);
+    let address = super::target("work 1\n".to_owned());
+    let args = FleetArgs { config: Some(file.clone()), ..args(&[format!("fixed={address}")]) };
+    let fleet = Fleet::start(&args).expect("the fleet starts");
+    let shows = |text: &str| get_json(&fleet, "/health").1.to_string().contains(text);
+
+    // The file alone has too many, and then only together with the command line.
+    for (count, advice) in [(MAX_SOURCES + 1, "fleet --backend"), (MAX_SOURCES, "pass --backend")] {
+        configure(&file, 0..count, dead);
+        wait_until("health shows the refusal", || shows(advice));
+        assert_ne!(get_json(&fleet, "/health").1["status"], "healthy");
+        assert_eq!(fleet.sources().names(), ["fixed"]);
+    }
+    configure(&file, 0..0, dead);
+    wait_until("the refusal has ended", || !shows("--backend"));
     fleet.stop();
 }
