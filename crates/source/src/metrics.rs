@@ -2,6 +2,7 @@
 
 use super::SourceError;
 use super::series::{LeftOutReason, LeftOutSeries};
+use std::sync::OnceLock;
 use std::time::Duration;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::limits::MAX_LABEL_VALUE_BYTES;
@@ -58,9 +59,11 @@ pub(super) struct SourceMetrics {
     duration: Histogram,
     polls: Counter,
     /// In the order of [`REASONS`].
-    failures: [Counter; REASONS.len()],
+    failures: [OnceLock<Counter>; REASONS.len()],
+    failure_family: Family<Counter, 2>,
     /// Indexed by [`LeftOutReason`].
-    left_out: Vec<Counter>,
+    left_out: [OnceLock<Counter>; LeftOutReason::VALUES.len()],
+    left_out_family: Family<Counter, 2>,
     /// The name of the source.
     name: String,
     problem_family: Family<Gauge, 2>,
@@ -86,19 +89,40 @@ pub(super) const RECEIVER_PANIC_REASON: &str = "receiver";
 
 impl SourceMetrics {
     pub(super) fn new(metrics: &Sources, source: &str) -> SourceMetrics {
-        let left_out = LeftOutReason::VALUES.iter();
         SourceMetrics {
             up: metrics.up.handle([source]),
             age: metrics.age.handle([source]),
             series: metrics.series.handle([source]),
             duration: metrics.duration.handle([source]),
             polls: metrics.polls.handle([source]),
-            failures: REASONS.map(|reason| metrics.failures.handle([source, reason])),
-            left_out: left_out.map(|reason| metrics.left_out.handle([source, reason])).collect(),
+            failures: Default::default(),
+            failure_family: metrics.failures.clone(),
+            left_out: Default::default(),
+            left_out_family: metrics.left_out.clone(),
             name: source.to_owned(),
             problem_family: metrics.problem.clone(),
             problem: None,
         }
+    }
+
+    /// Exports the counter of every reason now. Otherwise each appears when its reason first occurs.
+    pub(super) fn export_all_reasons(&self) {
+        for index in 0..self.failures.len() {
+            self.failure_counter(index);
+        }
+        for index in 0..self.left_out.len() {
+            self.left_out_counter(index);
+        }
+    }
+
+    fn failure_counter(&self, index: usize) -> &Counter {
+        let labels = [self.name.as_str(), REASONS[index]];
+        self.failures[index].get_or_init(|| self.failure_family.handle(labels))
+    }
+
+    fn left_out_counter(&self, index: usize) -> &Counter {
+        let labels = [self.name.as_str(), LeftOutReason::VALUES[index]];
+        self.left_out[index].get_or_init(|| self.left_out_family.handle(labels))
     }
 
     /// Records a poll that completed or timed out.
@@ -124,13 +148,15 @@ impl SourceMetrics {
 
     pub(super) fn record_failure(&self, reason: &str) {
         if let Some(index) = REASONS.iter().position(|candidate| *candidate == reason) {
-            self.failures[index].inc();
+            self.failure_counter(index).inc();
         }
     }
 
     pub(super) fn record_left_out(&self, left_out: &LeftOutSeries) {
-        for (counter, (count, _)) in self.left_out.iter().zip(&left_out.by_reason) {
-            counter.add(*count);
+        for (index, (count, _)) in left_out.by_reason.iter().enumerate() {
+            if *count > 0 {
+                self.left_out_counter(index).add(*count);
+            }
         }
     }
 

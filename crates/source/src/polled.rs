@@ -90,8 +90,13 @@ impl PolledSource {
         let needs_separate_up = settings.up_metric && settings.stale_after.is_some();
         let separate_up =
             if needs_separate_up { series.as_ref().map(SourceSeries::new_for_up) } else { None };
+        let metrics = metrics.map(|metrics| SourceMetrics::new(metrics, &name));
+        // A caller that reports problems itself does not need a series of zeros for each reason.
+        if reports_degradation && let Some(metrics) = &metrics {
+            metrics.export_all_reasons();
+        }
         let state = State {
-            metrics: metrics.map(|metrics| SourceMetrics::new(metrics, &name)),
+            metrics,
             status: SourceStatus { name: name.clone(), stale: true, ..SourceStatus::default() },
             next_poll_at: engine.now().elapsed,
             separate_up,

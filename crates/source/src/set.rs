@@ -60,7 +60,8 @@ struct StopGuard {
 }
 
 /// Returns a builder for sources whose failures are neither logged nor shown in health reports. Use
-/// it if the caller logs failures and raises alerts itself.
+/// it if the caller logs failures and raises alerts itself. The counter of a reason for failures or
+/// left-out series then appears only once that reason has occurred.
 pub fn unreported_sources() -> SourcesBuilder {
     SourcesBuilder { caller_reports_failures: true, ..Sources::builder() }
 }

@@ -331,6 +331,23 @@ fn sources_have_self_monitoring_metrics() {
 }
 
 #[test]
+fn unreported_sources_export_only_the_reasons_that_have_occurred() {
+    let engine = test_support::manual_engine_with_own_metrics(&tachometer::Registry::new());
+    let (_, source) = settable_source("s");
+    let builder = tachometer_source::unreported_sources().source(source, PollSettings::new());
+    let sources = builder.start(&engine).unwrap();
+    sources.poll_due();
+    let exposition = test_support::render_text(&engine);
+    let reasons = exposition
+        .lines()
+        .filter(|line| line.contains(",source=\"s\"") && line.contains("reason="));
+    assert_eq!(
+        Vec::from_iter(reasons),
+        ["tachometer_source_failures_total{reason=\"failed\",source=\"s\"} 1"]
+    );
+}
+
+#[test]
 fn a_failing_source_is_polled_at_its_interval() {
     let fixture = Fixture::new();
     let polls = Arc::new(AtomicU64::new(0));
