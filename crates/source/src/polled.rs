@@ -26,7 +26,7 @@ pub(super) struct PolledSource {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Whether the last poll's result has yet to appear in a snapshot.
+    /// Whether the last poll's result has yet to appear in a snapshot. A repeated failure need not.
     awaits_snapshot: bool,
     /// When the poll in progress started.
     started_at: Option<Moment>,
@@ -353,6 +353,12 @@ impl State {
             Ok(samples) => samples.malformed().next(),
             Err(error) => Some(error),
         };
+        // A source that hangs is polled again as soon as it has timed out. Each poll would force a
+        // snapshot that says nothing new.
+        let is_still_failing = error.is_some() && self.status.error.is_some();
+        if !is_still_failing {
+            self.awaits_snapshot = self.series.is_some();
+        }
         self.status.polls += 1;
         self.status.failures += u64::from(error.is_some());
         self.status.took = took;
@@ -365,7 +371,6 @@ impl State {
             metrics.set_problem(self.status.problem.as_deref());
         }
         self.report_problems();
-        self.awaits_snapshot = self.series.is_some();
     }
 
     /// Reports monitoring as degraded if the last poll failed or series were left out.
@@ -392,6 +397,24 @@ mod tests {
     use super::*;
     use tachometer_engine::runtime::EngineExt as _;
     use tachometer_engine::{Engine, ManualClock};
+
+    #[test]
+    fn only_the_first_failure_in_a_row_awaits_a_snapshot() {
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+        let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
+        let engine = engine.handle();
+        let source = Box::new(crate::from_fn("a", |_| Ok(Samples::new())));
+        let polled =
+            PolledSource::new(source, PollSettings::new(), &registry, None, &engine, false);
+        let awaits_snapshot = |succeeds: bool| {
+            polled.update_gauges(Duration::ZERO);
+            polled.begin_poll(engine.now());
+            let result = if succeeds { Ok(Samples::new()) } else { Err(SourceError::failed("no")) };
+            polled.finish_poll(engine.now(), result, true);
+            polled.awaits_snapshot()
+        };
+        assert_eq!([true, false, false, true].map(awaits_snapshot), [true, true, false, true]);
+    }
 
     #[test]
     fn a_snapshot_does_not_wait_for_a_poll_that_is_being_published() {
