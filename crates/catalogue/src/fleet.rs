@@ -35,11 +35,12 @@ const UP_STATES: &[(f64, &str)] = &[(0.0, "down"), (1.0, "up")];
 
 /// Returns the condition of `FleetTargetStale`. A Raft group reports a lost quorum itself, for as long
 /// as one voter can be scraped. But only its leader reports slow writes, so a leader that is too starved
-/// to answer a scrape and has not been replaced is not redundant.
+/// to answer a scrape and has not been replaced is not redundant. `FleetOutage` pages for the targets of an outage.
 fn stale_target() -> String {
     format!(
         "fleet_target_stale > 0 unless (fleet_target_redundant == 1 unless (fleet_target_failure == 2 \
-         and on (instance) (fleet_target_node and on (node) count_values(\"node\", {}))))",
+         and on (instance) (fleet_target_node and on (node) count_values(\"node\", {})))) \
+         unless fleet_target_in_outage == 1",
         crate::raft::unless_served("raft_current_leader >= 0"),
     )
 }
@@ -54,7 +55,8 @@ bundle! {
     pub struct FleetMetrics("fleet_", "Fleet") {
         "Targets":
         /// The number of scrape targets.
-        pub targets: Gauge = "targets" => asks("How many targets are there?"), titled("Targets");
+        pub targets: Gauge = "targets" => asks("How many targets are there, and how many are up?"), titled("Targets"),
+               plots("fleet_targets", "listed"), plots("sum(fleet_target_up)", "up");
         /// Whether the last scrape of a target succeeded: 1 or 0.
         pub target_up: Family<Gauge, 1> = "target_up", keys(["instance"]), limit(MAX_FAMILY_LIMIT)
             => asks("Which target is down?"), titled("Targets up"), combined(Combine::Min), headline(), states(UP_STATES),
@@ -82,7 +84,15 @@ bundle! {
                    .component("fleet")
                    .summary("No recent data from {{ $labels.instance }}")
                    .description("{{ $labels.instance }} has had no successful scrape for at least three intervals.")
-                   .action("Check that the machine is reachable. Remove the target if it was decommissioned."));
+                   .action("Check that the machine is reachable. Remove the target if it was decommissioned.")),
+               // If a few targets stay stale, this fires until their own alerts do.
+               alert(Alert::when("FleetOutage", "count without (instance) (fleet_target_in_outage == 1)")
+                   .keep_firing(Duration::from_secs(10))
+                   .severity(Severity::Critical)
+                   .component("fleet")
+                   .summary("No recent data from {{ $value }} targets")
+                   .description("Many targets have had no successful scrape for at least three intervals. FleetTargetDown names each.")
+                   .action("Look for what they share, such as a network, a site or a deployment, and check the fleet's own network."));
         /// The time since a target's last successful scrape.
         pub target_age: Family<Gauge, 1> = "target_age_seconds", unit(Unit::Seconds), keys(["instance"]), limit(MAX_FAMILY_LIMIT)
             => asks("How old is each target's data?"), titled("Age of samples");

@@ -21,6 +21,8 @@ use tachometer_engine::diagnostics::{Part, registry_condition};
 use super::dashboard::Node;
 use super::diagnosis::DiagnosisSeries;
 use super::environment::Environment;
+use super::flags::Flags;
+use super::outage::Outage;
 use super::peers::Slowness;
 use super::relayed::Relayed;
 use super::replicas::Replicas;
@@ -41,6 +43,8 @@ pub struct FleetRecorder {
     /// The name of the metric that identifies an instance as an event store.
     stored_events_metric: String,
     targets: BTreeMap<String, TargetHandles>,
+    outage: Outage,
+    in_outage: Flags,
     /// The targets that have been identified as event stores.
     nodes: BTreeMap<String, CoreNodeMetrics>,
     /// The slowness gauges, by instance, peer and measure.
@@ -72,6 +76,12 @@ impl FleetRecorder {
             control_plane: ControlPlaneMetrics::register_as(registry, prefix, |metric| metric)?,
             stored_events_metric: format!("{prefix}storage_events_total"),
             targets: BTreeMap::new(),
+            outage: Outage::default(),
+            in_outage: Flags::register(
+                registry,
+                "fleet_target_in_outage",
+                "1 for each target that is stale together with many others.",
+            )?,
             nodes: BTreeMap::new(),
             peers: BTreeMap::new(),
         })
@@ -131,13 +141,20 @@ impl FleetRecorder {
         &self.fleet.reloads
     }
 
-    /// Records the state of each target, and ends the series of removed targets.
-    pub fn record_targets(&mut self, status: &[SourceStatus], targets: &TargetConfigs) {
+    /// Records the state of each target, and ends the series of removed targets. `now` is the time
+    /// on the engine's monotonic clock.
+    pub fn record_targets(
+        &mut self,
+        status: &[SourceStatus],
+        targets: &TargetConfigs,
+        now: Duration,
+    ) {
         let names: BTreeSet<&str> = status.iter().map(|target| &*target.name).collect();
         self.targets.retain(|name, _| names.contains(&**name));
         self.nodes.retain(|name, _| names.contains(&**name));
         self.fleet.targets.set(status.len() as f64);
         let fleet = &self.fleet;
+        let mut lost = BTreeSet::new();
         // A target's state is unknown until its first poll.
         for target in status.iter().filter(|target| target.polls > 0) {
             let handles =
@@ -155,10 +172,19 @@ impl FleetRecorder {
                 Some((age, interval)) => age > interval.0.saturating_mul(SOURCE_STALE_INTERVALS),
                 None => target.polls > u64::from(SOURCE_STALE_INTERVALS),
             };
-            handles.stale.set(f64::from(target.stale && is_overdue));
+            let is_stale = target.stale && is_overdue;
+            handles.stale.set(f64::from(is_stale));
+            // Whether the loss of a Raft node pages depends on its group.
+            if is_stale && !self.replicas.contains(&target.name) {
+                lost.insert(target.name.as_str());
+            }
             handles.age.set(target.age.map_or(f64::NAN, |age| age.as_secs_f64()));
             handles.series.set(target.series as f64);
         }
+        if !self.outage.update(lost.len(), now) {
+            lost.clear();
+        }
+        self.in_outage.set(&lost);
     }
 
     /// Records which targets are Raft nodes.

@@ -89,6 +89,11 @@ impl Replicas {
         })
     }
 
+    /// Whether the target `name` is a Raft node.
+    pub fn contains(&self, name: &str) -> bool {
+        self.targets.contains_key(name)
+    }
+
     /// Returns the gauges for the failed scrapes of the target `name`.
     pub fn failures(&self, name: &str) -> Failures {
         Failures {

@@ -156,7 +156,8 @@ impl Watcher {
             self.left_out.report(&self.shared.registry, &status);
         }
 
-        self.context.recorder.record_targets(&status, &self.context.active_targets);
+        let now = self.elapsed();
+        self.context.recorder.record_targets(&status, &self.context.active_targets, now);
         let polled_targets = status.iter().filter(|target| target.polls > 0);
         let up: BTreeMap<_, _> =
             polled_targets.map(|target| (target.name.clone(), target.up)).collect();

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use tacho::fleet::{Fleet, FleetArgs};
 use tachometer::limits::MAX_SOURCES;
-use test_support::loopback::{NEVER, free_address, wait_until};
+use test_support::loopback::{NEVER, free_address, wait, wait_until};
 
 use super::fixtures::{args, get_json};
 
@@ -66,5 +66,23 @@ fn too_many_targets_show_in_health_until_the_file_is_mended() {
     }
     configure(&file, 0..0, dead);
     wait_until("the refusal has ended", || !shows("--backend"));
+    fleet.stop();
+}
+
+#[test]
+fn many_dead_targets_are_one_page() {
+    let dead = free_address();
+    let targets: Vec<_> = (0..30).map(|id| format!("n{id}={dead}")).collect();
+    let fleet = Fleet::start(&args(&targets)).expect("the fleet starts");
+    wait(|| {
+        let (_, response) = get_json(&fleet, "/api/v1/alerts");
+        let alerts = response["data"]["alerts"].as_array().expect("a list");
+        let count =
+            |name: &str| alerts.iter().filter(|alert| alert["labels"]["alertname"] == name).count();
+        match ["FleetOutage", "FleetTargetStale", "FleetTargetDown"].map(count) {
+            [1, 0, 30] => Ok(()),
+            counts => Err(format!("{counts:?}")),
+        }
+    });
     fleet.stop();
 }
