@@ -11,6 +11,7 @@
 //! whose series have appeared, and exports the `diagnosis`.
 
 pub mod args;
+mod arrivals;
 mod backend;
 mod batches;
 mod coverage;

@@ -18,6 +18,7 @@ use tachometer::source::{Source, SourceStatus};
 use tachometer::{Counter, EnumFamily, Gauge, Registry, Snapshot, Value};
 use tachometer_engine::diagnostics::{Part, registry_condition};
 
+use super::arrivals::Arrivals;
 use super::dashboard::Node;
 use super::diagnosis::DiagnosisSeries;
 use super::environment::Environment;
@@ -43,6 +44,7 @@ pub struct FleetRecorder {
     /// The name of the metric that identifies an instance as an event store.
     stored_events_metric: String,
     targets: BTreeMap<String, TargetHandles>,
+    arrivals: Arrivals,
     outage: Outage,
     in_outage: Flags,
     /// The targets that have been identified as event stores.
@@ -76,6 +78,7 @@ impl FleetRecorder {
             control_plane: ControlPlaneMetrics::register_as(registry, prefix, |metric| metric)?,
             stored_events_metric: format!("{prefix}storage_events_total"),
             targets: BTreeMap::new(),
+            arrivals: Arrivals::default(),
             outage: Outage::default(),
             in_outage: Flags::register(
                 registry,
@@ -154,6 +157,7 @@ impl FleetRecorder {
         self.nodes.retain(|name, _| names.contains(&**name));
         self.fleet.targets.set(status.len() as f64);
         let fleet = &self.fleet;
+        let awaited = self.arrivals.awaited(status, now);
         let mut lost = BTreeSet::new();
         // A target's state is unknown until its first poll.
         for target in status.iter().filter(|target| target.polls > 0) {
@@ -172,7 +176,7 @@ impl FleetRecorder {
                 Some((age, interval)) => age > interval.0.saturating_mul(SOURCE_STALE_INTERVALS),
                 None => target.polls > u64::from(SOURCE_STALE_INTERVALS),
             };
-            let is_stale = target.stale && is_overdue;
+            let is_stale = target.stale && is_overdue && !awaited.contains(&*target.name);
             handles.stale.set(f64::from(is_stale));
             // Whether the loss of a Raft node pages depends on its group.
             if is_stale && !self.replicas.contains(&target.name) {
