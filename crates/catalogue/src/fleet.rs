@@ -33,6 +33,10 @@ labels! {
 /// The display names of the values of `fleet_target_up`.
 const UP_STATES: &[(f64, &str)] = &[(0.0, "down"), (1.0, "up")];
 
+/// The condition of `FleetTargetProblem`. `FleetOverloaded` reports the unjudged targets.
+const TARGET_PROBLEM: &str = "tachometer_source_problem > 0 unless on (source) \
+    label_replace(fleet_target_unjudged == 1, \"source\", \"$1\", \"instance\", \"(.*)\")";
+
 /// Returns the condition of `FleetTargetStale`. A Raft group reports a lost quorum itself, for as long
 /// as one voter can be scraped. But only its leader reports slow writes, so a leader that is too starved
 /// to answer a scrape and has not been replaced is not redundant. `FleetOutage` pages for the targets of an outage.
@@ -62,14 +66,17 @@ bundle! {
             => asks("Which target is down?"), titled("Targets up"), combined(Combine::Min), headline(), states(UP_STATES),
                plots("fleet_target_up", "{{instance}}"),
                // A single failed scrape, as in a restart, is not an alert.
-               alert(Alert::when("FleetTargetDown", "fleet_target_up < 1 unless fleet_target_failed_scrapes == 1")
+               alert(Alert::when(
+                       "FleetTargetDown",
+                       "fleet_target_up < 1 unless fleet_target_failed_scrapes == 1 unless fleet_target_unjudged == 1",
+                   )
                    .hold(Duration::from_secs(3))
                    .component("fleet")
                    .summary("{{ $labels.instance }} is down")
                    .description("Scrapes of {{ $labels.instance }} are failing.")
                    .action("Check that its process is running and its listener responds. The FleetTargetProblem alert \
                             and tachometer_source_problem show why scrapes fail.")),
-               alert(Alert::when("FleetTargetProblem", "tachometer_source_problem > 0")
+               alert(Alert::when("FleetTargetProblem", TARGET_PROBLEM)
                    .hold(Duration::from_secs(15))
                    .component("fleet")
                    .summary("{{ $labels.source }}: {{ $labels.problem }}")
@@ -95,7 +102,14 @@ bundle! {
                    .action("Look for what they share, such as a network, a site or a deployment, and check the fleet's own network."));
         /// The time since a target's last successful scrape.
         pub target_age: Family<Gauge, 1> = "target_age_seconds", unit(Unit::Seconds), keys(["instance"]), limit(MAX_FAMILY_LIMIT)
-            => asks("How old is each target's data?"), titled("Age of samples");
+            => asks("How old is each target's data?"), titled("Age of samples"),
+               alert(Alert::when("FleetOverloaded", "count without (instance) (fleet_target_unjudged == 1)")
+                   .hold(Duration::from_secs(60))
+                   .severity(Severity::Critical)
+                   .component("fleet")
+                   .summary("The fleet is short of CPU")
+                   .description("Its scrapes start late, so it cannot tell whether {{ $value }} targets without recent data are at fault.")
+                   .action("Give the fleet more CPU time, raise its --interval, or let Prometheus scrape the targets and pass --backend."));
         /// The number of series that a target currently has.
         pub target_series: Family<Gauge, 1> = "target_series", keys(["instance"]), limit(MAX_FAMILY_LIMIT)
             => asks("How many series does each target have?"), titled("Series of targets");

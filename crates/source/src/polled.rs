@@ -41,6 +41,8 @@ struct State {
     status: SourceStatus,
     /// When the next poll is due, on the engine's monotonic clock.
     next_poll_at: Duration,
+    /// When the last poll returned, on the engine's monotonic clock.
+    returned_at: Duration,
     /// The source's series in the engine. `None` if [`PollSettings::shown`] is off, in which case
     /// only receivers get the samples.
     series: Option<SourceSeries>,
@@ -126,6 +128,7 @@ impl PolledSource {
     pub(super) fn begin_poll(&self, now: Moment) -> bool {
         let mut state = self.state.lock();
         if !state.is_removed {
+            state.status.delay = state.overdue(now.elapsed);
             state.started_at = Some(now);
             state.has_timed_out = false;
         }
@@ -144,6 +147,7 @@ impl PolledSource {
     ) -> Option<CompletedPoll> {
         let mut state = self.state.lock();
         let started_at = state.started_at.take()?;
+        state.returned_at = now.elapsed;
         let has_timed_out = std::mem::take(&mut state.has_timed_out);
         let took = now.elapsed.saturating_sub(started_at.elapsed);
         if state.is_removed {
@@ -259,12 +263,21 @@ impl PolledSource {
         SourceStatus {
             age: state.last_success.map(|started_at| now.saturating_sub(started_at.elapsed)),
             series: state.series.as_ref().map_or(0, SourceSeries::len),
+            delay: state.status.delay.max(state.overdue(now)),
             ..state.status.clone()
         }
     }
 }
 
 impl State {
+    /// Returns for how long the next poll could have been running at `now`.
+    fn overdue(&self, now: Duration) -> Duration {
+        if self.started_at.is_some() {
+            return Duration::ZERO;
+        }
+        now.saturating_sub(self.next_poll_at.max(self.returned_at))
+    }
+
     fn set_gauges(&self, now: Duration) {
         if !self.is_removed
             && let Some(metrics) = &self.metrics

@@ -22,6 +22,9 @@ pub struct SourceStatus {
     pub last_good: Option<Duration>,
     /// How long the last poll took.
     pub took: Duration,
+    /// How late the last poll started, or how late the next one already is if that is more. Time in
+    /// which the source itself blocked does not count, so a delay shows that this process is overloaded.
+    pub delay: Duration,
     /// The error from the last poll, if it failed.
     pub error: Option<SourceError>,
     /// A description of the current problem: why the last poll failed, or which part of its

@@ -21,6 +21,7 @@ mod environment;
 mod flags;
 mod left_out;
 mod outage;
+mod overload;
 pub mod peers;
 mod present;
 mod recorder;

@@ -24,6 +24,7 @@ use super::diagnosis::DiagnosisSeries;
 use super::environment::Environment;
 use super::flags::Flags;
 use super::outage::Outage;
+use super::overload::Overload;
 use super::peers::Slowness;
 use super::relayed::Relayed;
 use super::replicas::Replicas;
@@ -47,6 +48,7 @@ pub struct FleetRecorder {
     arrivals: Arrivals,
     outage: Outage,
     in_outage: Flags,
+    overload: Overload,
     /// The targets that have been identified as event stores.
     nodes: BTreeMap<String, CoreNodeMetrics>,
     /// The slowness gauges, by instance, peer and measure.
@@ -85,6 +87,7 @@ impl FleetRecorder {
                 "fleet_target_in_outage",
                 "1 for each target that is stale together with many others.",
             )?,
+            overload: Overload::register(registry)?,
             nodes: BTreeMap::new(),
             peers: BTreeMap::new(),
         })
@@ -156,6 +159,9 @@ impl FleetRecorder {
         self.targets.retain(|name, _| names.contains(&**name));
         self.nodes.retain(|name, _| names.contains(&**name));
         self.fleet.targets.set(status.len() as f64);
+        let was_stale =
+            |name: &str| self.targets.get(name).is_some_and(|it| it.stale.value() > 0.0);
+        self.overload.update(status, was_stale);
         let fleet = &self.fleet;
         let awaited = self.arrivals.awaited(status, now);
         let mut lost = BTreeSet::new();
@@ -176,7 +182,9 @@ impl FleetRecorder {
                 Some((age, interval)) => age > interval.0.saturating_mul(SOURCE_STALE_INTERVALS),
                 None => target.polls > u64::from(SOURCE_STALE_INTERVALS),
             };
-            let is_stale = target.stale && is_overdue && !awaited.contains(&*target.name);
+            let is_excused =
+                awaited.contains(&*target.name) || self.overload.is_unjudged(&target.name);
+            let is_stale = target.stale && is_overdue && !is_excused;
             handles.stale.set(f64::from(is_stale));
             // Whether the loss of a Raft node pages depends on its group.
             if is_stale && !self.replicas.contains(&target.name) {
@@ -231,7 +239,9 @@ impl FleetRecorder {
                 .nodes
                 .entry(target.name.clone())
                 .or_insert_with(|| control_plane.core_node(&target.name));
-            handles.health_status.set(f64::from(target.up));
+            if !self.overload.is_unjudged(&target.name) {
+                handles.health_status.set(f64::from(target.up));
+            }
             if let Some(stored_events) = stored_events {
                 handles.events.set(*stored_events);
             }

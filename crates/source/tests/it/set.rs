@@ -289,6 +289,25 @@ fn counters_have_the_values_that_prometheus_stores() {
 }
 
 #[test]
+fn a_poll_is_delayed_by_the_process_but_not_by_its_source() {
+    let fixture = Fixture::new();
+    let clock = fixture.clock.clone();
+    fixture.add(from_fn("hangs", move |_| {
+        clock.advance(Duration::from_secs(60));
+        Ok(level(1.0))
+    }));
+    let delay = || fixture.sources.status()[0].delay.as_secs();
+    fixture.advance(0);
+    assert_eq!(delay(), 0);
+    fixture.clock.advance(Duration::from_secs(7));
+    assert_eq!(delay(), 7, "the poll is due");
+    fixture.advance(0);
+    assert_eq!(delay(), 7, "the poll started late");
+    fixture.advance(0);
+    assert_eq!(delay(), 0);
+}
+
+#[test]
 fn sources_have_self_monitoring_metrics() {
     let fixture = Fixture::with_own_metrics();
     let (next, source) = settable_source("s");

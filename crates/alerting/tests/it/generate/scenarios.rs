@@ -284,13 +284,16 @@ scenarios! {
     "ProcessThrottled": {"process_cgroup_cpu_throttled_seconds_total" "0+2x200"}
         / {"process_cgroup_cpu_throttled_seconds_total" "0+0.1x200"};
 
-    "FleetTargetDown": {"fleet_target_up{instance=\"a\"}" "0x200"} / {"fleet_target_up{instance=\"a\"}" "1x200"};
+    "FleetTargetDown": {"fleet_target_up{instance=\"a\"}" "0x200"} / {"fleet_target_up{instance=\"a\"}" "1x200"}
+        {"fleet_target_up{instance=\"b\"}" "0x200"} {"fleet_target_unjudged{instance=\"b\"}" "1x200"};
     "FleetTargetProblem": {"tachometer_source_problem{source=\"a\",problem=\"line 3\"}" "1x200"}
-        / {"tachometer_source_problem{source=\"a\",problem=\"line 3\"}" "1x50"};
+        / {"tachometer_source_problem{source=\"a\",problem=\"line 3\"}" "1x50"}
+        {"tachometer_source_problem{source=\"b\",problem=\"timeout\"}" "1x200"} {"fleet_target_unjudged{instance=\"b\"}" "1x200"};
     "FleetTargetStale": {"fleet_target_stale{instance=\"a\"}" "1x200"} / {"fleet_target_stale{instance=\"a\"}" "0x200"}
         {"fleet_target_stale{instance=\"b\"}" "1x200"} {"fleet_target_in_outage{instance=\"b\"}" "1x200"};
     "FleetOutage": {"fleet_target_in_outage{instance=\"a\"}" "1x200"} {"fleet_target_in_outage{instance=\"b\"}" "1x200"}
         / {"fleet_target_in_outage{instance=\"a\"}" "0x200"};
+    "FleetOverloaded": {"fleet_target_unjudged{instance=\"a\"}" "1x200"} / {"fleet_target_unjudged{instance=\"a\"}" "0x200"};
     "FleetPeerSlow": {"fleet_peer_slowness_ratio{instance=\"a\",peer=\"2\",measure=\"follower_lag\"}" "50x200"}
         / {"fleet_peer_slowness_ratio{instance=\"a\",peer=\"2\",measure=\"follower_lag\"}" "1.5x200"};
 }
