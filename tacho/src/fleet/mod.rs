@@ -24,6 +24,7 @@ mod outage;
 mod overload;
 pub mod peers;
 mod present;
+mod recall;
 mod recorder;
 mod relayed;
 #[doc(hidden)]
@@ -40,6 +41,7 @@ pub use args::FleetArgs;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
 use anyhow::Context;
@@ -123,6 +125,8 @@ struct WatcherContext {
     /// The targets that are being scraped.
     active_targets: TargetConfigs,
     recorder: FleetRecorder,
+    /// Receives what the previous run knew. `None` without a history's directory.
+    recalled: Option<Receiver<recall::Recalled>>,
     monitor: Arc<Monitor>,
     /// The server that the rules read instead of a history.
     backend: Option<Arc<Watched>>,
@@ -201,6 +205,12 @@ impl Fleet {
             }
         };
 
+        let history = &monitor.config().history;
+        let recalled = if history.directory.is_some() && history.backend.is_none() {
+            Some(recall::start(source.clone(), &args.event_store_prefix, environment.now_ms())?)
+        } else {
+            None
+        };
         let recorder = FleetRecorder::register(&registry, &args.event_store_prefix)?;
         // The fleet reports failed scrapes itself, so the sources must not log them too.
         let sources = tachometer_source::unreported_sources().start(monitor.engine())?;
@@ -247,6 +257,7 @@ impl Fleet {
             default_interval: args.interval,
             active_targets,
             recorder,
+            recalled,
             monitor: monitor.clone(),
             backend,
             uses_built_in_rules,

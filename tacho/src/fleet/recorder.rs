@@ -26,6 +26,7 @@ use super::flags::Flags;
 use super::outage::Outage;
 use super::overload::Overload;
 use super::peers::Slowness;
+use super::recall::Recalled;
 use super::relayed::Relayed;
 use super::replicas::Replicas;
 use super::targets::TargetConfigs;
@@ -45,6 +46,8 @@ pub struct FleetRecorder {
     /// The name of the metric that identifies an instance as an event store.
     stored_events_metric: String,
     targets: BTreeMap<String, TargetHandles>,
+    /// What the previous run knew about the targets that have not answered since.
+    recalled: Recalled,
     arrivals: Arrivals,
     outage: Outage,
     in_outage: Flags,
@@ -80,6 +83,7 @@ impl FleetRecorder {
             control_plane: ControlPlaneMetrics::register_as(registry, prefix, |metric| metric)?,
             stored_events_metric: format!("{prefix}storage_events_total"),
             targets: BTreeMap::new(),
+            recalled: Recalled::default(),
             arrivals: Arrivals::default(),
             outage: Outage::default(),
             in_outage: Flags::register(
@@ -142,6 +146,11 @@ impl FleetRecorder {
         self.diagnoses.record(diagnoses);
     }
 
+    /// Takes over what the previous run knew.
+    pub(super) fn recall(&mut self, recalled: Recalled) {
+        self.recalled = recalled;
+    }
+
     /// Returns the counters of configuration reloads.
     pub fn reloads(&self) -> &EnumFamily<Counter, Reload> {
         &self.fleet.reloads
@@ -175,6 +184,10 @@ impl FleetRecorder {
                     series: fleet.target_series.member([&target.name]),
                 });
             handles.up.set(f64::from(target.up));
+            if target.last_good.is_some() {
+                self.recalled.stale.remove(&target.name);
+                self.recalled.event_stores.remove(&target.name);
+            }
             // `target.stale` is set after a single failed scrape, which is too early for the
             // staleness alert. Set the gauge only once several intervals have passed without data.
             let interval = targets.get(&target.name).and_then(|config| config.interval);
@@ -184,7 +197,8 @@ impl FleetRecorder {
             };
             let is_excused =
                 awaited.contains(&*target.name) || self.overload.is_unjudged(&target.name);
-            let is_stale = target.stale && is_overdue && !is_excused;
+            let is_stale = self.recalled.stale.contains(&target.name)
+                || (target.stale && is_overdue && !is_excused);
             handles.stale.set(f64::from(is_stale));
             // Whether the loss of a Raft node pages depends on its group.
             if is_stale && !self.replicas.contains(&target.name) {
@@ -232,7 +246,9 @@ impl FleetRecorder {
         for target in status {
             let stored_events = events.get(&*target.name);
             // A known event store stays listed while it is down and has no series.
-            if stored_events.is_none() && !self.nodes.contains_key(&target.name) {
+            let is_known = self.nodes.contains_key(&target.name)
+                || self.recalled.event_stores.contains(&target.name);
+            if stored_events.is_none() && !is_known {
                 continue;
             }
             let handles = self

@@ -148,6 +148,12 @@ impl Watcher {
 
     fn update(&mut self, snapshot: &Snapshot) {
         self.reload();
+        // Wait briefly, so that the page for a dead target is not resolved by a restart.
+        if let Some(receiver) = &self.context.recalled
+            && let Ok(recalled) = receiver.recv_timeout(UPDATE_INTERVAL)
+        {
+            self.context.recorder.recall(recalled);
+        }
         let status = self.shared.sources.status();
         // The first update reports nothing, so that the listener's address is printed first.
         let is_first_update = self.peers_ranked_at.is_none();

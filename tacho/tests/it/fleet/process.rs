@@ -74,6 +74,38 @@ fn configuration_is_reloaded_until_sigterm() {
     assert!(status.success(), "{status:?}");
 }
 
+#[test]
+fn a_dead_event_store_is_remembered_after_a_restart() {
+    let node = Node::start();
+    let target = node.target("store");
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("fleet.toml");
+    let directory = folder.path().join("history");
+    let text = format!("engine.interval = '2s'\nhistory.directory = '{}'\n", directory.display());
+    std::fs::write(&file, text).expect("the file is written");
+    let start = |interval: &str| {
+        let mut command = tacho(&format!("fleet --listen 127.0.0.1:0 --interval {interval}"));
+        let mut process =
+            Process::spawn(command.args(["--target", &target, "--config"]).arg(&file));
+        let address = process.wait_for_address();
+        (process, address)
+    };
+    let (mut process, fleet) = start("1s");
+    wait_for_number(&fleet, "allsource_control_plane_core_health_status", 1.0);
+    drop(node);
+    wait_for_number(&fleet, "fleet_target_stale", 1.0);
+    assert!(process.stop_with(libc::SIGTERM).success());
+
+    // One failed scrape would not make an unknown target stale.
+    let (_process, fleet) = start("10m");
+    wait_until("the target is stale", || {
+        get_text(&fleet, "/metrics").1.contains("fleet_target_stale{instance=\"store\"} 1")
+    });
+    wait_until("it is an event store", || {
+        get_json(&fleet, "/api/v1/dashboard/overview").1["health"]["status"] == "unhealthy"
+    });
+}
+
 /// The configuration is a named pipe that is written once. If the fleet opened it a second time at
 /// startup, the fleet would block, because the pipe has no writer any more.
 #[test]
