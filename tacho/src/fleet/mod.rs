@@ -22,6 +22,7 @@ mod flags;
 mod left_out;
 mod outage;
 mod overload;
+mod pacing;
 pub mod peers;
 mod present;
 mod recall;

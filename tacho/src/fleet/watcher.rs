@@ -31,15 +31,13 @@ use tachometer_support::input::read_file;
 
 use super::backend::Contents;
 use super::left_out::LeftOutReporter;
+use super::pacing::Pacing;
 use super::{Shared, WatcherContext, bundle_rules, peers, replicas, targets};
 use crate::mapping;
 use crate::terminal;
 
 /// The interval between calls to [`Watcher::step`].
 pub(super) const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
-/// For this long after a target goes up or down, every update takes a snapshot, so that alerts fire
-/// on time instead of at the next poll.
-const EAGER_SNAPSHOT_WINDOW: Duration = Duration::from_secs(5);
 /// The interval between peer rankings, which are expensive because they run queries.
 const RANK_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -95,9 +93,7 @@ pub(super) struct Watcher {
     left_out: LeftOutReporter,
     /// Raised from a refused change of the configuration until one is applied.
     refusal: Condition,
-    /// Whether each polled target is up.
-    up: BTreeMap<String, bool>,
-    up_changed_at: Option<Duration>,
+    pacing: Pacing,
     /// The generation (sequence number) of the last snapshot that was searched for bundles.
     generation: u64,
     peers_ranked_at: Option<Duration>,
@@ -120,8 +116,7 @@ impl Watcher {
             is_relayed: false,
             rules_interval: Duration::ZERO,
             left_out: LeftOutReporter::default(),
-            up: BTreeMap::new(),
-            up_changed_at: None,
+            pacing: Pacing::default(),
             generation: 0,
             peers_ranked_at: None,
             reported_problems: BTreeMap::new(),
@@ -132,7 +127,7 @@ impl Watcher {
     /// Does the work of one interval.
     pub(super) fn step(&mut self) {
         self.update(&self.context.monitor.engine().snapshot());
-        if self.needs_snapshot() {
+        if self.takes_snapshot() {
             self.context.monitor.engine().refresh();
         }
     }
@@ -164,13 +159,7 @@ impl Watcher {
 
         let now = self.elapsed();
         self.context.recorder.record_targets(&status, &self.context.active_targets, now);
-        let polled_targets = status.iter().filter(|target| target.polls > 0);
-        let up: BTreeMap<_, _> =
-            polled_targets.map(|target| (target.name.clone(), target.up)).collect();
-        if up != self.up {
-            self.up = up;
-            self.up_changed_at = Some(self.elapsed());
-        }
+        self.pacing.update(&status);
         let nodes = self.context.recorder.record_nodes(snapshot, &status, &self.paging_stores());
         *self.shared.nodes.lock() = nodes;
 
@@ -217,13 +206,13 @@ impl Watcher {
     }
 
     /// Returns whether to take an extra snapshot, so that the rules are evaluated now instead of at
-    /// the next scrape. This is needed if a target has just gone up or down, or if a target is down
-    /// and an alert is due to fire.
-    fn needs_snapshot(&self) -> bool {
-        let is_due = |rules: &Rules| has_due_alert(rules, self.now_ms());
-        self.up_changed_at.is_some_and(|at| self.elapsed() - at < EAGER_SNAPSHOT_WINDOW)
-            || (self.up.values().any(|up| !up)
-                && self.context.monitor.rules().is_some_and(|rules| rules.read(is_due)))
+    /// the next scrape.
+    fn takes_snapshot(&mut self) -> bool {
+        let now_ms = self.now_ms();
+        let monitor = &self.context.monitor;
+        let age = self.elapsed().saturating_sub(monitor.engine().snapshot().elapsed());
+        let is_due = |rules: &Rules| has_due_alert(rules, now_ms);
+        self.pacing.takes_snapshot(age, || monitor.rules().is_some_and(|rules| rules.read(is_due)))
     }
 
     /// Prints each target's problem when it changes.
