@@ -17,7 +17,7 @@ fn page(chain: &Chain) -> String {
 }
 
 /// Runs for `seconds`, in each of which the process spends `share` of the time as `metric` says.
-fn spend(chain: &mut Chain, metric: &str, share: f64, seconds: u32) {
+pub fn spend(chain: &mut Chain, metric: &str, share: f64, seconds: u32) {
     let name = format!("process_{metric}_seconds_total");
     let time = chain.engine.registry().metric(&name, "Time.").unit(Unit::Nanoseconds);
     let time = time.counter().unwrap();

@@ -3,6 +3,7 @@
 mod calls;
 mod chain;
 mod changes;
+mod held_up;
 
 use chain::{Chain, Fault, Seen, Setup};
 use std::collections::BTreeSet;

@@ -1,19 +1,20 @@
 //! Weighs what the nodes of a BFT chain [see](super::sight), as [`group`](super::group) does for Raft.
 //! The causes within a node are those that [`node`] finds.
 
-use super::cause::{ABSENT, BYZANTINE, CPU, DISK, DOWN, NETWORK, PAUSED, SAFETY, UNKNOWN};
+mod fault;
+
+use super::cause::{ABSENT, CPU, DISK, NETWORK, PAUSED, SAFETY, STATE_MACHINE, UNKNOWN};
 use super::evidence::{Evidence, Replica};
-use super::finding::Strength::{Gone, Recovered, Slow, Stuck, Unreachable};
-use super::finding::{Finding, Node, Verdict, duration, percent};
+use super::finding::Strength::{Gone, Recovered, Slow, Stuck};
+use super::finding::{Finding, Node, duration};
 use super::node;
 use super::sight::Sight;
+use fault::{Fault, Halt, Reason, Symptom};
 use std::collections::BTreeMap;
 use tachometer_catalogue::hotstuff2::Conduct;
 use tachometer_catalogue::meaning::Topic;
 use tachometer_query::Labels;
 
-/// The most validators that a sentence names.
-const MAX_NAMES: usize = 5;
 /// The chain halts without this share of the power. It allows for the rounding of a sum.
 const THIRD: f64 = 1.0 / 3.0 - 1e-9;
 
@@ -21,20 +22,20 @@ pub(crate) struct ChainFindings<'a> {
     evidence: &'a Evidence,
     /// The visible nodes that run, those that hear the most first.
     observers: Vec<(&'a Replica, &'a Sight)>,
+    /// Those of them that are not held up. The others may not have read what was sent to them.
+    witnesses: Vec<(&'a Replica, &'a Sight)>,
+    faults: BTreeMap<&'a str, Fault>,
+    /// The same faults in words, once all are weighed.
     faulty: BTreeMap<&'a str, Finding>,
     pub halt: Option<Finding>,
     slow_network: Option<Finding>,
     violation: Option<Finding>,
 }
 
-/// Words a finding about a node as one about a validator.
-fn of_validator(finding: Finding) -> Finding {
-    Finding { text: finding.text.replacen("Node", "Validator", 1), ..finding }
-}
-
-/// Small validators must not seem to have no power.
-fn share(power: f64) -> String {
-    if power < 0.01 { "under 1 %".to_owned() } else { percent(power) }
+/// Whether a cause within a node keeps it from handling its messages in time.
+fn holds_up(reason: &Reason) -> bool {
+    let is_slowness = [DISK, STATE_MACHINE, CPU, PAUSED].contains(&reason.cause());
+    reason.strength() >= Stuck || (is_slowness && reason.strength() >= Slow)
 }
 
 impl<'a> ChainFindings<'a> {
@@ -59,21 +60,39 @@ impl<'a> ChainFindings<'a> {
                 format!("The network is slow: a round trip to any validator takes {time} or more.");
             Finding::without_node(any, NETWORK, text)
         });
-        let (faulty, halt) = Default::default();
-        let mut found =
-            ChainFindings { evidence, observers, faulty, halt, slow_network, violation };
+        let mut found = ChainFindings {
+            evidence,
+            observers,
+            witnesses: Vec::new(),
+            faults: BTreeMap::new(),
+            faulty: BTreeMap::new(),
+            halt: None,
+            slow_network,
+            violation,
+        };
+        for &(replica, sight) in &found.observers {
+            if !found.reason_within(replica, sight).as_ref().is_some_and(holds_up) {
+                found.witnesses.push((replica, sight));
+            }
+        }
 
         for process in evidence.processes.values().filter(|it| it.is_absent() && it.may_know(any)) {
             for id in &process.ids {
-                let finding = node::of_process(evidence, process, Some((any, id)));
-                found.faulty.extend(finding.map(|it| (&**id, of_validator(it))));
+                if let Some((node, verdict)) =
+                    node::judge_process(evidence, process, Some((any, id)))
+                {
+                    let fault = Fault { node, reason: Reason::OfNode(verdict), symptom: None };
+                    found.faults.insert(id.as_str(), fault);
+                }
             }
         }
         for (replica, sight) in visible {
-            let finding = found.of_visible(replica, sight);
-            found.faulty.extend(finding.map(|it| (&*replica.id, of_validator(it))));
+            if let Some(fault) = found.of_visible(replica, sight) {
+                found.faults.insert(replica.id.as_str(), fault);
+            }
         }
         found.add_accused(any);
+        found.faulty = found.faults.iter().map(|(name, fault)| (*name, fault.finding())).collect();
         found.halt = found.find_halt();
         Some(found)
     }
@@ -83,167 +102,171 @@ impl<'a> ChainFindings<'a> {
         self.observers.iter().any(|(_, sight)| sight.stalled == Some(0.0))
     }
 
-    /// Returns what a node's own series show to be wrong with it.
-    fn of_visible(&self, replica: &Replica, sight: &Sight) -> Option<Finding> {
-        let finding = |verdict| Node::of(self.evidence, replica).finding(verdict);
-        if replica.is_stopped && replica.failure == 0 && !self.evidence.is_lost(replica) {
-            let predicate = "is down: its process is running, but its consensus is not";
-            return Some(finding((DOWN, Gone, predicate.to_owned())));
+    /// Returns what is wrong with a node's process, loop, disk or state machine.
+    fn reason_within(&self, replica: &Replica, sight: &Sight) -> Option<Reason> {
+        let reason = node::judge_replica(self.evidence, replica).map(Reason::OfNode);
+        if reason.as_ref().is_some_and(|reason| reason.strength() >= Slow) {
+            return reason;
         }
-        let cause = node::of_replica(self.evidence, replica);
-        let stall =
-            sight.stalled_for().map(|age| format!("has committed nothing for {}", duration(age)));
-        let is_behind = self.commits()
-            || sight.is_cut_off()
-            || cause.as_ref().is_some_and(|it| it.strength >= Stuck);
-        let misses = (sight.own > Conduct::Misbehaves).then(|| sight.own.text().to_owned());
-        let symptom = stall.filter(|_| is_behind).or(misses);
-        let of_network = self.network_fault(replica, sight);
-        // No slowness keeps a node from hearing anybody.
-        let least = if sight.is_cut_off() { Stuck } else { Slow };
-        let cause = match (cause, of_network) {
-            (Some(cause), _) if cause.strength >= least => Some(cause),
-            (cause, of_network) => of_network.map(finding).or(cause),
-        };
-        let full = sight.full_storage.map(|used| {
-            finding((DISK, Slow, format!("is running out of storage: {} is in use", percent(used))))
-        });
-        match (cause, symptom) {
-            (Some(cause), Some(symptom)) if cause.strength < Gone => {
-                let text = format!("{}; it {symptom}.", cause.text.trim_end_matches('.'));
-                Some(Finding { text, strength: cause.strength.max(Slow), ..cause })
-            }
-            (None, Some(symptom)) => {
-                // A node that is seen alone has no peers from which its waits could stand out.
-                let process =
-                    self.evidence.process_of(replica).filter(|_| self.observers.len() == 1);
-                Some(finding(match process.and_then(node::starvation) {
-                    Some(how) => (CPU, Slow, format!("is starved of CPU: {how}; it {symptom}")),
-                    None => {
-                        (UNKNOWN, Slow, format!("{symptom}, and the evidence does not show why"))
-                    }
-                }))
-            }
-            (Some(cause), _) if cause.strength >= Slow => Some(cause),
-            (cause, _) => full.or(cause),
+        // A node that is seen alone has no peers from which its waits could stand out.
+        let is_failing = sight.stalled_for().is_some() || sight.own > Conduct::Misbehaves;
+        if is_failing
+            && self.observers.len() == 1
+            && let Some(how) = self.evidence.process_of(replica).and_then(node::starvation)
+        {
+            return Some(Reason::Starved(how));
         }
+        reason
     }
 
-    fn network_fault(&self, replica: &Replica, sight: &Sight) -> Option<Verdict> {
-        let is_missed = |(_, peer): &(_, &Sight)| {
-            peer.absent.get(&replica.id).is_some_and(|it| *it >= Conduct::DoesNotVote)
+    /// Returns what a node's own series show to be wrong with it.
+    fn of_visible(&self, replica: &Replica, sight: &Sight) -> Option<Fault> {
+        let node = Node::of(self.evidence, replica);
+        if replica.is_stopped && replica.failure == 0 && !self.evidence.is_lost(replica) {
+            return Some(Fault { node, reason: Reason::Stopped, symptom: None });
+        }
+        let within = self.reason_within(replica, sight);
+        let symptom = self.symptom(sight, within.as_ref().is_some_and(holds_up));
+        let reason = match within {
+            Some(reason) if reason.strength() >= Slow => Some(reason),
+            weak => self.network_fault(replica, sight).or(weak),
         };
-        let is_missed = self.observers.iter().any(is_missed);
-        let (cause, predicate) = match sight.heard_power.filter(|_| sight.is_cut_off()) {
-            Some(_) if is_missed || self.commits() && sight.stalled_for().is_some() => {
-                (NETWORK, "is cut off from the other validators".to_owned())
+        let (reason, symptom) = match (reason, symptom) {
+            (Some(reason), _) if reason.strength() == Gone => (reason, None),
+            (reason, Some(symptom)) => (reason.unwrap_or(Reason::Unknown), Some(symptom)),
+            (Some(reason), None) if reason.strength() >= Slow => (reason, None),
+            (weak, None) => (sight.full_storage.map(Reason::FullStorage).or(weak)?, None),
+        };
+        Some(Fault { node, reason, symptom })
+    }
+
+    fn symptom(&self, sight: &Sight, is_held_up: bool) -> Option<Symptom> {
+        // Otherwise, the lack of commits is the chain's.
+        if let Some(age) = sight.stalled_for()
+            && (self.commits() || sight.is_cut_off() || is_held_up)
+        {
+            return Some(Symptom::Stalled(age));
+        }
+        (sight.own > Conduct::Misbehaves).then_some(Symptom::Misses(sight.own))
+    }
+
+    fn network_fault(&self, replica: &Replica, sight: &Sight) -> Option<Reason> {
+        let is_missed = self.witnesses.iter().any(|(_, peer)| peer.misses_votes_of(&replica.id));
+        if sight.is_cut_off() {
+            let is_stalled = sight.stalled_for().is_some();
+            if is_missed || (is_stalled && self.commits()) {
+                return Some(Reason::CutOff);
             }
-            Some(_) if sight.stalled_for().is_none() => return None,
+            if !is_stalled {
+                return None;
+            }
             // One lost connection is far likelier than many failures, unless those can be seen.
-            Some(0.0) if self.faulty.values().all(|it| it.strength < Stuck) => (
-                NETWORK,
-                "hears from no other validator, so it is cut off unless all are down".to_owned(),
-            ),
-            Some(power) => (
-                UNKNOWN,
-                format!(
-                    "hears from {} of the power, and the evidence does not show whether it is cut off or the others are down",
-                    share(power)
-                ),
-            ),
-            None if is_missed && sight.own == Conduct::MissesProposals => {
-                (NETWORK, "votes, but the other validators do not hear it".to_owned())
+            let power = sight.heard_power?;
+            if power == 0.0 && self.faults.values().all(|fault| fault.strength() < Stuck) {
+                return Some(Reason::HearsNobody);
             }
-            None => {
-                let time = sight.slow_round_trip.filter(|_| self.slow_network.is_none())?;
-                (
-                    NETWORK,
-                    format!("has a slow network: its round trips take {} or more", duration(time)),
-                )
-            }
-        };
-        Some((cause, Unreachable, predicate))
+            return Some(Reason::HearsFew(power));
+        }
+        if is_missed && sight.own == Conduct::MissesProposals {
+            return Some(Reason::Unheard);
+        }
+        if self.slow_network.is_some() {
+            return None;
+        }
+        sight.slow_round_trip.map(Reason::SlowRoundTrips)
     }
 
     /// Adds the validators that others report, unless their own series say more.
     fn add_accused(&mut self, any: &Replica) {
-        for (_, sight) in &self.observers {
-            let absent =
-                sight.absent.iter().filter(|_| !sight.is_cut_off()).map(|(name, conduct)| {
-                    let power = share(sight.powers.get(name).copied().unwrap_or_default());
-                    let spare = sight.spare_power.filter(|it| *it > 0.0);
-                    let spare =
-                        spare.map(|it| format!(", and the chain has {} to spare", share(it)));
-                    let (conduct, spare) = (conduct.text(), spare.unwrap_or_default());
-                    (name, (ABSENT, Slow, format!("{conduct}: it has {power} of the power{spare}")))
-                });
-            let byzantine = sight.misbehaviors.iter().map(|(name, kind)| {
-                (name, (BYZANTINE, Slow, format!("has violated the protocol: {kind}")))
-            });
-            for (name, verdict) in byzantine.chain(absent) {
-                if self.faulty.get(&**name).is_none_or(|it| it.strength < Slow) {
-                    let visible = self.evidence.members(any.group).find(|it| it.id == *name);
-                    let instance = visible.map_or("", |it| &it.instance);
-                    let node = Node::new(self.evidence, &any.cluster, name, instance);
-                    self.faulty.insert(name, of_validator(node.finding(verdict)));
-                }
+        let mut accusations = Vec::new();
+        // A proof holds whatever the state of the node that has it.
+        for &(_, sight) in &self.observers {
+            for (name, kind) in &sight.misbehaviors {
+                accusations.push((name.as_str(), Reason::Byzantine(kind.clone())));
+            }
+        }
+        for &(_, sight) in &self.witnesses {
+            if sight.is_cut_off() {
+                continue;
+            }
+            for (name, &conduct) in &sight.absent {
+                let power = sight.powers.get(name).copied().unwrap_or_default();
+                let reason = Reason::Absent { conduct, power, spare_power: sight.spare_power };
+                accusations.push((name.as_str(), reason));
+            }
+        }
+        for (name, reason) in accusations {
+            if self.faults.get(name).is_none_or(|fault| fault.strength() < Slow) {
+                let visible = self.evidence.members(any.group).find(|it| it.id == name);
+                let instance = visible.map_or("", |it| &it.instance);
+                let node = Node::new(self.evidence, &any.cluster, name, instance);
+                self.faults.insert(name, Fault { node, reason, symptom: None });
             }
         }
     }
 
     fn find_halt(&self) -> Option<Finding> {
-        let stalled = self.observers.iter().filter(|(_, it)| it.stalled_for().is_some());
-        let &(replica, sight) = stalled.clone().next().filter(|_| !self.commits())?;
-        let age = duration(stalled.clone().filter_map(|(_, it)| it.stalled).reduce(f64::min)?);
-        let halt = |cause, rest: String| {
-            let text = format!("The chain has been halted for {age}{rest}.");
-            Some(Finding { strength: Gone, ..Finding::without_node(replica, cause, text) })
-        };
-        let is_out = |name: &str| self.faulty.get(name).is_some_and(|it| it.strength >= Stuck);
-        let own = self.faulty.get(&*replica.id);
-        // A node that hangs knows nothing about the chain.
-        if self.observers.iter().all(|(it, _)| is_out(&it.id)) {
-            return own.cloned();
+        if self.commits() {
+            return None;
         }
-        let powers = || sight.powers.iter().map(|(name, power)| (&**name, *power));
-        let is_silent = |name: &str| {
-            !sight.is_cut_off()
-                && sight.absent.get(name).is_some_and(|it| *it >= Conduct::DoesNotVote)
+        let ages = self.observers.iter().filter_map(|(_, sight)| sight.stalled_for());
+        let age = ages.reduce(f64::min)?;
+        let Some((replica, sight)) = first_stalled(&self.witnesses) else {
+            // The chain may well go on without the nodes that are held up.
+            let (replica, _) = first_stalled(&self.observers)?;
+            return self.faulty.get(&*replica.id).cloned();
         };
-        let silent: Vec<_> = powers().filter(|(name, _)| is_silent(name) || is_out(name)).collect();
-        if silent.iter().map(|(_, power)| power).sum::<f64>() >= THIRD {
-            let verb = if silent.len() == 1 { "does" } else { "do" };
-            return halt(ABSENT, format!(": {} {verb} not vote", list(silent)));
+        // So it may without the only visible node, if that is cut off.
+        if sight.is_cut_off()
+            && self.observers.len() == 1
+            && self.silent(sight).is_none()
+            && let Some(own) = self.faulty.get(&*replica.id)
+        {
+            return Some(own.clone());
         }
-        let blocks = |name: &str| {
-            stalled.clone().any(|(_, it)| it.absent.get(name) == Some(&Conduct::BlocksCommits))
-        };
-        if let Some(leader) = powers().find(|(name, _)| blocks(name)) {
-            let rest = "misses its proposals, so too few views in a row succeed";
-            return halt(ABSENT, format!(": {} {rest}", list(vec![leader])));
-        }
-        match (own, sight.slow_round_trip) {
-            (Some(own), _) if sight.is_cut_off() && self.observers.len() == 1 => Some(own.clone()),
-            _ if sight.is_cut_off() => halt(
-                NETWORK,
-                ": no visible validator hears from over a third of the power".to_owned(),
-            ),
-            (_, Some(time)) => {
-                halt(NETWORK, format!(": round trips take {} or more", duration(time)))
-            }
-            // The chain may well go on without a node that barely runs.
-            (Some(own), _) if self.observers.len() == 1 && [PAUSED, CPU].contains(&own.cause) => {
-                let text = own.text.trim_end_matches('.');
-                let text = format!("{text}; it has committed nothing for {age}.");
-                Some(Finding { text, ..own.clone() })
-            }
-            _ => {
-                let text = format!(
-                    "No block has been committed for {age}, and the evidence does not show why."
-                );
-                Some(Finding::without_node(replica, UNKNOWN, text))
+        Some(self.reason_for_halt(sight).finding(replica, age))
+    }
+
+    /// Returns the validators that do not vote with their powers, if the chain cannot do without them.
+    fn silent<'s>(&self, sight: &'s Sight) -> Option<Vec<(&'s str, f64)>> {
+        let mut silent = Vec::new();
+        for (name, power) in &sight.powers {
+            let is_out = self.faults.get(name.as_str()).is_some_and(|it| it.strength() >= Stuck);
+            if is_out || (!sight.is_cut_off() && sight.misses_votes_of(name)) {
+                silent.push((name.as_str(), *power));
             }
         }
+        let power: f64 = silent.iter().map(|(_, power)| power).sum();
+        (power >= THIRD).then_some(silent)
+    }
+
+    fn reason_for_halt<'s>(&self, sight: &'s Sight) -> Halt<'s> {
+        if let Some(silent) = self.silent(sight) {
+            return Halt::Silent(silent);
+        }
+        for (name, power) in &sight.powers {
+            let is_blocked = self.witnesses.iter().any(|(_, peer)| {
+                peer.stalled_for().is_some()
+                    && peer.absent.get(name) == Some(&Conduct::BlocksCommits)
+            });
+            if is_blocked {
+                return Halt::Blocked(name, *power);
+            }
+        }
+        if sight.is_cut_off() {
+            return Halt::Partition;
+        }
+        sight.slow_round_trip.map_or(Halt::Unknown, Halt::SlowRoundTrips)
+    }
+
+    /// Returns the fault of a node that misses the validator `name` while it is held up itself.
+    fn held_up_accuser(&self, name: &str) -> Option<&Finding> {
+        let is_witness = |id: &str| self.witnesses.iter().any(|(witness, _)| witness.id == id);
+        let (accuser, _) = self
+            .observers
+            .iter()
+            .find(|(replica, sight)| sight.absent.contains_key(name) && !is_witness(&replica.id))?;
+        self.faulty.get(&*accuser.id)
     }
 
     /// Whether the sentence about the halt says all that `finding` does.
@@ -280,7 +303,7 @@ impl<'a> ChainFindings<'a> {
         let finding = match (super::topic_of(alert)?, alert.get("validator"), alert.get("peer")) {
             (Topic::Clients, ..) => return Some(self.explain_clients(origin)),
             (Topic::Safety, ..) => self.violation.as_ref(),
-            (_, Some(name), _) => self.faulty.get(name),
+            (_, Some(name), _) => self.faulty.get(name).or_else(|| self.held_up_accuser(name)),
             (_, _, Some(name)) => own_network.or(self.faulty.get(name)).or(network),
             (Topic::Absence, ..) => halt.or(own_network).or_else(absent).or(network),
             (Topic::Chain, ..) if is_shared => {
@@ -292,20 +315,7 @@ impl<'a> ChainFindings<'a> {
     }
 }
 
-/// Names validators, the most powerful first, as in "validators c and d, with 40 % of the power,".
-fn list(mut validators: Vec<(&str, f64)>) -> String {
-    validators.sort_by(|a, b| b.1.total_cmp(&a.1));
-    let power = share(validators.iter().map(|(_, power)| power).sum());
-    let names: Vec<_> = validators.iter().map(|(name, _)| *name).collect();
-    let names = match &names[..] {
-        [only] => format!("validator {only}"),
-        [first @ .., last] if first.len() < MAX_NAMES => {
-            format!("validators {} and {last}", first.join(", "))
-        }
-        all => {
-            let (named, rest) = all.split_at(MAX_NAMES.min(all.len()));
-            format!("validators {} and {} more", named.join(", "), rest.len())
-        }
-    };
-    format!("{names}, with {power} of the power,")
+/// Returns the first of `nodes` whose commit is overdue.
+fn first_stalled<'a>(nodes: &[(&'a Replica, &'a Sight)]) -> Option<(&'a Replica, &'a Sight)> {
+    nodes.iter().copied().find(|(_, sight)| sight.stalled_for().is_some())
 }

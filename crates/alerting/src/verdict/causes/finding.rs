@@ -49,10 +49,15 @@ impl Node {
         Node::new(evidence, &replica.cluster, &replica.id, &replica.instance)
     }
 
-    pub fn finding(self, (cause, strength, predicate): Verdict) -> Finding {
+    pub fn finding(self, verdict: Verdict) -> Finding {
+        self.finding_as("Node", verdict)
+    }
+
+    /// Returns a finding whose sentence begins with `noun`.
+    pub fn finding_as(self, noun: &str, (cause, strength, predicate): Verdict) -> Finding {
         let text = match &*self.instance {
-            "" => format!("Node {} {predicate}.", self.id),
-            instance => format!("Node {} ({instance}) {predicate}.", self.id),
+            "" => format!("{noun} {} {predicate}.", self.id),
+            instance => format!("{noun} {} ({instance}) {predicate}.", self.id),
         };
         Finding { cluster: self.cluster.clone(), node: Some(self), cause, strength, text }
     }

@@ -45,6 +45,11 @@ const CHECKS: [Check; 14] = [
 
 /// Returns what a replica's own series, and those of its process, show to be wrong with it.
 pub(crate) fn of_replica(evidence: &Evidence, replica: &Replica) -> Option<Finding> {
+    Some(Node::of(evidence, replica).finding(judge_replica(evidence, replica)?))
+}
+
+/// Like [`of_replica`], for a caller that completes the sentence.
+pub(super) fn judge_replica(evidence: &Evidence, replica: &Replica) -> Option<Verdict> {
     let process = evidence.process_of(replica);
     // The series of a process outlast its first failed scrapes.
     let lost = process.and_then(|process| cannot_be_scraped(evidence, process, &replica.id));
@@ -54,11 +59,10 @@ pub(crate) fn of_replica(evidence: &Evidence, replica: &Replica) -> Option<Findi
             Check::Replica(check) => check(evidence, replica),
         })
     };
-    let verdict = match lost {
+    match lost {
         Some((_, Undecided, _)) => own().or(lost),
         _ => lost.or_else(own),
-    };
-    Some(Node::of(evidence, replica).finding(verdict?))
+    }
 }
 
 /// Returns what is wrong with a process as a whole. `member` is
@@ -68,6 +72,16 @@ pub(crate) fn of_process(
     process: &Process,
     member: Option<(&Replica, &str)>,
 ) -> Option<Finding> {
+    let (node, verdict) = judge_process(evidence, process, member)?;
+    Some(node.finding(verdict))
+}
+
+/// Like [`of_process`], for a caller that completes the sentence.
+pub(super) fn judge_process(
+    evidence: &Evidence,
+    process: &Process,
+    member: Option<(&Replica, &str)>,
+) -> Option<(Node, Verdict)> {
     let (cluster, id) = match member {
         Some((peer, id)) => (&peer.cluster, id),
         None => (&process.cluster, process.ids.first()?.as_str()),
@@ -82,7 +96,7 @@ pub(crate) fn of_process(
     let key = Node::new(evidence, &process.cluster, id, &process.instance).key;
     let mut node = Node::new(evidence, cluster, id, &process.instance);
     node.key = key;
-    Some(node.finding(verdict))
+    Some((node, verdict))
 }
 
 fn cannot_be_scraped(evidence: &Evidence, process: &Process, id: &str) -> Option<Verdict> {

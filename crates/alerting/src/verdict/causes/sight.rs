@@ -40,6 +40,11 @@ impl Sight {
         self.heard_power.is_some_and(|power| power <= 1.0 / 3.0)
     }
 
+    /// Whether it sees no votes of the validator `name`.
+    pub fn misses_votes_of(&self, name: &str) -> bool {
+        self.absent.get(name).is_some_and(|conduct| *conduct >= Conduct::DoesNotVote)
+    }
+
     pub fn facts(&self) -> impl Iterator<Item = String> {
         let facts = [
             Some(self.own.text().to_owned()),
