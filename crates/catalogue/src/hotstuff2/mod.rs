@@ -30,6 +30,8 @@
 
 mod consensus;
 mod labels;
+#[doc(hidden)]
+pub mod limits;
 mod network;
 mod participation;
 mod performance;

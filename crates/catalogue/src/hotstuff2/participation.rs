@@ -114,6 +114,10 @@ bundle! {
                    .summary("This validator is failing its duties")
                    .description("This validator is down, misses votes or proposals, misbehaves, or no longer follows its chain.")
                    .action("Check this node's log, its signing key, its disk and its network connection."));
+        /// The shortest timeout of this node's views since its last commit, or 0 before its first view.
+        /// The limits for its writes and executions follow from it.
+        pub own_timeout: Gauge = "own_timeout_seconds", unit(Unit::Seconds)
+            => asks("How long may a view take?"), titled("View timeout"), combined(Max);
 
         "Validators":
         /// A validator's share of the voting power.

@@ -216,6 +216,8 @@ pub(super) struct Members {
     pub all: Vec<Member>,
     /// The position of this node, if it is a validator.
     pub own: Option<usize>,
+    /// Whether this node is too slow to tell who else is absent.
+    pub is_held_up: bool,
     total: u128,
 }
 

@@ -3,13 +3,15 @@
 //! The loop owns all state, and sets the gauges itself, so a loop that hangs accuses nobody. [`views`]
 //! keeps who was seen in the recent views, and judges each one once its late votes are in. [`members`]
 //! turns those judgements into each validator's conduct. [`progress`] decides when a commit is overdue,
-//! which alone needs a collector.
+//! which alone needs a collector. [`delays`] decides when the node is too slow to judge the others.
 
+mod delays;
 mod members;
 mod progress;
 mod views;
 
 use super::{Node, Probe, Requests};
+use delays::{Delays, Operation};
 use members::{Member, Members};
 use progress::Progress;
 use std::fmt::Display;
@@ -56,6 +58,7 @@ pub struct Validator {
     members: Members,
     views: Views,
     progress: Progress,
+    delays: Delays,
     height: Option<u64>,
     /// The height at which an epoch restarted the views, until it is clear whether the heights restart too.
     restart_height: Option<u64>,
@@ -91,6 +94,7 @@ impl Validator {
             participation,
             members: Members::default(),
             views: Views::default(),
+            delays: Delays::default(),
             height: None,
             restart_height: None,
             failing_since: None,
@@ -143,6 +147,7 @@ impl Validator {
         }
         self.progress.on_view(now, timeout, failure, &mut self.members);
         self.consensus.current_view.set(view as f64);
+        self.participation.own_timeout.set(self.delays.on_view(timeout).as_secs_f64());
         self.publish(now);
     }
 
@@ -217,6 +222,7 @@ impl Validator {
             self.height = Some(height);
             self.consensus.committed_height.set(height as f64);
             self.consensus.blocks_committed.inc();
+            self.delays.on_commit();
             self.progress.on_commit(self.views.current().is_some(), &mut self.members);
         }
     }
@@ -250,23 +256,27 @@ impl Validator {
 
     /// Reports that the node begins a durable write, such as that of its vote or of a block.
     pub fn append_began(&mut self) {
+        self.delays.begin(Operation::Write, self.progress.now());
         self.appends += 1;
         self.node.append_began(self.appends..self.appends + 1, 0);
     }
 
     /// Reports that all writes so far are durable.
     pub fn append_ended(&mut self) {
+        self.delays.end(Operation::Write, self.progress.now());
         self.node.append_ended();
     }
 
     /// Reports that the node begins to execute a block.
     pub fn apply_began(&mut self) {
+        self.delays.begin(Operation::Execution, self.progress.now());
         self.applies += 1;
         self.node.apply_began(self.applies..self.applies + 1);
     }
 
     /// Reports that all blocks so far are executed.
     pub fn apply_ended(&mut self) {
+        self.delays.end(Operation::Execution, self.progress.now());
         self.node.apply_ended(self.applies);
     }
 
@@ -297,6 +307,7 @@ impl Validator {
     }
 
     fn publish(&mut self, now: Duration) {
+        self.members.is_held_up = self.delays.is_held_up(now);
         self.views.judge_due(now, &mut self.members);
         let roll_call = self.views.overdue_roll_call(now, &self.members);
         // The validators of a new chain wait for each other in its first view.
@@ -305,7 +316,11 @@ impl Validator {
         {
             self.progress.on_quorum_missing();
         }
-        let heard = roll_call.map_or(self.views.last_heard, |call| call.share(&self.members));
+        let heard = match roll_call {
+            Some(call) => call.share(&self.members),
+            None if self.members.is_held_up => None,
+            None => self.views.last_heard,
+        };
         self.participation.heard_power.set(heard.unwrap_or(f64::NAN));
         self.members.publish(now, roll_call, &self.participation);
     }

@@ -5,6 +5,7 @@
 //! - A vote, if the votes of that view came here: those of a quorum, or of over a third of the power in a
 //!   view that failed. No setting therefore has to say where votes go.
 //! - A proposal, if its view failed while this node was in touch with the chain.
+//! - Neither, for another validator, while this node is [held up](super::delays).
 
 use super::members::{Members, RollCall, ViewSet};
 use std::cmp::Ordering;
@@ -208,7 +209,10 @@ impl Views {
 
     /// Returns the roll call of the current view, once all answers should be in.
     pub fn overdue_roll_call(&self, now: Duration, members: &Members) -> Option<RollCall> {
-        let current = self.current.filter(|_| !self.is_idle())?;
+        if self.is_idle() || members.is_held_up {
+            return None;
+        }
+        let current = self.current?;
         let View { began_at, failed_at, is_certified, .. } = self.ring[slot(current)];
         let due = failed_at.unwrap_or(began_at.saturating_add(self.timeout));
         (now.saturating_sub(due) >= LATENESS && (failed_at.is_some() || !is_certified))
@@ -262,7 +266,11 @@ impl Views {
             } else {
                 has_votes && !may_skip
             };
-            let is_missed = was_entered && is_due || is_own_due && Some(position) == members.own;
+            let is_missed = if Some(position) == members.own {
+                was_entered && is_due || is_own_due
+            } else {
+                was_entered && is_due && !members.is_held_up
+            };
             if (member.voted | member.signed) & bit != 0 {
                 member.on_vote();
             } else if is_missed && member.has_duty_in(view) {
@@ -295,7 +303,9 @@ impl Views {
         let is_late = self.ring[slot(view)].is_late
             && members.heard(|it| it.skipped & self.bit(view) != 0).exceeds_third();
         if has_failed && is_in_touch && (!has_block || is_lost || is_late) {
-            members.all[leader].on_missed_proposal();
+            if is_own || !members.is_held_up {
+                members.all[leader].on_missed_proposal();
+            }
         } else if has_block && !(is_own && has_failed) {
             members.all[leader].on_proposal();
         }

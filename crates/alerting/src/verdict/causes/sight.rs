@@ -1,11 +1,11 @@
 //! The evidence about a BFT chain: what each visible node sees of it.
 
-use super::evidence::{Evidence, label};
+use super::evidence::{Evidence, Replica, label};
 use super::finding::{duration, percent};
 use super::queries::{beyond, quantile_in, recent};
 use crate::verdict::Run;
 use std::collections::BTreeMap;
-use tachometer_catalogue::hotstuff2::Conduct;
+use tachometer_catalogue::hotstuff2::{Conduct, limits};
 use tachometer_query::{Labels, QueryError};
 
 /// What one node sees. Times are in seconds, and powers are shares of the total.
@@ -65,6 +65,9 @@ impl Evidence {
         if !self.replicas.is_empty() && self.replicas.iter().all(|it| it.chain.is_none()) {
             return Ok(());
         }
+        self.of_replica(run, "hotstuff_own_timeout_seconds > 0", |replica, _, timeout| {
+            excuse_storage(replica, timeout)
+        })?;
         let slow = 2.0 * self.limits.request;
         let mut read = |query: &str, set: fn(&mut Sight, &Labels, f64)| {
             self.of_replica(run, query, |replica, labels, value| {
@@ -97,6 +100,21 @@ impl Evidence {
         })?;
         let used = "hotstuff_storage_size_bytes / (hotstuff_storage_capacity_bytes > 0) > 0.85";
         read(used, |it, _, value| it.full_storage = Some(value))
+    }
+}
+
+/// Forgets the writes and executions that are slow for a Raft client, but not for views with this `timeout`.
+fn excuse_storage(replica: &mut Replica, timeout: f64) {
+    for (name, operations, limit) in [
+        ("log_write", &mut replica.appends, limits::write(timeout)),
+        ("apply", &mut replica.applies, limits::execution(timeout)),
+    ] {
+        if operations.slow <= limit {
+            operations.slow = 0.0;
+        }
+        if replica.stalled.get(name).is_some_and(|age| *age <= limit) {
+            replica.stalled.remove(name);
+        }
     }
 }
 

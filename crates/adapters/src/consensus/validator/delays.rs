@@ -1,0 +1,68 @@
+//! Decides whether this node's own writes or executions hold it up. The others' messages may then wait in
+//! its queue, so that their absence shows nothing.
+
+use std::time::Duration;
+use tachometer_catalogue::hotstuff2::limits;
+
+/// After a slow operation, the node stays held up for this many timeouts and [`TIME_TO_CATCH_UP`]. A view
+/// is judged only once the next has ended.
+const VIEWS_TO_JUDGE: u32 = 2;
+const TIME_TO_CATCH_UP: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Copy)]
+pub(super) enum Operation {
+    Write,
+    Execution,
+}
+
+#[derive(Default)]
+pub(super) struct Delays {
+    /// The shortest timeout since the last commit. Timeouts that grow in a halt must not excuse its cause.
+    timeout: Duration,
+    has_view_since_commit: bool,
+    /// When the oldest unfinished [`Operation`] of each kind began.
+    began_at: [Option<Duration>; 2],
+    held_up_until: Duration,
+}
+
+impl Delays {
+    /// Returns the timeout from which the limits now follow.
+    pub fn on_view(&mut self, timeout: Duration) -> Duration {
+        if !self.has_view_since_commit || timeout < self.timeout {
+            self.timeout = timeout;
+        }
+        self.has_view_since_commit = true;
+        self.timeout
+    }
+
+    pub fn on_commit(&mut self) {
+        self.has_view_since_commit = false;
+    }
+
+    pub fn begin(&mut self, operation: Operation, now: Duration) {
+        self.began_at[operation as usize].get_or_insert(now);
+    }
+
+    pub fn end(&mut self, operation: Operation, now: Duration) {
+        if self.is_overdue(operation, now) {
+            let views = self.timeout.saturating_mul(VIEWS_TO_JUDGE);
+            self.held_up_until = now.saturating_add(views).saturating_add(TIME_TO_CATCH_UP);
+        }
+        self.began_at[operation as usize] = None;
+    }
+
+    pub fn is_held_up(&self, now: Duration) -> bool {
+        now < self.held_up_until
+            || self.is_overdue(Operation::Write, now)
+            || self.is_overdue(Operation::Execution, now)
+    }
+
+    fn is_overdue(&self, operation: Operation, now: Duration) -> bool {
+        let Some(began_at) = self.began_at[operation as usize] else { return false };
+        let limit = match operation {
+            Operation::Write => limits::write(self.timeout.as_secs_f64()),
+            Operation::Execution => limits::execution(self.timeout.as_secs_f64()),
+        };
+        now.saturating_sub(began_at).as_secs_f64() > limit
+    }
+}

@@ -1,0 +1,18 @@
+//! The limits that a `Validator`, its alerts and its diagnosis share. Times are in seconds.
+//! This module is only for the other tachometer crates.
+
+use tachometer_support::thresholds::Latencies;
+
+/// A view has several writes, such as those of a block and of two votes, and one execution.
+const WRITE_SHARE: f64 = 0.2;
+const EXECUTION_SHARE: f64 = 0.5;
+
+/// Returns the longest durable write that does not hold up a node whose views have this `timeout`.
+pub fn write(timeout: f64) -> f64 {
+    (WRITE_SHARE * timeout).max(Latencies::DEFAULT.append)
+}
+
+/// Like [`write()`], for the execution of a block.
+pub fn execution(timeout: f64) -> f64 {
+    (EXECUTION_SHARE * timeout).max(Latencies::DEFAULT.apply)
+}
