@@ -104,7 +104,8 @@ bundle! {
         /// heard only itself. NaN after a view that succeeded, or if the votes go elsewhere.
         pub heard_power: Gauge = "heard_power_ratio", unit(Unit::Ratio)
             => asks("Is this node cut off?"), titled("Power heard in a failed view"), combined(Min);
-        /// This node's own `hotstuff_validator_state`; -1 if it is not a validator, and 6 once it has stopped.
+        /// This node's own `hotstuff_validator_state`; -1 if it has never had voting power, 4 if it has lost it, and 6
+        /// once it has stopped.
         pub own_state: Gauge = "own_state"
             => asks("Does this validator vote and propose?"), titled("Own participation"), combined(Max), states(STATES),
                alert(Alert::when("HotStuffOwnValidatorFailing", format!("hotstuff_own_state > 0 or {} or {GONE} or {RESTARTING}", stalled("and")))
@@ -112,8 +113,11 @@ bundle! {
                    .severity(Severity::Critical)
                    .component("consensus")
                    .summary("This validator is failing its duties")
-                   .description("This validator is down, misses votes or proposals, misbehaves, or no longer follows its chain.")
+                   .description("This validator is down, has lost its seat, misses votes or proposals, misbehaves, or no longer follows its chain.")
                    .action("Check this node's log, its signing key, its disk and its network connection."));
+        /// This node's own share of the voting power, or 0 if it has none.
+        pub own_power: Gauge = "own_power_ratio", unit(Unit::Ratio)
+            => asks("Does this validator have its seat?"), titled("Own voting power"), low_is_worse();
         /// The shortest timeout of this node's views since its last commit, or 0 before its first view.
         /// The limits for its writes and executions follow from it.
         pub own_timeout: Gauge = "own_timeout_seconds", unit(Unit::Seconds)

@@ -370,6 +370,7 @@ pub fn record_all(registry: &Registry, recording: &mut Recording) {
             spare_power,
             heard_power,
             own_state,
+            own_power,
             own_timeout,
             power,
             state,

@@ -218,6 +218,8 @@ pub(super) struct Members {
     pub own: Option<usize>,
     /// Whether this node is too slow to tell who else is absent.
     pub is_held_up: bool,
+    /// Whether this node has ever had voting power.
+    had_seat: bool,
     total: u128,
 }
 
@@ -245,7 +247,13 @@ impl Members {
             member.share.set(power as f64 / self.total as f64);
             self.all.push(member);
         }
+        self.had_seat |= self.seat().is_some();
         positions
+    }
+
+    /// Returns this node, if it has voting power.
+    fn seat(&self) -> Option<&Member> {
+        self.own.map(|own| &self.all[own]).filter(|own| own.power > 0)
     }
 
     pub fn set_only_follows(&mut self, only_follows: bool) {
@@ -286,8 +294,14 @@ impl Members {
         let is_absent = |it: &Member| roll_call.map_or(it.is_absent(), |call| !call.has(it));
         let conduct = |it: &Member| it.conduct(is_absent(it), may_block, now);
         self.all.iter().for_each(|it| it.state.set(conduct(it).value()));
-        let own = self.own.map_or(Conduct::Outside, |own| conduct(&self.all[own]));
+        let (own, own_power) = match self.seat() {
+            Some(own) => (conduct(own), own.power as f64 / self.total as f64),
+            // A chain jails a validator for its misses, which has not mended their cause.
+            None if self.had_seat => (Conduct::DoesNotVote, 0.0),
+            None => (Conduct::Outside, 0.0),
+        };
         metrics.own_state.set(own.value());
+        metrics.own_power.set(own_power);
         // This node collects no votes while the leader before it is dead, so only proposals show that.
         let is_unheard =
             |it: &Member| roll_call.is_none() && it.silent_streak >= PROPOSALS_IN_A_ROW;

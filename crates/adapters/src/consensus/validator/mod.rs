@@ -109,6 +109,9 @@ impl Validator {
 
     /// Reports the distinct name and the voting power of each validator, at the start and in each new
     /// epoch. Those that stay keep their records. This locks and allocates.
+    ///
+    /// If this node had power and now has none, it pages until it has some again, or
+    /// [unregisters](Self::unregister).
     pub fn set_validators(&mut self, validators: impl IntoIterator<Item = (impl Display, u64)>) {
         let validators = validators.into_iter().map(|(name, power)| (name.to_string(), power));
         let first_view = self.views.current().map_or(0, |view| view.saturating_add(1));

@@ -3,6 +3,7 @@
 mod calls;
 mod chain;
 mod changes;
+mod duties;
 mod held_up;
 
 use chain::{Chain, Fault, Seen, Setup};

@@ -147,6 +147,9 @@ impl<'a> ChainFindings<'a> {
         {
             return Some(Symptom::Stalled(age));
         }
+        if sight.is_unseated {
+            return Some(Symptom::Unseated);
+        }
         (sight.own > Conduct::Misbehaves).then_some(Symptom::Misses(sight.own))
     }
 

@@ -12,6 +12,8 @@ use tachometer_query::{Labels, QueryError};
 #[derive(Debug, Default)]
 pub(crate) struct Sight {
     pub own: Conduct,
+    /// Whether it had voting power, and has lost it.
+    pub is_unseated: bool,
     /// The age of the last commit if the next is overdue, and 0 if the node is known to commit.
     pub stalled: Option<f64>,
     pub spare_power: Option<f64>,
@@ -74,6 +76,9 @@ impl Evidence {
                 replica.chain.iter_mut().for_each(|sight| set(sight, labels, value));
             })
         };
+        read("hotstuff_own_power_ratio == 0", |it, _, _| {
+            it.is_unseated = it.own == Conduct::DoesNotVote
+        })?;
         read("hotstuff_stalled_seconds", |it, _, value| it.stalled = Some(value))?;
         read("hotstuff_spare_power_ratio", |it, _, value| it.spare_power = Some(value))?;
         read("hotstuff_heard_power_ratio", |it, _, value| it.heard_power = Some(value))?;

@@ -113,6 +113,7 @@ impl Reason {
 pub(super) enum Symptom {
     /// Its last commit has this age.
     Stalled(f64),
+    Unseated,
     Misses(Conduct),
 }
 
@@ -120,6 +121,7 @@ impl Symptom {
     fn predicate(&self) -> String {
         match self {
             Symptom::Stalled(age) => format!("has committed nothing for {}", duration(*age)),
+            Symptom::Unseated => "has lost its seat among the validators".to_owned(),
             Symptom::Misses(conduct) => conduct.text().to_owned(),
         }
     }

@@ -1,0 +1,41 @@
+//! A validator that had a seat must still have it, keep up with its peers, and cast its final vote.
+
+use super::{Chain, Fault, pages, small};
+use test_support::run_isolated;
+
+fn page(chain: &Chain) -> String {
+    chain.firing().into_iter().find(|alert| alert.is_page).expect("a page").sentence
+}
+
+/// Begins an epoch in which the first position has this name and power.
+fn seat(chain: &mut Chain, name: &str, power: u64) {
+    chain.nodes[0].set_validators([(name, power), ("v1", 30), ("v2", 20), ("v3", 20)]);
+}
+
+#[test]
+fn a_jailed_validator_pages_until_it_is_back() {
+    run_isolated(|| {
+        for (name, power) in [("v0", 0), ("successor", 30)] {
+            Chain::run(small(1), |chain| {
+                chain.faults[0] = Fault::NoVotes;
+                chain.run_for(10_000);
+                assert!(page(chain).starts_with("Validator v0 does not vote"), "{}", page(chain));
+
+                seat(chain, name, power);
+                chain.faults[0] = Fault::None;
+                let jailed_ms = chain.now_ms;
+                let log = chain.run_for(30_000);
+                assert_eq!(pages(&log).count() as u64, chain.now_ms / 1_000 - jailed_ms / 1_000);
+                assert!(
+                    page(chain).starts_with("Validator v0 has lost its seat"),
+                    "{}",
+                    page(chain)
+                );
+
+                seat(chain, "v0", 30);
+                chain.run_for(3_000);
+                assert_eq!(pages(&chain.run_for(10_000)).next(), None);
+            });
+        }
+    });
+}
