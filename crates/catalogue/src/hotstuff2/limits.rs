@@ -16,3 +16,9 @@ pub fn write(timeout: f64) -> f64 {
 pub fn execution(timeout: f64) -> f64 {
     (EXECUTION_SHARE * timeout).max(Latencies::DEFAULT.apply)
 }
+
+/// A validator is behind if it lacks more than [`BEHIND_BLOCKS`] of the blocks that a peer had this long
+/// ago. Peers are not sampled at the same time, so their present heights cannot be compared.
+pub const BEHIND_WINDOW: &str = "20s";
+/// A leader commits the blocks in its pipeline before the others learn of them.
+pub const BEHIND_BLOCKS: f64 = 5.0;

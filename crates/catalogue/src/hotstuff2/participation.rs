@@ -1,6 +1,7 @@
 //! Whether the chain commits, and which validators take part. `facade::consensus::Validator` judges
 //! both in views, so these alerts suit any block time.
 
+use super::limits::{BEHIND_BLOCKS, BEHIND_WINDOW};
 use super::{ConsensusMetrics, MAX_VALIDATORS};
 use crate::served::node_labels;
 use std::time::Duration;
@@ -68,6 +69,21 @@ fn stalled(operator: &str) -> String {
     )
 }
 
+/// The recorded series of [`behind`].
+const BEHIND: &str = "hotstuff:blocks_behind:count";
+
+/// Selects the validators that are behind a visible peer. The extremes of the window allow for heights that
+/// restart with an epoch.
+fn behind() -> String {
+    let (height, nodes) = ("hotstuff_committed_height", node_labels());
+    format!(
+        "max without ({nodes}) (min_over_time({height}[{BEHIND_WINDOW}]) and {height} offset {BEHIND_WINDOW} \
+         and hotstuff_own_state < {}) - ignoring ({nodes}) group_right () \
+         (max_over_time({height}[{BEHIND_WINDOW}]) > 0) > {BEHIND_BLOCKS} and hotstuff_own_state >= 0",
+        Conduct::Stopped.value(),
+    )
+}
+
 /// Selects the targets of a chain whose node is gone, by the series with which a scraper remembers them.
 /// Other alerts page if no node is left, or if the scrapes of a fleet fail.
 const GONE: &str = "raft:node_known:timestamp_seconds > 0 and on (job, instance) up \
@@ -108,7 +124,8 @@ bundle! {
         /// once it has stopped.
         pub own_state: Gauge = "own_state"
             => asks("Does this validator vote and propose?"), titled("Own participation"), combined(Max), states(STATES),
-               alert(Alert::when("HotStuffOwnValidatorFailing", format!("hotstuff_own_state > 0 or {} or {GONE} or {RESTARTING}", stalled("and")))
+               step(BEHIND, behind()),
+               alert(Alert::when("HotStuffOwnValidatorFailing", format!("hotstuff_own_state > 0 or {} or {BEHIND} or {GONE} or {RESTARTING}", stalled("and")))
                    .hold(Duration::from_secs(3))
                    .severity(Severity::Critical)
                    .component("consensus")

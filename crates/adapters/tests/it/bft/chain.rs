@@ -20,6 +20,8 @@ pub enum Fault {
     NoProposals,
     /// It takes 700 ms to store each block, and is too late to vote.
     SlowDisk,
+    /// It commits one old block in 4 s, and its own views time out meanwhile. It must be visible.
+    CatchesUp,
 }
 
 #[derive(Clone, Debug)]
@@ -159,6 +161,13 @@ impl Chain {
                     node.voted_to_skip(*view, id);
                     *due_ms += self.setup.timeout_ms;
                 }
+                if self.faults[id] == Fault::CatchesUp && next.is_multiple_of(4_000) {
+                    node.view_failed(*view);
+                    node.voted_to_skip(*view, id);
+                    node.committed(*view);
+                    *view += 1;
+                    node.view_began(*view, 1, Duration::from_millis(self.setup.timeout_ms));
+                }
                 if self.faults[id] != Fault::StuckLoop && next.is_multiple_of(500) {
                     node.tick();
                 }
@@ -171,7 +180,7 @@ impl Chain {
     }
 
     fn is_up(&self, id: usize) -> bool {
-        !matches!(self.faults[id], Fault::Gone | Fault::StuckLoop)
+        !matches!(self.faults[id], Fault::Gone | Fault::StuckLoop | Fault::CatchesUp)
     }
 
     pub fn is_quorum(&self, ids: &[usize]) -> bool {

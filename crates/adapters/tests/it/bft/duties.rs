@@ -39,3 +39,24 @@ fn a_jailed_validator_pages_until_it_is_back() {
         }
     });
 }
+
+#[test]
+fn a_validator_that_catches_up_too_slowly_pages_until_it_has_caught_up() {
+    run_isolated(|| {
+        Chain::run(small(2), |chain| {
+            assert_eq!(chain.run_for(25_000), []);
+            chain.faults[0] = Fault::CatchesUp;
+            chain.run_for(45_000);
+            let sentence = page(chain);
+            let end = "blocks behind validator v1, and the evidence does not show why.";
+            assert!(
+                sentence.starts_with("Validator v0 is ") && sentence.ends_with(end),
+                "{sentence}"
+            );
+
+            chain.faults[0] = Fault::None;
+            chain.run_for(8_000);
+            assert_eq!(pages(&chain.run_for(10_000)).next(), None);
+        });
+    });
+}

@@ -11,7 +11,7 @@ use super::node;
 use super::sight::Sight;
 use fault::{Fault, Halt, Reason, Symptom};
 use std::collections::BTreeMap;
-use tachometer_catalogue::hotstuff2::Conduct;
+use tachometer_catalogue::hotstuff2::{Conduct, limits};
 use tachometer_catalogue::meaning::Topic;
 use tachometer_query::Labels;
 
@@ -150,13 +150,37 @@ impl<'a> ChainFindings<'a> {
         if sight.is_unseated {
             return Some(Symptom::Unseated);
         }
+        if let Some(behind) = self.behind(sight) {
+            return Some(behind);
+        }
         (sight.own > Conduct::Misbehaves).then_some(Symptom::Misses(sight.own))
+    }
+
+    /// Returns how far a validator is behind a visible peer, if that is too far.
+    fn behind(&self, sight: &Sight) -> Option<Symptom> {
+        if sight.own == Conduct::Outside {
+            return None;
+        }
+        let own = sight.height?;
+        for (peer, ahead) in &self.observers {
+            if ahead.earlier_height.is_some_and(|earlier| earlier - own > limits::BEHIND_BLOCKS) {
+                return Some(Symptom::Behind {
+                    blocks: ahead.height? - own,
+                    peer: peer.id.clone(),
+                });
+            }
+        }
+        None
     }
 
     fn network_fault(&self, replica: &Replica, sight: &Sight) -> Option<Reason> {
         let is_missed = self.witnesses.iter().any(|(_, peer)| peer.misses_votes_of(&replica.id));
         if sight.is_cut_off() {
             let is_stalled = sight.stalled_for().is_some();
+            // A node that catches up gets its blocks, and meets nobody in its old views.
+            if !is_stalled && self.behind(sight).is_some() {
+                return None;
+            }
             if is_missed || (is_stalled && self.commits()) {
                 return Some(Reason::CutOff);
             }

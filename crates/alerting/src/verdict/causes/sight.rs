@@ -16,6 +16,10 @@ pub(crate) struct Sight {
     pub is_unseated: bool,
     /// The age of the last commit if the next is overdue, and 0 if the node is known to commit.
     pub stalled: Option<f64>,
+    /// The highest of its recent heights, once it has committed.
+    pub height: Option<f64>,
+    /// Its height [a while ago](limits::BEHIND_WINDOW), unless that was higher than now.
+    pub earlier_height: Option<f64>,
     pub spare_power: Option<f64>,
     /// The power that it has heard from in a view that has just failed.
     pub heard_power: Option<f64>,
@@ -80,6 +84,13 @@ impl Evidence {
             it.is_unseated = it.own == Conduct::DoesNotVote
         })?;
         read("hotstuff_stalled_seconds", |it, _, value| it.stalled = Some(value))?;
+        let (height, window) = ("hotstuff_committed_height", limits::BEHIND_WINDOW);
+        read(&format!("max_over_time({height}[{window}]) > 0"), |it, _, value| {
+            it.height = Some(value)
+        })?;
+        read(&format!("{height} offset {window} <= {height}"), |it, _, value| {
+            it.earlier_height = Some(value)
+        })?;
         read("hotstuff_spare_power_ratio", |it, _, value| it.spare_power = Some(value))?;
         read("hotstuff_heard_power_ratio", |it, _, value| it.heard_power = Some(value))?;
         read("hotstuff_validator_power_ratio", |it, labels, value| {

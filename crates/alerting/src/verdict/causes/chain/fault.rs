@@ -114,6 +114,11 @@ pub(super) enum Symptom {
     /// Its last commit has this age.
     Stalled(f64),
     Unseated,
+    /// It lacks this many blocks that a peer has.
+    Behind {
+        blocks: f64,
+        peer: String,
+    },
     Misses(Conduct),
 }
 
@@ -122,6 +127,9 @@ impl Symptom {
         match self {
             Symptom::Stalled(age) => format!("has committed nothing for {}", duration(*age)),
             Symptom::Unseated => "has lost its seat among the validators".to_owned(),
+            Symptom::Behind { blocks, peer } => {
+                format!("is {blocks:.0} blocks behind validator {peer}")
+            }
             Symptom::Misses(conduct) => conduct.text().to_owned(),
         }
     }
