@@ -223,6 +223,7 @@ impl Validator {
         self.restart_height.take_if(|it| restarts || height.saturating_sub(*it) > TRAILING_COMMITS);
         if Some(height) > self.height || restarts {
             self.height = Some(height);
+            self.views.on_commit();
             self.consensus.committed_height.set(height as f64);
             self.consensus.blocks_committed.inc();
             self.delays.on_commit();

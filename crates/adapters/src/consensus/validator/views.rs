@@ -31,6 +31,8 @@ pub(super) struct View {
     /// `None` unless this node has entered and left it.
     ended_at: Option<Duration>,
     is_certified: bool,
+    /// Whether this node has committed a block while it was in this view.
+    has_commit: bool,
     /// Whether the chain has gone idle in it, so that it cannot fail.
     is_idle: bool,
     /// Whether its proposal came after its timeout.
@@ -104,6 +106,12 @@ impl Views {
     pub fn on_idle(&mut self) {
         if let Some(view) = self.current {
             (self.ring[slot(view)].is_idle, self.last_heard) = (true, None);
+        }
+    }
+
+    pub fn on_commit(&mut self) {
+        if let Some(view) = self.current {
+            self.ring[slot(view)].has_commit = true;
         }
     }
 
@@ -249,7 +257,10 @@ impl Views {
         let has_votes = if has_failed { votes.exceeds_third() } else { votes.is_quorum() };
         // With a quorum of votes to skip, the others need not send theirs.
         let lacks_answers = has_failed && answers.exceeds_third() && !answers.is_quorum();
-        let is_own_due = self.has_succeeded(view, members) || !(was_entered || has_failed);
+        // A commit may be that of an earlier block, so it shows nothing about a view that failed or was idle.
+        let View { has_commit, is_idle, .. } = self.ring[slot(view)];
+        let had_block = self.has_block(view, members) || (has_commit && !is_idle);
+        let is_own_due = !has_failed && (had_block || !was_entered);
         // A vote to skip is right if a leader withholds its proposal, but hardly under each leader.
         let ((count, last), leader) = (self.failed_leaders, self.ring[slot(view)].leader);
         self.failed_leaders = if has_failed {

@@ -113,6 +113,25 @@ fn a_node_that_unregisters_fires_nothing() {
 }
 
 #[test]
+fn a_node_that_enters_each_view_and_only_commits_does_not_vote() {
+    run_isolated(|| {
+        for votes in [true, false] {
+            Chain::run(small(1), |chain| {
+                for view in 1..15 {
+                    chain.nodes[0].view_began(view, 1, 3 * TIMEOUT);
+                    if votes {
+                        chain.nodes[0].voted(view, 0);
+                    }
+                    chain.wait(1_000);
+                    chain.nodes[0].committed(view);
+                }
+                assert_eq!(chain.firing().iter().any(|alert| alert.is_page), !votes);
+            });
+        }
+    });
+}
+
+#[test]
 fn a_node_that_commits_without_entering_views_does_not_vote() {
     run_isolated(|| {
         Chain::run(small(1), |chain| {
