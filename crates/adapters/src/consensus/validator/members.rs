@@ -24,10 +24,12 @@ pub(super) struct Member {
     power: u64,
     /// It has no duties before this view.
     pub first_view: u64,
-    /// The views with its vote for the block, its signature in a certificate, and its vote to skip.
+    /// The views with its final vote for the block, its signature in a certificate, and its vote to skip.
     pub voted: ViewSet,
     pub signed: ViewSet,
     pub skipped: ViewSet,
+    /// The views with its vote in an earlier phase, which shows only that it is there.
+    pub prevoted: ViewSet,
     /// The failed views that it would explain, since enough succeeded in a row for a commit.
     pub excuses: u32,
     /// Whether it is this node, and commits blocks without entering their views.
@@ -61,6 +63,7 @@ impl Member {
             voted: 0,
             signed: 0,
             skipped: 0,
+            prevoted: 0,
             excuses: 0,
             only_follows: false,
             recent_misses: 0,
@@ -129,8 +132,13 @@ impl Member {
         self.misbehaves_until = now + MISBEHAVIOR_MEMORY;
     }
 
+    /// Returns the views in which it has voted for the block, in any phase.
+    pub fn supported(&self) -> ViewSet {
+        self.voted | self.prevoted
+    }
+
     pub fn forget(&mut self, views: ViewSet) {
-        for set in [&mut self.voted, &mut self.signed, &mut self.skipped] {
+        for set in [&mut self.voted, &mut self.signed, &mut self.skipped, &mut self.prevoted] {
             *set &= !views;
         }
     }
@@ -195,7 +203,7 @@ impl RollCall {
     }
 
     fn has(self, member: &Member) -> bool {
-        (member.skipped | if self.is_of_skips { 0 } else { member.voted }) & self.view != 0
+        (member.skipped | if self.is_of_skips { 0 } else { member.supported() }) & self.view != 0
     }
 
     /// Whether too many have answered for this node to be cut off, and too few for the chain to go on.

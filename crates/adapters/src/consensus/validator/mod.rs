@@ -178,19 +178,23 @@ impl Validator {
         }
     }
 
-    /// Reports a vote for the block of `view`, in any phase, that this node has sent or received.
+    /// Reports a final vote for the block of `view`, such as a precommit, that this node has sent or
+    /// received. It fulfils the validator's duty, so report earlier phases with [`prevoted`](Self::prevoted).
     ///
     /// Always report this node's own votes. Report those of others only if that includes the ones that
     /// arrive after the quorum, or else the slowest validators seem absent.
     pub fn voted(&mut self, view: u64, validator: usize) {
         let Some(validator) = self.checked(validator) else { return };
-        let member = &mut self.members.all[validator];
-        member.voted |= self.views.bit(view);
-        if Some(validator) == self.members.own {
-            self.consensus.votes_sent.at(VotePhase::Generic).inc();
-        } else {
-            member.votes_received.inc();
-        }
+        self.members.all[validator].voted |= self.views.bit(view);
+        self.count_vote(validator);
+    }
+
+    /// Like [`voted`](Self::voted), for a phase before the last, such as a prevote. It shows who is left in
+    /// a halt. A validator that casts only these misses its votes.
+    pub fn prevoted(&mut self, view: u64, validator: usize) {
+        let Some(validator) = self.checked(validator) else { return };
+        self.members.all[validator].prevoted |= self.views.bit(view);
+        self.count_vote(validator);
     }
 
     /// Reports a vote to give up on `view`, such as a timeout, nullify or nil vote, that this node has sent
@@ -201,8 +205,8 @@ impl Validator {
         }
     }
 
-    /// Reports a certificate for the block of `view`, with those of its `signers` that are known. They
-    /// have voted, and nothing follows about the others.
+    /// Reports a certificate of the final votes for the block of `view`, with those of its `signers` that
+    /// are known. They have voted, and nothing follows about the others.
     pub fn certified(&mut self, view: u64, signers: impl IntoIterator<Item = usize>) {
         let bit = self.views.bit(view);
         for signer in signers {
@@ -294,6 +298,14 @@ impl Validator {
         self.probe.unregister();
         self.consensus.unregister();
         self.participation.unregister();
+    }
+
+    fn count_vote(&self, validator: usize) {
+        if Some(validator) == self.members.own {
+            self.consensus.votes_sent.at(VotePhase::Generic).inc();
+        } else {
+            self.members.all[validator].votes_received.inc();
+        }
     }
 
     /// Returns `position` if a validator has it. The first wrong one is logged.

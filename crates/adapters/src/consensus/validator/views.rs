@@ -194,7 +194,7 @@ impl Views {
             at: failed_at.unwrap_or(now),
             reason: if failed_at.is_some() { ViewChange::Timeout } else { ViewChange::NewLeader },
             suspect: if self.has_block(view, members) { next_leader } else { leader },
-            has_quorum: members.power(|it| (it.voted | it.skipped) & bit != 0).is_quorum(),
+            has_quorum: members.power(|it| (it.supported() | it.skipped) & bit != 0).is_quorum(),
         })
     }
 
@@ -208,7 +208,7 @@ impl Views {
     fn has_block(&self, view: u64, members: &Members) -> bool {
         let (View { has_proposal, is_certified, .. }, bit) =
             (self.ring[slot(view)], self.bit(view));
-        has_proposal || is_certified || members.all.iter().any(|it| it.voted & bit != 0)
+        has_proposal || is_certified || members.all.iter().any(|it| it.supported() & bit != 0)
     }
 
     fn has_succeeded(&self, view: u64, members: &Members) -> bool {
@@ -253,7 +253,7 @@ impl Views {
         let was_entered = self.ring[slot(view)].ended_at.is_some();
         let has_failed = self.has_failed(view, members);
         let votes = members.heard(|it| it.voted & bit != 0);
-        let answers = members.heard(|it| (it.voted | it.skipped) & bit != 0);
+        let answers = members.heard(|it| (it.supported() | it.skipped) & bit != 0);
         let has_votes = if has_failed { votes.exceeds_third() } else { votes.is_quorum() };
         // With a quorum of votes to skip, the others need not send theirs.
         let lacks_answers = has_failed && answers.exceeds_third() && !answers.is_quorum();
@@ -269,11 +269,12 @@ impl Views {
             (0, None)
         };
         let may_skip = has_failed && self.failed_leaders.0 <= WITHHOLDING_LEADERS;
-        self.judge_leader(view, answers.exceeds_third(), !votes.is_zero(), members);
+        let has_support = !members.heard(|it| it.supported() & bit != 0).is_zero();
+        self.judge_leader(view, answers.exceeds_third(), has_support, members);
 
         for (position, member) in members.all.iter_mut().enumerate() {
             let is_due = if member.skipped & bit == 0 {
-                has_votes || lacks_answers
+                has_votes || (lacks_answers && member.prevoted & bit == 0)
             } else {
                 has_votes && !may_skip
             };

@@ -54,6 +54,24 @@ fn misses_follow_names_through_epochs() {
 }
 
 #[test]
+fn prevotes_show_who_is_left_in_a_halt() {
+    run_isolated(|| {
+        Chain::run(small(1), |chain| {
+            let node = &mut chain.nodes[0];
+            succeed(node, 1, &[0, 1, 2, 3]);
+            node.view_began(2, 1, TIMEOUT);
+            (0..2).for_each(|id| node.prevoted(2, id));
+            chain.wait(12_000);
+            let page = chain.firing().into_iter().find(|alert| alert.is_page).expect("a page");
+            assert!(
+                page.sentence.ends_with("v2 and v3, with 40 % of the power, do not vote."),
+                "{page:?}"
+            );
+        });
+    });
+}
+
+#[test]
 fn calls_neither_lock_nor_allocate() {
     run_isolated(|| {
         Chain::run(small(1), |chain| {

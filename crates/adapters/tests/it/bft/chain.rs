@@ -17,6 +17,8 @@ pub enum Fault {
     Gone,
     StuckLoop,
     NoVotes,
+    /// It votes in an earlier phase only.
+    NoFinalVote,
     NoProposals,
     /// It takes 700 ms to store each block, and is too late to vote.
     SlowDisk,
@@ -259,6 +261,13 @@ impl Chain {
         let (view, Setup { block_ms, votes_to_all, .. }) = (self.view, &self.setup.clone());
         self.tell(|_, node| node.proposed(view));
         self.receive(Message::Proposal, &[self.leader]);
+        if let Some(voter) = self.faults.iter().position(|it| *it == Fault::NoFinalVote) {
+            self.tell(|id, node| {
+                if *votes_to_all || id == next || id == voter {
+                    node.prevoted(view, voter);
+                }
+            });
+        }
         let mut ms = block_ms * (80 + self.random.below(41)) / 100;
         if let Some(id) = self.faults.iter().position(|it| *it == Fault::SlowDisk) {
             self.nodes[id].append_began();

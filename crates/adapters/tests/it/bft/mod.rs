@@ -122,7 +122,7 @@ fn each_fault_has_its_sentence() {
     let halt = "s: validators v2 and v3, with 40 % of the power, do not vote.";
     // The visible nodes, the faulty ones, whether that pages, the cause, and a part of the sentence.
     type Case<'a> = (usize, &'a [usize], Fault, bool, &'a str, &'a str);
-    let cases: [Case<'_>; 13] = [
+    let cases: [Case<'_>; 15] = [
         (1, &[2, 3], Gone, true, "absent", halt),
         (2, &[2, 3], NoVotes, true, "absent", halt),
         (4, &[2, 3], Gone, true, "absent", halt),
@@ -137,6 +137,8 @@ fn each_fault_has_its_sentence() {
         (1, &[3], NoVotes, false, "absent", "Validator v3 does not vote"),
         (1, &[3], NoProposals, false, "absent", "Validator v3 misses its proposals"),
         (1, &[0], NoVotes, true, "unknown", "Validator v0 does not vote"),
+        (1, &[0], NoFinalVote, true, "unknown", "Validator v0 does not vote"),
+        (1, &[3], NoFinalVote, false, "absent", "Validator v3 does not vote"),
         (1, &[0], NoProposals, true, "unknown", "Validator v0 misses its proposals"),
         (1, &[0], SlowDisk, true, "disk", "ms; it does not vote."),
         (1, &[0], StuckLoop, true, "stuck_loop", "Validator v0 has a stopped loop"),
