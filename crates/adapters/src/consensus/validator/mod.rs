@@ -8,12 +8,14 @@
 mod delays;
 mod members;
 mod progress;
+mod rounds;
 mod views;
 
 use super::{Node, Probe, Requests};
 use delays::{Delays, Operation};
 use members::{Member, Members};
 use progress::Progress;
+use rounds::Rounds;
 use std::fmt::Display;
 use std::time::Duration;
 use tachometer_catalogue::hotstuff2::{
@@ -56,6 +58,7 @@ pub struct Validator {
     consensus: ConsensusMetrics,
     participation: ParticipationMetrics,
     members: Members,
+    rounds: Rounds,
     views: Views,
     progress: Progress,
     delays: Delays,
@@ -93,6 +96,7 @@ impl Validator {
             progress: Progress::new(registry, &participation),
             participation,
             members: Members::default(),
+            rounds: Rounds::default(),
             views: Views::default(),
             delays: Delays::default(),
             height: None,
@@ -152,6 +156,49 @@ impl Validator {
         self.consensus.current_view.set(view as f64);
         self.participation.own_timeout.set(self.delays.on_view(timeout).as_secs_f64());
         self.publish(now);
+    }
+
+    /// Like [`view_began`](Self::view_began), for a protocol that counts rounds from 0 within each height, as
+    /// Tendermint does. Use only one of the two. [`view_of`](Self::view_of) gives the view for the other calls.
+    ///
+    /// A round has failed if another of its height begins. An earlier round is ignored, except that an
+    /// epoch's first height may be lower.
+    ///
+    /// ```
+    /// use std::time::Duration;
+    /// use tachometer::facade::consensus::Validator;
+    ///
+    /// let mut validator = Validator::register(&tachometer::Registry::new(), "a")?;
+    /// validator.set_validators([("a", 1), ("b", 1), ("c", 1), ("d", 1)]);
+    /// let (height, round) = (500, 0);
+    /// validator.round_began(height, round, 2, Duration::from_secs(3));
+    /// let view = validator.view_of(height, round);
+    /// validator.prevoted(view, 0);
+    /// validator.voted(view, 0);
+    /// validator.committed(height);
+    /// # Ok::<(), tachometer::Error>(())
+    /// ```
+    pub fn round_began(&mut self, height: u64, round: u64, leader: usize, timeout: Duration) {
+        if let Some((last_height, last_round)) = self.rounds.current() {
+            if height < last_height && self.views.is_new_epoch() {
+                self.rounds.clear();
+            } else if (height, round) < (last_height, last_round) {
+                return;
+            } else if height == last_height
+                && round > last_round
+                && let Some(last) = self.views.get(self.rounds.view(height, last_round))
+            {
+                last.failed_at.get_or_insert(self.progress.now());
+            }
+        }
+        let view = self.rounds.enter(height, round);
+        self.view_began(view, leader, timeout);
+    }
+
+    /// Returns the view of a round, if this node calls [`round_began`](Self::round_began). The round may be a
+    /// recent one, or one that has not begun yet. The number has no meaning on other nodes.
+    pub fn view_of(&self, height: u64, round: u64) -> u64 {
+        self.rounds.view(height, round)
     }
 
     /// Reports that `view` has timed out here, or was abandoned. A view may time out repeatedly.

@@ -99,6 +99,11 @@ impl Views {
         }
     }
 
+    /// Whether the validators were set since the last view began.
+    pub fn is_new_epoch(&self) -> bool {
+        self.is_new_epoch
+    }
+
     pub fn is_idle(&self) -> bool {
         self.current.is_some_and(|view| self.ring[slot(view)].is_idle)
     }

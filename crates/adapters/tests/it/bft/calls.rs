@@ -97,6 +97,34 @@ fn calls_neither_lock_nor_allocate() {
 }
 
 #[test]
+fn rounds_fail_within_their_height_and_get_their_late_votes() {
+    run_isolated(|| {
+        Chain::run(small(1), |chain| {
+            let node = &mut chain.nodes[0];
+            for height in 100..110 {
+                // The first round of each even height has no proposal.
+                let last_round = u64::from(height % 2 == 0);
+                node.round_began(height, 0, if last_round == 1 { 3 } else { 1 }, TIMEOUT);
+                node.round_began(height, last_round, 1, TIMEOUT);
+                node.round_began(height - 1, 0, 1, TIMEOUT);
+                let (view, previous) =
+                    (node.view_of(height, last_round), node.view_of(height - 1, 1 - last_round));
+                (0..3).for_each(|id| node.voted(view, id));
+                node.voted(previous, 3);
+                node.committed(height);
+            }
+            chain.wait(2_000);
+            let snapshot = chain.engine.refresh();
+            let counts = ["view_changes", "validator_missed_votes", "validator_missed_proposals"];
+            assert_eq!(
+                counts.map(|name| snapshot.counter(&format!("hotstuff_{name}_total")).unwrap()),
+                [5, 0, 5]
+            );
+        });
+    });
+}
+
+#[test]
 fn no_order_of_calls_panics() {
     let (mut node, mut random) =
         (Validator::register(&Registry::new(), 0).unwrap(), Random::new(1));
@@ -114,6 +142,7 @@ fn no_order_of_calls_panics() {
             6 => node.committed(view),
             7 => node.tick(),
             8 => node.idle(),
+            9 => node.round_began(view, view % 3, id, TIMEOUT),
             _ => node.view_began(view, id, Duration::from_secs(view)),
         }
     }
