@@ -110,7 +110,7 @@ groups:
       description: '{{ $value }} safety violations in the last 5 minutes.'
       summary: 'Safety was violated: {{ $labels.kind }}'
   - alert: ConsensusLivenessTimeouts
-    expr: 'max without (replica) (round((hotstuff_liveness_timeouts_total unless hotstuff_liveness_timeouts_total offset 5m) or increase(hotstuff_liveness_timeouts_total[5m]))) > 10'
+    expr: 'max without (replica) (round((hotstuff_liveness_timeouts_total unless hotstuff_liveness_timeouts_total offset 5m) or increase(hotstuff_liveness_timeouts_total[5m])) unless (changes(hotstuff_liveness_timeouts_total[30s]) == 0 and hotstuff_stalled_seconds)) > 10'
     labels:
       component: consensus
       severity: critical

@@ -103,7 +103,7 @@ bundle! {
                        "HotStuffLivenessTimeouts",
                        // Drop `replica`, because the replica that timed out is not necessarily at
                        // fault.
-                       format!("max without (replica) (round({}))", increase_5m_query("hotstuff_liveness_timeouts_total")),
+                       format!("max without (replica) ({})", silence::timeouts()),
                        Bound::Above(10.0),
                    )
                    .component("consensus")

@@ -21,6 +21,16 @@ pub(super) fn stalled_commits() -> String {
     )
 }
 
+/// Counts the timeouts of five minutes. Those of a `Validator` belong to the incident that caused them, and
+/// would hold back its resolution, so they count only while they go on.
+pub(super) fn timeouts() -> String {
+    let all = "hotstuff_liveness_timeouts_total";
+    format!(
+        "round({}) unless (changes({all}[30s]) == 0 and {JUDGES_VIEWS})",
+        crate::increase_5m_query(all)
+    )
+}
+
 /// Selects the peers that sent nothing while a quarter of the peers voted repeatedly. Only votes show that,
 /// because a node that is due one peer's vote is due those of all.
 pub(super) fn silent_peers() -> String {

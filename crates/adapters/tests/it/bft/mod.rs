@@ -175,6 +175,21 @@ fn each_fault_has_its_sentence() {
 }
 
 #[test]
+fn no_alert_outlasts_a_halt_by_minutes() {
+    run_isolated(|| {
+        Chain::run(small(1), |chain| {
+            chain.run_for(2_000);
+            chain.faults[2..].fill(Fault::Gone);
+            chain.run_for(20_000);
+            assert!(chain.firing().iter().any(|it| it.name == "HotStuffLivenessTimeouts"));
+            chain.faults.fill(Fault::None);
+            chain.run_for(35_000);
+            assert_eq!(chain.firing(), []);
+        });
+    });
+}
+
+#[test]
 fn the_long_timeouts_of_dead_leaders_are_no_halt() {
     run_isolated(|| {
         Chain::run(Setup { timeout_ms: 20_000, ..setup(2, 50, 50, false, 1) }, |chain| {
