@@ -73,8 +73,8 @@ pub(super) fn unchecked(
             format!(
                 "group {nodes} (({REPLICAS} or hotstuff_own_state and raft_running == 1) unless {REPORTS})"
             ),
-            "a node does not report its requests, so errors and queues outside Raft are not checked. \
-             Wrap its handlers with Probe::requests, which records raft_requests_total.",
+            "a node does not report its requests, so errors and queues outside consensus are not checked. \
+             Wrap its handlers with Probe::requests or Validator::requests, which record raft_requests_total.",
         ),
         (
             format!(
