@@ -32,6 +32,9 @@ use tachometer_query::bound::{Bind, Inputs};
 use tachometer_query::{Labels, QueryError, STALE, Sample, Settings, Source};
 use tachometer_support::limits::DEFAULT_RECORDED_RETENTION;
 
+const AWAITS_INPUT: &str =
+    "this rule reads the result of a recording rule whose samples cannot be read yet";
+
 /// Settings for rule evaluation.
 #[derive(Clone, Debug)]
 pub struct RuleSettings {
@@ -300,6 +303,12 @@ impl Rules {
         let windows = WindowCheck { source: &overlay, settings: &settings.query, uptime, end_ms };
         hand_over(groups, windows, settings);
         let mut ending = EndingSeries::new(std::mem::take(&mut self.removed_series), groups);
+        // The outputs of the recording rules that wait for a history to load. A rule that took them for absent
+        // could fire falsely. A server fails query by query, and the other operands must then still page.
+        let mut awaited_outputs = HashSet::new();
+        let awaits = |rule: &Rule, state: &RuleState| {
+            state.is_unavailable && !rule.is_alert && !source.evaluates()
+        };
         let mut has_new_texts = false;
         let mut text_budget = TextBudget::new(groups);
 
@@ -309,9 +318,12 @@ impl Rules {
             let interval_number = Some(now_ms.div_euclid(duration_to_ms(interval).max(1)));
             // The group is not due, but failures still propagate through its rules.
             if group_state.interval_number == interval_number && interval > call_interval {
-                for rule in &group_state.group.rules {
+                for (rule, state) in group_state.group.rules.iter().zip(&group_state.rules) {
                     if reads_any(&rule.query, &failing_outputs) {
                         failing_outputs.insert(rule.common_labels());
+                    }
+                    if awaits(rule, state) {
+                        awaited_outputs.insert(rule.common_labels());
                     }
                 }
                 continue;
@@ -357,9 +369,17 @@ impl Rules {
                     windows: WindowCheck { end_ms: query_time_ms, ..windows },
                 };
                 let started = elapsed();
-                let result = text_budget.with_allowance(state, |state, allowance| {
-                    context.evaluate(rule, state, binding_inputs, binding_budget, allowance)
-                });
+                let result = if reads_any(&rule.query, &awaited_outputs) {
+                    state.is_unavailable = true;
+                    Err(AWAITS_INPUT.to_owned())
+                } else {
+                    text_budget.with_allowance(state, |state, allowance| {
+                        context.evaluate(rule, state, binding_inputs, binding_budget, allowance)
+                    })
+                };
+                if awaits(rule, state) {
+                    awaited_outputs.insert(rule.common_labels());
+                }
                 state.has_no_data = rule.is_alert && tracked.found_no_data();
                 if reads_failing || result.is_err() {
                     failing_outputs.insert(rule.common_labels());

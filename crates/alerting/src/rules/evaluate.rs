@@ -14,8 +14,8 @@ use std::collections::HashSet;
 use std::time::Duration;
 use tachometer_query::bound::{Inputs, Laziness, Outcome};
 use tachometer_query::{
-    Answer, InstantSample, Labels, METRIC_NAME, MatchOp, Matcher, Query, Sample, SharedLabel,
-    Source, clone_labels,
+    Answer, InstantSample, Labels, METRIC_NAME, MatchOp, Matcher, Query, QueryError, Sample,
+    SharedLabel, Source, clone_labels,
 };
 use tachometer_support::limits::MAX_RULE_ALERTS;
 
@@ -94,6 +94,7 @@ impl RuleContext<'_> {
             }),
             None => rule.query.instant(self.source, time_ms, settings).map(Outcome::from),
         };
+        state.is_unavailable = matches!(outcome, Err(QueryError::Unavailable { .. }));
         let outcome = outcome.map_err(|error| error.to_string())?;
         if rule.is_alert {
             let results = into_samples(outcome.into_answer())?;

@@ -16,6 +16,7 @@ mod lab;
 mod latency;
 mod life_cycle;
 mod live;
+mod loading;
 mod manager;
 mod missing;
 mod oracle;
