@@ -98,6 +98,8 @@ pub struct Record {
     pub quorum_gaps: Vec<Span>,
     /// When each node began to run outside the membership, or none did any more.
     pub outsiders: Vec<(f64, Option<usize>)>,
+    /// The node that was removed without learning of it.
+    pub unaware: Option<usize>,
     /// The clients' writes, in the order in which they ended.
     pub requests: Vec<Request>,
     /// Those of the second cluster.

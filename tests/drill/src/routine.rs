@@ -13,6 +13,8 @@ use std::time::{Duration, Instant};
 
 /// The seconds within which a change of the leader could page.
 const ELECTION_WATCH: f64 = 30.0;
+/// A removed node that has not learnt of that by then never will.
+const TIME_TO_LEARN: Duration = Duration::from_secs(2);
 
 /// Performs the plan's operation, and returns for how many more seconds to watch for alerts.
 pub fn perform(cluster: &mut Cluster<'_>, recorder: &Recorder) -> anyhow::Result<f64> {
@@ -48,7 +50,13 @@ pub fn perform(cluster: &mut Cluster<'_>, recorder: &Recorder) -> anyhow::Result
         Kind::Removal => {
             let others: Vec<u64> = voters().filter(|id| *id != cluster.id(subject)).collect();
             cluster.ask_leader(&json!({ "set_voters": others }))?;
-            recorder.set_outsider(Some(subject));
+            if learns_of_removal(cluster, subject)? {
+                recorder.set_outsider(Some(subject));
+            } else {
+                recorder.note("the node has not learnt of its removal".to_owned());
+                recorder.record().unaware = Some(subject);
+                recorder.add_truth("network", vec![subject], Answer::Aside);
+            }
             return Ok(ELECTION_WATCH);
         }
         Kind::SnapshotTransfer => {
@@ -89,6 +97,20 @@ pub fn perform(cluster: &mut Cluster<'_>, recorder: &Recorder) -> anyhow::Result
         kind => bail!("{kind} is not a routine operation"),
     }
     Ok(15.0)
+}
+
+/// Whether a removed `node` stops counting itself among the voters. The leader may stop sending to it
+/// before the change has reached it, and the node then cannot tell that from a lost quorum.
+fn learns_of_removal(cluster: &Cluster<'_>, node: usize) -> anyhow::Result<bool> {
+    let (id, start) = (json!(cluster.id(node)), Instant::now());
+    while start.elapsed() < TIME_TO_LEARN {
+        let status = cluster.ask(node, &json!("status"))?;
+        if !status["voters"].as_array().is_some_and(|voters| voters.contains(&id)) {
+            return Ok(true);
+        }
+        sleep(0.1)?;
+    }
+    Ok(false)
 }
 
 fn admit(cluster: &Cluster<'_>, recorder: &Recorder) -> anyhow::Result<()> {

@@ -161,6 +161,9 @@ impl Score {
         let mut alerts =
             Vec::from_iter(record.notifications.iter().map(|(at, alert)| (*at, alert)));
         for sample in &record.samples {
+            if record.unaware.is_some() && sample.node == record.unaware {
+                continue;
+            }
             alerts.extend(sample.view.alerts().map(|alert| (sample.at, alert)));
         }
         alerts
