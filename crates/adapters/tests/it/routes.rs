@@ -12,6 +12,7 @@ use tachometer::catalogue::canary::CanaryMetrics;
 use tachometer::catalogue::event_store::{
     ControlPlaneMetrics, EventStoreConditionMetrics, EventStoreMetrics, Validation,
 };
+use tachometer::catalogue::fleet::FleetMetrics;
 use tachometer::facade::tower::HttpLayer;
 use tachometer::rules::AlertState;
 use tachometer::{ManualClock, Monitor, Registry};
@@ -401,6 +402,21 @@ fn what_cannot_be_judged_is_unchecked() {
             assert_eq!(process.unchecked(), "");
             let _layer = layer.latency(Method::GET, "/misspelt", SECOND);
             assert!(process.unchecked().starts_with("In 1 HTTP service, a route has a latency"));
+        });
+        with_process(|process| {
+            let control = ControlPlaneMetrics::register(&process.registry).unwrap();
+            let layer = HttpLayer::control_plane(&control);
+            Call::start(&layer, Method::GET, "/").meet(Fate::Status(200));
+            assert!(process.unchecked().starts_with("In 1 control plane, no route is seen"));
+            let _layer = layer.latency(Method::GET, "/", SECOND);
+            assert_eq!(process.unchecked(), "");
+        });
+        with_process(|process| {
+            let control = ControlPlaneMetrics::register(&process.registry).unwrap();
+            FleetMetrics::register(&process.registry).unwrap().targets.set(0.0);
+            let dashboard = HttpLayer::control_plane(&control);
+            Call::start(&dashboard, Method::GET, "/").meet(Fate::Status(200));
+            assert_eq!(process.unchecked(), "");
         });
         with_process(|process| {
             let _layer = HttpLayer::new(&process.registry).unwrap();

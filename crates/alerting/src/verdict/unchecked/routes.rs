@@ -8,12 +8,15 @@ use tachometer_query::QueryError;
 /// The labels in which the series of one service differ.
 const WITHIN_SERVICE: &str = "method, route, endpoint, status, result, projection, overflow";
 
-/// The counters of all requests, each with the name of its kind of service.
-const COUNTERS: [(&str, &str); 3] = [
+/// The counters of all requests, each with the name of its kind of service. A control plane may rightly be idle.
+const COUNTERS: [(&str, &str); 2] = [
     ("http_route_outcomes_total", "HTTP service"),
     ("allsource_http_requests_total", "event store"),
-    ("allsource_control_plane_http_requests_total", "control plane"),
 ];
+
+/// A fleet counts the requests to its own dashboard in these series too.
+const CONTROL_PLANES: &str = "(allsource_control_plane_http_requests_total or allsource_control_plane_http_route_outcomes_total) \
+                              unless on (instance) fleet_targets";
 
 /// A service has a gap if it `has` some series, and `lacks` others if any are given.
 struct Gap {
@@ -58,7 +61,7 @@ const GAPS: [Gap; 10] = [
                ingests and for the routes given to HttpLayer::latency.",
     },
     Gap {
-        has: "allsource_control_plane_http_requests_total or allsource_control_plane_http_route_outcomes_total",
+        has: CONTROL_PLANES,
         lacks: Some(r#"allsource_control_plane_http_route_outcomes_total{method!="", endpoint!="", result!=""}
             or allsource_control_plane_http_requests_total{method!="", endpoint!="", status!=""}"#),
         service: "control plane",
@@ -66,17 +69,20 @@ const GAPS: [Gap; 10] = [
                with its labels method, endpoint and status, which HttpLayer::control_plane records.",
     },
     Gap {
-        has: "allsource_control_plane_http_requests_total or allsource_control_plane_http_route_outcomes_total",
-        lacks: Some("allsource_control_plane_http_route_requests_overdue"),
+        has: CONTROL_PLANES,
+        lacks: Some(r#"allsource_control_plane_http_route_requests_overdue
+            and ignoring (result) allsource_control_plane_http_route_outcomes_total{result="late"}"#),
         service: "control plane",
         text: "no route is seen to have a latency, so requests that are late or hang are not checked. \
-               State one with HttpLayer::latency, and let the scraper keep \
-               allsource_control_plane_http_route_requests_overdue.",
+               State one with HttpLayer::latency, and let the scraper keep the series \
+               allsource_control_plane_http_route_*.",
     },
     Gap {
         has: "(http_route_requests_overdue == 0 unless ignoring (result) http_route_outcomes_total > 0)
             or (allsource_http_route_requests_overdue == 0
-                unless ignoring (result) allsource_http_route_outcomes_total > 0)",
+                unless ignoring (result) allsource_http_route_outcomes_total > 0)
+            or (allsource_control_plane_http_route_requests_overdue == 0
+                unless ignoring (result) allsource_control_plane_http_route_outcomes_total > 0)",
         lacks: None,
         service: "HTTP service",
         text: "a route has a latency, but no request has counted for it. If it has clients, their hangs \
