@@ -58,13 +58,16 @@ pub(super) fn for_each_latest(
         return window.read_all(entries, |index, ends| each(index, ends.last.0, ends.last.1));
     };
 
+    // A histogram has no current value apart from its rows, all of which a full store may have dropped.
+    let accepts_histograms =
+        histograms == Histograms::Present && store.tiers()[0].oldest_time().is_some();
     let mut has_data = false;
     for (position, entry) in entries.iter().enumerate() {
         if let Some(upcoming) = entries.get(position + PREFETCH_BATCH) {
             store.series().prefetch_value(upcoming.id);
         }
         let is_float = is_float(store, entry);
-        if !is_float && histograms == Histograms::FallBack {
+        if !is_float && !accepts_histograms {
             return None;
         }
         if !entry.is_live {
