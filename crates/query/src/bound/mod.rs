@@ -225,9 +225,10 @@ impl BoundEvaluator<'_> {
         }
         let (vector, _) = self.stateless.vector_with_needs(node, needs)?;
         let nonempty_series = vector.iter().filter(|series| !series.points.is_empty());
-        let placeholder = (needs == HistogramNeeds::Presence).then_some(1.0);
-        let floats =
-            nonempty_series.clone().map(|series| series.points[0].value.as_float().or(placeholder));
+        let histogram_value = (needs == HistogramNeeds::Presence).then_some(1.0);
+        let floats = nonempty_series
+            .clone()
+            .map(|series| series.points[0].value.as_float().or(histogram_value));
         let samples = floats.zip(0..).map(|(value, index)| Some((index, value?)));
         let Some(samples) = samples.collect() else { return Ok(None) };
         let labels = nonempty_series.map(|series| &series.labels);
