@@ -5,6 +5,7 @@
 mod canary;
 mod causes;
 mod clients;
+mod held_up;
 mod loops;
 mod overload;
 mod reads;
