@@ -21,6 +21,13 @@ const REPLICAS: &str = "raft_commit_index{remainder=\"\"} unless raft_running ==
 const REPORTS: &str = "ignoring (operation, result) \
                        (raft_requests_overdue{operation=\"write\"} or raft_requests_total{operation=\"write\", result=\"error\"})";
 
+/// The nodes that have run for a while, and whose probes have seen neither a tick nor a message.
+const UNDRIVEN: &str = "raft_loop_silence_seconds{remainder=\"\"} unless raft_loop_silence_seconds >= 0 \
+                        and raft_running == 1 and raft_running offset 10s == 1 \
+                        unless raft_serving == 1 unless hotstuff_own_state \
+                        unless ignoring (peer) raft_append_entries_sent_total > 0 \
+                        unless ignoring (peer) raft_append_entries_received_total > 0";
+
 /// The metrics that the pages need from each replica, and what each shows.
 const REPLICA_INPUTS: [(&str, &str); 4] = [
     ("raft_quorum_absent_seconds", "a lost quorum"),
@@ -82,6 +89,11 @@ pub(super) fn unchecked(
             ),
             "no leader is seen to have its quorum (raft_serving). Scrape the leader. If its loop is \
              silent, Probe::always_ticks tells a stuck one from an idle one.",
+        ),
+        (
+            format!("group {nodes} ({UNDRIVEN})"),
+            "a node's probe is not driven, so its loop and its peers are not checked. Start the loop, and \
+             call tick on ProbedNode or Node. Calls through a Deref to RawNode bypass the wrapper.",
         ),
         (
             format!("group {nodes} (hotstuff_own_state < 0)"),
