@@ -77,6 +77,11 @@ impl Finding {
         Finding { node: None, cluster: replica.cluster.clone(), cause, strength, text }
     }
 
+    /// Puts the finding into words.
+    pub fn text(&self) -> String {
+        self.text.clone()
+    }
+
     pub fn subject(&self) -> Subject {
         match &self.node {
             Some(node) => Subject::Node(node.key.clone()),
