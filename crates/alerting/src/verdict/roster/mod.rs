@@ -28,6 +28,9 @@ pub(crate) struct Roster {
     pub identities: Vec<Labels>,
     /// One of those for each process and Raft ID.
     pub processes: Vec<Labels>,
+    /// The last identities of the replicas that should be there, and are not.
+    #[cfg_attr(not(feature = "notify"), allow(dead_code, reason = "only a notifier reads it"))]
+    pub absent: Vec<Labels>,
     /// The values of `cluster_labels` in each cluster.
     clusters: HashSet<Vec<String>>,
     /// The names of the labels that all series of a replica share.
@@ -81,7 +84,8 @@ impl Roster {
             ambiguity = inference.divided_chain(&roles, run)?;
         }
         let needs_memberships = inference.needs_memberships(&roles, &states);
-        Ok(Roster { ambiguity, needs_memberships, ..Roster::of(identities, roles) })
+        let absent = absent.to_vec();
+        Ok(Roster { ambiguity, needs_memberships, absent, ..Roster::of(identities, roles) })
     }
 
     /// Returns the values of the labels that identify the cluster of a series or an alert.
