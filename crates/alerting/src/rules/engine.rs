@@ -7,6 +7,7 @@ use super::evaluate::{RuleContext, RuleOutput, Samples, duration_to_ms};
 use super::file::{Group, Rule, RuleFile};
 use super::handover::hand_over;
 use super::incidents::Ledgers;
+use super::nodes::Hearing;
 use super::orphans::Orphans;
 use super::output::replace_series;
 use super::presence::reads_any;
@@ -20,10 +21,8 @@ use super::tracked_source::TrackedSource;
 use super::windows::{self, Uptime, WindowCheck};
 use crate::binding::BindingBudget;
 use crate::verdict::Verdict;
-use crate::verdict::causes::is_diagnosed;
 use crate::verdict::reader::Reading;
 use crate::verdict::roster::roles::Roles;
-use crate::verdict::unchecked::routes;
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -187,7 +186,8 @@ pub struct Rules {
     #[cfg_attr(not(feature = "notify"), allow(dead_code, reason = "only a notifier reads this"))]
     pub(crate) ledgers: Arc<Ledgers>,
     /// Limits the total memory of the rules' bindings.
-    binding_budget: BindingBudget,
+    pub(super) binding_budget: BindingBudget,
+    pub(super) hearing: Hearing,
     pub(crate) verdict: Verdict,
     /// The roles of labels that the built-in rules in `groups` have.
     pub(crate) roles: Roles,
@@ -221,6 +221,7 @@ impl Rules {
             removed_series: RemovedSeries::new(),
             ledgers: Arc::default(),
             binding_budget: BindingBudget::default(),
+            hearing: Hearing::default(),
             verdict,
             roles,
             uptime: Uptime::default(),
@@ -280,7 +281,7 @@ impl Rules {
         if is_fresh {
             self.uptime.advance_to(now_ms, call_interval);
         }
-        self.follow_roster(now_ms, source, bind);
+        self.follow_nodes(now_ms, source, bind);
         let evidence = snapshot_ms.map(|time_ms| Evidence::new(time_ms, now_ms, &self.groups));
         // Track the output series of rules that are failing, or that depend on a failing rule. A
         // rule that reads one of these series lacks input, so its alerts must not resolve.
@@ -364,6 +365,7 @@ impl Rules {
                     limit,
                     lacks_input,
                     evidence: evidence.as_ref(),
+                    hearing: group.is_from_bundle.then_some(&self.hearing),
                     is_from_bundle: group.is_from_bundle,
                     refresh,
                     windows: WindowCheck { end_ms: query_time_ms, ..windows },
@@ -423,20 +425,6 @@ impl Rules {
         recorded.write().expire(now_ms, duration_to_ms(settings.recorded_retention));
         self.check_metrics(now_ms, source);
         evaluation
-    }
-
-    /// Reloads the built-in rules if the roster has found other roles for labels.
-    fn follow_roster(&mut self, now_ms: i64, source: &dyn Source, bind: Option<&dyn Bind>) {
-        let is_reviewed = |name: &str| is_diagnosed(name) || routes::is_reviewed(name);
-        if !self.iter().any(|(group, rule, _)| group.is_from_bundle && is_reviewed(&rule.name)) {
-            return;
-        }
-        let (budget, settings) = (&mut self.binding_budget, &self.settings.query);
-        self.verdict.review(&mut Reading { source, bind, budget, now_ms, settings });
-        if self.roles != self.verdict.reader.roster.roles {
-            self.roles = self.verdict.reader.roster.roles.clone();
-            self.replace(self.files());
-        }
     }
 
     /// Returns a source that combines `source` with the recorded series, including `ALERTS` and

@@ -4,6 +4,7 @@ use super::alert::{self, Alert, AlertState, Results, StateChanges};
 use super::confirmation::Evidence;
 use super::engine::RuleSettings;
 use super::file::Rule;
+use super::nodes::Hearing;
 use super::refresh::Refresh;
 use super::rule_state::RuleState;
 use super::template::{Template, TemplateInputs};
@@ -49,6 +50,8 @@ pub(crate) struct RuleContext<'a> {
     pub(crate) refresh: Refresh,
     /// What confirms pending alerts. With `None`, time alone fires them, as in Prometheus.
     pub(crate) evidence: Option<&'a Evidence>,
+    /// What keeps a page whose nodes send no samples. With `None`, it ends as in Prometheus.
+    pub(crate) hearing: Option<&'a Hearing>,
     /// Checks the windows that end at `query_time_ms`.
     pub(crate) windows: WindowCheck<'a>,
 }
@@ -168,7 +171,7 @@ impl RuleContext<'_> {
             }
         }
 
-        let undecided = self.undecided(state, &current_alerts);
+        let undecided = self.undecided(rule, state, &current_alerts);
         let unproven = self.unproven(rule, state, &current_alerts);
         let alerts = &mut state.alerts;
         let has_cleared = |alert: &Alert| !self.lacks_input && !undecided.contains(&alert.labels);
@@ -218,11 +221,17 @@ impl RuleContext<'_> {
     }
 
     /// Returns the labels of the alerts that must not end, although they are not among `current`.
-    fn undecided(&self, state: &mut RuleState, current: &Results) -> HashSet<Labels> {
+    fn undecided(&self, rule: &Rule, state: &mut RuleState, current: &Results) -> HashSet<Labels> {
         let is_missing = |alert: &&Alert| alert.is_active() && !current.contains_key(&alert.labels);
         let missing = state.alerts.values().filter(is_missing);
         let alerts = Vec::from_iter(missing.chain(state.undecided.values()));
-        let undecided = self.windows.undecided(&state.windows, Interruption::of(state), &alerts);
+        let mut undecided =
+            self.windows.undecided(&state.windows, Interruption::of(state), &alerts);
+        if let Some(hearing) = self.hearing
+            && rule.pages()
+        {
+            undecided.extend(hearing.unheard(&alerts));
+        }
         state.undecided.retain(|labels, _| self.lacks_input || undecided.contains(labels));
         undecided
     }

@@ -19,6 +19,7 @@ pub mod limits;
 mod manager;
 mod max_age;
 mod missing_metrics;
+mod nodes;
 mod orphans;
 mod output;
 mod own_series;

@@ -8,6 +8,8 @@ use super::roster::Roster;
 use tachometer_query::syntax::{Inspect, Node};
 use tachometer_query::{Query, QueryError};
 
+/// Shorter intervals are measured as this one, in seconds.
+pub(crate) const SHORTEST_INTERVAL: f64 = 5.0;
 /// The longest interval that needs no stretching, in seconds.
 const WRITTEN_FOR: f64 = 15.0;
 /// Longer ranges search the past. They only grow as far as this one does.
@@ -26,7 +28,7 @@ pub fn is_of_diagnosis(query: &Query) -> bool {
 /// How often the nodes are scraped.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Pace {
-    /// In whole seconds, or 0 if unknown. Intervals under 5 s count as 5 s.
+    /// In whole seconds, or 0 if unknown. See also [`SHORTEST_INTERVAL`].
     pub interval: f64,
 }
 

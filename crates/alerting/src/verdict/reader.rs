@@ -166,7 +166,31 @@ impl Reader {
             self.of_review = Queries::default();
             self.reviewed_for = (roster.roles.clone(), latency);
         }
-        unchecked::all(&roster, latency, &mut |text| self.of_review.run(reading, text))
+        let run = &mut |text: &str| self.of_review.run(reading, text);
+        let mut sentences = unchecked::all(&roster, latency, run)?;
+        let ages = unchecked::late::ages(run)?;
+        if !ages.is_empty() {
+            sentences.extend(unchecked::late::sentence(&ages, self.pace(reading)?));
+        }
+        Ok(sentences)
+    }
+
+    /// Returns the time of each replica's newest sample, in Unix seconds.
+    pub fn sample_times(&mut self, reading: &mut Reading<'_>) -> Result<Samples, QueryError> {
+        self.of_all.run(reading, "timestamp(raft_commit_index)")
+    }
+
+    /// Returns how often the nodes are scraped, and measures that if it is due.
+    pub fn pace(&mut self, reading: &Reading<'_>) -> Result<Pace, QueryError> {
+        let now_ms = reading.now_ms;
+        if self.paced_ms.is_none_or(|ms| now_ms.abs_diff(ms) >= RECHECK_MS)
+            && let Some(pace) = Pace::measure(&self.roster, &mut |text| reading.run(text))?
+        {
+            self.paced_ms = Some(now_ms);
+            self.of_all.follow(pace);
+            self.of_alerting.follow(pace);
+        }
+        Ok(self.of_all.pace)
     }
 
     /// Chooses examples among the `alerts` of many groups. The [roster](Self::read_roster) must be up to date.
@@ -197,20 +221,14 @@ impl Reader {
     ) -> Result<Evidence, QueryError> {
         let now_ms = reading.now_ms;
         self.last_read_ms = now_ms;
-        if self.paced_ms.is_none_or(|ms| now_ms.abs_diff(ms) >= RECHECK_MS)
-            && let Some(pace) = Pace::measure(&self.roster, &mut |text| reading.run(text))?
-        {
-            self.paced_ms = Some(now_ms);
-            self.of_all.follow(pace);
-            self.of_alerting.follow(pace);
-        }
+        let pace = self.pace(reading)?;
         let limits = match expected_latency {
             Some(latency) => Latencies::expecting(latency),
             None => self.limits(reading)?,
         };
         let relays = Relays::new(&self.of_all.run(reading, RELAYS)?);
         let mut evidence = Evidence::new(self.roster.clone(), relays, limits);
-        evidence.pace = self.of_all.pace;
+        evidence.pace = pace;
         evidence.read_targets(&self.absent, &mut |text| self.of_all.run(reading, text))?;
         if evidence.processes.is_empty() {
             return Ok(evidence);
@@ -248,6 +266,7 @@ impl Reader {
     pub(crate) fn release_if_unused(&mut self, now_ms: i64) {
         if now_ms.abs_diff(self.last_read_ms) > LINGER_MS {
             (self.alerting, self.of_all, self.of_alerting) = Default::default();
+            self.paced_ms = None;
             self.last_read_ms = now_ms;
         }
     }

@@ -16,7 +16,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 use tachometer_query::{QueryError, Settings, Source};
 
-/// Samples that are older, in seconds, say nothing about the present.
+/// Samples that are older, in seconds, say nothing about the present, even if a relay repeats them.
 const OLDEST_SAMPLE: f64 = 120.0;
 /// The seconds in which a node that a leader has added learns that it is a member.
 const TIME_TO_JOIN: f64 = 30.0;
@@ -140,6 +140,10 @@ pub fn survey(
             doubts.insert((*doubt).to_owned());
         }
     }
+    let late = unchecked::late::sentence(&unchecked::late::ages(run)?, evidence.pace);
+    doubts.extend(late.clone());
+    let mut unchecked = unchecked::all(roster, evidence.limits.request, run)?;
+    unchecked.extend(late);
 
     let shown = merge(evidence, findings.iter().map(|(finding, _)| finding));
     let mut rows: Vec<_> =
@@ -152,7 +156,7 @@ pub fn survey(
         groups: evidence.groups.len(),
         faults: rows.into_iter().map(|(finding, group)| fault(evidence, finding, group)).collect(),
         doubts: doubts.into_iter().collect(),
-        unchecked: unchecked::all(roster, evidence.limits.request, run)?,
+        unchecked,
     })
 }
 
@@ -211,7 +215,7 @@ fn fault(evidence: &Evidence, finding: &Finding, group: Option<usize>) -> Fault 
     Fault {
         node: finding.node.as_ref().map(|node| (node.id.clone(), node.instance.clone())),
         cause: finding.cause.name,
-        text: finding.text.clone(),
+        text: finding.text(),
         cluster: cluster.map(|(name, value)| ((*name).to_owned(), value.clone())).collect(),
         evidence: facts(evidence, finding, group),
     }

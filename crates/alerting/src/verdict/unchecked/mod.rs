@@ -2,6 +2,7 @@
 
 mod ceased;
 pub(crate) mod groups;
+pub(crate) mod late;
 pub(crate) mod routes;
 
 use super::Run;

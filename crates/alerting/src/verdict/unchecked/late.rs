@@ -1,0 +1,28 @@
+//! Samples that are too old to say anything about the present. Either they arrive late, or their
+//! nodes push them and have died.
+
+use crate::verdict::pace::{Pace, SHORTEST_INTERVAL};
+use crate::verdict::{Run, Samples};
+use tachometer_query::QueryError;
+
+/// After so many scrape intervals without a sample, the shortest window has no rate.
+const LATE_INTERVALS: f64 = 3.0;
+
+/// Returns the age in seconds of the newest sample of each replica that is late at some pace.
+pub(crate) fn ages(run: Run<'_>) -> Result<Samples, QueryError> {
+    run(&format!("time() - timestamp(raft_commit_index) >= {}", LATE_INTERVALS * SHORTEST_INTERVAL))
+}
+
+/// Says so if some of the [`ages`] are late at this `pace`.
+pub(crate) fn sentence(ages: &Samples, pace: Pace) -> Option<String> {
+    let limit = LATE_INTERVALS * pace.interval;
+    let count = ages.iter().filter(|(_, age)| *age >= limit).count();
+    if count == 0 || pace.interval == 0.0 {
+        return None;
+    }
+    let noun = if count == 1 { "replica" } else { "replicas" };
+    Some(format!(
+        "The newest samples of {count} {noun} are at least {limit} s old, so the present is not \
+         checked. Check that the nodes run, their clocks, and the delay of scrapes and remote writes."
+    ))
+}
