@@ -3,10 +3,10 @@
 
 use super::chain::ChainFindings;
 use super::evidence::{Evidence, Replica};
+use super::fault::Unexplained;
 use super::finding::{Finding, Strength};
 use super::group::GroupFindings;
 use super::node;
-use super::symptom::lingering;
 use crate::verdict::roster::values;
 use tachometer_query::Labels;
 use tachometer_support::thresholds::ERROR_SHARE;
@@ -35,9 +35,7 @@ pub(super) fn explain(evidence: &Evidence, alert: &Labels) -> Option<Finding> {
     {
         return Some(finding);
     }
-    let symptom =
-        "A canary has lately not been served, although the group now has a leader with a quorum";
-    Some(lingering(leader, symptom))
+    Some(Finding::lingering(leader, Unexplained::Canary))
 }
 
 impl GroupFindings<'_> {

@@ -5,6 +5,7 @@ mod fault;
 
 use super::cause::{ABSENT, CPU, DISK, NETWORK, PAUSED, SAFETY, STATE_MACHINE, UNKNOWN};
 use super::evidence::{Evidence, Replica};
+use super::fault::NodeFault;
 use super::finding::Strength::{Gone, Recovered, Slow, Stuck};
 use super::finding::{Finding, Node, duration};
 use super::node;
@@ -51,14 +52,14 @@ impl<'a> ChainFindings<'a> {
         let violation = visible.clone().find_map(|(it, sight)| {
             let (id, kind) = (&it.id, sight.violation.as_ref()?);
             let text = format!("Safety was violated: validator {id} has proof of a {kind}.");
-            Some(Finding { strength: Gone, ..Finding::without_node(it, SAFETY, text) })
+            Some(Finding::of_chain(it, SAFETY, text).with_strength(Gone))
         });
         let round_trips = observers.iter().map(|(_, it)| it.slow_round_trip.unwrap_or_default());
         let slow_network = round_trips.reduce(f64::min).filter(|it| *it > 0.0).map(|time| {
             let time = duration(time);
             let text =
                 format!("The network is slow: a round trip to any validator takes {time} or more.");
-            Finding::without_node(any, NETWORK, text)
+            Finding::of_chain(any, NETWORK, text)
         });
         let mut found = ChainFindings {
             evidence,
@@ -78,10 +79,8 @@ impl<'a> ChainFindings<'a> {
 
         for process in evidence.processes.values().filter(|it| it.is_absent() && it.may_know(any)) {
             for id in &process.ids {
-                if let Some((node, verdict)) =
-                    node::judge_process(evidence, process, Some((any, id)))
-                {
-                    let fault = Fault { node, reason: Reason::OfNode(verdict), symptom: None };
+                if let Some((node, own)) = node::judge_process(evidence, process, Some((any, id))) {
+                    let fault = Fault { node, reason: Reason::OfNode(own), symptom: None };
                     found.faults.insert(id.as_str(), fault);
                 }
             }
@@ -114,7 +113,7 @@ impl<'a> ChainFindings<'a> {
             && self.observers.len() == 1
             && let Some(how) = self.evidence.process_of(replica).and_then(node::starvation)
         {
-            return Some(Reason::Starved(how));
+            return Some(Reason::OfNode(NodeFault::Starved(how)));
         }
         reason
     }
@@ -313,7 +312,7 @@ impl<'a> ChainFindings<'a> {
         let own = self.faulty.get(&*origin.id).filter(|_| self.observers.len() == 1);
         self.halt.as_ref().or(own).or(self.slow_network.as_ref()).cloned().unwrap_or_else(|| {
             let text = "Requests fail or are late although the chain has not halted, and the evidence does not show why.";
-            Finding::without_node(origin, UNKNOWN, text.to_owned())
+            Finding::of_chain(origin, UNKNOWN, text.to_owned())
         })
     }
 

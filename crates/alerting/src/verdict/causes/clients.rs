@@ -1,11 +1,12 @@
 //! Explains why the clients of a group suffer, by the symptom that their requests show.
 
-use super::cause::{DISK, DOWN, RESTARTS, STATE_MACHINE, UNKNOWN};
+use super::cause::{DISK, DOWN, RESTARTS, STATE_MACHINE};
 use super::evidence::Replica;
+use super::fault::{Harm, Unexplained};
+use super::finding::Finding;
 use super::finding::Strength::{Slow, Undecided};
-use super::finding::{Finding, duration, percent};
 use super::group::GroupFindings;
-use super::symptom::{Symptom, lingering};
+use super::symptom::Symptom;
 use tachometer_support::thresholds::ERROR_SHARE;
 
 impl GroupFindings<'_> {
@@ -37,7 +38,7 @@ impl GroupFindings<'_> {
                 is_steady && finding.strength == Undecided && finding.node.is_none()
             };
             return (of_group.filter(|finding| !is_tolerated(finding) && !is_vague(finding)))
-                .or_else(|| Some(lingering(leader, "Requests have lately failed or been late")));
+                .or_else(|| Some(Finding::lingering(leader, Unexplained::PastRequests)));
         }
         // The group tolerates the faults of its other nodes, once the election that they cost is over and
         // no request still waits for the old leader.
@@ -48,17 +49,17 @@ impl GroupFindings<'_> {
         if let Some(finding) = suspects.find(|it| it.strength != Undecided && !self.is_slight(it)) {
             return Some(finding.clone());
         }
+        if let Some(stalls) = self.stalls_of_all(leader) {
+            return Some(stalls);
+        }
         let worst = |of: fn(&Replica) -> f64| affected.iter().map(|it| of(it)).fold(0.0, f64::max);
-        let effect = match failing.is_empty() {
-            true => format!("takes {} or more for some of", duration(worst(|it| it.late_requests))),
-            false => format!("fails up to {} of", percent(worst(|it| it.failed_requests))),
+        let harm = if failing.is_empty() {
+            Harm::Late(worst(|replica| replica.late_requests))
+        } else {
+            Harm::Fail { share: worst(|replica| replica.failed_requests) }
         };
-        let text = format!(
-            "The application {effect} its writes or reads on {} {}, although the group has a leader with a quorum, and the evidence does not show why.",
-            if affected.len() == 1 { "node" } else { "nodes" },
-            Vec::from_iter(affected.iter().map(|it| &*it.id)).join(", "),
-        );
-        Some(Finding::without_node(leader, UNKNOWN, text))
+        let nodes = affected.iter().map(|replica| replica.id.clone()).collect();
+        Some(Finding::unexplained(leader, Unexplained::Requests { nodes, harm }))
     }
 
     /// Storage that is only slower than that of its peers makes no request fail or late.

@@ -18,6 +18,8 @@ pub(crate) const LONG_ABSENCE: f64 = 10.0;
 pub(crate) const TIME_TO_SHOW: f64 = 2.0;
 /// The seconds after which a history repeats the samples of a scrape with a later time.
 const REPEATED_AFTER: f64 = 240.0;
+/// The share of a slow write that one operation must take to account for it.
+const STALL_SHARE: f64 = 0.5;
 
 /// One replica whose series are visible. A value is 0 if it is negligible or unknown.
 #[derive(Debug, Default)]
@@ -88,10 +90,7 @@ pub(crate) struct Replica {
     pub slow_turn_share: f64,
     pub appends: Operations,
     pub applies: Operations,
-    /// The work of its state machine, if slow batches keep that busy.
-    pub batches: Work,
-    /// The same for the last minute without a slow batch, if that was recent.
-    pub earlier_batches: Work,
+    pub batches: Batches,
     /// Whether it appends or applies without reporting that, so that its storage may be slow.
     pub has_unseen_work: bool,
     /// The snapshots that it has failed to send in the last minute.
@@ -129,11 +128,28 @@ pub(crate) struct Operations {
     pub share: f64,
 }
 
-/// What a state machine gets done.
+/// The load on a replica's state machine. It is read only if some replica has long applies.
+#[derive(Debug, Default)]
+pub(crate) struct Batches {
+    /// Whether their 99th percentile exceeds its limit.
+    pub are_slow: bool,
+    /// Whether they fill much of the time.
+    pub are_busy: bool,
+    /// The entries that it applies, if either of those holds.
+    pub entries: Work,
+    /// The writes per second that succeed on this replica, and those that fail.
+    pub writes: f64,
+    pub failed_writes: f64,
+    /// The entries and the successful writes in the last minute without a slow batch, if that was recent.
+    pub earlier_entries: Work,
+    pub earlier_writes: f64,
+}
+
+/// How many entries or writes a state machine applies per second, and the time that each takes.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Work {
-    pub entries_per_second: f64,
-    pub time_per_entry: f64,
+    pub rate: f64,
+    pub time_each: f64,
 }
 
 /// The recent writes or reads of a replica.
@@ -289,8 +305,11 @@ impl Replica {
 
     /// Returns the stage of an unusually long append or apply that accounts for its slow or failed writes.
     pub fn stall(&self) -> Option<&'static str> {
-        let least =
-            if self.writes.slow > 0.0 { SILENCE.min(self.writes.slow / 2.0) } else { SILENCE };
+        let least = if self.writes.slow > 0.0 {
+            SILENCE.min(STALL_SHARE * self.writes.slow)
+        } else {
+            SILENCE
+        };
         let all = [("log_write", &self.appends), ("apply", &self.applies)].into_iter();
         let stalls = all.filter(|(_, it)| it.longest > least.max(PEER_RATIO * it.median));
         stalls.max_by(|a, b| a.1.longest.total_cmp(&b.1.longest)).map(|(stage, _)| stage)

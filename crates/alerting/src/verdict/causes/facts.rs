@@ -45,12 +45,8 @@ fn main_stage(requests: &str, slow: f64, stages: &BTreeMap<String, f64>) -> Opti
 }
 
 fn work(verb: &str, work: Work) -> Option<String> {
-    fact(work.time_per_entry, |time| {
-        format!(
-            "{verb} {:.0} entries per second at {} each",
-            work.entries_per_second,
-            duration(time)
-        )
+    fact(work.time_each, |time| {
+        format!("{verb} {:.0} entries per second at {} each", work.rate, duration(time))
     })
 }
 
@@ -87,8 +83,8 @@ fn of_replica(replica: &Replica, pace: Pace) -> Vec<String> {
         fact(replica.appends.longest, |time| format!("longest append {}", duration(time))),
         operations("apply", &replica.applies),
         fact(replica.applies.longest, |time| format!("longest apply {}", duration(time))),
-        work("applies", replica.batches),
-        work("earlier applied", replica.earlier_batches),
+        work("applies", replica.batches.entries),
+        work("earlier applied", replica.batches.earlier_entries),
         fact(replica.writes.slow, |time| format!("p99 of writes {}", duration(time))),
         fact(replica.writes.error_share, |share| format!("{} of writes fail", percent(share))),
         main_stage("the slowest writes", replica.writes.slow, &replica.slow_stages),

@@ -2,7 +2,9 @@
 
 use super::cause::{FaultCause, UNKNOWN};
 use super::evidence::{Evidence, Replica};
+use super::fault::{GroupFault, NodeFault, Unexplained};
 use std::collections::{BTreeMap, HashMap};
+use std::fmt::Display;
 
 /// How much a finding explains, in ascending order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -14,9 +16,6 @@ pub(crate) enum Strength {
     Stuck,
     Gone,
 }
-
-/// A cause, its strength, and the rest of a sentence that begins with a node's name.
-pub(crate) type Verdict = (FaultCause, Strength, String);
 
 /// A faulty node.
 #[derive(Clone, Debug)]
@@ -36,7 +35,20 @@ pub(crate) struct Finding {
     pub cluster: Vec<String>,
     pub cause: FaultCause,
     pub strength: Strength,
-    pub text: String,
+    statement: Statement,
+}
+
+/// What a finding says.
+#[derive(Clone, Debug)]
+enum Statement {
+    Node(Node, NodeFault),
+    Group(GroupFault),
+    AllNodes {
+        count: usize,
+        example: Box<Finding>,
+    },
+    /// A [chain](super::chain) words its own faults, once it has weighed them.
+    Chain(String),
 }
 
 impl Node {
@@ -49,17 +61,32 @@ impl Node {
         Node::new(evidence, &replica.cluster, &replica.id, &replica.instance)
     }
 
-    pub fn finding(self, verdict: Verdict) -> Finding {
-        self.finding_as("Node", verdict)
+    pub fn finding(self, fault: NodeFault) -> Finding {
+        Finding {
+            node: Some(self.clone()),
+            cluster: self.cluster.clone(),
+            cause: fault.cause(),
+            strength: fault.strength(),
+            statement: Statement::Node(self, fault),
+        }
     }
 
-    /// Returns a finding whose sentence begins with `noun`.
-    pub fn finding_as(self, noun: &str, (cause, strength, predicate): Verdict) -> Finding {
-        let text = match &*self.instance {
+    /// `predicate` is the rest of a sentence that begins with the validator's name.
+    pub fn validator_finding(
+        self,
+        cause: FaultCause,
+        strength: Strength,
+        predicate: &str,
+    ) -> Finding {
+        let statement = Statement::Chain(self.sentence("Validator", &predicate));
+        Finding { cluster: self.cluster.clone(), node: Some(self), cause, strength, statement }
+    }
+
+    fn sentence(&self, noun: &str, predicate: &dyn Display) -> String {
+        match &*self.instance {
             "" => format!("{noun} {} {predicate}.", self.id),
             instance => format!("{noun} {} ({instance}) {predicate}.", self.id),
-        };
-        Finding { cluster: self.cluster.clone(), node: Some(self), cause, strength, text }
+        }
     }
 }
 
@@ -72,14 +99,48 @@ pub(crate) enum Subject {
 
 impl Finding {
     /// Returns a finding that blames no single node of the cluster of `replica`.
-    pub fn without_node(replica: &Replica, cause: FaultCause, text: String) -> Finding {
+    fn without_node(replica: &Replica, cause: FaultCause, statement: Statement) -> Finding {
         let strength = Strength::Slow;
-        Finding { node: None, cluster: replica.cluster.clone(), cause, strength, text }
+        Finding { node: None, cluster: replica.cluster.clone(), cause, strength, statement }
+    }
+
+    pub fn of_group(replica: &Replica, fault: GroupFault) -> Finding {
+        Finding::without_node(replica, fault.cause(), Statement::Group(fault))
+    }
+
+    pub fn of_chain(replica: &Replica, cause: FaultCause, text: String) -> Finding {
+        Finding::without_node(replica, cause, Statement::Chain(text))
+    }
+
+    pub fn unexplained(replica: &Replica, known: Unexplained) -> Finding {
+        Finding::of_group(replica, GroupFault::Unexplained(known))
+    }
+
+    /// Like [`Self::unexplained`], for an alert that may have outlasted its cause. Any other finding says more.
+    pub fn lingering(replica: &Replica, known: Unexplained) -> Finding {
+        Finding::unexplained(replica, known).with_strength(Strength::Undecided)
+    }
+
+    pub fn with_strength(self, strength: Strength) -> Finding {
+        Finding { strength, ..self }
     }
 
     /// Puts the finding into words.
     pub fn text(&self) -> String {
-        self.text.clone()
+        match &self.statement {
+            Statement::Node(node, fault) => node.sentence("Node", fault),
+            Statement::Group(fault) => fault.to_string(),
+            Statement::Chain(text) => text.clone(),
+            Statement::AllNodes { count, example } => {
+                let has_passed = example.strength == Strength::Recovered;
+                let predicate = if has_passed { "have just recovered" } else { self.cause.of_all };
+                let example = match &example.statement {
+                    Statement::Node(node, fault) => node.sentence("node", fault),
+                    _ => example.text(),
+                };
+                format!("All {count} nodes {predicate}. For example, {example}")
+            }
+        }
     }
 
     pub fn subject(&self) -> Subject {
@@ -136,12 +197,10 @@ pub(crate) fn merge<'a>(
             !evidence.roster.may_have_replicas(cluster)
         };
         if is_complete && nodes.len() > 1 && nodes.values().all(is_same) {
-            let example = first.text.replacen("Node", "node", 1);
-            let has_passed = first.strength == Strength::Recovered;
-            let predicate = if has_passed { "have just recovered" } else { first.cause.of_all };
-            let text = format!("All {} nodes {predicate}. For example, {example}", nodes.len());
+            let statement =
+                Statement::AllNodes { count: nodes.len(), example: Box::new(first.clone()) };
             let strength = first.strength.max(Strength::Recovered);
-            let finding = Finding { node: None, strength, text, ..first.clone() };
+            let finding = Finding { node: None, strength, statement, ..first.clone() };
             let subjects = nodes.into_keys().map(Subject::Node).chain([finding.subject()]);
             of_all.extend(subjects.map(|subject| (subject, finding.clone())));
         }

@@ -1,13 +1,10 @@
 //! Compares the members that a group's nodes know with the nodes that are there.
 
-use super::cause::{DOWN, SPLIT_BRAIN, UNKNOWN};
 use super::evidence::{Replica, ScrapeFailure, TIME_TO_SHOW};
+use super::fault::{GroupFault, NodeFault};
 use super::finding::{Finding, Node, Strength};
 use super::group::GroupFindings;
 use std::collections::BTreeSet;
-
-/// The most targets that a sentence lists.
-const MAX_TARGETS: usize = 5;
 
 impl GroupFindings<'_> {
     /// Explains a lost quorum by the targets that have been down ever since a fleet started.
@@ -24,17 +21,12 @@ impl GroupFindings<'_> {
             return None;
         }
         let all_refuse = targets.values().all(|it| *it == ScrapeFailure::Refused);
-        // Any further target may be another service, and then so may each of them.
-        let cause = if all_refuse && targets.len() == unseen.len() { DOWN } else { UNKNOWN };
-        let names: Vec<_> = targets.keys().map(String::as_str).take(MAX_TARGETS).collect();
-        let text = format!(
-            "The group has no quorum: it has members that are not visible ({}), and targets whose Raft IDs are not known {} ({}{}).",
-            Vec::from_iter(unseen).join(", "),
-            if all_refuse { "refuse connections" } else { "cannot be scraped" },
-            names.join(", "),
-            if targets.len() > names.len() { " and others" } else { "" },
-        );
-        Some(Finding::without_node(origin, cause, text))
+        let fault = GroupFault::UnseenMembers {
+            members: unseen.into_iter().map(str::to_owned).collect(),
+            targets: targets.keys().cloned().collect(),
+            all_refuse,
+        };
+        Some(Finding::of_group(origin, fault))
     }
 
     /// Finds the members that serve another membership, while their leader serves and waits for them.
@@ -48,12 +40,8 @@ impl GroupFindings<'_> {
             });
             let lists_all = (1.0..=rival.followers.len() as f64 + 1.0).contains(&rival.voters);
             if is_missed && lists_all && !rival.followers.contains_key(&leader.id) {
-                let predicate = format!(
-                    "leads another membership, without node {}, which leads too and counts it as a member: both accept writes",
-                    leader.id
-                );
-                let verdict = (SPLIT_BRAIN, Strength::Gone, predicate);
-                self.faulty.insert(&rival.id, Node::of(self.evidence, rival).finding(verdict));
+                let fault = NodeFault::LeadsAnotherMembership { leader: leader.id.clone() };
+                self.faulty.insert(&rival.id, Node::of(self.evidence, rival).finding(fault));
                 // The terms of different memberships cannot be compared.
                 self.serving = Some(leader);
             }

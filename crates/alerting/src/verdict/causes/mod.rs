@@ -7,8 +7,8 @@
 //! 1. [`node`] finds what each node shows about itself, and [`group`] weighs what the nodes report
 //!    about each other, or [`chain`] if they are BFT validators. They state a [`cause`] only with evidence for it.
 //! 2. [`symptom`] chooses the [`finding`] that explains each alert.
-//! 3. The findings are attached to the alerts as annotations. The dashboard, the health report,
-//!    `tacho top` and notifications all read those, so they agree with each other.
+//! 3. Each finding's [`fault`] is put into words, and attached to its alerts as annotations. The dashboard,
+//!    the health report, `tacho top` and notifications all read those, so they agree with each other.
 //!
 //! [`mod@write`] explains one slow write.
 
@@ -19,8 +19,11 @@ pub(super) mod chain;
 mod clients;
 pub(super) mod evidence;
 pub(super) mod facts;
+mod fault;
 pub(super) mod finding;
 pub(super) mod group;
+mod held_up;
+mod links;
 mod membership;
 pub(super) mod node;
 mod overload;
@@ -165,16 +168,14 @@ pub(super) fn annotate(
         let evidence = reader.read(reading, examples.iter().copied(), places.is_some(), None)?;
         Ok((diagnose(&evidence, &examples), places.unwrap_or_default()))
     });
-    let (mut findings, places) = read.inspect_err(|error| {
+    let (findings, places) = read.inspect_err(|error| {
         for (_, texts) in alerts.iter_mut().filter(|(alert, _)| is_of_nodes(alert)) {
             **texts = with_error(texts, error);
         }
     })?;
 
-    for finding in findings.values_mut().filter(|it| reader.lacks_series && it.cause == UNKNOWN) {
-        finding.text += LACKS_SERIES;
-    }
-    let explanation = |alert| findings.get(alert).map(|finding| Explanation::new(alert, finding));
+    let explanation =
+        |alert| Some(Explanation::new(alert, findings.get(alert)?, reader.lacks_series));
     let mut of_kinds = HashMap::with_hasher(foldhash::fast::RandomState::default());
     for (alert, place) in labels.iter().zip(&places).filter(|(_, place)| place.is_example) {
         let own = explanation(alert);
@@ -223,11 +224,13 @@ struct Explanation {
 }
 
 impl Explanation {
-    fn new(alert: &Labels, finding: &Finding) -> Explanation {
+    fn new(alert: &Labels, finding: &Finding, lacks_series: bool) -> Explanation {
         let (node, instance) =
             finding.node.as_ref().map_or(("", ""), |node| (&node.id, &node.instance));
         let cause = is_diagnosed(name_of(alert)).then_some(finding.cause);
-        let texts = [&*finding.text, finding.cause.name, node, instance];
+        let note = if lacks_series && finding.cause == UNKNOWN { LACKS_SERIES } else { "" };
+        let text = finding.text() + note;
+        let texts = [&*text, finding.cause.name, node, instance];
         let advice = cause.and_then(|cause| Some(("action", cause.advice?)));
         let pairs = [TEXT, CAUSE, NODE, INSTANCE].into_iter().zip(texts).chain(advice);
         Explanation {

@@ -3,10 +3,9 @@
 //! Each check holds the evidence for one cause. The first check that finds something decides, so a
 //! fault comes before those that it can mimic.
 
-use super::cause::{CPU, DISK, DOWN, PAUSED, RESTARTS, STATE_MACHINE, STUCK_LOOP, UNKNOWN};
 use super::evidence::{Evidence, Operations, Process, Replica, ScrapeFailure, mean};
-use super::finding::Strength::{Gone, Recovered, Slow, Stuck, Undecided, Unreachable};
-use super::finding::{Finding, Node, Verdict, duration, percent};
+use super::fault::{NodeFault, Starvation, Storage};
+use super::finding::{Finding, Node, Strength};
 use super::queries::FREQUENT_SHARE;
 use tachometer_support::thresholds::{
     AWAITED_SHARE, PAUSED_SHARE, PEER_RATIO, STARVED_SHARE, WAITED_SHARE,
@@ -16,12 +15,24 @@ use tachometer_support::thresholds::{
 const LONGEST_SNAPSHOT_BUILD: f64 = 30.0;
 /// The most seconds for which a lack of CPU time holds up one operation of a process that still runs.
 const LONGEST_STARVATION: f64 = 30.0;
+/// A process that has been down for this many seconds has stopped restarting.
+const LONGEST_RESTART: f64 = 30.0;
+/// Waits for a CPU explain pauses if they are this many times as long as those, and as the usual waits.
+const WAIT_RATIO: f64 = 2.0;
+/// Durations that differ by less than this factor may be those of the same turns of a loop.
+const ALIKE_RATIO: f64 = 2.0;
+/// An operation does not explain late commits that take this many times as long.
+const COMMIT_RATIO: f64 = 2.0 * PEER_RATIO;
+const MINUTE: f64 = 60.0;
 
-const NOT_RUNNING: &str = "is down: its process is running, but its Raft node is not";
+// The values of `raft_failure_cause`.
+const NO_FAILURE: u8 = 0;
+const DISK_FAILURE: u8 = 1;
+const STATE_MACHINE_FAILURE: u8 = 2;
 
 enum Check {
-    Process(fn(&Evidence, &Process) -> Option<Verdict>),
-    Replica(fn(&Evidence, &Replica) -> Option<Verdict>),
+    Process(fn(&Evidence, &Process) -> Option<NodeFault>),
+    Replica(fn(&Evidence, &Replica) -> Option<NodeFault>),
 }
 
 const CHECKS: [Check; 14] = [
@@ -48,8 +59,8 @@ pub(crate) fn of_replica(evidence: &Evidence, replica: &Replica) -> Option<Findi
     Some(Node::of(evidence, replica).finding(judge_replica(evidence, replica)?))
 }
 
-/// Like [`of_replica`], for a caller that completes the sentence.
-pub(super) fn judge_replica(evidence: &Evidence, replica: &Replica) -> Option<Verdict> {
+/// Like [`of_replica`], for a caller that makes its own finding.
+pub(super) fn judge_replica(evidence: &Evidence, replica: &Replica) -> Option<NodeFault> {
     let process = evidence.process_of(replica);
     // The series of a process outlast its first failed scrapes.
     let lost = process.and_then(|process| cannot_be_scraped(evidence, process, &replica.id));
@@ -59,8 +70,8 @@ pub(super) fn judge_replica(evidence: &Evidence, replica: &Replica) -> Option<Ve
             Check::Replica(check) => check(evidence, replica),
         })
     };
-    match lost {
-        Some((_, Undecided, _)) => own().or(lost),
+    match &lost {
+        Some(fault) if fault.strength() == Strength::Undecided => own().or(lost),
         _ => lost.or_else(own),
     }
 }
@@ -72,21 +83,21 @@ pub(crate) fn of_process(
     process: &Process,
     member: Option<(&Replica, &str)>,
 ) -> Option<Finding> {
-    let (node, verdict) = judge_process(evidence, process, member)?;
-    Some(node.finding(verdict))
+    let (node, fault) = judge_process(evidence, process, member)?;
+    Some(node.finding(fault))
 }
 
-/// Like [`of_process`], for a caller that completes the sentence.
+/// Like [`of_process`], for a caller that makes its own finding.
 pub(super) fn judge_process(
     evidence: &Evidence,
     process: &Process,
     member: Option<(&Replica, &str)>,
-) -> Option<(Node, Verdict)> {
+) -> Option<(Node, NodeFault)> {
     let (cluster, id) = match member {
         Some((peer, id)) => (&peer.cluster, id),
         None => (&process.cluster, process.ids.first()?.as_str()),
     };
-    let verdict = cannot_be_scraped(evidence, process, id).or_else(|| {
+    let fault = cannot_be_scraped(evidence, process, id).or_else(|| {
         CHECKS.iter().find_map(|check| match check {
             Check::Process(check) => check(evidence, process),
             Check::Replica(_) => None,
@@ -96,12 +107,12 @@ pub(super) fn judge_process(
     let key = Node::new(evidence, &process.cluster, id, &process.instance).key;
     let mut node = Node::new(evidence, cluster, id, &process.instance);
     node.key = key;
-    Some((node, verdict))
+    Some((node, fault))
 }
 
-fn cannot_be_scraped(evidence: &Evidence, process: &Process, id: &str) -> Option<Verdict> {
+fn cannot_be_scraped(evidence: &Evidence, process: &Process, id: &str) -> Option<NodeFault> {
     if process.lacks_node && !process.keeps_restarting() {
-        return Some((DOWN, Gone, NOT_RUNNING.to_owned()));
+        return Some(NodeFault::NotRunning);
     }
     let failure = process.failure?;
     let is_noticed = |other: &Replica| {
@@ -117,60 +128,35 @@ fn cannot_be_scraped(evidence: &Evidence, process: &Process, id: &str) -> Option
             && !evidence.is_lost(other)
             && !evidence.members(other.group).any(is_own)
     };
-    // Only a fleet says how old its last scrape is.
-    let unscraped = match process.age {
-        0.0 => "cannot be scraped".to_owned(),
-        age => format!("has not been scraped for {}", duration(age)),
+    let age = process.age;
+    let reason = match failure {
+        ScrapeFailure::Refused if age < LONGEST_RESTART => keeps_restarting(evidence, process),
+        ScrapeFailure::Refused => None,
+        ScrapeFailure::NoResponse | ScrapeFailure::Other => is_starved(evidence, process),
     };
-    // A node that stays down has stopped restarting.
-    let restarts = keeps_restarting(evidence, process).filter(|_| process.age < 30.0);
-    Some(match failure {
-        ScrapeFailure::Refused if restarts.is_some() => restarts?,
-        ScrapeFailure::NoResponse | ScrapeFailure::Other
-            if is_starved(evidence, process).is_some() =>
-        {
-            is_starved(evidence, process)?
-        }
-        _ if evidence.replicas.iter().any(is_noticed) => {
-            (UNKNOWN, Undecided, format!("{unscraped}, but its peers have not missed it"))
-        }
-        ScrapeFailure::Refused => {
-            (DOWN, Gone, format!("is down: it refuses connections, and {unscraped}"))
-        }
-        ScrapeFailure::NoResponse => {
-            (PAUSED, Gone, format!("is paused: it accepts connections, but {unscraped}"))
-        }
-        ScrapeFailure::Other => (
-            UNKNOWN,
-            Unreachable,
-            format!(
-                "{unscraped}, and the evidence does not show whether it is down, paused or cut off"
-            ),
-        ),
-    })
+    if reason.is_some() {
+        reason
+    } else if evidence.replicas.iter().any(is_noticed) {
+        Some(NodeFault::UnscrapedButHeard { age })
+    } else {
+        Some(NodeFault::Unscraped { failure, age })
+    }
 }
 
-fn has_stopped(evidence: &Evidence, replica: &Replica) -> Option<Verdict> {
+fn has_stopped(evidence: &Evidence, replica: &Replica) -> Option<NodeFault> {
     // A scrape can come between the start of a process and that of its node.
     let restarting = evidence.process_of(replica).filter(|process| process.keeps_restarting());
-    let (cause, predicate) = match replica.failure {
-        0 if !replica.is_stopped || evidence.is_removed(replica.group) => return None,
-        0 if restarting.is_some() => return keeps_restarting(evidence, restarting?),
-        // Groups come and go, so any other fault of the node says more.
-        0 if replica.runs_elsewhere => {
-            let predicate = "has stopped in at least one of its groups, and runs in others";
-            return Some((DOWN, Undecided, predicate.to_owned()));
-        }
-        0 => (DOWN, NOT_RUNNING),
-        1 if !replica.is_stopped => (DISK, "refuses writes because its group has run out of space"),
-        1 => (DISK, "has stopped because its disk failed or is full"),
-        2 if !replica.is_stopped => {
-            (STATE_MACHINE, "refuses writes because its group has found corrupt data")
-        }
-        2 => (STATE_MACHINE, "has stopped after an error in its state machine"),
-        _ => (UNKNOWN, "has stopped after a fatal error, whose cause only its log shows"),
-    };
-    Some((cause, Gone, predicate.to_owned()))
+    match replica.failure {
+        NO_FAILURE if !replica.is_stopped || evidence.is_removed(replica.group) => None,
+        NO_FAILURE if restarting.is_some() => keeps_restarting(evidence, restarting?),
+        NO_FAILURE if replica.runs_elsewhere => Some(NodeFault::StoppedInSomeGroups),
+        NO_FAILURE => Some(NodeFault::NotRunning),
+        DISK_FAILURE if replica.is_stopped => Some(NodeFault::DiskFailed),
+        DISK_FAILURE => Some(NodeFault::OutOfSpace),
+        STATE_MACHINE_FAILURE if replica.is_stopped => Some(NodeFault::StateMachineFailed),
+        STATE_MACHINE_FAILURE => Some(NodeFault::CorruptData),
+        _ => Some(NodeFault::FatalError),
+    }
 }
 
 /// The kernel sums the throttled time over the CPUs, so it is compared with the CPUs in use.
@@ -179,24 +165,22 @@ fn is_throttled(process: &Process) -> bool {
 }
 
 /// Finds a hang in a starved process that has lasted too long for the starvation to explain it.
-fn hangs_while_starved(evidence: &Evidence, replica: &Replica) -> Option<Verdict> {
+fn hangs_while_starved(evidence: &Evidence, replica: &Replica) -> Option<NodeFault> {
     let process = evidence.process_of(replica).filter(|it| is_starved(evidence, it).is_some())?;
     let ages = ["log_write", "apply"].into_iter().filter_map(|it| replica.stalled.get(it).copied());
-    let age = ages.fold(replica.loop_stalled, f64::max) - 60.0 * process.paused_in_minute;
-    let hang = has_stuck_loop(evidence, replica).or_else(|| has_stuck_operation(evidence, replica));
-    hang.filter(|_| age > LONGEST_STARVATION)
+    let age = ages.fold(replica.loop_stalled, f64::max) - MINUTE * process.paused_in_minute;
+    if age <= LONGEST_STARVATION {
+        return None;
+    }
+    has_stuck_loop(evidence, replica).or_else(|| has_stuck_operation(evidence, replica))
 }
 
 /// Returns how a process is kept from the CPUs, whatever its peers get.
-pub(crate) fn starvation(process: &Process) -> Option<String> {
+pub(crate) fn starvation(process: &Process) -> Option<Starvation> {
     if is_throttled(process) {
-        Some(format!(
-            "its CPU limit holds its threads back for {} per second",
-            duration(process.throttled)
-        ))
+        Some(Starvation::Throttled(process.throttled))
     } else if process.cpu_wait > STARVED_SHARE.max(process.cpu) {
-        let (waiting, running) = (duration(process.cpu_wait), duration(process.cpu));
-        Some(format!("in each second, its threads wait {waiting} for a CPU and run for {running}"))
+        Some(Starvation::Waits { waiting: process.cpu_wait, running: process.cpu })
     } else {
         None
     }
@@ -212,160 +196,103 @@ fn usual(evidence: &Evidence, process: &Process, value: fn(&Process) -> f64) -> 
     mean(evidence.processes.values().filter(is_peer).map(value))
 }
 
-fn is_starved(evidence: &Evidence, process: &Process) -> Option<Verdict> {
+/// A peer that is paused too does not show that its `wait` for a CPU is harmless.
+fn harmless_wait(wait: f64, paused: f64) -> f64 {
+    if paused > PAUSED_SHARE { 0.0 } else { wait }
+}
+
+fn is_starved(evidence: &Evidence, process: &Process) -> Option<NodeFault> {
     let how = starvation(process)?;
     // On a busy machine, all threads wait a little. That matters only if it pauses them.
-    let usual = usual(evidence, process, |other| other.cpu_wait);
-    let stands_out = usual.is_some_and(|usual| process.cpu_wait > PEER_RATIO * usual);
+    let of_peers = usual(evidence, process, |other| other.cpu_wait);
+    let stands_out = of_peers.is_some_and(|usual| process.cpu_wait > PEER_RATIO * usual);
     // A process that is stopped does not wait for a CPU.
+    let harmless = usual(evidence, process, |other| harmless_wait(other.cpu_wait, other.paused));
     let explains_pauses = process.paused > PAUSED_SHARE
-        && process.cpu_wait > 2.0 * process.paused.max(usual.unwrap_or_default());
-    (is_throttled(process) || stands_out || explains_pauses)
-        .then(|| (CPU, Slow, format!("is starved of CPU: {how}")))
+        && process.cpu_wait > WAIT_RATIO * process.paused.max(harmless.unwrap_or_default());
+    (is_throttled(process) || stands_out || explains_pauses).then_some(NodeFault::Starved(how))
 }
 
-fn is_paused(_: &Evidence, process: &Process) -> Option<Verdict> {
-    let share = percent(process.paused);
-    (process.paused > PAUSED_SHARE).then(|| {
-        (
-            PAUSED,
-            Slow,
-            format!("is being paused: its process recently did not run for {share} of the time"),
-        )
-    })
+fn is_paused(_: &Evidence, process: &Process) -> Option<NodeFault> {
+    (process.paused > PAUSED_SHARE).then_some(NodeFault::Paused { share: process.paused })
 }
 
-fn was_paused(evidence: &Evidence, process: &Process) -> Option<Verdict> {
-    let time = duration(60.0 * process.paused_in_minute);
-    let usual = usual(evidence, process, |other| other.cpu_wait_in_minute).unwrap_or_default();
-    let waited = process.cpu_wait_in_minute > 2.0 * process.paused_in_minute.max(usual);
-    let cause = if waited { CPU } else { PAUSED };
-    (process.paused_in_minute > PAUSED_SHARE).then(|| {
-        (cause, Recovered, format!("recently did not run for {time}, and is running again"))
-    })
+fn was_paused(evidence: &Evidence, process: &Process) -> Option<NodeFault> {
+    if process.paused_in_minute <= PAUSED_SHARE {
+        return None;
+    }
+    let time = MINUTE * process.paused_in_minute;
+    let usual = usual(evidence, process, |other| {
+        harmless_wait(other.cpu_wait_in_minute, other.paused_in_minute)
+    });
+    let waited = process.cpu_wait_in_minute
+        > WAIT_RATIO * process.paused_in_minute.max(usual.unwrap_or_default());
+    Some(if waited { NodeFault::WasStarved(time) } else { NodeFault::WasPaused(time) })
 }
 
-fn keeps_restarting(evidence: &Evidence, process: &Process) -> Option<Verdict> {
-    let (restarts, minutes) = (process.restarts, evidence.pace.minutes(2));
-    process.keeps_restarting().then(|| {
-        (
-            RESTARTS,
-            Unreachable,
-            format!("keeps restarting: it has done so at least {restarts} times in {minutes}"),
-        )
-    })
+fn keeps_restarting(evidence: &Evidence, process: &Process) -> Option<NodeFault> {
+    let fault = NodeFault::Restarts { count: process.restarts, pace: evidence.pace };
+    process.keeps_restarting().then_some(fault)
 }
 
-/// The verdict on a process that has just started.
-pub(crate) fn is_back() -> Verdict {
-    (DOWN, Recovered, "was down until a few seconds ago, and is running again".to_owned())
-}
-
-fn was_down(_: &Evidence, process: &Process) -> Option<Verdict> {
+fn was_down(_: &Evidence, process: &Process) -> Option<NodeFault> {
     // Scrapes of a paused process fail too.
-    (process.was_down && process.paused_in_minute <= PAUSED_SHARE).then(is_back)
+    (process.was_down && process.paused_in_minute <= PAUSED_SHARE).then_some(NodeFault::WasDown)
 }
 
-fn was_lost(_: &Evidence, process: &Process) -> Option<Verdict> {
-    let predicate = "could not be scraped until a few seconds ago, and responds again";
-    process.was_lost.then(|| (UNKNOWN, Recovered, predicate.to_owned()))
+fn was_lost(_: &Evidence, process: &Process) -> Option<NodeFault> {
+    process.was_lost.then_some(NodeFault::WasUnscraped)
 }
 
-fn has_stuck_loop(_: &Evidence, replica: &Replica) -> Option<Verdict> {
-    let age = duration(replica.loop_stalled);
-    (replica.loop_stalled > 0.0).then(|| {
-        (
-            STUCK_LOOP,
-            Stuck,
-            format!(
-                "has a stopped loop: it has not run for {age}, although it has work or should tick"
-            ),
-        )
-    })
+fn has_stuck_loop(_: &Evidence, replica: &Replica) -> Option<NodeFault> {
+    (replica.loop_stalled > 0.0).then_some(NodeFault::StoppedLoop(replica.loop_stalled))
 }
 
-fn has_stuck_operation(_: &Evidence, replica: &Replica) -> Option<Verdict> {
-    let age = |operation: &str| replica.stalled.get(operation).copied().map(duration);
-    let (cause, predicate) = if let Some(age) = age("log_write") {
-        (DISK, format!("is stuck on its disk: a log write has been in progress for {age}"))
+fn has_stuck_operation(_: &Evidence, replica: &Replica) -> Option<NodeFault> {
+    if let Some(&age) = replica.stalled.get("log_write") {
+        Some(NodeFault::Stuck(Storage::Log, age))
     } else if replica.appends.slow > 0.0 {
         // A slow disk delays whatever waits for it.
-        return None;
-    } else if let Some(age) = age("apply") {
-        (
-            STATE_MACHINE,
-            format!("is stuck in its state machine: an apply has been in progress for {age}"),
-        )
+        None
+    } else if let Some(&age) = replica.stalled.get("apply") {
+        Some(NodeFault::Stuck(Storage::StateMachine, age))
     } else {
-        let unknown =
-            "the evidence does not show whether on its disk, in its state machine or elsewhere";
-        (UNKNOWN, format!("has been stuck in its Ready loop for {}, and {unknown}", age("ready")?))
-    };
-    Some((cause, Stuck, predicate))
+        Some(NodeFault::Stuck(Storage::Either, *replica.stalled.get("ready")?))
+    }
 }
 
-const DISK_OR_STATE_MACHINE: &str =
-    "the evidence does not show whether its disk or its state machine is slow";
-
-/// Whether two durations are so similar that they may be those of the same turns of a loop.
 fn are_alike(append: f64, apply: f64) -> bool {
-    append > 0.0 && (0.5..2.0).contains(&(apply / append))
+    append > 0.0 && (1.0 / ALIKE_RATIO..ALIKE_RATIO).contains(&(apply / append))
 }
 
-fn exceeds_limits(_: &Evidence, replica: &Replica) -> Option<Verdict> {
+fn exceeds_limits(_: &Evidence, replica: &Replica) -> Option<NodeFault> {
     let (append, apply) = (replica.appends.slow, replica.applies.slow);
     let may_mix = replica.has_ready_loop && !replica.counts_slow_turns;
-    let (cause, predicate) = if may_mix && are_alike(append, apply) {
-        (
-            UNKNOWN,
-            format!(
-                "takes up to {} for a Ready, and {DISK_OR_STATE_MACHINE}",
-                duration(append.max(apply))
-            ),
-        )
+    if may_mix && are_alike(append, apply) {
+        Some(NodeFault::ExceedsLimit(Storage::Either, append.max(apply)))
     } else if append > 0.0 && !(may_mix && apply > append) {
-        (DISK, format!("has a slow disk: log appends take up to {}", duration(append)))
+        Some(NodeFault::ExceedsLimit(Storage::Log, append))
     } else if apply > 0.0 {
-        (
-            STATE_MACHINE,
-            format!("has a slow state machine: applying a batch takes up to {}", duration(apply)),
-        )
+        Some(NodeFault::ExceedsLimit(Storage::StateMachine, apply))
     } else {
-        return None;
-    };
-    Some((cause, Slow, predicate))
+        None
+    }
 }
 
-/// Returns the verdict on a loop that has slow turns in which it both appends and applies.
-pub(crate) fn has_slow_turns(replica: &Replica) -> Option<Verdict> {
-    let time = duration(replica.slow_turn);
-    let advice = "to find out, call ProbedNode::appending and applying in its loop";
-    (replica.slow_turn > 0.0).then(|| {
-        (
-            UNKNOWN,
-            Slow,
-            format!("takes {time} for its slow turns, and {DISK_OR_STATE_MACHINE}; {advice}"),
-        )
-    })
+/// Returns the fault of a loop that has slow turns in which it both appends and applies.
+pub(crate) fn has_slow_turns(replica: &Replica) -> Option<NodeFault> {
+    (replica.slow_turn > 0.0).then_some(NodeFault::SlowTurns(replica.slow_turn))
 }
 
-fn has_many_slow_turns(_: &Evidence, replica: &Replica) -> Option<Verdict> {
-    has_slow_turns(replica).filter(|_| replica.slow_turn_share > FREQUENT_SHARE)
+fn has_many_slow_turns(_: &Evidence, replica: &Replica) -> Option<NodeFault> {
+    if replica.slow_turn_share > FREQUENT_SHARE { has_slow_turns(replica) } else { None }
 }
 
-fn has_slow_snapshot(_: &Evidence, replica: &Replica) -> Option<Verdict> {
-    let build = replica.stalled.get("snapshot_build").filter(|age| **age > LONGEST_SNAPSHOT_BUILD);
-    let predicate = match build {
-        Some(age) => format!(
-            "is stuck in its state machine: a snapshot build has been in progress for {}",
-            duration(*age)
-        ),
-        None => {
-            let age = duration(*replica.stalled.get("snapshot_install")?);
-            format!("is busy in its state machine: it has been installing a snapshot for {age}")
-        }
-    };
-    Some((STATE_MACHINE, Slow, predicate))
+fn has_slow_snapshot(_: &Evidence, replica: &Replica) -> Option<NodeFault> {
+    match replica.stalled.get("snapshot_build") {
+        Some(&age) if age > LONGEST_SNAPSHOT_BUILD => Some(NodeFault::BuildsSnapshot(age)),
+        _ => Some(NodeFault::InstallsSnapshot(*replica.stalled.get("snapshot_install")?)),
+    }
 }
 
 /// Whether a typical commit of `leader` waits for the follower `id`, which takes `seconds`.
@@ -377,45 +304,32 @@ pub(crate) fn waits_for(leader: &Replica, id: &str, seconds: f64) -> bool {
 
 /// Finds appends or applies that take several times as long as those of the node's peers, and in which
 /// writes spend their time. This is stricter than the alert `RaftNodeSlowerThanPeers`.
-fn is_slower_than_peers(evidence: &Evidence, replica: &Replica) -> Option<Verdict> {
+fn is_slower_than_peers(evidence: &Evidence, replica: &Replica) -> Option<NodeFault> {
     let members = evidence.members(replica.group);
-    let compare = |stage: &str, of: fn(&Replica) -> &Operations| {
+    let may_mix =
+        replica.has_ready_loop && are_alike(replica.appends.median, replica.applies.median);
+    let compare = |stage: &str, storage: Storage, of: fn(&Replica) -> &Operations| {
         let own = of(replica).steady_median;
         // A peer that was stuck has had other batches.
         let peers = members.clone().filter(|peer| peer.id != replica.id && !peer.was_stalled);
         let usual = mean(peers.map(|peer| of(peer).median).filter(|median| *median > 0.0))?;
         let time = |stage: &str| replica.writes.stages.get(stage).copied().unwrap_or_default();
         let all = time("log_write") + time("replication") + time("apply");
-        // A few milliseconds do not explain commits that are late.
         let may_explain = |leader: &&Replica| {
-            leader.median_commit < evidence.limits.request.max(2.0 * PEER_RATIO * own)
+            leader.median_commit < evidence.limits.request.max(COMMIT_RATIO * own)
         };
         let is_waited_for = time(stage) > WAITED_SHARE * all
             || members
                 .clone()
                 .filter(may_explain)
                 .any(|leader| waits_for(leader, &replica.id, own));
-        (own > PEER_RATIO * usual && is_waited_for).then(|| {
-            format!(
-                "{}, against {} on its peers, and writes wait for that",
-                duration(own),
-                duration(usual)
-            )
+        let storage = if may_mix { Storage::Either } else { storage };
+        (own > PEER_RATIO * usual && is_waited_for).then_some(NodeFault::SlowerThanPeers {
+            storage,
+            own,
+            usual,
         })
     };
-    let appends = compare("log_write", |replica| &replica.appends);
-    let applies = compare("apply", |replica| &replica.applies);
-    let may_mix =
-        replica.has_ready_loop && are_alike(replica.appends.median, replica.applies.median);
-    let (cause, predicate) = match (appends, applies) {
-        (Some(times), _) | (_, Some(times)) if may_mix => {
-            (UNKNOWN, format!("is slow: a turn of its loop takes {times}; {DISK_OR_STATE_MACHINE}"))
-        }
-        (Some(times), _) => (DISK, format!("has a slow disk: a typical log append takes {times}")),
-        (_, times) => (
-            STATE_MACHINE,
-            format!("has a slow state machine: applying a typical batch takes {}", times?),
-        ),
-    };
-    Some((cause, Slow, predicate))
+    compare("log_write", Storage::Log, |replica| &replica.appends)
+        .or_else(|| compare("apply", Storage::StateMachine, |replica| &replica.applies))
 }

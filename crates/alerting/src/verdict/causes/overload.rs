@@ -1,9 +1,10 @@
 //! Tells a group that has more work than it can do from one whose storage is slow or stalls.
 
-use super::cause::{DISK, OVERLOAD, STATE_MACHINE, UNKNOWN};
+use super::cause::{DISK, STATE_MACHINE};
 use super::evidence::{Replica, dominant};
+use super::fault::{GroupFault, Harm, Saturation};
+use super::finding::Finding;
 use super::finding::Strength::{Gone, Recovered, Slow};
-use super::finding::{Finding, duration, percent};
 use super::group::GroupFindings;
 use super::node::waits_for;
 use tachometer_support::thresholds::FAILED_SHARE;
@@ -14,6 +15,8 @@ const SATURATED_SHARE: f64 = 0.5;
 const SATURATED_CPUS: f64 = 0.8;
 /// In a queue that does not drain, the median write takes at least this share of the 99th percentile.
 const STANDING_SHARE: f64 = 0.1;
+/// A node that commits fewer entries per second is stuck rather than busy.
+const LEAST_COMMIT_RATE: f64 = 1.0;
 
 /// Whether nearly all writes fail. Those have no stages.
 fn times_out(replica: &Replica) -> bool {
@@ -53,14 +56,13 @@ impl GroupFindings<'_> {
             !it.has_ready_loop && self.faulty.get(&*it.id).is_some_and(is_mimicked)
         };
         let suspect = flooded.iter().find(is_suspect)?;
-        let text = format!(
-            "Requests pile up at {:.0} per second, several times as many as were served before, and the evidence does not show whether they block the executor or the storage has become slow.",
-            flooded.iter().map(|it| it.surge).sum::<f64>(),
-        );
         // Clients that leave one slow node can flood another.
-        (2 * flooded.len() > self.replicas.len())
-            .then(|| self.faulty.retain(|_, it| !is_mimicked(it)))?;
-        Some(Finding::without_node(suspect, UNKNOWN, text))
+        if 2 * flooded.len() <= self.replicas.len() {
+            return None;
+        }
+        self.faulty.retain(|_, finding| !is_mimicked(finding));
+        let rate = flooded.iter().map(|replica| replica.surge).sum();
+        Some(Finding::of_group(suspect, GroupFault::Surge { rate }))
     }
 
     /// Finds an overload that has cost the group its leader, or keeps its leader from serving. Elections
@@ -76,17 +78,19 @@ impl GroupFindings<'_> {
         // Clients that retry at once can make nearly all writes fail within seconds of any outage. The
         // busy time is then from before it, and went into writes that succeeded.
         let is_in_vain = |it: &Replica| it.writes.median == 0.0 || it.writes.slow > 0.0;
-        let failing =
-            replicas.filter(|it| times_out(it) && is_in_vain(it) && it.commits_per_second >= 1.0);
+        let failing = replicas.filter(|it| {
+            times_out(it) && is_in_vain(it) && it.commits_per_second >= LEAST_COMMIT_RATE
+        });
         let busiest = failing.max_by(|a, b| busy_share(a).total_cmp(&busy_share(b)))?;
-        let text = format!(
-            "The group is overloaded: no leader serves it steadily and {} of the writes fail, while a node without a fault commits {:.0} entries per second and appends or applies for {} of the time.",
-            percent(busiest.writes.error_share),
-            busiest.commits_per_second,
-            percent(busy_share(busiest))
-        );
-        (busy_share(busiest) > SATURATED_SHARE)
-            .then(|| Finding::without_node(busiest, OVERLOAD, text))
+        if busy_share(busiest) <= SATURATED_SHARE {
+            return None;
+        }
+        let fault = GroupFault::Collapse {
+            commit_rate: busiest.commits_per_second,
+            busy_share: busy_share(busiest),
+            error_share: busiest.writes.error_share,
+        };
+        Some(Finding::of_group(busiest, fault))
     }
 
     /// Finds a leader that works as fast as it can, and whose clients wait for their turn.
@@ -100,7 +104,7 @@ impl GroupFindings<'_> {
         let is_queued = is_standing && (is_waiting || stage == Some("apply"));
         if is_at_fault(&leader.id)
             || leader.stall().is_some()
-            || leader.commits_per_second < 1.0
+            || leader.commits_per_second < LEAST_COMMIT_RATE
             || !(is_queued || times_out(leader))
             || leader.followers.keys().any(|id| is_at_fault(id) && waits_for(leader, id, 0.0))
         {
@@ -112,24 +116,21 @@ impl GroupFindings<'_> {
             leader.median_commit > 0.0 && leader.median_commit < self.evidence.limits.request;
         // The time that writes wait per second is the mean length of their queue.
         let queued = writes.stages.get("waiting").copied().unwrap_or_default();
-        let state = if storage > SATURATED_SHARE {
-            format!("appends or applies for {} of the time", percent(storage))
+        let saturation = if storage > SATURATED_SHARE {
+            Saturation::Storage { busy_share: storage }
         } else if is_queued && has_fast_commits && queued > 1.0 {
-            format!("has about {queued:.0} writes in its queue")
+            Saturation::Queue { writes: queued }
         } else if cpu > SATURATED_CPUS && has_fast_commits {
-            format!("uses {cpu:.1} CPUs")
+            Saturation::Cpus(cpu)
         } else {
             return None;
         };
-        let effect = if writes.error_share > FAILED_SHARE {
-            format!("{} of the writes fail", percent(writes.error_share))
+        let harm = if writes.error_share > FAILED_SHARE {
+            Harm::Fail { share: writes.error_share }
         } else {
-            format!("writes take up to {}", duration(writes.slow))
+            Harm::Late(writes.slow)
         };
-        let text = format!(
-            "The group is overloaded: its leader commits {:.0} entries per second and {state}, but {effect}.",
-            leader.commits_per_second
-        );
-        Some(Finding::without_node(leader, OVERLOAD, text))
+        let commit_rate = leader.commits_per_second;
+        Some(Finding::of_group(leader, GroupFault::Overload { commit_rate, saturation, harm }))
     }
 }

@@ -8,6 +8,11 @@ use std::collections::BTreeMap;
 use tachometer_catalogue::hotstuff2::{Conduct, limits};
 use tachometer_query::{Labels, QueryError};
 
+/// The share of its storage beyond which a node is running out of it.
+const FULL_SHARE: f64 = 0.85;
+/// A round trip between validators is slow if it takes this many times the expected latency.
+const SLOW_ROUND_TRIP_RATIO: f64 = 2.0;
+
 /// What one node sees. Times are in seconds, and powers are shares of the total.
 #[derive(Debug, Default)]
 pub(crate) struct Sight {
@@ -74,7 +79,7 @@ impl Evidence {
         self.of_replica(run, "hotstuff_own_timeout_seconds > 0", |replica, _, timeout| {
             excuse_storage(replica, timeout)
         })?;
-        let slow = 2.0 * self.limits.request;
+        let slow = SLOW_ROUND_TRIP_RATIO * self.limits.request;
         let mut read = |query: &str, set: fn(&mut Sight, &Labels, f64)| {
             self.of_replica(run, query, |replica, labels, value| {
                 replica.chain.iter_mut().for_each(|sight| set(sight, labels, value));
@@ -114,8 +119,8 @@ impl Evidence {
         read(&format!("min without (peer) ({slow} or 0 * ({median} > 0)) > 0"), |it, _, value| {
             it.slow_round_trip = Some(value)
         })?;
-        let used = "hotstuff_storage_size_bytes / (hotstuff_storage_capacity_bytes > 0) > 0.85";
-        read(used, |it, _, value| it.full_storage = Some(value))
+        let used = "hotstuff_storage_size_bytes / (hotstuff_storage_capacity_bytes > 0)";
+        read(&format!("{used} > {FULL_SHARE}"), |it, _, value| it.full_storage = Some(value))
     }
 }
 

@@ -1,14 +1,18 @@
 //! Chooses, among the findings about a group, the one that explains a symptom.
 
-use super::cause::{CPU, DISK, SPLIT_BRAIN, STATE_MACHINE, UNKNOWN};
+use super::cause::SPLIT_BRAIN;
 use super::evidence::{Operations, Replica, SILENCE, TIME_TO_SHOW, dominant};
-use super::finding::Strength::{Gone, Recovered, Slow, Undecided};
-use super::finding::{Finding, Node, duration};
+use super::fault::{GroupFault, NodeFault, Unexplained};
+use super::finding::Strength::{Gone, Recovered, Slow};
+use super::finding::{Finding, Node};
 use super::group::GroupFindings;
-use super::node::{has_slow_turns, starvation};
+use super::node::has_slow_turns;
 use tachometer_catalogue::meaning::Topic;
 use tachometer_query::Labels;
 use tachometer_support::thresholds::FAILED_SHARE;
+
+/// A follower is fast if commits wait for it for fewer seconds per second.
+const SLIGHT_QUORUM_WAIT: f64 = 0.1;
 
 /// What a replica reports.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -57,19 +61,6 @@ impl<'a> Symptom<'a> {
     }
 }
 
-fn unexplained(replica: &Replica, symptom: &str) -> Finding {
-    Finding::without_node(
-        replica,
-        UNKNOWN,
-        format!("{symptom}, and the evidence does not show why."),
-    )
-}
-
-/// Like [`unexplained`], for an alert that may have outlasted its cause. Any other finding says more.
-pub(super) fn lingering(replica: &Replica, symptom: &str) -> Finding {
-    Finding { strength: Undecided, ..unexplained(replica, symptom) }
-}
-
 impl GroupFindings<'_> {
     /// Returns the symptoms for which the alerts of `replica` would page.
     pub fn symptoms(&self, replica: &Replica) -> impl Iterator<Item = Symptom<'static>> + use<> {
@@ -95,7 +86,8 @@ impl GroupFindings<'_> {
         let strongest = self.faulty.values().rev().max_by_key(|finding| finding.strength);
         let any =
             current.or(strongest.filter(|it| it.strength >= Slow)).or(shared).or(own).or(strongest);
-        let id = &origin.id;
+        let node = origin.id.clone();
+        let lingering = |known| Finding::lingering(origin, known);
         Some(match symptom {
             Symptom::Metrics => return own.cloned(),
             Symptom::Clients => return self.explain_clients(origin),
@@ -105,12 +97,10 @@ impl GroupFindings<'_> {
             Symptom::Own => own
                 .cloned()
                 .or(shared.cloned())
-                .unwrap_or_else(|| lingering(origin, "An alert about a node is still active")),
+                .unwrap_or_else(|| lingering(Unexplained::ActiveAlert)),
             Symptom::Peer(peer) => {
                 let finding = self.faulty.get(peer).or(current).or(shared).or(any);
-                finding.cloned().unwrap_or_else(|| {
-                    lingering(origin, "A leader has had trouble with a follower")
-                })
+                finding.cloned().unwrap_or_else(|| lingering(Unexplained::TroubleWithFollower))
             }
             Symptom::SlowWrites => {
                 current.or(overload).cloned().unwrap_or_else(|| self.explain_slow_writes(origin))
@@ -120,28 +110,26 @@ impl GroupFindings<'_> {
             }
             Symptom::FailingReads if origin.quorum_absent == 0.0 => {
                 let finding = own.or_else(|| self.fault_of_quorum(origin));
-                finding
-                    .cloned()
-                    .unwrap_or_else(|| unexplained(origin, &format!("Reads fail on node {id}")))
+                finding.cloned().unwrap_or_else(|| {
+                    Finding::unexplained(origin, Unexplained::ReadsFail { node })
+                })
             }
             Symptom::FailingWrites | Symptom::FailingReads => (overload.or(any).cloned())
                 .or_else(|| self.explain_missing_leader(origin))
                 .or_else(|| (origin.writes.slow > 0.0).then(|| self.explain_slow_writes(origin)))
-                .unwrap_or_else(|| unexplained(origin, &format!("Writes fail on node {id}"))),
+                .unwrap_or_else(|| Finding::unexplained(origin, Unexplained::WritesFail { node })),
             Symptom::SlowStage(stage) => {
                 own.or(overload).cloned().or_else(|| self.occasionally_slow(origin, stage))?
             }
             Symptom::SlowTurns => {
                 (own.cloned().or_else(|| self.slow_turns(origin)).or(shared.cloned()))
-                    .unwrap_or_else(|| lingering(origin, "A loop has had slow turns"))
+                    .unwrap_or_else(|| lingering(Unexplained::SlowTurns))
             }
-            Symptom::LeaderChanges => (any.cloned()).unwrap_or_else(|| {
-                lingering(origin, "The leader has changed often in the last minutes")
-            }),
+            Symptom::LeaderChanges => {
+                (any.cloned()).unwrap_or_else(|| lingering(Unexplained::LeaderChanges))
+            }
             Symptom::Consensus => (any.cloned().or_else(|| self.explain_missing_leader(origin)))
-                .unwrap_or_else(|| {
-                    lingering(origin, "The group has not been making steady progress")
-                }),
+                .unwrap_or_else(|| lingering(Unexplained::NoProgress)),
         })
     }
 
@@ -152,14 +140,12 @@ impl GroupFindings<'_> {
     /// Returns the finding for a replica whose slowest operations are in `stage`, if that is a stage
     /// of its own storage.
     fn occasionally_slow(&self, replica: &Replica, stage: &str) -> Option<Finding> {
-        let (cause, predicate) = match stage {
-            "log_write" => (DISK, "has a slow disk: its slowest writes wait for the log"),
-            "apply" => {
-                (STATE_MACHINE, "has a slow state machine: its slowest writes wait to be applied")
-            }
+        let fault = match stage {
+            "log_write" => NodeFault::WritesWaitForLog,
+            "apply" => NodeFault::WritesWaitForApply,
             _ => return None,
         };
-        Some(Node::of(self.evidence, replica).finding((cause, Slow, predicate.to_owned())))
+        Some(Node::of(self.evidence, replica).finding(fault))
     }
 
     /// Returns the group's problem if it has just cost `replica` an election. A request that is caught in
@@ -190,49 +176,40 @@ impl GroupFindings<'_> {
             return slow_turns.unwrap_or(finding);
         }
         // A leader that is blocked in an append or a turn cannot commit or answer earlier writes either.
-        let are_followers_fast = leader.followers.values().all(|it| it.quorum_wait < 0.1);
+        let are_followers_fast =
+            leader.followers.values().all(|it| it.quorum_wait < SLIGHT_QUORUM_WAIT);
         if leader.appends.longest > 0.0 && are_followers_fast {
-            let predicate = format!(
-                "has a slow disk: some log appends take up to {}",
-                duration(leader.appends.longest)
-            );
-            return Node::of(self.evidence, leader).finding((DISK, Slow, predicate));
+            let fault = NodeFault::SomeSlowAppends(leader.appends.longest);
+            return Node::of(self.evidence, leader).finding(fault);
         }
         if let Some(finding) = slow_turns.filter(|_| are_followers_fast) {
             return finding;
         }
-        let waits = leader.followers.iter().map(|(id, follower)| (id, &follower.quorum_wait));
-        let reason = match (stage, dominant(waits)) {
-            (Some("replication"), awaited) => {
-                let of_followers =
-                    leader.followers.keys().filter_map(|id| self.faulty.get(id.as_str()));
-                let finding = awaited.and_then(|id| self.faulty.get(id));
-                let finding = finding.or(of_followers.max_by_key(|finding| finding.strength));
-                if let Some(finding) = finding.or(self.unattributed.as_ref()) {
-                    return finding.clone();
-                }
-                "wait for replication".to_owned()
-            }
-            (Some(stage), _) => format!("spend their time in the stage {stage}"),
-            (None, _) if leader.slow_stages.is_empty() => "are late".to_owned(),
-            (None, _) => "are slow in no single stage".to_owned(),
+        if stage == Some("replication")
+            && let Some(finding) = self.fault_of_replication(leader)
+        {
+            return finding.clone();
+        }
+        let node = leader.id.clone();
+        let known = if stage.is_none() && leader.slow_stages.is_empty() {
+            Unexplained::WritesLate { node }
+        } else {
+            Unexplained::WritesSlow { node, stage: stage.map(str::to_owned) }
         };
         let lost = self.faulty.values().find(|it| leader.has_new_leader && it.strength == Gone);
         (self.faulty.get(&*leader.id).or(self.unattributed.as_ref()).or(lost).cloned())
             .or_else(|| self.starvation_of_all(leader))
-            .unwrap_or_else(|| {
-                unexplained(leader, &format!("The slowest writes of node {} {reason}", leader.id))
-            })
+            .or_else(|| self.stalls_of_all(leader))
+            .unwrap_or_else(|| Finding::unexplained(leader, known))
     }
 
-    /// Returns the finding about nodes that all wait for their CPUs, so that none stands out.
-    fn starvation_of_all(&self, leader: &Replica) -> Option<Finding> {
-        let how = |replica: &Replica| starvation(self.evidence.process_of(replica)?);
-        let text = format!("The nodes are starved of CPU. On the leader, {}.", how(leader)?);
-        self.replicas
-            .values()
-            .all(|replica| how(replica).is_some())
-            .then(|| Finding::without_node(leader, CPU, text))
+    /// Returns the fault of the follower that commits wait for, or else of another, or of the group.
+    fn fault_of_replication(&self, leader: &Replica) -> Option<&Finding> {
+        let waits = leader.followers.iter().map(|(id, follower)| (id, &follower.quorum_wait));
+        let of_awaited = dominant(waits).and_then(|id| self.faulty.get(id));
+        let of_followers = leader.followers.keys().filter_map(|id| self.faulty.get(id.as_str()));
+        let strongest = of_followers.max_by_key(|finding| finding.strength);
+        of_awaited.or(strongest).or(self.unattributed.as_ref())
     }
 
     /// Returns a fault that delays every confirmation of `replica`'s leader: one of that leader, or of
@@ -253,32 +230,31 @@ impl GroupFindings<'_> {
         if let Some(elections) = self.election_of(replica) {
             return elections.clone();
         }
-        let symptom = match dominant(replica.reads.stages.iter()) {
-            Some("quorum") => match self.fault_of_quorum(replica) {
-                Some(finding) => return finding.clone(),
-                None => "wait mostly for the quorum to confirm the leader",
-            },
-            Some("apply") => "wait mostly for committed entries to be applied",
-            _ => "are slow",
-        };
-        unexplained(replica, &format!("The reads of node {} {symptom}", replica.id))
+        let stage = dominant(replica.reads.stages.iter());
+        if stage == Some("quorum")
+            && let Some(finding) = self.fault_of_quorum(replica)
+        {
+            return finding.clone();
+        }
+        let stage = stage.map(str::to_owned);
+        Finding::unexplained(replica, Unexplained::ReadsSlow { node: replica.id.clone(), stage })
     }
 
     fn explain_missing_leader(&self, origin: &Replica) -> Option<Finding> {
         let is_silent = |replica: &&Replica| replica.loop_silence.is_some_and(|it| it > SILENCE);
-        let text = if self.replicas.values().all(|it| it.is_outsider && it.is_empty) {
-            "The nodes have started without their logs and wait to be added, and the evidence does not show why."
+        let fault = if self.replicas.values().all(|it| it.is_outsider && it.is_empty) {
+            GroupFault::Unexplained(Unexplained::NoLogs)
         } else if self.replicas.values().all(is_silent) {
-            "No visible node's loop is running, and the evidence does not show whether they are idle or stuck."
+            GroupFault::SilentLoops
         } else if origin.quorum_absent == 0.0 {
             return None;
         } else if self.serving.is_some() {
-            "A node has lost its leader, and the evidence does not show why."
+            GroupFault::Unexplained(Unexplained::LostLeader)
         } else if self.replicas.len() == 1 {
-            "This node has no quorum, and its own metrics do not show whether it is cut off or its peers are down."
+            GroupFault::AloneWithoutQuorum
         } else {
-            "The group has no leader although no visible node reports a fault, and the evidence does not show why."
+            GroupFault::Unexplained(Unexplained::NoLeader)
         };
-        Some(Finding::without_node(origin, UNKNOWN, text.to_owned()))
+        Some(Finding::of_group(origin, fault))
     }
 }

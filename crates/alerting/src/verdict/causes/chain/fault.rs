@@ -1,11 +1,10 @@
 //! What can be wrong with a validator or with its chain, and the sentence for each.
 
-use crate::verdict::causes::cause::{
-    ABSENT, BYZANTINE, CPU, DISK, DOWN, FaultCause, NETWORK, UNKNOWN,
-};
+use crate::verdict::causes::cause::{ABSENT, BYZANTINE, DISK, DOWN, FaultCause, NETWORK, UNKNOWN};
 use crate::verdict::causes::evidence::Replica;
+use crate::verdict::causes::fault::NodeFault;
 use crate::verdict::causes::finding::Strength::{self, Gone, Slow, Unreachable};
-use crate::verdict::causes::finding::{Finding, Node, Verdict, duration, percent};
+use crate::verdict::causes::finding::{Finding, Node, duration, percent};
 use tachometer_catalogue::hotstuff2::Conduct;
 
 /// The most validators that a sentence names.
@@ -14,13 +13,11 @@ const MAX_NAMES: usize = 5;
 /// Why a validator fails. Times are in seconds, and powers are shares of the total.
 pub(super) enum Reason {
     /// A cause that any node can have.
-    OfNode(Verdict),
+    OfNode(NodeFault),
     /// Its process runs without it.
     Stopped,
     /// This share of its storage is in use.
     FullStorage(f64),
-    /// Its process is kept from the CPUs, in this way.
-    Starved(String),
     CutOff,
     HearsNobody,
     /// It hears from only this power.
@@ -42,10 +39,9 @@ pub(super) enum Reason {
 impl Reason {
     pub fn cause(&self) -> FaultCause {
         match self {
-            Reason::OfNode((cause, ..)) => *cause,
+            Reason::OfNode(fault) => fault.cause(),
             Reason::Stopped => DOWN,
             Reason::FullStorage(_) => DISK,
-            Reason::Starved(_) => CPU,
             Reason::CutOff | Reason::HearsNobody | Reason::Unheard | Reason::SlowRoundTrips(_) => {
                 NETWORK
             }
@@ -57,7 +53,7 @@ impl Reason {
 
     pub fn strength(&self) -> Strength {
         match self {
-            Reason::OfNode((_, strength, _)) => *strength,
+            Reason::OfNode(fault) => fault.strength(),
             Reason::Stopped => Gone,
             Reason::CutOff
             | Reason::HearsNobody
@@ -65,7 +61,6 @@ impl Reason {
             | Reason::Unheard
             | Reason::SlowRoundTrips(_) => Unreachable,
             Reason::FullStorage(_)
-            | Reason::Starved(_)
             | Reason::Absent { .. }
             | Reason::Byzantine(_)
             | Reason::Unknown => Slow,
@@ -75,12 +70,11 @@ impl Reason {
     /// Returns the rest of a sentence that begins with the validator's name.
     fn predicate(&self) -> String {
         match self {
-            Reason::OfNode((.., predicate)) => predicate.clone(),
+            Reason::OfNode(fault) => fault.to_string(),
             Reason::Stopped => "is down: its process is running, but its consensus is not".into(),
             Reason::FullStorage(used) => {
                 format!("is running out of storage: {} is in use", percent(*used))
             }
-            Reason::Starved(how) => format!("is starved of CPU: {how}"),
             Reason::CutOff => "is cut off from the other validators".into(),
             Reason::HearsNobody => {
                 "hears from no other validator, so it is cut off unless all are down".into()
@@ -161,7 +155,7 @@ impl Fault {
             }
             (reason, None) => reason.predicate(),
         };
-        self.node.clone().finding_as("Validator", (self.reason.cause(), self.strength(), predicate))
+        self.node.clone().validator_finding(self.reason.cause(), self.strength(), &predicate)
     }
 }
 
@@ -202,11 +196,11 @@ impl Halt<'_> {
                 let text = format!(
                     "No block has been committed for {age}, and the evidence does not show why."
                 );
-                return Finding::without_node(replica, UNKNOWN, text);
+                return Finding::of_chain(replica, UNKNOWN, text);
             }
         };
         let text = format!("The chain has been halted for {age}: {why}.");
-        Finding { strength: Gone, ..Finding::without_node(replica, cause, text) }
+        Finding::of_chain(replica, cause, text).with_strength(Gone)
     }
 }
 

@@ -111,3 +111,56 @@ fn an_overload_explains_the_elections_and_the_lost_requests_that_it_causes() {
         assert_eq!(fleet.diagnoses(), [expected], "{appends} {changes} {successes}");
     }
 }
+
+#[test]
+fn an_uneven_overload_is_not_a_slow_state_machine() {
+    // Each node's batches per second, and the milliseconds per entry, which were 2 at a tenth of the load.
+    for (batches, millis, expected) in [
+        ([1, 4, 4], 2, "- - overload"),
+        ([4, 4, 1], 2, "- - overload"),
+        ([1, 1, 1], 4, "- - unknown"),
+    ] {
+        let fleet = Fleet::new(3);
+        fleet.run(20, [true; 2], |nodes| {
+            for node in nodes {
+                node.raft.apply_duration.record_n(2 * MS, 20);
+                node.raft.last_applied.add(20.0);
+            }
+        });
+        fleet.run(18, [true; 2], |nodes| {
+            for (node, count) in nodes.iter().zip(batches) {
+                node.raft.apply_duration.record_n(200 * millis * MS / count, count);
+                node.raft.last_applied.add(200.0);
+            }
+        });
+        assert_eq!(fleet.diagnoses(), [expected], "{batches:?} {millis}");
+    }
+}
+
+#[test]
+fn entries_that_hold_many_writes_are_judged_by_the_time_per_write() {
+    // The writes per second that succeed and fail while two entries fill each second.
+    for (served, failed, expected) in [
+        (500, 0, "a write still takes only 2.0 ms to apply, but the load has risen to 500 writes"),
+        (0, 500, "does not show whether it is overloaded"),
+        (20, 0, "All 3 nodes have problems in their state machines. For example, node 1 (n1) has"),
+        (0, 60, "All 3 nodes have problems in their state machines"),
+    ] {
+        let fleet = Fleet::new(3);
+        let run = |entries: u64, millis: u64, served: u64, failed: u64| {
+            fleet.run(20, [true; 2], |nodes| {
+                for node in nodes {
+                    node.raft.apply_duration.record_n(millis * MS, entries);
+                    node.raft.last_applied.add(entries as f64);
+                }
+                nodes[0].raft.proposals.at(Outcome::Ok).add(entries);
+                nodes[0].condition.requests.at(["write", "ok"]).add(served);
+                nodes[0].condition.requests.at(["write", "error"]).add(failed);
+            });
+        };
+        run(20, 2, 20, 0);
+        run(2, 500, served, failed);
+        assert!(fleet.sentences().contains(expected), "{served} {failed}: {}", fleet.sentences());
+        assert_eq!(fleet.diagnoses().len(), 1);
+    }
+}
