@@ -11,6 +11,8 @@
 #![warn(missing_docs)]
 
 pub mod canary;
+#[doc(hidden)]
+pub mod continuity;
 pub mod deployment;
 pub mod event_store;
 pub mod fleet;

@@ -30,7 +30,7 @@ pub enum Topic {
     SeveralLeaders,
     /// Another problem of a replica, which its labels describe.
     Replica,
-    /// A chain has violated safety.
+    /// A chain or a group has violated safety.
     Safety,
     /// A visible validator fails its duties.
     OwnValidator,
@@ -47,7 +47,7 @@ pub enum Topic {
 }
 
 impl Topic {
-    /// Whether only a BFT chain has such alerts.
+    /// Whether such alerts are diagnosed only for a BFT chain.
     pub fn is_of_chain(self) -> bool {
         matches!(self, Topic::Safety | Topic::OwnValidator | Topic::Absence | Topic::Chain)
     }

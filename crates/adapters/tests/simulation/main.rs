@@ -146,6 +146,7 @@ fn every_alert_must_fire_in_some_run() {
         "RaftLeaderPaused",
         "RaftLogsLost",
         "RaftSplitBrain",
+        "RaftCommitsLost",
     ];
     let required = REQUIRED_ALERTS.iter().copied().chain(elsewhere);
     assert_eq!(BTreeSet::from_iter(alerts), BTreeSet::from_iter(required));

@@ -8,7 +8,7 @@ use super::causes::finding::{Finding, Strength, duration, merge, percent};
 use super::causes::group::GroupFindings;
 use super::causes::node::of_process;
 use super::reader::{Reader, Reading};
-use super::roster::memory::{MEMORY_HOURS, vanished};
+use super::roster::memory::{MEMORY_HOURS, discontinuities, vanished};
 use super::{served, unchecked};
 use crate::binding::BindingBudget;
 use std::cmp::Reverse;
@@ -95,6 +95,7 @@ pub fn survey(
              remembered for {MEMORY_HOURS} hours after it has left the targets."
         ));
     }
+    doubts.extend(discontinuities(&roster.roles, run)?);
     doubts.extend(unchecked::groups::missing(1, run)?);
     doubts.extend(unchecked::groups::missing_requests(roster, evidence.limits.request, run)?);
     let mut unserved = HashMap::new();

@@ -7,11 +7,15 @@
 
 use super::leader::{RecordsLeadership as _, often_unavailable, paused_leader, unstable_leader};
 use super::queries::{
-    LIMITS, awaited_followers, failing_proposals, logs_lost, nodes_without_log, outlying_stages,
-    reads_failing, slow_writes_description, slower_than_peers, spare_nodes, split_brain,
-    stages_within_commits, typical, unless_served,
+    LIMITS, SERVES, awaited_followers, failing_proposals, logs_lost, nodes_without_log,
+    outlying_stages, reads_failing, slow_writes_description, slower_than_peers, spare_nodes,
+    split_brain, stages_within_commits, typical, unless_served,
 };
 use super::{RaftMetrics, RaftOperationMetrics, WriteStage};
+use crate::continuity::{
+    DIVIDED, FORMER_COMMIT, LEADERS, SHRUNK, commits_lost, divided_groups, former_commits,
+    several_leaders, shrunk_memberships,
+};
 use crate::quantile_query;
 use crate::served::{Judges as _, node_labels};
 use std::time::Duration;
@@ -103,14 +107,26 @@ bundle! {
                    .description("For 20 s, the leader's process has been paused for {{ $value | humanizeDuration }} at a time. Its clients wait meanwhile.")
                    .action("Move the leadership to another node, and find out what stops this process.")),
                step("raft:follower_awaited:count", awaited_followers()),
+               step(LEADERS, several_leaders(&node_labels())),
+               step(SHRUNK, shrunk_memberships(LEADERS, SERVES, &node_labels())),
+               step(DIVIDED, divided_groups()),
                alert(Alert::when("RaftSplitBrain", split_brain())
                    .hold(Duration::from_secs(15))
                    .severity(Severity::Critical)
                    .component("consensus")
                    .summary("The Raft group has two leaders")
-                   .description("A member leads another membership, while the group's leader waits for it. Both accept writes.")
-                   .action("Keep clients away from that member, and save the writes that only it has.")),
-               alert(Alert::when("RaftGroupsMixed", format!("count without ({}) (raft_serving == 1) > 1", node_labels()))
+                   .description("Nodes of this group lead separate memberships, and each accepts writes.")
+                   .action("Keep clients away from all leaders but one, and save the writes that only the others have.")),
+               step(FORMER_COMMIT, former_commits()),
+               alert(Alert::when("RaftCommitsLost", commits_lost())
+                   .hold(Duration::from_secs(15))
+                   .severity(Severity::Critical)
+                   .component("consensus")
+                   .summary("The Raft group has lost committed entries")
+                   .description("This node had committed the entries up to {{ $value | printf \"%.0f\" }}, and now leads with \
+                                 fewer. The end of this alert does not mean that they are back.")
+                   .action("Keep clients away, and check that the nodes have their data directories. Restore those, or a backup.")),
+               alert(Alert::when("RaftGroupsMixed", format!("{} unless {DIVIDED}", several_leaders(&node_labels())))
                    .hold(Duration::from_secs(15))
                    .component("metrics")
                    .summary("Several Raft groups have the same labels")

@@ -20,6 +20,7 @@ pub(crate) const MEANINGS: &[Meaning] = &[
     ("raft:leader_changes_with_slow_writes:*", Topic::LeaderChanges, Some(|limits| limits.request)),
     ("RaftGroupsMixed", Topic::SeveralLeaders, None),
     ("RaftSplitBrain", Topic::SeveralLeaders, None),
+    ("RaftCommitsLost", Topic::Safety, None),
     ("RaftNodeRestarting", Topic::NodeProcess, None),
     ("RaftLeaderPaused", Topic::NodeProcess, Some(|limits| limits.request)),
     ("RaftFollowerSlow", Topic::Replica, Some(|limits| limits.round_trip)),

@@ -3,6 +3,7 @@
 //! A generated rule has room for three lists of node labels, so a longer condition is recorded in steps.
 //! Each begins with a cheap test that a healthy group fails.
 
+use crate::continuity::{DIVIDED, several_leaders};
 use crate::quantile_query;
 use crate::served::node_labels;
 use tachometer_support::thresholds::{
@@ -94,7 +95,8 @@ pub(super) fn logs_lost() -> String {
     )
 }
 
-const SERVES: &str = "(raft_serving == 1 and rate(raft_serving_seconds_total[10s]) > 0)";
+/// The leaders whose samples still arrive.
+pub(super) const SERVES: &str = "(raft_serving == 1 and rate(raft_serving_seconds_total[10s]) > 0)";
 
 /// Returns the followers that a serving leader waits for. If any ID occurs twice, the nodes are those of
 /// several groups.
@@ -106,12 +108,14 @@ pub(super) fn awaited_followers() -> String {
     )
 }
 
-/// Returns the condition that one of the [`awaited_followers`] serves as a leader too.
+/// Returns the condition that one of the [`awaited_followers`] serves as a leader too, or that the group has
+/// fallen apart.
 pub(super) fn split_brain() -> String {
+    let nodes = node_labels();
     format!(
-        "count without (follower) (count without (exported_node, {}) \
-         ({ID_AS_FOLLOWER} and ignoring (follower, node, exported_node) {SERVES}) and raft:follower_awaited:count)",
-        node_labels()
+        "{} and ({DIVIDED} or count without (follower) (count without (exported_node, {nodes}) \
+         ({ID_AS_FOLLOWER} and ignoring (follower, node, exported_node) {SERVES}) and raft:follower_awaited:count))",
+        several_leaders(&nodes)
     )
 }
 

@@ -5,6 +5,7 @@
 
 use super::roles::Roles;
 use crate::verdict::Run;
+use tachometer_catalogue::continuity;
 use tachometer_catalogue::raft::NodeState;
 use tachometer_query::{Labels, QueryError};
 use tachometer_support::labels::GROUP_LABELS;
@@ -22,6 +23,9 @@ const REMOVED: &str = "raft:node_removed:info";
 const BYSTANDER: &str = "raft:node_bystander:info";
 const GROUP_GONE: &str = "raft:group_gone:info";
 const TARGETS_GONE: &str = "raft:targets_gone:count";
+
+/// The programs that only link etcd's server. They export its commit index, but run no node.
+const LINKS_ETCD: &str = "(etcd_server_proposals_committed_total == 0 unless raft_running)";
 
 /// How long a node is remembered after it has left service discovery, because it may have been
 /// removed on purpose. A node is remembered for as long as it is a target.
@@ -70,6 +74,23 @@ pub(crate) fn vanished(roles: &Roles, run: Run<'_>) -> Result<Vec<Labels>, Query
         ))?);
     }
     Ok(vanished.into_iter().map(|(labels, _)| labels).collect())
+}
+
+/// Returns a sentence for each group that has fallen apart, or has lost entries that it had committed.
+pub(crate) fn discontinuities(roles: &Roles, run: Run<'_>) -> Result<Vec<String>, QueryError> {
+    let [divided, behind] = continuity::without_rules(&roles.nodes());
+    let mut sentences = Vec::new();
+    for (group, leaders) in run(&divided)? {
+        sentences.push(format!(
+            "The group {group} has a split brain: {leaders} of its nodes lead separate memberships."
+        ));
+    }
+    for (leader, index) in run(&behind)? {
+        sentences.push(format!(
+            "The leader {leader} has lost data: it had committed the entries up to {index}, and now has fewer."
+        ));
+    }
+    Ok(sentences)
 }
 
 /// Returns the text of the rule file.
@@ -127,7 +148,8 @@ pub(crate) fn rules(scraper: Scraper) -> String {
     );
     // This finds a node that died just before these rules were loaded.
     let lately = format!(
-        "group by ({node}) (present_over_time(raft_commit_index[10m]) unless {target} raft_commit_index) unless on () {earlier}"
+        "group by ({node}) (present_over_time(raft_commit_index[10m]) unless {target} raft_commit_index \
+         unless max_over_time(etcd_server_proposals_committed_total[10m]) == 0) unless on () {earlier}"
     );
 
     // Samples with their own timestamps outlast a failed scrape. Only an adapter is sure to set
@@ -173,14 +195,14 @@ groups:
     expr: 0 * ({removed} or {relabelled})
   - record: {KNOWN}
     expr: >-
-      time() * {seen} or {REMOVED} or {earlier} > 0 and {is_kept}
+      time() * {seen} unless {target} {LINKS_ETCD} or {REMOVED} or {earlier} > 0 and {is_kept}
       or time() * ({lately})
   - record: {VOTER}
     expr: >-
       (0 * group by ({node}, {groups}) ({bystanders} and raft_cluster_size > 0)
       or group by ({node}, {groups}) (raft_member == 1) or last_over_time({VOTER}[{range}])) and {known}
   - record: {BYSTANDER}
-    expr: {uncounted}
+    expr: {uncounted} or {LINKS_ETCD}
   - record: {GROUP_GONE}
     expr: group by ({group}) ({known} unless {KNOWN}{{{ungrouped}}}) unless on ({group}) {started}
   - record: {TARGETS_GONE}

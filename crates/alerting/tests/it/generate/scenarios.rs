@@ -81,6 +81,8 @@ scenarios! {
         / {"raft_node_info{instance=\"b\",node=\"2\"}" "1x200"} {"raft_follower_silence_seconds{instance=\"a\",follower=\"2\"}" "0+5x200"}
         {"raft_serving{instance=\"a\"}" "1x200"} {"raft_serving_seconds_total{instance=\"a\"}" "0+5x200"}
         {"raft_serving{instance=\"b\"}" "1x200"} {"raft_serving_seconds_total{instance=\"b\"}" "5x200"};
+    "RaftCommitsLost": {"raft_commit_index" "9000x100 1+1x100"} {"raft_last_log_index" "9000x100 1+1x100"} {"raft_serving" "1x200"}
+        / {"raft_commit_index" "9000x100 1+1x100"} {"raft_last_log_index" "9000x200"} {"raft_serving" "1x200"};
     "RaftClientsUnserved":
         {"raft_requests_total{instance=\"a\",operation=\"write\",result=\"ok\"}" "0+7x200"}
         {"raft_requests_total{instance=\"b\",operation=\"write\",result=\"error\"}" "0+3x200"}

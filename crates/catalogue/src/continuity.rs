@@ -1,0 +1,87 @@
+//! Is a Raft group still the one that it was? It is not if it has fallen apart, or has lost entries that it had
+//! committed. This module is only for the other tachometer crates.
+//!
+//! Each replica is compared with its own past, so separate clusters that lack labels are never taken for one.
+//! A healthy group has none of the recorded series.
+
+use crate::served::node_labels;
+
+/// For how long a replica's former state counts.
+const MEMORY: &str = "10m";
+/// The sum of all shares of a membership, with room for rounding.
+const WHOLE: f64 = 1.001;
+
+/// The number of a group's serving leaders, if it has several.
+pub(crate) const LEADERS: &str = "raft:several_leaders:count";
+/// For each of those whose membership has shrunk without a removal, the share that is left.
+pub(crate) const SHRUNK: &str = "raft:shrunk_membership:ratio";
+/// The [`LEADERS`] of a group that has fallen apart.
+pub(crate) const DIVIDED: &str = "raft:leaders_of_divided_group:count";
+/// A replica's commit index of a minute ago, if it now has a lower one or none.
+pub(crate) const FORMER_COMMIT: &str = "raft:fallen_commit_index:offset1m";
+
+/// Returns the expression of [`LEADERS`].
+pub(crate) fn several_leaders(nodes: &str) -> String {
+    format!("count without ({nodes}) (raft_serving == 1) > 1")
+}
+
+/// Returns the expression of [`SHRUNK`]. The `leaders` come first, so that the rest is skipped without them.
+pub(crate) fn shrunk_memberships(leaders: &str, serves: &str, nodes: &str) -> String {
+    let removals = r#"raft_config_changes_total{change="remove_node"}"#;
+    format!(
+        "0 * {leaders} + ignoring ({nodes}) group_right () \
+         ((raft_cluster_size{{remainder=\"\"}} > 0) / max_over_time(raft_cluster_size[{MEMORY}]) < 1 and {serves} \
+         unless ignoring (change) {removals} > min_over_time({removals}[{MEMORY}]))"
+    )
+}
+
+/// Returns the groups in which several `shrunk` memberships fit into the former one.
+fn parts_of_one(shrunk: &str, nodes: &str) -> String {
+    format!("count without ({nodes}) ({shrunk}) > 1 and sum without ({nodes}) ({shrunk}) < {WHOLE}")
+}
+
+/// Returns the expression of [`DIVIDED`]. It reads its own series, to last for as long as the leaders do.
+pub(crate) fn divided_groups() -> String {
+    let parts = parts_of_one(SHRUNK, &node_labels());
+    format!("{LEADERS} and ({parts} or last_over_time({DIVIDED}[{MEMORY}]))")
+}
+
+/// Returns the value that `metric` had a minute ago, if it has since fallen or ended.
+fn before_fall(metric: &str) -> String {
+    format!("{metric}{{remainder=\"\"}} offset 1m > 0 unless {metric} >= {metric} offset 1m")
+}
+
+/// Returns the expression of [`FORMER_COMMIT`]. A long range of every commit index would cost much more.
+/// Only `unregister` ends a counter while its process goes on, and a removed group's name may be used again.
+pub(crate) fn former_commits() -> String {
+    format!(
+        "{} unless ({} and on (instance, job) process_start_time_seconds == process_start_time_seconds offset 1m)",
+        before_fall("raft_commit_index"),
+        before_fall("raft_entries_committed_total")
+    )
+}
+
+/// Returns the leaders that lack entries up to their `former` commit index, which Raft rules out.
+///
+/// A restart can reset the commit index, so the log decides, unless the node has not reported it. If the group
+/// has several `leaders`, another one may have the entries.
+fn leaders_behind(former: &str, leaders: &str, nodes: &str) -> String {
+    format!(
+        "{former} > (raft_commit_index > 0) and raft_serving == 1 unless raft_last_log_index >= {former} \
+         unless raft_last_log_index == 0 unless ignoring ({nodes}) {leaders}"
+    )
+}
+
+/// Returns the condition of `RaftCommitsLost`.
+pub(crate) fn commits_lost() -> String {
+    leaders_behind(&format!("max_over_time({FORMER_COMMIT}[{MEMORY}])"), LEADERS, &node_labels())
+}
+
+/// Returns the groups that have fallen apart, and the leaders that have lost commits, as queries that need no
+/// rules. `nodes` lists the labels that separate nodes.
+pub fn without_rules(nodes: &str) -> [String; 2] {
+    let leaders = format!("({})", several_leaders(nodes));
+    let parts = parts_of_one(&shrunk_memberships(&leaders, "raft_serving == 1", nodes), nodes);
+    let former = format!("max_over_time(({})[{MEMORY}:30s])", former_commits());
+    [format!("{parts} or {leaders} and {DIVIDED}"), leaders_behind(&former, &leaders, nodes)]
+}
