@@ -17,6 +17,7 @@ mod canary;
 mod cause;
 pub(super) mod chain;
 mod clients;
+mod description;
 pub(super) mod evidence;
 pub(super) mod facts;
 mod fault;
@@ -50,8 +51,6 @@ const TEXT: &str = "diagnosis";
 const CAUSE: &str = "diagnosis_cause";
 const NODE: &str = "diagnosis_node";
 const INSTANCE: &str = "diagnosis_instance";
-/// Precedes the name of a stage at the end of the descriptions of slow writes.
-const SLOWEST_STAGE: &str = " The slowest writes spent the most time in ";
 /// Precedes the error of a query at the end of a description.
 const FAILED: &str = " The diagnosis failed: ";
 const LACKS_SERIES: &str = " The history has no room for some evidence; raise history.max_bytes.";
@@ -249,12 +248,10 @@ impl Explanation {
     fn add_to(&self, texts: &mut Labels) {
         if let Some((cause, whole)) = self.cause.zip(texts.get("description")) {
             let own = without_error(whole);
-            let implied = [("log_write.", DISK), ("apply.", STATE_MACHINE)].into_iter();
-            let mut contradicted = implied.filter(|(_, implied)| *implied != cause);
-            let rest = contradicted
-                .find_map(|(stage, _)| own.strip_suffix(stage)?.strip_suffix(SLOWEST_STAGE));
-            if let Some(shorter) = rest.or((own.len() < whole.len()).then_some(own)) {
-                *texts = texts.with("description", shorter);
+            if let Some(reconciled) = description::reconciled(own, cause) {
+                *texts = texts.with("description", &reconciled);
+            } else if own.len() < whole.len() {
+                *texts = texts.with("description", own);
             }
         }
         *texts = SharedLabel::add_to(texts, &self.annotations);
