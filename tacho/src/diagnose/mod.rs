@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use clap::Args;
 use tachometer::query::{Settings, Source};
-use tachometer_alerting::rules::status::survey;
+use tachometer_alerting::rules::status::{Layout, survey};
 
 use crate::access::{Access, url};
 use crate::mapping::Mapped;
@@ -103,6 +103,8 @@ fn diagnose(args: &DiagnoseArgs, report: &mut Report) -> anyhow::Result<()> {
     let found = match &input.mirror {
         Some(mirror) => mirror.refresh(input.time_ms).map_err(Into::into).and_then(|()| {
             if mirror.has_copy() {
+                let layout = Layout::default().next(&source, input.time_ms, &settings, &roles)?;
+                mirror.measure_delays(&layout.clusters());
                 read(&source)
             } else {
                 rounds::in_rounds(&source, input.time_ms, &settings, read)

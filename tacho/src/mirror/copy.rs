@@ -19,6 +19,11 @@ const DEPTH_MS: i64 = 17 * MINUTE_MS;
 const MAX_DEPTH_MS: i64 = 120 * MINUTE_MS;
 /// How much is fetched again, because samples reach a server late.
 const OVERLAP_MS: i64 = MINUTE_MS;
+/// How old the sample can be that a server returns as current.
+const LOOKBACK_MS: i64 = 5 * MINUTE_MS;
+/// The most that one request fetches, in series times minutes. A response takes many times the memory of
+/// its samples, and must arrive within the timeout.
+const SLICE_SERIES_MINUTES: i64 = 30_000;
 
 /// The metrics that say who has been there. Before [`DEPTH_MS`], they have one sample per step.
 const IDENTITIES: [&str; 3] =
@@ -89,7 +94,9 @@ pub(super) struct SampleCopy {
     metrics: BTreeMap<String, Metric>,
     /// A matcher for the targets of the nodes.
     targets: String,
-    end_ms: i64,
+    pub(super) end_ms: i64,
+    /// The number of series that the nodes had before the first request.
+    expected_len: usize,
     /// The series of the metrics that have been read since the last change.
     restored: HashMap<String, Vec<Arc<dyn Series>>>,
     /// Whether a result of the last refresh or an earlier one was partial.
@@ -97,8 +104,12 @@ pub(super) struct SampleCopy {
 }
 
 impl SampleCopy {
-    pub(super) fn fetch(client: &Client, now_ms: i64) -> Result<SampleCopy, BackendError> {
-        let mut copy = SampleCopy::default();
+    pub(super) fn fetch(
+        client: &Client,
+        now_ms: i64,
+        expected_len: usize,
+    ) -> Result<SampleCopy, BackendError> {
+        let mut copy = SampleCopy { expected_len, ..SampleCopy::default() };
         let (names, step_ms) = (IDENTITIES.join("|"), IDENTITY_STEP_MS);
         // Servers may align the steps, which must not move a sample out of the minutes before them.
         let end_ms = (now_ms - DEPTH_MS).div_euclid(step_ms) * step_ms + step_ms;
@@ -129,6 +140,23 @@ impl SampleCopy {
         metrics.flat_map(|(_, metric)| &metric.series)
     }
 
+    pub(super) fn series_of(&self, name: &str) -> impl Iterator<Item = (&Labels, &Raw)> {
+        self.metrics.get(name).into_iter().flat_map(|metric| &metric.series)
+    }
+
+    /// Returns how far before `now_ms` the server may have samples that the copy lacks.
+    fn missing_ms(&self, now_ms: i64) -> i64 {
+        let newest_ms = self.of_nodes().filter_map(|(_, raw)| raw.last_ms()).max().unwrap_or(0);
+        let mut from_ms = newest_ms - OVERLAP_MS;
+        // The samples of one cluster can be much later than those of another.
+        for raw in self.metrics.values().flat_map(|metric| metric.series.values()) {
+            if raw.current.is_some() {
+                from_ms = from_ms.min(raw.last_ms().unwrap_or(self.end_ms - LOOKBACK_MS));
+            }
+        }
+        (now_ms - from_ms).clamp(OVERLAP_MS, DEPTH_MS)
+    }
+
     /// Returns the matchers of `part` besides the name.
     fn restriction(&self, part: Part) -> String {
         match part {
@@ -140,8 +168,7 @@ impl SampleCopy {
 
     /// Adds the samples up to `now_ms`, and drops those that are too old. An error leaves the copy unusable.
     pub(super) fn advance(&mut self, client: &Client, now_ms: i64) -> Result<(), BackendError> {
-        let newest_ms = self.of_nodes().filter_map(|(_, raw)| raw.last_ms()).max().unwrap_or(0);
-        let mut depth_ms = (now_ms - newest_ms + OVERLAP_MS).clamp(OVERLAP_MS, DEPTH_MS);
+        let mut depth_ms = self.missing_ms(now_ms);
         self.end_ms = now_ms;
         self.restored.clear();
         for (name, Metric { extra_ms, series }) in &mut self.metrics {
@@ -177,8 +204,19 @@ impl SampleCopy {
         &mut self,
         client: &Client,
         selectors: &[String],
-        depth_ms: i64,
+        mut depth_ms: i64,
     ) -> Result<(), BackendError> {
+        let len = self.len().max(self.expected_len).max(1);
+        let slice_ms = (SLICE_SERIES_MINUTES * MINUTE_MS / len as i64).max(OVERLAP_MS);
+        while depth_ms > slice_ms {
+            depth_ms -= slice_ms;
+            let times = Times::Instant(self.end_ms - depth_ms);
+            for selector in selectors {
+                for range in ranges(client.query(&format!("{selector}[{slice_ms}ms]"), times)?) {
+                    self.series_mut(&range.labels).insert(range);
+                }
+            }
+        }
         let queries = selectors.iter().flat_map(|it| [format!("{it}[{depth_ms}ms]"), it.clone()]);
         let times = Times::Instant(self.end_ms);
         for answer in in_parallel(&Vec::from_iter(queries), |query| client.query(query, times)) {

@@ -3,9 +3,11 @@
 //! Servers disagree about `rate`, `changes`, subqueries and NaN, and some lack functions or refuse
 //! long queries. They do agree about raw samples. A [`Mirror`] fetches those with a few requests
 //! (`copy`), and restores what they lack (`series`), so that this process can evaluate the queries
-//! about the nodes. All other queries go to the server, as all do if there are too many series.
+//! about the nodes, for each cluster at its newest sample (`delay`). All other queries go to the
+//! server, as all do if the copy is too large or too slow.
 
 mod copy;
+mod delay;
 mod series;
 
 use std::sync::Arc;
@@ -19,6 +21,7 @@ use tachometer_query::syntax::Inspect as _;
 use tachometer_query::{METRIC_NAME, Times, forward_source};
 
 use copy::{Part, SampleCopy};
+use delay::{Delays, asks_for_age};
 
 /// The most series of nodes that are copied.
 const MAX_SERIES: usize = 20_000;
@@ -76,11 +79,17 @@ enum State {
 pub(crate) struct Mirror {
     client: Client,
     state: Mutex<State>,
+    /// Locked after `state`, if both are.
+    delays: Mutex<Arc<Delays>>,
 }
 
 impl Mirror {
     pub(crate) fn new(backend: Backend) -> Mirror {
-        Mirror { client: Client::new(backend), state: Mutex::new(State::Direct) }
+        Mirror {
+            client: Client::new(backend),
+            state: Mutex::new(State::Direct),
+            delays: Mutex::default(),
+        }
     }
 
     /// Fetches the samples up to `now_ms`. Queries wait meanwhile.
@@ -89,11 +98,7 @@ impl Mirror {
         // The last warning must stand until there is a complete result.
         let client = Client::new(self.client.backend.clone());
         match self.advance(&mut state, &client, now_ms) {
-            // Servers answer 422 to a query that exceeds their limits.
-            Err(
-                error
-                @ (BackendError::TooLarge { .. } | BackendError::Answered { status: 422, .. }),
-            ) if matches!(*state, State::Direct) => {
+            Err(error) if exceeds_limit(&error) && matches!(*state, State::Direct) => {
                 // It can also mean that no query works.
                 client.count(OWN_PROCESS, now_ms)?;
                 *state = State::TooLarge(error.to_string(), now_ms);
@@ -135,9 +140,17 @@ impl Mirror {
                 now_ms,
             )
         } else {
-            State::Copied(SampleCopy::fetch(client, now_ms)?)
+            State::Copied(SampleCopy::fetch(client, now_ms, count)?)
         };
         Ok(())
+    }
+
+    /// Finds out how late each cluster's samples were at the last refresh. Queries then make up for that.
+    pub(crate) fn measure_delays(&self, cluster_labels: &[String]) {
+        if let State::Copied(copy) = &*self.state.lock() {
+            let mut delays = self.delays.lock();
+            *delays = Arc::new(delays.next(copy, cluster_labels));
+        }
     }
 
     /// Says so if a result has been partial, in the last refresh or since.
@@ -151,7 +164,7 @@ impl Mirror {
         let State::TooLarge(reason, _) = &*self.state.lock() else { return None };
         Some(format!(
             "The samples of the nodes cannot be copied ({reason}), so the server evaluates all \
-             queries, and the series of an HA pair are not merged."
+             queries. Samples that arrive late are not judged, and the series of an HA pair are not merged."
         ))
     }
 
@@ -173,6 +186,45 @@ impl Mirror {
     }
 }
 
+/// Whether a smaller request might succeed. Servers answer 422 to a query that exceeds their limits, and
+/// gateways 504 to one that takes too long.
+fn exceeds_limit(error: &BackendError) -> bool {
+    match error {
+        BackendError::TooLarge { .. }
+        | BackendError::Answered { status: 422, .. }
+        | BackendError::Denied { status: 504, .. } => true,
+        _ => error.kind() == "timeout",
+    }
+}
+
+/// A mirror's samples, moved by these delays.
+struct View<'a> {
+    mirror: &'a Mirror,
+    delays: Arc<Delays>,
+}
+
+impl Source for View<'_> {
+    fn select(
+        &self,
+        matchers: &[Matcher],
+        from_ms: i64,
+        to_ms: i64,
+    ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
+        let (client, delay_ms) = (&self.mirror.client, self.delays.longest_ms());
+        let copied = match &mut *self.mirror.state.lock() {
+            State::Copied(copy) => {
+                copy.select(client, matchers, from_ms.saturating_sub(delay_ms))?
+            }
+            _ => None,
+        };
+        match copied {
+            Some(all) if delay_ms == 0 => Ok(all),
+            Some(all) => Ok(all.into_iter().map(|series| self.delays.apply(series)).collect()),
+            None => client.backend.select(matchers, from_ms, to_ms),
+        }
+    }
+}
+
 impl Source for Mirror {
     fn select(
         &self,
@@ -180,11 +232,8 @@ impl Source for Mirror {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
-        let copied = match &mut *self.state.lock() {
-            State::Copied(copy) => copy.select(&self.client, matchers, from_ms)?,
-            _ => None,
-        };
-        copied.map_or_else(|| self.client.backend.select(matchers, from_ms, to_ms), Ok)
+        let delays = self.delays.lock().clone();
+        View { mirror: self, delays }.select(matchers, from_ms, to_ms)
     }
 
     fn label_values(
@@ -208,8 +257,23 @@ impl Source for Mirror {
         times: Times,
         settings: &Settings,
     ) -> Option<Result<Answer, QueryError>> {
+        if self.is_local(query) {
+            let delays = self.delays.lock().clone();
+            if delays.longest_ms() == 0 {
+                return None;
+            }
+            // One view serves the whole query, although a refresh may change the delays meanwhile.
+            let delays = if asks_for_age(query) { Arc::default() } else { delays };
+            let view = View { mirror: self, delays };
+            return Some(match times {
+                Times::Instant(time_ms) => query.instant(&view, time_ms, settings),
+                Times::Range { start_ms, end_ms, step_ms } => {
+                    query.range(&view, (start_ms, end_ms), step_ms, settings)
+                }
+            });
+        }
         let evaluate = || self.client.backend.evaluate(query, times, settings);
-        match (!self.is_local(query)).then(|| self.client.noting(evaluate))? {
+        match self.client.noting(evaluate) {
             // As a source, the backend rejects a partial result.
             (_, true) => Some(self.client.query(query.text(), times).map_err(Into::into)),
             (answer, false) => answer,

@@ -70,7 +70,7 @@ impl Raw {
     }
 
     /// Returns the time between the last samples, or 1 ms if there is only one.
-    fn interval_ms(&self) -> i64 {
+    pub(super) fn interval_ms(&self) -> i64 {
         self.times().windows(2).rev().take(3).map(|pair| pair[1] - pair[0]).min().unwrap_or(1)
     }
 

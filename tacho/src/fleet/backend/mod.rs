@@ -18,7 +18,7 @@ use tachometer::config::{HistoryConfig, Span};
 use tachometer::health::{CheckOutcome, HealthBuilder};
 use tachometer::query::Source;
 use tachometer::rules::{AlertState, Evaluation, RuleFile, RuleObserver, Rules};
-use tachometer_alerting::rules::status::is_blind;
+use tachometer_alerting::rules::status::{Layout, cluster_labels, is_blind};
 
 use crate::mapping::Mapped;
 use crate::mirror::Mirror;
@@ -50,6 +50,8 @@ pub(super) struct Watched {
     /// What the rules and the diagnosis read.
     pub(super) source: Arc<dyn Source>,
     contents: Mutex<Arc<Contents>>,
+    /// The labels that separate clusters, according to the rules.
+    cluster_labels: Mutex<Vec<String>>,
     /// Why the last listing failed.
     listing_error: Mutex<Option<String>>,
     /// Whether a listing has succeeded, and the last such found no recent series.
@@ -72,6 +74,7 @@ impl Watched {
             guarded,
             source,
             contents: Mutex::default(),
+            cluster_labels: Mutex::new(Layout::default().clusters()),
             listing_error: Mutex::default(),
             is_empty: AtomicBool::new(false),
         })))
@@ -125,6 +128,8 @@ impl Watched {
         let mirror = &self.guarded.mirror;
         let was_within_limit = mirror.exceeded_limit().is_none();
         let time = time.and_then(|time_ms| mirror.refresh(now_ms()).map(|()| time_ms));
+        let cluster_labels = self.cluster_labels.lock().clone();
+        mirror.measure_delays(&cluster_labels);
         if let Some(notice) = mirror.exceeded_limit().filter(|_| was_within_limit) {
             crate::terminal::log_line(notice);
         }
@@ -182,6 +187,7 @@ impl Watched {
 
 impl RuleObserver for Watched {
     fn evaluated(&self, _: i64, _: &Evaluation, rules: &Rules) {
+        *self.cluster_labels.lock() = cluster_labels(rules);
         // One page is enough. A backend that fails only now and then does not fire the other one.
         let is_down = rules
             .alerts()

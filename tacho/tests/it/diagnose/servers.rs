@@ -116,6 +116,27 @@ fn a_server_that_refuses_the_copy_evaluates_what_it_can() {
 }
 
 #[test]
+fn a_server_that_is_too_slow_for_the_copy_evaluates_the_queries() {
+    let timeout = json!({ "status": "error", "errorType": "timeout", "error": "query timed out" });
+    for (status, body) in [(503, timeout.to_string()), (504, String::new())] {
+        let slow = Proxy::start(server(&[3]), move |request, response| {
+            if request.contains("query_range") {
+                *response = format!("HTTP/1.0 {status} X\r\n\r\n{body}");
+            }
+        });
+        let (_, result) = diagnose(&slow.address.to_string());
+        assert_eq!(faults(&result), ["3 n3 down"], "{result}");
+        assert!(result["unchecked"].to_string().contains("cannot be copied"), "{result}");
+    }
+}
+
+#[test]
+fn late_samples_do_not_prove_health() {
+    let server = Server::at(START + 625, scraped(START..START + 601, 5, &Outage::default()));
+    assert_unknown(&server.url, "3 replicas are at least 15 s old");
+}
+
+#[test]
 #[ignore = "needs Prometheus, VictoriaMetrics, Python and zstd"]
 fn recorded_faults_have_one_verdict_on_real_servers() {
     let mut command =

@@ -111,6 +111,14 @@ fn the_first_scrape_of_a_new_server_is_not_stale() {
 }
 
 #[test]
+fn late_samples_are_listed_as_unchecked() {
+    let backend = Server::live(scraped(now() - 600..now() - 30, 5, &Outage::default()), None);
+    let fleet = reading(&backend.url, |_| {});
+    wait_for_json(&fleet, "/health", |it| it["unchecked"].to_string().contains("15 s old"));
+    fleet.stop();
+}
+
+#[test]
 fn the_expected_latency_reaches_the_diagnosis() {
     let labels = [("__name__", "raft_unflushed_age_seconds"), ("job", "raft"), ("instance", "n2")];
     let samples = Vec::from_iter((now() - 600..now() + 600).map(|second| (second * 1_000, 0.05)));

@@ -1,0 +1,188 @@
+//! Checks the pages and the diagnosis through a server that gets a cluster's samples late, or no more.
+
+use std::time::Duration;
+
+use tachometer::rules::AlertState;
+use tachometer::{Backend, Engine, Listener, Registry};
+use tachometer_alerting::rules::status::{Survey, cluster_labels, survey};
+use test_support::promql::memory::MemorySeries;
+
+use super::recordings::{LAST, built_in, load};
+use super::*;
+use crate::mirror::Mirror;
+
+const PATIENCE: Duration = Duration::from_secs(3_600);
+
+/// The samples that have reached the server.
+#[derive(Default)]
+struct Arrived(Mutex<MemorySource>);
+
+impl Source for Arrived {
+    forward_source!(self => self.0.lock(); select);
+}
+
+/// Evaluates the built-in rules as a fleet with a backend does.
+struct Watch {
+    /// The name, the samples and the delay in seconds of each cluster.
+    clusters: Vec<(&'static str, MemorySource, i64)>,
+    arrived: Arc<Arrived>,
+    mirror: Arc<Mirror>,
+    source: Mapped,
+    rules: Rules,
+    _server: (Listener, Engine),
+}
+
+impl Watch {
+    fn new(interval: usize, clusters: Vec<(&'static str, MemorySource, i64)>) -> Watch {
+        let arrived = Arc::new(Arrived::default());
+        let query = Settings { time_limit: PATIENCE, ..Settings::default() };
+        let engine = Engine::builder().registry(&Registry::new()).start().unwrap();
+        let server = Listener::builder().query(arrived.clone(), query.clone());
+        let server = server.bind(&engine, "127.0.0.1:0").unwrap();
+        let backend = Backend::builder(format!("http://{}", server.local_addr()));
+        let mirror = Arc::new(Mirror::new(backend.time_limit(PATIENCE).build().unwrap()));
+        let settings = RuleSettings { query, ..RuleSettings::default() };
+        let rules = Rules::new(built_in("raft_", interval), settings);
+        let source = Mapped::new(mirror.clone());
+        Watch { clusters, arrived, mirror, source, rules, _server: (server, engine) }
+    }
+
+    /// Copies what has arrived by `second`, and returns that time.
+    fn refresh(&self, second: i64) -> i64 {
+        let now_ms = START_MS + second * 1_000;
+        let mut arrived = Vec::new();
+        for (name, source, delay) in &self.clusters {
+            for series in &source.0 {
+                let mut series = MemorySeries::clone(series);
+                series.labels = series.labels.with("cluster", name);
+                series.floats.retain(|(time_ms, _)| time_ms + delay * 1_000 <= now_ms);
+                arrived.push(Arc::new(series));
+            }
+        }
+        *self.arrived.0.lock() = MemorySource(arrived);
+        self.mirror.refresh(now_ms).unwrap();
+        self.mirror.measure_delays(&cluster_labels(&self.rules));
+        now_ms
+    }
+
+    /// Evaluates the rules, and returns the clusters that page.
+    fn paging(&mut self, second: i64) -> Vec<String> {
+        let now_ms = self.refresh(second);
+        assert_eq!(self.rules.evaluate(now_ms, &self.source).failures, 0);
+        self.firing("severity", "critical")
+    }
+
+    /// Returns the clusters that have a firing alert with this label.
+    fn firing(&self, name: &str, value: &str) -> Vec<String> {
+        let mut clusters = BTreeSet::new();
+        for (.., alert) in self.rules.alerts() {
+            if alert.state == AlertState::Firing && alert.labels.get(name) == Some(value) {
+                clusters.insert(alert.labels.get("cluster").unwrap_or_default().to_owned());
+            }
+        }
+        Vec::from_iter(clusters)
+    }
+
+    fn survey(&self, second: i64) -> Survey {
+        let settings = &self.rules.settings().query;
+        survey(&self.source, self.refresh(second), settings, None, &[]).unwrap()
+    }
+}
+
+#[test]
+fn recorded_outages_page_as_soon_as_their_samples_arrive() {
+    for fault in [
+        "dead-majority",
+        "hung-database-of-one",
+        "hung-databases-of-five",
+        "hung-log-of-one",
+        "quota",
+        "corruption",
+    ] {
+        let clusters = vec![("a", load(fault, 15, None), 120), ("b", load("idle", 15, None), 0)];
+        let mut watch = Watch::new(15, clusters);
+        assert_eq!(watch.paging(180 + 120), [""; 0], "{fault}");
+        watch.paging(210 + 120);
+        // Without a delay, each of them has paged by second 240.
+        assert_eq!(watch.paging(240 + 120), ["a"], "{fault}");
+    }
+}
+
+#[test]
+fn a_delay_does_not_change_the_diagnosis_but_leaves_a_doubt() {
+    for fault in ["healthy", "crash-loop", "slow-log", "dead-majority"] {
+        let [on_time, late] = [0, 120].map(|delay| {
+            Watch::new(15, vec![("a", load(fault, 15, None), delay)]).survey(LAST + delay)
+        });
+        let sentences = |found: &Survey| {
+            Vec::from_iter(found.faults.iter().map(|it| it.diagnosis().text.to_owned()))
+        };
+        assert_eq!(sentences(&late), sentences(&on_time), "{fault}");
+        let is_late = |list: &[String]| list.concat().contains("at least 45 s old");
+        assert!(is_late(&late.doubts) && is_late(&late.unchecked), "{late:?}");
+        assert!(!is_late(&on_time.doubts) && !is_late(&on_time.unchecked), "{on_time:?}");
+    }
+}
+
+/// A node that pushes every 5 s until second `last`. Most of its writes fail until second `recovery`.
+fn pushed(recovery: i64, last: i64) -> MemorySource {
+    let mut source = MemorySource::default();
+    let mut add = |name: &str, own: &[(&str, &str)], value: &dyn Fn(i64) -> i64| {
+        let samples = (0..=last).step_by(5).map(|at| (START_MS + at * 1_000, value(at) as f64));
+        let labels = [&[("__name__", name), ("job", "raft"), ("instance", "n1")], own].concat();
+        source = std::mem::take(&mut source).with(&labels, &Vec::from_iter(samples));
+    };
+    add("raft_node_info", &[("node", "1")], &|_| 1);
+    for name in ["raft_commit_index", "raft_running", "raft_member", "raft_serving"] {
+        add(name, &[], &|_| 1);
+    }
+    let writes = |result| [("operation", "write"), ("result", result)];
+    add("raft_requests_total", &writes("ok"), &|at| at);
+    add("raft_requests_total", &writes("error"), &|at| 9 * at.min(recovery));
+    source
+}
+
+#[test]
+fn each_cluster_pages_and_recovers_after_its_own_delay() {
+    let delays = [("a", 0), ("b", 30), ("c", 120)];
+    let mut watch =
+        Watch::new(5, delays.map(|(name, delay)| (name, pushed(60, 300), delay)).into());
+    let mut pages = BTreeMap::<_, Vec<_>>::new();
+    for second in (0..=300).step_by(10) {
+        let paging = watch.paging(second);
+        for (name, delay) in delays {
+            if paging.iter().any(|it| it == name) {
+                pages.entry(name).or_default().push(second - delay);
+            }
+        }
+    }
+    assert!(pages["a"].contains(&60) && !pages["a"].contains(&180), "{pages:?}");
+    assert_eq!([pages.get("b"), pages.get("c")], [pages.get("a"); 2]);
+    assert_eq!(watch.firing("alertname", "RaftDataStale"), ["b", "c"]);
+}
+
+#[test]
+fn a_page_lasts_when_all_nodes_that_push_die() {
+    let mut watch = Watch::new(5, vec![("dies", pushed(60, 60), 0), ("heals", pushed(60, 480), 0)]);
+    for second in (0..=480).step_by(10) {
+        let paging = watch.paging(second);
+        assert!(second < 60 || paging.contains(&"dies".to_owned()), "at {second} s");
+        assert!(second < 180 || paging == ["dies"], "at {second} s");
+    }
+    assert_eq!(watch.firing("alertname", "RaftClusterDown"), ["dies"]);
+    assert_eq!(watch.firing("alertname", "RaftClientsUnserved"), [""; 0]);
+}
+
+#[test]
+fn a_copy_that_is_fetched_in_slices_has_each_sample_once() {
+    let mut source = pushed(0, 1_000);
+    for index in 0..4_000 {
+        let labels = [("__name__", "raft_other"), ("index", &index.to_string())];
+        source = source.with(&labels, &[(START_MS + 1_000_000, 1.0)]);
+    }
+    let watch = Watch::new(5, vec![("a", source, 0)]);
+    let query = Query::parse("scalar(count_over_time(raft_commit_index[1001s]))").unwrap();
+    let answer = query.instant(&*watch.mirror, watch.refresh(1_000), &watch.rules.settings().query);
+    assert!(watch.mirror.has_copy());
+    assert!(matches!(answer, Ok(Answer::Scalar { value: 201.0, .. })), "{answer:?}");
+}
