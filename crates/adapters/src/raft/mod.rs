@@ -31,6 +31,8 @@
 //!
 //! A call bypasses the wrapper if it uses the `raft` field, as in `node.raft.step(message)`, or a
 //! `&mut RawNode`. Such a call is not recorded, but the gauges show its effects after the next tick.
+//! If your own node type derefs to `RawNode`, all calls do that, so make [`ProbedNode`] its target. Until
+//! then, the probe sees only the role, the members and the indexes, and health lists the node as unchecked.
 //!
 //! # Outcomes
 //!

@@ -261,6 +261,7 @@ impl<T: Storage> Deref for ProbedNode<T> {
 
 impl<T: Storage> DerefMut for ProbedNode<T> {
     fn deref_mut(&mut self) -> &mut RawNode<T> {
+        self.observer.on_borrowed(&mut self.probe, &self.node.raft);
         &mut self.node
     }
 }

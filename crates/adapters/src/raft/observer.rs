@@ -123,6 +123,18 @@ impl Observer {
             }
         }
         node.set_log(log.first_index()..log_end(raft), log.persisted);
+        self.report_applied(node, raft);
+        if raft.state == StateRole::Leader {
+            raft.prs().iter().for_each(|(id, progress)| node.matched(*id, progress.matched));
+            report_accepting(node, raft);
+        }
+        node.tick();
+    }
+
+    /// Reports the applied index and the membership, if they have changed unseen.
+    #[inline(always)]
+    fn report_applied<T: Storage>(&mut self, node: &mut Node, raft: &Raft<T>) {
+        let log = &raft.raft_log;
         if std::mem::replace(&mut self.applied_index, log.applied) != log.applied {
             node.set_applied(log.applied);
         }
@@ -132,11 +144,27 @@ impl Observer {
         {
             self.report_members(node, raft, false);
         }
-        if raft.state == StateRole::Leader {
-            raft.prs().iter().for_each(|(id, progress)| node.matched(*id, progress.matched));
-            report_accepting(node, raft);
+    }
+
+    /// Called before the application gets the `&mut RawNode`. If even its ticks take that way, there is no
+    /// other occasion to report what bypassed the wrapper.
+    #[inline(always)]
+    pub fn on_borrowed<T: Storage>(&mut self, node: &mut Node, raft: &Raft<T>) {
+        if self.tick == 0 {
+            self.report_bypassed(node, raft);
         }
-        node.tick();
+    }
+
+    #[cold]
+    fn report_bypassed<T: Storage>(&mut self, node: &mut Node, raft: &Raft<T>) {
+        let has_run_unseen = self.standing != (raft.term, raft.state, raft.leader_id)
+            || raft.raft_log.committed > self.commit_index
+            || raft.raft_log.applied > self.applied_index;
+        if has_run_unseen {
+            node.bypassed();
+            self.report_changes(node, raft);
+            self.report_applied(node, raft);
+        }
     }
 
     /// Reports a new role and new commits. Called after every method that can cause them, because a

@@ -1,6 +1,7 @@
 //! The probe for any consensus loop, driven by hand on a manual clock.
 
 mod calls;
+mod continuity;
 mod faults;
 mod omissions;
 mod quiet;
@@ -17,6 +18,7 @@ use tachometer::catalogue::raft::Rpc;
 use tachometer::facade::consensus::{Node, Probe, Role};
 use tachometer::rules::{AlertState, RuleFile, RuleManager};
 use tachometer::{Clock as _, Engine, History, ManualClock, Registry};
+use tachometer_alerting::rules::status::{Survey, survey};
 use test_support::manual_engine_with_clock;
 
 /// An engine with the rules of the Raft bundles.
@@ -24,6 +26,7 @@ pub struct Lab {
     pub registry: Registry,
     pub engine: Engine,
     clock: ManualClock,
+    history: History,
     pub rules: RuleManager,
     /// The alerts that have fired, and the diagnoses that they have had.
     pub fired: BTreeSet<String>,
@@ -41,7 +44,8 @@ impl Lab {
         let file = RuleFile::of_bundles("raft.yml", &bundles).unwrap();
         let rules = RuleManager::builder().file(file).start(&engine, &history).unwrap();
         let (fired, diagnoses) = Default::default();
-        let mut lab = Lab { registry, engine, clock: clock.clone(), rules, fired, diagnoses };
+        let mut lab =
+            Lab { registry, engine, clock: clock.clone(), history, rules, fired, diagnoses };
         clock.drive_timers(|| test(&mut lab));
     }
 
@@ -79,6 +83,12 @@ impl Lab {
             snapshot.counter_with("raft_write_stage_seconds_total", &[("stage", stage)]).unwrap()
                 / 1_000_000
         })
+    }
+
+    /// Returns what `tacho diagnose` would find now.
+    pub fn survey(&self) -> Survey {
+        let now_ms = self.clock.now().unix.as_millis() as i64;
+        survey(&self.history, now_ms, &Default::default(), None, &[]).unwrap()
     }
 
     pub fn assert_fired(&self, alerts: &[&str]) {

@@ -19,6 +19,7 @@ mod orders;
 mod paused_time;
 mod process;
 mod raft;
+mod raft_bypassed;
 mod raft_hooks;
 mod raft_interrupted;
 mod raft_loops;

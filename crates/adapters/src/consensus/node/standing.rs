@@ -34,6 +34,8 @@ pub(super) struct Standing {
     accepts_proposals: bool,
     /// After how many ticks without a response a peer is down, if ticks decide that.
     pub peer_timeout: Option<u64>,
+    /// Whether the loop has run unseen, and has not reported a tick yet.
+    is_bypassed: bool,
     /// Whether the next tick has to call [`Node::publish_standing`].
     pub is_stale: bool,
 }
@@ -48,6 +50,7 @@ impl Standing {
             voter_sets,
             accepts_proposals: true,
             peer_timeout,
+            is_bypassed: false,
             is_stale: false,
         }
     }
@@ -155,6 +158,15 @@ impl Node {
         self.publish_standing();
     }
 
+    /// Reports that the loop has run unseen. So may the responses of its peers, which therefore do not count
+    /// as down until it reports a tick.
+    #[cfg(feature = "raft-base")]
+    pub(crate) fn bypassed(&mut self) {
+        if !std::mem::replace(&mut self.standing.is_bypassed, true) {
+            self.publish_standing();
+        }
+    }
+
     /// Runs `change` on the probe's state, unless a newer node has started.
     pub(super) fn with_state(&self, change: impl FnOnce(&mut State)) {
         let mut state = self.shared.state.lock();
@@ -174,7 +186,8 @@ impl Node {
 
     fn update_peers(&mut self) {
         let standing = &mut self.standing;
-        standing.is_stale = false;
+        standing.is_bypassed &= self.time.ticks() == 0;
+        standing.is_stale = standing.is_bypassed;
         let (id, leader) = (standing.id, standing.leader());
         let roles = standing.roles.clone().unwrap_or_default();
         self.peers.retain(|peer| roles.contains_key(&peer.id) || Some(peer.id) == leader);
@@ -206,7 +219,7 @@ impl Node {
             (status.term, status.leader, status.roles) = (term, leader, roles);
             status.voter_sets.clone_from(&standing.voter_sets);
             status.accepts_proposals = standing.accepts_proposals;
-            running.counts_ticks = standing.peer_timeout.is_some();
+            running.counts_ticks = standing.peer_timeout.is_some() && !standing.is_bypassed;
         }
         self.shared.update(state);
     }
