@@ -38,8 +38,8 @@
 //! - Alertmanager receives every firing or resolved alert immediately, and again after each resend
 //!   delay, as it does from Prometheus.
 //! - Other handlers are notified once when an alert fires and once when it resolves. Logs and
-//!   callbacks can also opt in to pending alerts. A [`Webhook`] gets the alerts of one faulty Raft
-//!   node together.
+//!   callbacks can also opt in to pending alerts. A [`Webhook`] gets the alerts of one Raft cluster
+//!   or BFT chain together.
 //! - Nothing is sent for a silenced alert. If it is still firing when the silence ends, it is sent
 //!   then. If it resolved during the silence, no notification is sent, which matches Alertmanager.
 //! - Alerts with the same labels are one alert, even if several rules produce them.

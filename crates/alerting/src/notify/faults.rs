@@ -1,75 +1,72 @@
-//! Makes one faulty node one webhook message, however many alerts and rule groups it has.
+//! Makes the trouble of one cluster one page at a webhook, however many alerts and rule groups it has.
 //!
-//! A *fault* is what a [`Diagnosis`] is about. Its alerts join the rule group of its first alert.
-//! Once it has been announced, their changes are held until there is news: the severity rises, the
-//! cause changes, or the last alert resolves. They also go out with any other message of that group.
+//! The alerts that have a [`Fault`] in the same cluster form an [`Episode`], and join the rule group of its
+//! first alert. Their changes are held until there is news: the episode begins, its severity rises, it has
+//! a fault that was not yet announced, or it ends. They also go out with any other message of that group.
 //!
-//! Receivers take the announced severity to last. If no alert has had that severity and the
-//! diagnosis for [`LAPSE_MS`], the held changes are sent, so that a page is closed even if a warning
-//! remains, and the next outage is news again.
+//! Nothing that matters is held for longer than [`LAPSE_MS`]. After that, a page is closed even if a
+//! warning remains, and so is a fault beside another. An alert that no announced fault explains is sent.
+
+mod episode;
+mod fault;
+
+pub(super) use fault::Fault;
 
 use super::notification::{Headline, ReportedAlert};
-use crate::rules::Alert;
 use crate::rules::incidents::GroupName;
 use crate::rules::status::Diagnosis;
+use crate::rules::{Alert, Rules};
+use episode::{Episode, LAPSE_MS, Situation};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
+use tachometer_catalogue::meaning::is_about_safety;
 use tachometer_query::Labels;
-use tachometer_support::labels::CLUSTER_LABELS;
 use tachometer_support::limits::MAX_WEBHOOK_ALERTS;
-
-/// How long an announcement stands without an alert that confirms it.
-const LAPSE_MS: u64 = 5 * 60_000;
-
-/// Identifies a fault: by its node, or else by its cause. The sentence does not, because its figures
-/// change.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct FaultId(Arc<[String]>);
-
-impl FaultId {
-    pub(super) fn of(alert: &Alert) -> Option<FaultId> {
-        let Diagnosis { node, instance, cause, .. } = Diagnosis::of(&alert.annotations)?;
-        // Node IDs and causes repeat between clusters. The alerts about one instance may lack these labels.
-        let cluster =
-            CLUSTER_LABELS.map(|name| alert.labels.get(name).filter(|_| instance.is_none()));
-        let parts = [node, instance, node.is_none().then_some(cause)].into_iter().chain(cluster);
-        Some(FaultId(parts.map(|part| part.unwrap_or_default().to_owned()).collect()))
-    }
-}
-
-/// What webhooks have been told about a fault.
-#[derive(Debug)]
-struct Announcement {
-    cause: String,
-    text: String,
-    /// The rank of the severity. Lower is worse.
-    rank: usize,
-    /// When an alert last had the diagnosis and that severity.
-    confirmed_ms: i64,
-}
 
 /// The changes that are due, by the group in which they are sent.
 pub(super) type Changes = BTreeMap<GroupName, Vec<ReportedAlert>>;
 
+/// The situation of each cluster that has a firing alert.
+type Situations<'a> = HashMap<&'a Labels, Situation<'a>>;
+
+/// The latest unsent change of an alert.
+#[derive(Debug)]
+struct Held {
+    change: ReportedAlert,
+    /// The time of its first unsent change.
+    since_ms: i64,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Faults {
-    announced: HashMap<FaultId, Announcement>,
-    /// The group that new alerts of each fault join.
-    groups: HashMap<FaultId, GroupName>,
-    /// The latest unsent change of each alert.
-    held: BTreeMap<Labels, ReportedAlert>,
-    /// The first line about each fault that is diagnosed in this evaluation, or has ended in it.
-    headlines: HashMap<FaultId, Headline>,
+    /// By the labels of the cluster.
+    episodes: HashMap<Labels, Episode>,
+    /// By the labels of the alert.
+    held: BTreeMap<Labels, Held>,
+    /// The first line about each fault that is diagnosed now, or whose cluster has no alert left.
+    headlines: HashMap<Arc<Fault>, Headline>,
+}
+
+fn group_of(reported: &ReportedAlert) -> GroupName {
+    reported.incident.identity.webhook_group()
 }
 
 impl Faults {
     /// Returns the group in which to send `alert`, which has started firing in the group `own`.
-    pub(super) fn group_for(&mut self, alert: &Alert, own: &GroupName) -> GroupName {
+    pub(super) fn group_for(
+        &mut self,
+        now_ms: i64,
+        alert: &Alert,
+        own: &GroupName,
+        rules: &Rules,
+    ) -> GroupName {
         // The alert replaces its held resolution, so it must keep that group open.
-        let held = self.held.get(&alert.labels).map(|held| held.incident.identity.webhook_group());
-        let Some(id) = FaultId::of(alert) else { return held.unwrap_or_else(|| own.clone()) };
-        let first = self.groups.entry(id).or_insert_with(|| own.clone());
-        held.unwrap_or_else(|| first.clone())
+        if let Some(held) = self.held.get(&alert.labels) {
+            return group_of(&held.change);
+        }
+        let Some(fault) = Fault::of(alert, rules) else { return own.clone() };
+        let episode = self.episodes.entry(fault.cluster);
+        episode.or_insert_with(|| Episode::new(own.clone(), now_ms)).group.clone()
     }
 
     /// Returns the changes to send after an evaluation. `firing` has all alerts that were reported
@@ -81,134 +78,155 @@ impl Faults {
         firing: impl Iterator<Item = &'a ReportedAlert>,
         dropped: &HashSet<Labels>,
     ) -> Changes {
+        let mut due = self.hold(now_ms, changed);
+        let situations = self.survey(firing);
+        let urgent = self.find_news(now_ms, &situations);
+        self.write_headlines(&situations);
+        self.episodes.retain(|cluster, episode| {
+            situations.contains_key(cluster) || !episode.is_over(now_ms)
+        });
+
+        // A full message of resolutions is sent, which bounds the memory if labels keep changing.
+        let resolved = self.held.values().filter(|held| !held.change.is_firing()).count();
+        let is_full = resolved >= MAX_WEBHOOK_ALERTS;
+        for (labels, held) in &self.held {
+            let is_due = is_full || dropped.contains(labels) || self.is_due(now_ms, held, &urgent);
+            if is_due && !held.change.is_silenced {
+                due.entry(group_of(&held.change)).or_default();
+            }
+        }
+
+        for cluster in self.release(&mut due).union(&urgent) {
+            match (self.episodes.get_mut(cluster), situations.get(cluster)) {
+                (Some(episode), Some(situation)) => episode.announce(now_ms, situation),
+                _ => drop(self.episodes.remove(cluster)),
+            }
+        }
+        due
+    }
+
+    /// Holds the changes that have a fault, and returns the others. A violation of safety does not wait.
+    fn hold(&mut self, now_ms: i64, changed: Vec<ReportedAlert>) -> Changes {
         let mut due = Changes::new();
         for change in changed {
             let labels = &change.alert.labels;
-            if change.fault.is_some() {
-                self.held.insert(labels.clone(), change);
-            } else {
+            if change.fault.is_none() {
                 if change.is_firing() {
                     self.held.remove(labels);
                 }
-                due.entry(change.incident.identity.webhook_group()).or_default().push(change);
-            }
-        }
-
-        // The worst alert that has the diagnosis now, of each fault that has a firing alert.
-        let mut leads: BTreeMap<&FaultId, Option<&ReportedAlert>> = BTreeMap::new();
-        let mut still_held = Vec::new();
-        for reported in firing {
-            let Some(id) = &reported.fault else { continue };
-            if self.held.contains_key(&reported.alert.labels) {
-                still_held.push((reported.alert.labels.clone(), reported.clone()));
-            }
-            let lead = leads.entry(id).or_default();
-            if !reported.is_silenced
-                && lead.is_none_or(|lead| reported.rank() < lead.rank())
-                && FaultId::of(&reported.alert).as_ref() == Some(id)
-            {
-                *lead = Some(reported);
-            }
-        }
-        // This updates the held firing alerts, and drops those that have ended while silenced.
-        self.held.retain(|_, held| !held.is_firing());
-        self.held.extend(still_held);
-
-        self.headlines.clear();
-        // An earlier process may have announced a fault that has ended.
-        for held in self.held.values() {
-            if let Some(id) = held.fault.as_ref().filter(|id| !leads.contains_key(id))
-                && let Some(diagnosis) = Diagnosis::of(&held.alert.annotations)
-            {
-                self.headlines.insert(id.clone(), Headline::resolved(diagnosis.text));
-            }
-        }
-        let quiet = self.announce(now_ms, &leads);
-        // A full message of resolutions is sent, which bounds the memory if labels keep changing.
-        let resolved = self.held.values().filter(|held| !held.is_firing()).count();
-        let is_quiet = |id: &FaultId| resolved < MAX_WEBHOOK_ALERTS && quiet.contains(id);
-        self.release(due, |held| {
-            dropped.contains(&held.alert.labels) || !held.fault.as_ref().is_some_and(is_quiet)
-        })
-    }
-
-    /// Updates the announcements, and returns the faults of which there is no news.
-    fn announce(
-        &mut self,
-        now_ms: i64,
-        leads: &BTreeMap<&FaultId, Option<&ReportedAlert>>,
-    ) -> HashSet<FaultId> {
-        self.groups.retain(|id, _| leads.contains_key(id));
-        self.announced.retain(|id, told| {
-            let has_lapsed = now_ms.abs_diff(told.confirmed_ms) >= LAPSE_MS;
-            let is_over = leads.get(id).is_none_or(|lead| lead.is_none() && has_lapsed);
-            if is_over {
-                self.headlines.insert(id.clone(), Headline::resolved(&told.text));
-            }
-            !is_over
-        });
-
-        let mut quiet: HashSet<_> = self.announced.keys().cloned().collect();
-        for (&id, lead) in leads {
-            let Some(lead) = lead else { continue };
-            let Some(diagnosis) = Diagnosis::of(&lead.alert.annotations) else { continue };
-            let (Diagnosis { cause, text, .. }, labels) = (diagnosis, &lead.alert.labels);
-            let rank = lead.rank();
-            self.headlines.insert(id.clone(), Headline::firing(diagnosis, rank));
-            self.groups.entry(id.clone()).or_insert_with(|| lead.incident.identity.webhook_group());
-            // Evidence often fades before the alerts do, so `unknown` is not a new cause.
-            let is_known = |told: &&mut Announcement| {
-                rank >= told.rank && (cause == told.cause || cause == "unknown")
-            };
-            if let Some(told) = self.announced.get_mut(id).filter(is_known) {
-                if now_ms.abs_diff(told.confirmed_ms) >= LAPSE_MS && rank != told.rank {
-                    quiet.remove(id);
-                    told.rank = rank;
-                }
-                if rank == told.rank {
-                    told.confirmed_ms = now_ms;
-                }
+                due.entry(group_of(&change)).or_default().push(change);
                 continue;
             }
-            quiet.remove(id);
-            let (cause, text) = (cause.to_owned(), text.to_owned());
-            self.announced
-                .insert(id.clone(), Announcement { cause, text, rank, confirmed_ms: now_ms });
-            // The news may be all that has changed.
-            let repeated = || ReportedAlert { is_repeat: false, ..ReportedAlert::clone(lead) };
-            self.held.entry(labels.clone()).or_insert_with(repeated);
+            if change.is_firing() && labels.get("alertname").is_some_and(is_about_safety) {
+                due.entry(group_of(&change)).or_default();
+            }
+            let since_ms = self.held.get(labels).map_or(now_ms, |held| held.since_ms);
+            self.held.insert(labels.clone(), Held { change, since_ms });
         }
-        quiet
+        due
+    }
+
+    /// Sorts the `firing` alerts by cluster. Updates those that are held, and drops those that have ended
+    /// while silenced.
+    fn survey<'a>(&mut self, firing: impl Iterator<Item = &'a ReportedAlert>) -> Situations<'a> {
+        let mut situations = Situations::new();
+        let mut still_firing = HashSet::new();
+        for reported in firing {
+            let Some(fault) = &reported.fault else { continue };
+            if let Some(held) = self.held.get_mut(&reported.alert.labels) {
+                held.change = reported.clone();
+                still_firing.insert(&reported.alert.labels);
+            }
+            let situation = situations.entry(&fault.cluster).or_default();
+            if !reported.is_silenced {
+                situation.add(fault, reported);
+            }
+        }
+        self.held.retain(|labels, held| !held.change.is_firing() || still_firing.contains(labels));
+        situations
+    }
+
+    /// Returns the clusters that have firing alerts and need a message.
+    fn find_news(&mut self, now_ms: i64, situations: &Situations<'_>) -> HashSet<Labels> {
+        let mut urgent = HashSet::new();
+        for (&cluster, situation) in situations {
+            if let Some(worst) = situation.worst
+                && !self.episodes.contains_key(cluster)
+            {
+                self.episodes.insert(cluster.clone(), Episode::new(group_of(worst), now_ms));
+            }
+            let Some(episode) = self.episodes.get_mut(cluster) else { continue };
+            let news = episode.observe(now_ms, situation);
+            if !news.is_empty() || episode.has_eased(now_ms) {
+                urgent.insert(cluster.clone());
+            }
+            // The diagnosis may be all that has changed.
+            for lead in news {
+                let change = ReportedAlert { is_repeat: false, ..lead.clone() };
+                let held = Held { change, since_ms: now_ms };
+                self.held.entry(lead.alert.labels.clone()).or_insert(held);
+            }
+        }
+        urgent
+    }
+
+    fn is_due(&self, now_ms: i64, held: &Held, urgent: &HashSet<Labels>) -> bool {
+        let Some(fault) = &held.change.fault else { return true };
+        let Some(episode) = self.episodes.get(&fault.cluster) else { return true };
+        let is_old = now_ms.abs_diff(held.since_ms) >= LAPSE_MS;
+        urgent.contains(&fault.cluster)
+            || (is_old && !episode.has_announced(fault, held.change.rank()))
+    }
+
+    fn write_headlines(&mut self, situations: &Situations<'_>) {
+        self.headlines.clear();
+        for (&cluster, situation) in situations {
+            let Some(episode) = self.episodes.get(cluster) else { continue };
+            for (&fault, lead) in &situation.leads {
+                let Some(diagnosis) = Diagnosis::of(&lead.alert.annotations) else { continue };
+                let headline = Headline::firing(diagnosis, lead.rank(), episode.is_news(fault));
+                self.headlines.insert(fault.clone(), headline);
+            }
+        }
+        for Held { change, .. } in self.held.values() {
+            let Some(fault) = &change.fault else { continue };
+            if situations.contains_key(&fault.cluster) || self.headlines.contains_key(fault) {
+                continue;
+            }
+            let told = self.episodes.get(&fault.cluster).and_then(|it| it.text.as_deref());
+            // An earlier process may have announced the fault.
+            let own = Diagnosis::of(&change.alert.annotations).map(|diagnosis| diagnosis.text);
+            if let Some(text) = told.or(own) {
+                self.headlines.insert(fault.clone(), Headline::resolved(text));
+            }
+        }
     }
 
     /// Returns the held changes.
     pub(super) fn flush(&mut self) -> Changes {
-        self.release(Changes::new(), |_| true)
+        let mut due = Changes::new();
+        for held in self.held.values().filter(|held| !held.change.is_silenced) {
+            due.entry(group_of(&held.change)).or_default();
+        }
+        self.release(&mut due);
+        due
     }
 
-    /// Adds the held changes of each group that is in `due`, or has a change that `is_due`.
-    fn release(&mut self, mut due: Changes, is_due: impl Fn(&ReportedAlert) -> bool) -> Changes {
-        let group = |held: &ReportedAlert| held.incident.identity.webhook_group();
-        let urgent = self.held.values().filter(|held| !held.is_silenced && is_due(held));
-        let groups: BTreeSet<_> = urgent.map(group).chain(due.keys().cloned()).collect();
-        if !groups.is_empty() {
-            self.held.retain(|_, held| {
-                let stays = held.is_silenced || !groups.contains(&group(held));
-                if !stays {
-                    due.entry(group(held)).or_default().push(held.clone());
-                }
-                stays
-            });
+    /// Adds the held changes of each group that is in `due`, and returns their clusters.
+    fn release(&mut self, due: &mut Changes) -> HashSet<Labels> {
+        let mut clusters = HashSet::new();
+        if due.is_empty() {
+            return clusters;
         }
-        // Receivers that learn of a resolution know only the severity that remains.
-        let resolved = due.values().flatten().filter(|change| !change.is_firing());
-        for id in resolved.filter_map(|change| change.fault.as_ref()) {
-            if let Some(told) = self.announced.get_mut(id) {
-                let remaining = self.headlines.get(id).map_or(usize::MAX, |headline| headline.rank);
-                told.rank = told.rank.max(remaining);
+        self.held.retain(|_, Held { change, .. }| match due.get_mut(&group_of(change)) {
+            Some(changes) if !change.is_silenced => {
+                clusters.extend(change.fault.as_ref().map(|fault| fault.cluster.clone()));
+                changes.push(change.clone());
+                false
             }
-        }
-        due
+            _ => true,
+        });
+        clusters
     }
 
     /// Returns the first lines of a message, one for each fault. Those with changes come first.
@@ -219,11 +237,11 @@ impl Faults {
     ) -> Vec<Headline> {
         let mut texts = HashSet::new();
         let mut of_alerts = |alerts: &[ReportedAlert]| {
-            let ids: BTreeSet<_> = alerts.iter().filter_map(|one| one.fault.as_ref()).collect();
-            let found = ids.into_iter().filter_map(|id| self.headlines.get(id));
+            let faults: BTreeSet<_> = alerts.iter().filter_map(|one| one.fault.as_ref()).collect();
+            let found = faults.into_iter().filter_map(|fault| self.headlines.get(fault));
             let mut found: Vec<_> =
                 found.filter(|one| texts.insert(one.text.clone())).cloned().collect();
-            found.sort_by_key(|headline| headline.rank);
+            found.sort_by_key(|headline| (!headline.is_news, headline.rank));
             found
         };
         [of_alerts(changed), of_alerts(still_firing)].concat()

@@ -2,7 +2,7 @@
 //! [`GroupMessage`], and Alertmanager receives a [`PostableAlert`].
 
 use super::alertmanager::{serialize_labels, serialize_time};
-use super::faults::FaultId;
+use super::faults::Fault;
 use crate::rules::incidents::Incident;
 use crate::rules::status::Diagnosis;
 use crate::rules::{Alert, AlertState};
@@ -133,7 +133,7 @@ pub(super) struct ReportedAlert {
     /// Whether an earlier process may have delivered the same report.
     pub(super) is_repeat: bool,
     /// The fault of the alert's latest diagnosis, even if the alert no longer has one.
-    pub(super) fault: Option<FaultId>,
+    pub(super) fault: Option<Arc<Fault>>,
     /// Whether the alert is firing, and was silenced at the latest evaluation.
     pub(super) is_silenced: bool,
 }
@@ -156,15 +156,22 @@ pub(super) struct Headline {
     pub(super) advice: Option<&'static str>,
     /// The rank of the fault's severity. A fault that has ended comes last.
     pub(super) rank: usize,
+    /// Whether the fault was not yet announced.
+    pub(super) is_news: bool,
 }
 
 impl Headline {
-    pub(super) fn firing(diagnosis: Diagnosis<'_>, rank: usize) -> Headline {
-        Headline { text: diagnosis.text.to_owned(), advice: diagnosis.advice(), rank }
+    pub(super) fn firing(diagnosis: Diagnosis<'_>, rank: usize, is_news: bool) -> Headline {
+        Headline { text: diagnosis.text.to_owned(), advice: diagnosis.advice(), rank, is_news }
     }
 
     pub(super) fn resolved(text: &str) -> Headline {
-        Headline { text: format!("[RESOLVED] {text}"), advice: None, rank: usize::MAX }
+        Headline {
+            text: format!("[RESOLVED] {text}"),
+            advice: None,
+            rank: usize::MAX,
+            is_news: false,
+        }
     }
 }
 

@@ -9,11 +9,11 @@
 //! fires or resolves, and again after each resend delay until the rule manager discards it. Other
 //! handlers receive only state changes. Silenced alerts are not sent. When a silence ends, the
 //! alerts that it held back are sent to every handler if they are still firing. [`Faults`] decides
-//! when webhooks get the changes of alerts that have a diagnosis.
+//! when webhooks get the changes of alerts about a cluster.
 
 mod round;
 
-use super::faults::{Changes, FaultId, Faults};
+use super::faults::{Changes, Fault, Faults};
 use super::notification::{GroupChange, Notice, PostableAlert, ReportedAlert};
 use super::pending;
 use crate::rules::incidents::{GroupName, Incident, Ledger};
@@ -73,37 +73,24 @@ struct TrackedAlert {
     reported: Option<ReportedAlert>,
     /// When the alert was last queued for each Alertmanager handler.
     last_queued_ms: Vec<Option<i64>>,
-    /// The fault and the cause of the alert's latest diagnosis.
-    diagnosed: Option<(FaultId, String)>,
+    /// The fault of the alert's latest diagnosis.
+    fault: Option<Arc<Fault>>,
 }
 
 impl TrackedAlert {
-    /// Takes over the diagnosis of `alert`, and returns whether its fault or its cause is new.
-    fn follow_diagnosis(&mut self, alert: &Alert) -> bool {
-        if let Some(reported) = &mut self.reported
-            && let [Some(old), Some(new)] =
-                [&reported.alert, alert].map(|it| Diagnosis::of(&it.annotations))
-            && old.fault() == new.fault()
-        {
-            reported.alert.annotations = alert.annotations.clone();
-            return false;
+    /// Takes over the diagnosis of `alert`, and returns whether its fault is new.
+    fn follow_diagnosis(&mut self, alert: &Alert, rules: &Rules) -> bool {
+        let diagnosis = Diagnosis::of(&alert.annotations);
+        let stands = self.fault.as_ref().is_some_and(|fault| fault.outlasts(diagnosis));
+        if !stands {
+            self.fault = Fault::of(alert, rules).map(Arc::new);
         }
-        // An alert stays with its fault if the evidence fades so far that nothing is named.
-        let replaces = |new: &Diagnosis<'_>| {
-            self.diagnosed.is_none() || new.node.is_some() || new.cause != "unknown"
-        };
-        let cause =
-            Diagnosis::of(&alert.annotations).filter(replaces).map(|new| new.cause.to_owned());
-        let latest = FaultId::of(alert).zip(cause);
-        let is_new = latest.is_some() && latest != self.diagnosed;
-        if is_new {
-            self.diagnosed = latest;
-        }
-        if let (Some(reported), Some((fault, _))) = (&mut self.reported, &self.diagnosed) {
+        let Some(fault) = &self.fault else { return false };
+        if let Some(reported) = &mut self.reported {
             reported.alert.annotations = alert.annotations.clone();
             reported.fault = Some(fault.clone());
         }
-        is_new
+        !stands
     }
 }
 

@@ -34,10 +34,11 @@ use tachometer_support::limits::MAX_WEBHOOK_ALERTS;
 /// - `text` is a human-readable summary. It is not part of Alertmanager's format. Slack and
 ///   Mattermost display this field, so you can use their incoming webhooks directly.
 ///
-/// The alerts that share the diagnosis of a Raft cluster are sent together, in the group of the
-/// first of them, and `text` begins with the diagnosis. Their later changes wait for the group's next
-/// message. That is sent when the severity rises, the cause changes or the last of them resolves, or
-/// once the severity has been lower for five minutes, and at shutdown.
+/// The alerts about one Raft cluster or BFT chain are sent together, in the group of the first of them,
+/// and `text` begins with the diagnosis. Their later changes wait for the group's next message. That is
+/// sent when the severity rises, a node or a cause has not been announced yet, or no alert has fired for
+/// a minute, and at shutdown. A lower severity, and a change that no announced diagnosis explains, are
+/// sent after five minutes.
 ///
 /// If more than [`MAX_WEBHOOK_ALERTS`] alerts changed, they are split across several messages.
 ///

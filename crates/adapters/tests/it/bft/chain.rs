@@ -1,14 +1,16 @@
 //! A simulated chain that commits after two successful views in a row. Some of its nodes are visible.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 use tachometer::catalogue::hotstuff2::{
     HotStuffMetrics, Message, PeerMetrics, ValidatorMetrics, ViewChange, VotePhase,
 };
 use tachometer::facade::consensus::Validator;
+use tachometer::notify::{Notifier, Webhook};
 use tachometer::rules::{AlertState, RuleFile, RuleManager};
 use tachometer::{Engine, History, ManualClock, Registry};
-use test_support::{manual_engine_with_clock, random::Random};
+use test_support::{loopback::WAIT_TIMEOUT, manual_engine_with_clock, random::Random};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Fault {
@@ -74,9 +76,18 @@ pub struct Chain {
 impl Chain {
     /// Must be called in a process of its own, because it drives all timers.
     pub fn run(setup: Setup, test: impl FnOnce(&mut Chain)) {
+        Chain::run_with_webhook(setup, None, test);
+    }
+
+    /// Also sends the alerts to `url`, and returns when they are delivered.
+    pub fn run_with_webhook(setup: Setup, url: Option<String>, test: impl FnOnce(&mut Chain)) {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1 << 30)));
         let engine = manual_engine_with_clock(&registry, &clock);
         let history = History::builder().start(&engine).unwrap();
+        let notifier = url.map(|url| {
+            let webhook = Webhook::new(url).time_limit(WAIT_TIMEOUT);
+            Arc::new(Notifier::builder(&engine).handler("hook", webhook).start().unwrap())
+        });
         clock.drive_timers(|| {
             let names = (0..setup.powers.len()).map(|id| format!("v{id}"));
             let nodes = names.clone().take(setup.visible).map(|name| {
@@ -96,11 +107,15 @@ impl Chain {
                 bundles.iter().map(|it| tachometer::declare::Bundle::clone(it).where_present()),
             );
             let file = RuleFile::of_bundles("all.yml", &bundles).unwrap();
+            let mut rules = RuleManager::builder().file(file);
+            if let Some(notifier) = &notifier {
+                rules = rules.observer(notifier.clone());
+            }
             test(&mut Chain {
                 faults: vec![Fault::None; setup.powers.len()],
                 nodes,
                 plain,
-                rules: RuleManager::builder().file(file).start(&engine, &history).unwrap(),
+                rules: rules.start(&engine, &history).unwrap(),
                 engine,
                 clock: clock.clone(),
                 random: Random::new(setup.seed),
@@ -115,6 +130,7 @@ impl Chain {
                 setup,
             });
         });
+        assert!(notifier.is_none_or(|notifier| notifier.shutdown(WAIT_TIMEOUT).is_complete()));
     }
 
     /// Runs whole views for at least `ms`, and returns the alerts of each second.

@@ -5,6 +5,7 @@ mod chain;
 mod changes;
 mod duties;
 mod held_up;
+mod messages;
 
 use chain::{Chain, Fault, Seen, Setup};
 use std::collections::BTreeSet;

@@ -55,7 +55,7 @@ pub(super) struct Round<'a> {
 impl Round<'_> {
     fn track(&self, incident: Arc<Incident>, is_inherited: bool) -> TrackedAlert {
         let last_queued_ms = vec![None; self.subscriptions.resend_delays_ms.len()];
-        TrackedAlert { incident, is_inherited, reported: None, last_queued_ms, diagnosed: None }
+        TrackedAlert { incident, is_inherited, reported: None, last_queued_ms, fault: None }
     }
 
     /// Starts tracking the incidents that were loaded from a state file.
@@ -70,7 +70,10 @@ impl Round<'_> {
 
     pub(super) fn open_incident(&mut self, rule: &RuleContext<'_>, alert: &Alert) -> TrackedAlert {
         let own = (rule.group.file.clone(), rule.group.group.name().to_owned());
-        let joined = self.subscriptions.needs_groups.then(|| self.faults.group_for(alert, &own));
+        let joined = self
+            .subscriptions
+            .needs_groups
+            .then(|| self.faults.group_for(self.now_ms, alert, &own, self.rules));
         let identity = Identity {
             labels: alert.labels.clone(),
             sender: with_external_labels(
@@ -110,7 +113,8 @@ impl Round<'_> {
         }
 
         let is_inherited = tracked.is_inherited;
-        let has_new_diagnosis = (is_firing || is_inherited) && tracked.follow_diagnosis(alert);
+        let has_new_diagnosis =
+            (is_firing || is_inherited) && tracked.follow_diagnosis(alert, self.rules);
         // Check the alert against the silences at most once, and only if a notification is due.
         let (rules, now_ms, silenced) = (self.rules, self.now_ms, OnceCell::new());
         let is_silenced = || *silenced.get_or_init(|| rules.is_silenced(alert, now_ms));
@@ -253,7 +257,7 @@ impl Round<'_> {
         is_repeat: bool,
     ) -> ReportedAlert {
         let (alert, incident) = (alert.clone(), tracked.incident.clone());
-        let fault = tracked.diagnosed.as_ref().map(|(fault, _)| fault.clone());
+        let fault = tracked.fault.clone();
         let generator_url = self.generator_url(rule);
         ReportedAlert { alert, generator_url, incident, is_repeat, fault, is_silenced: false }
     }

@@ -1,4 +1,4 @@
-//! The alerts that one diagnosis explains are one webhook message, which begins with the diagnosis.
+//! The alerts about one cluster are one webhook message, which begins with the diagnosis.
 //!
 //! The rules write the annotations of a diagnosis themselves. A series named `disk`, `down` or
 //! `unknown` sets the cause of node 3, and `nobody` removes the node. The other series fire the rule
@@ -27,10 +27,16 @@ groups:
       diagnosis_cause: '{{ range query "leader{group=~\"disk|down|unknown\"} == 0" }}{{ .Labels.group }}{{ end }}'
       diagnosis_node: '{{ if not (query "leader{group=\"nobody\"} == 0") }}3{{ end }}'
   - {alert: Plain, expr: 'leader{group="plain"} == 0'}
+  - {alert: RaftRpcErrors, expr: 'leader{group="rpc"} == 0', labels: {component: network}}
+  - {alert: HotStuffPeerSilent, expr: 'leader{group="peer"} == 0', labels: {component: network, peer: v2}}
+  - {alert: RaftSplitBrain, expr: 'leader{group="split"} == 0', labels: {severity: critical, component: consensus}}
 - name: storage
   rules:
   - {alert: Sync, expr: 'leader{group=~"sync.*"} == 0', labels: {severity: warning}, annotations: *node_3}
   - {alert: Writes, expr: 'leader{group=~"writes.*"} == 0', labels: {severity: critical}, annotations: *node_3}
+  - alert: Second
+    expr: leader{group="second"} == 0
+    annotations: {diagnosis: 'Node 2: disk.', diagnosis_cause: disk, diagnosis_node: '2'}
   - alert: Lost
     expr: leader{group=~"lost.*"} == 0
     labels: {severity: critical, cluster: '{{ $labels.group }}'}
@@ -55,6 +61,12 @@ impl Channel {
 
     fn step(&mut self, series: &[&str]) {
         self.node.step(&self.notifier, series);
+    }
+
+    fn stay(&mut self, seconds: usize, series: &[&str]) {
+        for _ in 0..seconds {
+            self.step(series);
+        }
     }
 
     fn finish(self) -> Vec<Value> {
@@ -127,6 +139,65 @@ fn a_late_diagnosis_and_a_new_cause_are_sent_but_a_loss_of_evidence_is_not() {
         ]
     );
     assert_eq!(messages[3]["alerts"][0]["annotations"]["diagnosis_cause"], "down");
+}
+
+#[test]
+fn a_cause_that_swings_is_announced_once() {
+    let mut channel = Channel::new();
+    for _ in 0..30 {
+        channel.stay(20, &["writes", "disk"]);
+        channel.stay(4, &["writes", "down"]);
+    }
+    assert_eq!(first_lines(&channel.finish()), ["Node 3: disk.", "Node 3: down."]);
+}
+
+#[test]
+fn a_fault_that_comes_and_goes_ends_after_a_calm_minute() {
+    let mut channel = Channel::new();
+    for calm_seconds in [5, 59, 60, 0] {
+        channel.step(&["writes", "disk"]);
+        channel.stay(calm_seconds, &[]);
+    }
+    let expected = ["Node 3: disk.", "[RESOLVED] Node 3: disk.", "Node 3: disk."];
+    assert_eq!(first_lines(&channel.finish()), expected);
+}
+
+#[test]
+fn the_steps_of_a_recovery_are_not_news() {
+    let mut channel = Channel::new();
+    channel.stay(30, &["writes", "disk", "nobody"]);
+    channel.stay(20, &["sync", "disk"]);
+    channel.stay(5, &["lag", "down"]);
+    channel.stay(20, &["rpc"]);
+    channel.step(&[]);
+    assert_eq!(first_lines(&channel.finish()), ["Node 3: disk.", "[RESOLVED] Node 3: disk."]);
+}
+
+#[test]
+fn a_second_fault_of_a_cluster_is_announced_and_closed_during_the_first() {
+    let mut channel = Channel::new();
+    channel.stay(30, &["writes", "disk"]);
+    channel.stay(11, &["writes", "disk", "second"]);
+    channel.stay(301, &["writes", "disk"]);
+    channel.step(&[]);
+    let messages = channel.finish();
+    let expected = ["Node 3: disk.", "Node 2: disk.", "Node 3: disk.", "[RESOLVED] Node 3: disk."];
+    assert_eq!(first_lines(&messages), expected);
+    assert_eq!(statuses(&messages[..3]), [("second", "resolved"), ("writes", "firing")].into());
+}
+
+#[test]
+fn an_unexplained_symptom_waits_five_minutes_unless_it_names_a_node_or_is_about_safety() {
+    for (name, seconds, is_sent) in
+        [("rpc", 290, false), ("rpc", 301, true), ("peer", 11, true), ("split", 1, true)]
+    {
+        let mut channel = Channel::new();
+        channel.step(&["writes", "disk"]);
+        channel.stay(seconds, &["writes", "disk", name]);
+        channel.step(&[]);
+        let messages = channel.finish();
+        assert_eq!(statuses(&messages[..2])[name] == "firing", is_sent, "{name} for {seconds} s");
+    }
 }
 
 #[test]
