@@ -1,4 +1,4 @@
-//! `tacho generate`: writes Grafana and Prometheus files for the built-in [`Bundle`]s.
+//! `tacho generate`: writes Grafana, Prometheus and Alertmanager files for the built-in [`Bundle`]s.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -12,7 +12,7 @@ use tachometer::catalogue::http::HttpMetrics;
 use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::declare::Bundle;
 use tachometer::generate::{self, Scrape};
-use tachometer_alerting::generate::draw_expected_latency;
+use tachometer_alerting::generate::{alertmanager_config, draw_expected_latency};
 use tachometer_alerting::rules::built_in::{
     Scraper, evaluate_every, expect_latency, fix_roles, roster_rules,
 };
@@ -28,6 +28,8 @@ pub enum GenerateCommand {
     Rules(RuleFiles),
     /// Write a Prometheus configuration and the rule files it refers to.
     Prometheus(PrometheusFiles),
+    /// Write an Alertmanager configuration that makes an incident one page.
+    Alertmanager(AlertmanagerFile),
 }
 
 #[derive(Clone, Debug, Args)]
@@ -85,6 +87,22 @@ pub struct PrometheusFiles {
     pub honor_labels: bool,
 }
 
+#[derive(Clone, Debug, Args)]
+pub struct AlertmanagerFile {
+    /// Output directory. It is created if it does not exist.
+    #[arg(long, value_name = "DIR")]
+    pub out: PathBuf,
+
+    /// Where the receivers `pages` and `warnings` post. Edit the file for other kinds of receiver.
+    #[arg(long, value_name = "URL")]
+    pub webhook: String,
+
+    /// Whether a label separates clusters or the nodes of one, such as `site=cluster` or `region=node`.
+    /// Can be repeated.
+    #[arg(long = "label-role", value_name = "LABEL=ROLE", value_parser = crate::alerts::label_role)]
+    pub label_roles: Vec<(String, String)>,
+}
+
 /// Writes the files and returns their paths, one per line.
 pub fn run(command: &GenerateCommand) -> anyhow::Result<String> {
     match command {
@@ -111,6 +129,13 @@ pub fn run(command: &GenerateCommand) -> anyhow::Result<String> {
             }
             texts.push(("prometheus.yml".to_owned(), scrape.to_yaml()?));
             write_all(&files.out, texts)
+        }
+        GenerateCommand::Alertmanager(AlertmanagerFile { out, webhook, label_roles }) => {
+            if !webhook.starts_with("http://") && !webhook.starts_with("https://") {
+                bail!("--webhook must be a URL that begins with http:// or https://");
+            }
+            let text = alertmanager_config(label_roles, webhook);
+            write_all(out, vec![("alertmanager.yml".to_owned(), text)])
         }
     }
 }

@@ -129,3 +129,27 @@ fn staleness_thresholds_follow_the_interval() {
         assert!(expression.ends_with(&format!("> {seconds}'")), "{line}: {expression}");
     }
 }
+
+#[test]
+fn alertmanager_groups_by_the_labels_of_a_cluster_and_names_only_alerts_that_exist() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let out = folder.path();
+    let (succeeded, log) = generate("alertmanager --webhook pager", out);
+    assert!(!succeeded && log.contains("--webhook"), "{log}");
+    let line =
+        "alertmanager --webhook http://pager/ --label-role site=cluster --label-role region=node";
+    let (succeeded, log) = generate(line, out);
+    assert!(succeeded, "{log}");
+    let config = fs::read_to_string(out.join("alertmanager.yml")).expect("the file is written");
+    assert!(config.contains("by: [cluster, job, namespace, env, environment, site]"), "{config}");
+
+    let (_, paths) = generate("rules", out);
+    let rules: String = paths.lines().map(|path| fs::read_to_string(path).expect(path)).collect();
+    let words = BTreeSet::from_iter(rules.split(|c: char| !c.is_alphanumeric()));
+    for name in config.split(['|', '"']) {
+        let rest = name.strip_prefix("Raft").or(name.strip_prefix("HotStuff"));
+        if rest.is_some_and(|rest| rest.starts_with(char::is_uppercase)) {
+            assert!(words.contains(name), "{name}");
+        }
+    }
+}

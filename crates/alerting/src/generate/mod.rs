@@ -2,9 +2,10 @@
 //! is a set of metrics that is declared together with its panels and alerts.
 //!
 //! Applications use this module through `tachometer::generate`, whose documentation gives an
-//! overview. That module does not re-export [`add_matchers`] and [`draw_expected_latency`],
-//! which are for `tacho`.
+//! overview. That module does not re-export [`add_matchers`], [`alertmanager_config`] and
+//! [`draw_expected_latency`], which are for `tacho`.
 
+mod alertmanager;
 mod built_in;
 mod dashboard;
 mod filter;
@@ -12,6 +13,7 @@ mod name;
 mod panel;
 mod scrape;
 
+pub use alertmanager::alertmanager_config;
 pub use built_in::grafana;
 pub use dashboard::{Dashboard, draw_expected_latency};
 pub use scrape::{Scrape, ScrapeError};

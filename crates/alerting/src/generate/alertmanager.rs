@@ -1,0 +1,93 @@
+//! An Alertmanager configuration that makes the trouble of one cluster one page.
+//!
+//! Pages and warnings are separate groups, because a page that joined a group of warnings would wait for
+//! that group's interval. Only the symptoms listed here are inhibited, so a new alert is never hidden.
+
+use crate::verdict::roster::roles::Roles;
+use tachometer_support::labels::GROUP_LABELS;
+
+/// The alerts that a fault of a cluster may cause.
+const OF_CLUSTER: &str = "(Raft|HotStuff|Canary|FleetTarget|Process).*|FleetOutage";
+
+/// Data is lost or may have diverged, which must not wait behind another page.
+const DAMAGE: [&str; 4] =
+    ["RaftSplitBrain", "RaftLogsLost", "RaftCommitsLost", "HotStuffSafetyViolation"];
+
+/// A group commits nothing.
+const OUTAGES: [&str; 3] = ["RaftClusterDown", "RaftNoQuorum", "HotStuffChainHalted"];
+
+/// The pages that follow from an outage.
+const CONSEQUENCES: [&str; 10] = [
+    "RaftClientsUnserved",
+    "RaftCommitsStalled",
+    "RaftLeaderIsolated",
+    "RaftNoLeader",
+    "RaftOftenUnavailable",
+    "RaftReadsFailing",
+    "RaftReadsSlow",
+    "RaftWritesFailing",
+    "RaftWritesSlow",
+    "HotStuffCommitsStalled",
+];
+
+/// The warnings that accompany many pages, and point to no cause.
+const SYMPTOMS: [&str; 11] = [
+    "RaftClientsDegraded",
+    "RaftCommitLatencyHigh",
+    "RaftFollowerLag",
+    "RaftFollowerLagEntries",
+    "RaftLeaderFlapping",
+    "RaftRpcErrors",
+    "HotStuffBlockTimeHigh",
+    "HotStuffLivenessTimeouts",
+    "HotStuffMessageLoss",
+    "HotStuffViewChangesFrequent",
+    "HotStuffViewsWasted",
+];
+
+/// Returns `alertmanager.yml` for the [checked](crate::check_label_role) `roles` of labels. Its receivers
+/// post to the URL `webhook`.
+pub fn alertmanager_config(roles: &[(String, String)], webhook: &str) -> String {
+    let roles = Roles::usual().with(roles.iter().map(|(name, role)| (&**name, &**role)));
+    format!(
+        r#"route:
+  receiver: warnings
+  group_by: [alertname, {cluster}]
+  routes:
+  - matchers: ['severity =~ "(?i)page|failing|critical|error"']
+    receiver: pages
+    group_wait: 5s
+    group_interval: 5m
+    routes:
+    # One page for each cluster. Lost or diverging data pages separately.
+    - matchers: ['alertname =~ "{OF_CLUSTER}"', 'alertname !~ "{damage}"']
+      group_by: [{cluster}]
+  - matchers: ['alertname =~ "{OF_CLUSTER}"']
+    group_by: [{cluster}]
+    group_wait: 30s
+    # Some warnings outlast their fault by five minutes.
+    group_interval: 10m
+inhibit_rules:
+# An outage stands for the pages that follow from it.
+- source_matchers: ['alertname =~ "{outages}"']
+  target_matchers: ['alertname =~ "{consequences}"']
+  equal: [{cluster}, {group}]
+# A page stands for the warnings that point to no cause.
+- source_matchers: ['alertname =~ "(Raft|HotStuff).*"', 'severity = "critical"', 'component = "consensus"']
+  target_matchers: ['alertname =~ "{symptoms}"', 'severity = "warning"']
+  equal: [{cluster}, {group}]
+receivers:
+- name: pages
+  webhook_configs: [{{url: {url}}}]
+- name: warnings
+  webhook_configs: [{{url: {url}}}]
+"#,
+        cluster = roles.clusters().join(", "),
+        group = GROUP_LABELS.join(", "),
+        damage = DAMAGE.join("|"),
+        outages = OUTAGES.join("|"),
+        consequences = CONSEQUENCES.join("|"),
+        symptoms = SYMPTOMS.join("|"),
+        url = serde_json::Value::from(webhook),
+    )
+}
