@@ -1,6 +1,9 @@
 //! Feeds a recording to a real fleet on a manual clock, and reads its API and its webhook as a live
 //! run does.
 
+#[cfg(test)]
+mod manual;
+
 use crate::cluster::Addresses;
 use crate::operator::{self, Alert, View};
 use crate::plan::{DEFAULT_LATENCY, Title};
@@ -74,7 +77,7 @@ fn replay(header: &Header, events: Vec<Event>) -> anyhow::Result<Record> {
     let (mut record, mut events) = (header.to_record(), events.into_iter());
     while let Some(Event { at, input, .. }) = events.next() {
         ensure!(input == Input::Start, "at {at:?}, no fleet runs to receive {input:?}");
-        Fleet::start(header, at)?.run(&mut events, &mut record)?;
+        Fleet::start(header, at, "")?.run(&mut events, &mut record)?;
     }
     Ok(record)
 }
@@ -106,12 +109,14 @@ struct Fleet {
     started: Duration,
     next_scrape: NextScrape,
     config: NamedTempFile,
+    /// Further sections of the configuration.
+    settings: String,
     notifications: mpsc::Receiver<(f64, Alert)>,
     _webhook: Acceptor,
 }
 
 impl Fleet {
-    fn start(header: &Header, started: Duration) -> anyhow::Result<Self> {
+    fn start(header: &Header, started: Duration, settings: &str) -> anyhow::Result<Self> {
         let clock = ManualClock::at(header.start + started);
         let ((sender, notifications), time) = (mpsc::channel(), clock.clone());
         let _webhook = operator::webhook(ADDRESSES.webhook(), move |alert| {
@@ -119,7 +124,7 @@ impl Fleet {
             let _ = sender.send(((started + time.elapsed()).as_secs_f64(), alert));
         })?;
         let config = NamedTempFile::new()?;
-        fs::write(&config, configuration(&Targets::new()))?;
+        fs::write(&config, configuration(&Targets::new(), settings))?;
         let command = FleetArgs::augment_args(clap::Command::new("fleet"));
         let mut args =
             FleetArgs::from_arg_matches(&command.try_get_matches_from(["fleet", "--listen=off"])?)?;
@@ -129,7 +134,15 @@ impl Fleet {
         }
         let next_scrape = NextScrape::default();
         let fleet = ManualFleet::start(&args, Arc::new(next_scrape.clone()), &clock)?;
-        Ok(Self { fleet, started, next_scrape, config, notifications, _webhook })
+        Ok(Self {
+            fleet,
+            started,
+            next_scrape,
+            config,
+            settings: settings.to_owned(),
+            notifications,
+            _webhook,
+        })
     }
 
     /// Applies `events` until one kills the fleet, and adds what the fleet says to `record`.
@@ -154,9 +167,10 @@ impl Fleet {
                 Input::Start => bail!("at {at:?}, a second fleet starts"),
                 Input::Kill => break,
                 Input::Targets(targets) => {
-                    fs::write(&self.config, configuration(&targets))?;
+                    fs::write(&self.config, configuration(&targets, &self.settings))?;
                     self.fleet.update()?;
                     let mut names = self.fleet.targets();
+                    names.retain(|name| !self.settings.contains(&format!("[sources.{name}]")));
                     names.sort();
                     ensure!(names.iter().eq(targets.keys()), "the fleet refused its targets");
                 }
@@ -177,14 +191,19 @@ impl Fleet {
     }
 }
 
-/// Returns the default settings, except for the timeouts that run on the system's clock.
-fn configuration(targets: &Targets) -> String {
+/// Returns `settings` with the targets, the webhook, and no timeouts that run on the system's clock.
+fn configuration(targets: &Targets, settings: &str) -> String {
     // The fleet does not connect to the targets, so any URL will do for them.
     let url = format!("http://{}/", ADDRESSES.webhook());
     let mut text = format!(
-        "queries.time_limit = '1h'\nengine.cut_timeout = '1h'\n\
+        "engine.cut_timeout = '1h'\n\
          notify.pager = {{ type = 'webhook', urls = ['{url}'], time_limit = '1h' }}\n"
     );
+    text += settings;
+    if !settings.contains("[queries]\n") {
+        text += "[queries]\n";
+    }
+    text = text.replace("[queries]\n", "[queries]\ntime_limit = '1h'\n");
     for (name, labels) in targets {
         text += &format!("[sources.{name:?}]\ntype = 'page'\nurl = '{url}'\n");
         text.extend(labels.iter().map(|(name, value)| format!("labels.{name:?} = {value:?}\n")));
