@@ -7,6 +7,7 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, Write as _};
 use std::net::{SocketAddr, TcpStream};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 /// The path of a dashboard's updates.
@@ -20,6 +21,12 @@ pub struct Alert {
     pub labels: BTreeMap<String, String>,
     #[serde(default)]
     pub annotations: BTreeMap<String, String>,
+    /// In a notification, a number that identifies its message.
+    #[serde(skip)]
+    pub message: usize,
+    /// That message's `groupKey`.
+    #[serde(skip)]
+    pub group_key: String,
 }
 
 impl Alert {
@@ -172,13 +179,20 @@ pub fn webhook(
     address: SocketAddr,
     receive: impl Fn(Alert) + Clone + Send + 'static,
 ) -> anyhow::Result<Acceptor> {
+    static MESSAGES: AtomicUsize = AtomicUsize::new(0);
     #[derive(Deserialize)]
     struct Message {
+        #[serde(rename = "groupKey")]
+        group_key: String,
         alerts: Vec<Alert>,
     }
     Acceptor::start(address, move |mut stream| {
         let message: Message = serde_json::from_slice(&read_body(BufReader::new(&stream))?)?;
-        message.alerts.into_iter().for_each(&receive);
+        // Relaxed, because the number only has to be unique.
+        let number = MESSAGES.fetch_add(1, Ordering::Relaxed);
+        for alert in message.alerts {
+            receive(Alert { message: number, group_key: message.group_key.clone(), ..alert });
+        }
         stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
     })
 }

@@ -1,5 +1,6 @@
 //! Compares what the monitoring reported in a run with what happened. All times are in seconds.
 
+mod messages;
 mod paging;
 mod smoke;
 #[cfg(test)]
@@ -40,6 +41,8 @@ pub enum Check {
     Truthful,
     /// No fault ever has two rows.
     OneRow,
+    /// In a replay, a single fault is at most one page and four messages.
+    OnePage,
     /// A lost quorum pages.
     Pages,
     /// A page comes in time whenever the oracle requires one.
@@ -57,11 +60,11 @@ pub enum Check {
 }
 
 impl Check {
-    pub const ALL: [Self; 15] = {
+    pub const ALL: [Self; 16] = {
         use Check::*;
         [
-            Fair, Before, Node, Cause, Past, Innocent, Truthful, OneRow, Pages, Unserved, Served,
-            Quorum, Quiet, Outsider, Noticed,
+            Fair, Before, Node, Cause, Past, Innocent, Truthful, OneRow, OnePage, Pages, Unserved,
+            Served, Quorum, Quiet, Outsider, Noticed,
         ]
     };
 }
@@ -86,6 +89,8 @@ pub struct Score {
     pub new_leaders: usize,
     /// What the first row says at the end of the fault or the operation.
     pub sentence: String,
+    /// In a replay, the labels of the firing alerts at each second, for the test with an Alertmanager.
+    pub firing: Vec<Vec<BTreeMap<String, String>>>,
     /// Whether the fault can end before its time limit.
     pub is_settled: bool,
 }
@@ -132,6 +137,7 @@ impl Score {
         let is_starved = record.suffering(0.0, began).0 >= BLIP || (is_outage && faults.is_empty());
         score.verdicts.insert(Check::Fair, require(!is_starved, "use fewer jobs"));
         score.judge_paging(record, now);
+        score.judge_messages(record);
         // A generated fault may be too mild to show, or be hidden by another. No node sees a dead listener.
         let has_evidence = !matches!(record.kind, Some(Kind::Generated | Kind::DeadListeners));
         if !faults.is_empty() && has_evidence {

@@ -5,7 +5,7 @@ use crate::clients::Request;
 use crate::generated::NEIGHBOUR;
 use crate::operator::Alert;
 use crate::plan::Kind;
-use crate::record::{Record, Sample, Span, overlap};
+use crate::record::{Record, Span, overlap};
 use std::time::Duration;
 use test_support::oracle::{self, GRACE, MEMORY};
 
@@ -83,29 +83,38 @@ pub fn is_outage_unfinished(record: &Record, now: f64) -> bool {
         && service.must_page(now + GRACE.as_secs_f64()).is_empty()
 }
 
-/// Returns each page, from its notification until that of its end, or until the dashboard has no critical
-/// alert. A webhook hears of the end only with the warnings of the same fault.
-fn pages(record: &Record) -> impl Iterator<Item = (Span, &Alert)> {
-    let all = record.notifications.iter().enumerate();
-    all.filter(|(_, (_, it))| it.is_firing() && it.is_critical()).map(|(index, (at, alert))| {
+/// Returns each page, from its notification until that of its end, without the times at which the dashboard
+/// has no critical alert any more. A webhook hears of the end late, and nothing of a relapse before that.
+fn pages(record: &Record) -> Vec<(Span, &Alert)> {
+    let mut pages = Vec::new();
+    for (index, (sent, alert)) in record.notifications.iter().enumerate() {
+        if !alert.is_firing() || !alert.is_critical() {
+            continue;
+        }
         let mut later = record.notifications[index..].iter();
         let end = later.find(|(_, other)| other.labels == alert.labels && !other.is_firing());
-        let has_page = |sample: &&Sample| sample.view.alerts().any(Alert::is_critical);
-        let shown = record.fleet().skip_while(|it| it.at < *at || !has_page(it));
-        let hidden = shown.filter(|it| !has_page(it)).map(|it| it.at).next();
-        (
-            (*at, end.map(|(at, _)| *at).into_iter().chain(hidden).fold(f64::INFINITY, f64::min)),
-            alert,
-        )
-    })
+        let end = end.map_or(f64::INFINITY, |(at, _)| *at);
+        let (mut since, mut was_shown) = (Some(*sent), false);
+        for sample in record.fleet().filter(|sample| (*sent..end).contains(&sample.at)) {
+            if sample.view.alerts().any(Alert::is_critical) {
+                was_shown = true;
+                since.get_or_insert(sample.at);
+            } else if was_shown && let Some(start) = since.take() {
+                pages.push(((start, sample.at), alert));
+            }
+        }
+        pages.extend(since.map(|start| ((start, end), alert)));
+    }
+    pages
 }
 
 impl Score {
     /// Judges each cluster by its own clients and its own pages.
     pub(super) fn judge_paging(&mut self, record: &Record, now: f64) {
         let is_neighbour = |value: &String| value == NEIGHBOUR;
-        let (others, own): (Vec<_>, Vec<_>) =
-            pages(record).partition(|(_, alert)| alert.labels.values().any(is_neighbour));
+        let (others, own): (Vec<_>, Vec<_>) = pages(record)
+            .into_iter()
+            .partition(|(_, alert)| alert.labels.values().any(is_neighbour));
         let service = Service::drilled(record);
         self.judge_service(record, &service, &own, now);
         if !record.neighbour.is_empty() {

@@ -379,3 +379,20 @@ fn a_page_for_the_other_cluster_is_wrong_for_both() {
     record.notifications[0].1.labels.insert("tier".into(), crate::generated::NEIGHBOUR.into());
     assert_eq!([Check::Unserved, Check::Served].map(|c| record.in_the_end(c)), [Some(false); 2]);
 }
+
+#[test]
+fn a_single_fault_is_one_page_and_four_messages_with_its_end() {
+    let passes = |messages: &[(&str, &str)]| {
+        let mut record = Record { is_replay: true, ..Record::kill() };
+        for (message, &(group, severity)) in messages.iter().enumerate() {
+            let alert = Alert { message, group_key: group.to_owned(), ..alert("A", severity) };
+            record.notifications.extend([(20.0, alert.clone()), (20.0, alert)]);
+        }
+        record.passes(Check::OnePage).unwrap()
+    };
+    let (warning, page) = (("a", "warning"), ("a", "critical"));
+    assert!(passes(&[warning, page, page]));
+    assert!(!passes(&[warning, page, page, page]));
+    assert!(!passes(&[page, warning, page]));
+    assert!(!passes(&[page, ("b", "critical")]));
+}

@@ -1,0 +1,209 @@
+//! Counts the messages about the recordings: at a webhook, and through a real Alertmanager with the
+//! generated configuration.
+
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::process::Command;
+use std::time::{Duration, Instant, SystemTime};
+use std::{fs, thread};
+use tacho::generate::{self, AlertmanagerFile, GenerateCommand};
+use test_support::loopback::{wait, wait_until};
+use test_support::push::fake::FakeServer;
+use test_support::servers::Server;
+
+const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/recordings");
+/// How much faster than real time the recordings and Alertmanager's timers run.
+const SPEED: u32 = 20;
+/// A critical alert must page if it fires for this many seconds.
+const TIME_TO_PAGE: usize = 10;
+
+type Labels = BTreeMap<String, String>;
+
+/// What the receivers have got about one namespace.
+#[derive(Debug, Default)]
+struct Inbox {
+    messages: usize,
+    pages: usize,
+    open_groups: BTreeSet<String>,
+    alert_names: BTreeSet<String>,
+}
+
+struct Alertmanager {
+    server: Server,
+    webhook: FakeServer,
+}
+
+fn speed_up(config: &str) -> String {
+    let mut text = String::new();
+    for line in config.lines() {
+        text += &match line.split_once(": ") {
+            Some((key, time)) if ["group_wait", "group_interval"].contains(&key.trim()) => {
+                let time = humantime::parse_duration(time).unwrap() / SPEED;
+                format!("{key}: {}ms\n", time.as_millis())
+            }
+            _ => format!("{line}\n"),
+        };
+    }
+    text
+}
+
+impl Alertmanager {
+    fn start() -> Self {
+        let webhook = FakeServer::always_ok("127.0.0.1:0");
+        let server = Server::start_with_ready_path("alertmanager", 1, "/-/ready", |folder, at| {
+            let label_roles = vec![("owner".to_owned(), "cluster".to_owned())];
+            let args = AlertmanagerFile { out: folder.into(), webhook: webhook.url(), label_roles };
+            generate::run(&GenerateCommand::Alertmanager(args)).unwrap();
+            let file = folder.join("alertmanager.yml");
+            fs::write(&file, speed_up(&fs::read_to_string(&file).unwrap())).unwrap();
+            let mut command = Command::new("prometheus-alertmanager");
+            command.current_dir(folder).arg(format!("--web.listen-address={}", at[0]));
+            command.args(["--config.file=alertmanager.yml", "--storage.path=data"]);
+            command.arg("--cluster.listen-address=");
+            command
+        });
+        Self { server, webhook }
+    }
+
+    fn post(&self, alert: &Value) {
+        let (headers, body) = ("Content-Type: application/json\r\n", json!([alert]).to_string());
+        let (status, answer) =
+            self.server.http_request("POST", "/api/v2/alerts", headers, body.as_bytes());
+        assert_eq!(status, 200, "{answer}");
+    }
+
+    fn inbox(&self, namespace: &str) -> Inbox {
+        let mut inbox = Inbox::default();
+        for request in self.webhook.requests() {
+            let message: Value = serde_json::from_str(&request.body).unwrap();
+            if message["groupLabels"]["namespace"] != namespace {
+                continue;
+            }
+            inbox.messages += 1;
+            let group = message["groupKey"].to_string();
+            if message["status"] == "resolved" {
+                inbox.open_groups.remove(&group);
+            } else if inbox.open_groups.insert(group) && message["receiver"] == "pages" {
+                inbox.pages += 1;
+            }
+            for alert in message["alerts"].as_array().unwrap() {
+                inbox.alert_names.insert(alert["labels"]["alertname"].as_str().unwrap().into());
+            }
+        }
+        inbox
+    }
+
+    /// Sends the changes of each second. The alerts that remain are resolved at the end.
+    fn play(&self, namespace: &str, firing: &[BTreeSet<Labels>]) {
+        let (start, none) = (Instant::now(), BTreeSet::new());
+        let (mut before, mut critical_seconds) = (&none, 0);
+        for (second, now) in (0..).zip(firing.iter().chain([&none])) {
+            thread::sleep((Duration::from_secs(second) / SPEED).saturating_sub(start.elapsed()));
+            for labels in now.difference(before).chain(before.difference(now)) {
+                let mut alert = json!({"labels": labels});
+                alert["labels"]["namespace"] = namespace.into();
+                if !now.contains(labels) {
+                    let time = humantime::format_rfc3339_millis(SystemTime::now());
+                    alert["endsAt"] = time.to_string().into();
+                }
+                self.post(&alert);
+            }
+            before = now;
+            let is_critical = now.iter().any(|labels| labels["severity"] == "critical");
+            critical_seconds = if is_critical { critical_seconds + 1 } else { 0 };
+            if critical_seconds == TIME_TO_PAGE {
+                wait_until(&format!("a page for {namespace}"), || self.inbox(namespace).pages > 0);
+            }
+        }
+    }
+}
+
+fn score(recording: &Path) -> Value {
+    let mut drill = Command::new(env!("CARGO_BIN_EXE_drill"));
+    let output = drill.env_clear().arg("replay-one").arg(recording).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    serde_json::from_slice::<Value>(&output.stdout).unwrap()["score"].take()
+}
+
+/// The alerts about a fleet's targets do not have the label.
+#[test]
+fn a_lost_quorum_is_one_page_in_a_cluster_with_a_label() {
+    let recording = fs::File::open(format!("{RECORDINGS}/kill-majority-41.zst")).unwrap();
+    let mut labelled = Vec::new();
+    for line in zstd::decode_all(recording).unwrap().split_inclusive(|byte| *byte == b'\n') {
+        match str::from_utf8(line) {
+            Ok(text) if text.contains(r#"{"targets":"#) => {
+                let text = text.replace(r#"{"instance""#, r#"{"cluster":"blue","instance""#);
+                labelled.extend(text.bytes());
+            }
+            _ => labelled.extend(line),
+        }
+    }
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, zstd::encode_all(&labelled[..], 1).unwrap()).unwrap();
+    let score = score(file.path());
+    assert!(score["firing"].to_string().contains("blue") && score["paged"].is_number());
+    assert_eq!(score["verdicts"]["OnePage"], json!({"Ok": null}));
+}
+
+#[test]
+#[ignore = "needs Alertmanager"]
+fn each_recording_is_at_most_one_page_and_four_messages() {
+    let mut runs = BTreeMap::new();
+    for entry in fs::read_dir(RECORDINGS).unwrap() {
+        let path = entry.unwrap().path();
+        let firing = Vec::<BTreeSet<Labels>>::deserialize(&score(&path)["firing"]).unwrap();
+        runs.insert(path.file_stem().unwrap().to_str().unwrap().to_owned(), firing);
+    }
+
+    // They run at once, so each must page during the outages of the others.
+    let alertmanager = Alertmanager::start();
+    thread::scope(|scope| {
+        for (name, firing) in &runs {
+            scope.spawn(|| alertmanager.play(name, firing));
+        }
+    });
+    for name in runs.keys() {
+        let inbox = wait(|| {
+            let inbox = alertmanager.inbox(name);
+            if inbox.open_groups.is_empty() { Ok(inbox) } else { Err(format!("{name}: {inbox:?}")) }
+        });
+        println!("{name}: {inbox:?}");
+        assert!(inbox.pages <= 1 && inbox.messages <= 4, "{name}: {inbox:?}");
+    }
+    assert_eq!(alertmanager.inbox("kill-majority-41").pages, 1);
+}
+
+#[test]
+#[ignore = "needs Alertmanager"]
+fn an_outage_hides_its_symptoms_but_no_other_fault() {
+    let alertmanager = Alertmanager::start();
+    let mut expected = BTreeSet::new();
+    for (name, severity, owner, group, is_sent) in [
+        ("RaftNoQuorum", "critical", "a", "1", true),
+        ("RaftWritesFailing", "critical", "a", "1", false),
+        ("RaftRpcErrors", "warning", "a", "1", false),
+        ("RaftDiskSlow", "warning", "a", "1", true),
+        ("RaftWritesSlow", "critical", "a", "2", true),
+        ("RaftSplitBrain", "critical", "a", "1", true),
+        ("OwnAlert", "critical", "a", "1", true),
+        ("HotStuffChainHalted", "critical", "b", "", true),
+        ("HotStuffCommitsStalled", "critical", "b", "", false),
+        ("HotStuffLivenessTimeouts", "warning", "b", "", false),
+        ("HotStuffValidatorAbsent", "warning", "b", "", true),
+    ] {
+        alertmanager.post(&json!({"labels": {
+            "alertname": name, "severity": severity, "component": "consensus",
+            "namespace": "n", "owner": owner, "group": group,
+        }}));
+        if is_sent {
+            expected.insert(name.to_owned());
+        }
+    }
+    wait_until("each fault", || alertmanager.inbox("n").alert_names.is_superset(&expected));
+    let inbox = alertmanager.inbox("n");
+    // The two clusters, the split brain and the unrelated alert.
+    assert_eq!((inbox.pages, inbox.alert_names), (4, expected));
+}
