@@ -16,7 +16,7 @@ use tachometer_support::sync::Mutex;
 
 /// For how long a silence grows after the last request. This equals TiKV's tick interval, which is
 /// longer than that of most applications.
-const GRACE: Duration = Duration::from_secs(1);
+pub(crate) const GRACE: Duration = Duration::from_secs(1);
 
 /// How long a round trip stays exported if no other is measured.
 const ROUND_TRIP_VALIDITY_NS: u64 = 5_000 * MS;

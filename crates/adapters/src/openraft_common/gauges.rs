@@ -7,15 +7,13 @@ use super::NodeId;
 use super::indexes::{CountedIndex, Reported};
 use super::state::ProbeState;
 use crate::consensus::condition::Failure;
-use crate::consensus::link::Link;
+use crate::consensus::link::{GRACE, Link};
 use crate::consensus::replica::{Liveness, Status};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_catalogue::raft::NodeState;
 use tachometer_engine::Stamp;
 
-/// The minimum time without a response after which a leader considers a peer down.
-const MIN_PEER_TIMEOUT: Duration = Duration::from_secs(1);
 /// The number of heartbeat intervals without a response after which a leader considers a peer down.
 const PEER_TIMEOUT_HEARTBEATS: u32 = 5;
 
@@ -43,7 +41,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         identity: usize,
         read: R,
     ) -> impl Fn() -> bool + use<Id, K, R> {
-        let peer_timeout = MIN_PEER_TIMEOUT.max(heartbeat.saturating_mul(PEER_TIMEOUT_HEARTBEATS));
+        let peer_timeout = peer_timeout(heartbeat);
         let counted_index = self.indexes.counted_index(identity);
         let state = Arc::downgrade(self);
         move || {
@@ -129,6 +127,12 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 }
 
+/// Returns the silence after which a leader considers a peer down. That of an idle peer rests at [`GRACE`], and
+/// grows again with the next heartbeat, for whose response openraft allows one interval.
+fn peer_timeout(heartbeat: Duration) -> Duration {
+    heartbeat.saturating_mul(PEER_TIMEOUT_HEARTBEATS).max(GRACE.saturating_add(heartbeat))
+}
+
 /// Classifies a fatal error by its message, because openraft keeps the subject of a storage error
 /// private. The message of such an error has the form `when Write Logs: SOURCE`. A state machine's
 /// error is the disk's only if the operating system has said so.
@@ -157,6 +161,22 @@ pub(crate) fn classify_failure(message: &str) -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::consensus::{RunningTime, Span, now};
+
+    #[test]
+    fn an_idle_peer_is_up_until_it_leaves_a_heartbeat_unanswered() {
+        let start = now();
+        let at = |millis| RunningTime((start + Span::of(Duration::from_millis(millis))).0);
+        for heartbeat in [50, 200, 210, 500] {
+            let (link, timeout) =
+                (Link::new(at(0)), peer_timeout(Duration::from_millis(heartbeat)));
+            link.on_response(at(0));
+            assert!(link.silence(at(2_000)) < timeout, "{heartbeat}");
+            link.on_request(at(2_000));
+            assert!(link.silence(at(2_000 + heartbeat / 2)) < timeout, "{heartbeat}");
+            assert!(link.silence(at(2_000 + 5 * heartbeat)) > timeout, "{heartbeat}");
+        }
+    }
 
     #[test]
     fn a_fatal_error_is_classified_by_its_subject_and_source() {
