@@ -19,6 +19,11 @@ groups:
     expr: |
       label_replace(label_replace(etcd_server_id, "node", "$1", "server_id", "(.*)"), "server_id", "", "", "")
 
+  # A program that only links etcd's server has no ID, and exports its gauges as 0.
+  - record: etcd:member
+    expr: |
+      group without (server_id) (etcd_server_id or etcd_server_has_leader == 1 or etcd_server_proposals_committed_total > 0)
+
   # A member exits when it fails or is removed. Its ID changes if it is replaced at its address.
   - record: raft_running
     expr: group without (server_id) (etcd_server_id)
@@ -107,7 +112,7 @@ groups:
 
   # etcd tells only whether there is a leader.
   - record: raft_current_leader
-    expr: (etcd_server_has_leader == 0) - 1
+    expr: (etcd_server_has_leader == 0) - 1 and etcd:member
 
   # The time from the first scrape without a leader, or from the start, to the last scrape.
   - record: raft_quorum_absent_seconds
@@ -117,7 +122,7 @@ groups:
         timestamp(etcd_server_has_leader) - (
           max_over_time(timestamp(etcd_server_has_leader == 1)[4m:1s]) > process_start_time_seconds
           or process_start_time_seconds
-        ), 0, 240)
+        ), 0, 240) and etcd:member
 
   # An alarm makes the cluster refuse writes until it is disarmed, whatever the size of the database,
   # and no metric reliably tells whether one is active. So this remembers a member's number of puts
@@ -267,8 +272,6 @@ groups:
         and ignoring (To) etcd_server_is_leader == 1,
       "follower", "$1", "To", "(.*)"), "To", "", "", "")
 
-  - record: etcd:member
-    expr: group without (server_id) (etcd_server_id or etcd_server_has_leader)
   # Only a member with peers has series about them.
   - record: etcd:follower
     expr: etcd_server_has_leader - etcd_server_is_leader == 1

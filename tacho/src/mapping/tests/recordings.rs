@@ -107,3 +107,36 @@ fn a_missing_series_is_named() {
         assert_eq!((names(&found.doubts), names(&found.unchecked)), (is_doubt, true), "{found:?}");
     }
 }
+
+/// Adds a program that only links etcd's server, and is up until the second `end`.
+fn with_linking_program(mut source: MemorySource, job: &str, end: i64) -> MemorySource {
+    for (name, value, afterwards) in [
+        ("up", 1.0, 0.0),
+        ("process_start_time_seconds", 1.0, STALE),
+        ("etcd_server_has_leader", 0.0, STALE),
+        ("etcd_server_is_leader", 0.0, STALE),
+        ("etcd_server_proposals_committed_total", 0.0, STALE),
+        ("etcd_server_proposals_applied_total", 0.0, STALE),
+    ] {
+        let sample = |at| (START_MS + at * 1_000, if at <= end { value } else { afterwards });
+        let labels = [("__name__", name), ("job", job), ("instance", "logs")];
+        source = source.with(&labels, &Vec::from_iter((0..=LAST).step_by(15).map(sample)));
+    }
+    source
+}
+
+#[test]
+fn a_program_that_only_links_etcd_is_no_member() {
+    for (job, end) in [("logs", LAST), ("etcd", LAST), ("logs", LAST - 120)] {
+        let source = Mapped::new(Arc::new(with_linking_program(load("idle", 15, None), job, end)));
+        let found =
+            survey(&source, START_MS + LAST * 1_000, &Settings::default(), None, &[]).unwrap();
+        assert!(found.faults.is_empty() && found.doubts.is_empty(), "{job} {end}: {found:?}");
+
+        let mut rules = Rules::new(built_in("raft_", 15), RuleSettings::default());
+        for second in [LAST - 120, LAST] {
+            assert_eq!(rules.evaluate(START_MS + second * 1_000, &source).failures, 0);
+        }
+        assert_eq!(Vec::from_iter(rules.alerts().map(|(_, name, _)| name)), [""; 0], "{job} {end}");
+    }
+}
