@@ -17,8 +17,8 @@ pub(crate) const LEADERS: &str = "raft:several_leaders:count";
 pub(crate) const SHRUNK: &str = "raft:shrunk_membership:ratio";
 /// The [`LEADERS`] of a group that has fallen apart.
 pub(crate) const DIVIDED: &str = "raft:leaders_of_divided_group:count";
-/// A replica's commit index of a minute ago, if it now has a lower one or none.
-pub(crate) const FORMER_COMMIT: &str = "raft:fallen_commit_index:offset1m";
+/// A replica's recent commit index, if it now has a lower one or none.
+pub(crate) const FORMER_COMMIT: &str = "raft:fallen_commit_index:offset15s";
 
 /// Returns the expression of [`LEADERS`].
 pub(crate) fn several_leaders(nodes: &str) -> String {
@@ -46,18 +46,21 @@ pub(crate) fn divided_groups() -> String {
     format!("{LEADERS} and ({parts} or last_over_time({DIVIDED}[{MEMORY}]))")
 }
 
-/// Returns the value that `metric` had a minute ago, if it has since fallen or ended.
-fn before_fall(metric: &str) -> String {
-    format!("{metric}{{remainder=\"\"}} offset 1m > 0 unless {metric} >= {metric} offset 1m")
+/// Returns the value that `metric` had a time `ago`, if it has since fallen or ended.
+fn before_fall(metric: &str, ago: &str) -> String {
+    format!("{metric}{{remainder=\"\"}} offset {ago} > 0 unless {metric} >= {metric} offset {ago}")
 }
 
-/// Returns the expression of [`FORMER_COMMIT`]. A long range of every commit index would cost much more.
+/// Returns the expression of [`FORMER_COMMIT`], which must be evaluated at least once per `period`. Reading
+/// further back costs much more. The range makes the offsets grow with the sampling interval.
+///
 /// Only `unregister` ends a counter while its process goes on, and a removed group's name may be used again.
-pub(crate) fn former_commits() -> String {
+pub(crate) fn former_commits(period: &str) -> String {
     format!(
-        "{} unless ({} and on (instance, job) process_start_time_seconds == process_start_time_seconds offset 1m)",
-        before_fall("raft_commit_index"),
-        before_fall("raft_entries_committed_total")
+        "{} unless ({} and on (instance, job) \
+         process_start_time_seconds == last_over_time(process_start_time_seconds[{period}] offset {period}))",
+        before_fall("raft_commit_index", period),
+        before_fall("raft_entries_committed_total", period)
     )
 }
 
@@ -82,6 +85,6 @@ pub(crate) fn commits_lost() -> String {
 pub fn without_rules(nodes: &str) -> [String; 2] {
     let leaders = format!("({})", several_leaders(nodes));
     let parts = parts_of_one(&shrunk_memberships(&leaders, "raft_serving == 1", nodes), nodes);
-    let former = format!("max_over_time(({})[{MEMORY}:30s])", former_commits());
+    let former = format!("max_over_time(({})[{MEMORY}:30s])", former_commits("1m"));
     [format!("{parts} or {leaders} and {DIVIDED}"), leaders_behind(&former, &leaders, nodes)]
 }

@@ -117,7 +117,7 @@ bundle! {
                    .summary("The Raft group has two leaders")
                    .description("Nodes of this group lead separate memberships, and each accepts writes.")
                    .action("Keep clients away from all leaders but one, and save the writes that only the others have.")),
-               step(FORMER_COMMIT, former_commits()),
+               step(FORMER_COMMIT, former_commits("15s")),
                alert(Alert::when("RaftCommitsLost", commits_lost())
                    .hold(Duration::from_secs(15))
                    .severity(Severity::Critical)

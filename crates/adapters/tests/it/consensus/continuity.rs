@@ -86,7 +86,7 @@ fn with_group(test: impl Fn(&mut Lab, Vec<Process>)) {
 #[test]
 fn former_peers_that_lead_separate_memberships_page_until_one_leader_is_left() {
     run_isolated(|| {
-        let splits: [(&[&[u64]], u32); 2] = [(&[&[1], &[2], &[3]], 700), (&[&[1, 2], &[3]], 1)];
+        let splits: [(&[&[u64]], u32); 2] = [(&[&[1], &[2], &[3]], 610), (&[&[1, 2], &[3]], 1)];
         for (parts, seconds) in splits {
             with_group(|lab, group| {
                 kill(lab, group, 3);
@@ -113,7 +113,7 @@ fn a_group_that_restarts_pages_only_if_its_log_has_become_shorter() {
                 kill(lab, group, downtime);
                 let mut group = start_group(lab, ALL, entries);
                 let expected: &[&str] = if entries < ENTRIES { &["RaftCommitsLost"] } else { &[] };
-                for seconds in [20, 100] {
+                for seconds in [20, 70] {
                     run(lab, &mut group, seconds);
                     assert_eq!(firing(lab), expected, "{entries}");
                 }
