@@ -26,12 +26,12 @@ pub(crate) fn several_leaders(nodes: &str) -> String {
 }
 
 /// Returns the expression of [`SHRUNK`]. The `leaders` come first, so that the rest is skipped without them.
-pub(crate) fn shrunk_memberships(leaders: &str, serves: &str, nodes: &str) -> String {
+pub(crate) fn shrunk_memberships(leaders: &str, nodes: &str) -> String {
     let removals = r#"raft_config_changes_total{change="remove_node"}"#;
     format!(
         "0 * {leaders} + ignoring ({nodes}) group_right () \
-         ((raft_cluster_size{{remainder=\"\"}} > 0) / max_over_time(raft_cluster_size[{MEMORY}]) < 1 and {serves} \
-         unless ignoring (change) {removals} > min_over_time({removals}[{MEMORY}]))"
+         ((raft_cluster_size{{remainder=\"\"}} > 0) / max_over_time(raft_cluster_size[{MEMORY}]) < 1 \
+         and raft_serving == 1 unless ignoring (change) {removals} > min_over_time({removals}[{MEMORY}]))"
     )
 }
 
@@ -84,7 +84,7 @@ pub(crate) fn commits_lost() -> String {
 /// rules. `nodes` lists the labels that separate nodes.
 pub fn without_rules(nodes: &str) -> [String; 2] {
     let leaders = format!("({})", several_leaders(nodes));
-    let parts = parts_of_one(&shrunk_memberships(&leaders, "raft_serving == 1", nodes), nodes);
+    let parts = parts_of_one(&shrunk_memberships(&leaders, nodes), nodes);
     let former = format!("max_over_time(({})[{MEMORY}:30s])", former_commits("1m"));
     [format!("{parts} or {leaders} and {DIVIDED}"), leaders_behind(&former, &leaders, nodes)]
 }

@@ -7,9 +7,9 @@
 
 use super::leader::{RecordsLeadership as _, often_unavailable, paused_leader, unstable_leader};
 use super::queries::{
-    LIMITS, SERVES, awaited_followers, failing_proposals, logs_lost, nodes_without_log,
-    outlying_stages, reads_failing, slow_writes_description, slower_than_peers, spare_nodes,
-    split_brain, stages_within_commits, typical, unless_served,
+    LIMITS, awaited_followers, failing_proposals, logs_lost, nodes_without_log, outlying_stages,
+    reads_failing, slow_writes_description, slower_than_peers, spare_nodes, split_brain,
+    stages_within_commits, typical, unless_served,
 };
 use super::{RaftMetrics, RaftOperationMetrics, WriteStage};
 use crate::continuity::{
@@ -108,7 +108,7 @@ bundle! {
                    .action("Move the leadership to another node, and find out what stops this process.")),
                step("raft:follower_awaited:count", awaited_followers()),
                step(LEADERS, several_leaders(&node_labels())),
-               step(SHRUNK, shrunk_memberships(LEADERS, SERVES, &node_labels())),
+               step(SHRUNK, shrunk_memberships(LEADERS, &node_labels())),
                step(DIVIDED, divided_groups()),
                alert(Alert::when("RaftSplitBrain", split_brain())
                    .hold(Duration::from_secs(15))

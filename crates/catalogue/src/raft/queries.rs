@@ -96,7 +96,7 @@ pub(super) fn logs_lost() -> String {
 }
 
 /// The leaders whose samples still arrive.
-pub(super) const SERVES: &str = "(raft_serving == 1 and rate(raft_serving_seconds_total[10s]) > 0)";
+const SERVES: &str = "(raft_serving == 1 and rate(raft_serving_seconds_total[10s]) > 0)";
 
 /// Returns the followers that a serving leader waits for. If any ID occurs twice, the nodes are those of
 /// several groups.
