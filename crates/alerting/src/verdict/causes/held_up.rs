@@ -31,10 +31,16 @@ impl<'a> GroupFindings<'a> {
     /// Blames the slow or failing links of `leader` on the ends that wait for a CPU, even if their
     /// waits do not stand out from those of their peers. Returns whether the leader is such an end.
     pub fn blame_starved_ends(&mut self, leader: &'a Replica) -> bool {
-        for id in leader.followers.keys() {
+        for (id, follower) in &leader.followers {
             let Some(problem) = self.link_problem(leader, id) else { continue };
             // Waits that were long enough for a silence would show as pauses.
             if self.faulty.contains_key(id.as_str()) || matches!(problem, LinkProblem::Silent(_)) {
+                continue;
+            }
+            // The series of the follower may have yet to show a slow disk.
+            if let Some(replica) = self.replicas.get(id.as_str())
+                && !self.is_seen_running(replica, leader, follower)
+            {
                 continue;
             }
             // A good link shows that the waits at its two ends do no harm.

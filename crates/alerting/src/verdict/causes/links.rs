@@ -25,7 +25,12 @@ impl<'a> GroupFindings<'a> {
     }
 
     /// Whether `replica` is seen to have run well during the problem that `leader` has with it.
-    fn is_seen_running(&self, replica: &Replica, leader: &Replica, follower: &Follower) -> bool {
+    pub fn is_seen_running(
+        &self,
+        replica: &Replica,
+        leader: &Replica,
+        follower: &Follower,
+    ) -> bool {
         let was_lost = self.evidence.process_of(replica).is_some_and(|process| process.was_lost);
         if replica.was_stuck(leader) || was_lost || self.has_just_started(replica, leader) {
             return false;

@@ -104,3 +104,17 @@ fn stalls_of_all_disks_are_stated_between_them() {
     let text = fleet.sentences();
     assert!(text.contains("stalled on all visible nodes, for up to 4."), "{text}");
 }
+
+#[test]
+fn a_busy_machine_is_not_blamed_while_the_disks_of_the_followers_are_unseen() {
+    let fleet = Fleet::new(3);
+    let waited = of_processes(&fleet, "process_cpu_wait_seconds_total");
+    fleet.run(25, [true; 2], |nodes| {
+        waited.iter().for_each(|time| time.add(0.4));
+        for (follower, id) in nodes[1..].iter().zip(["2", "3"]) {
+            follower.raft.entries_committed.inc();
+            nodes[0].condition.follower_round_trip.at([id]).set(0.4);
+        }
+    });
+    assert_eq!(fleet.diagnoses(), ["- - unknown"]);
+}
