@@ -14,6 +14,9 @@ use ureq::unversioned::transport::{
     Buffers, ConnectionDetails, Connector, LazyBuffers, NextTimeout, Transport,
 };
 
+/// The size of each of a connection's two buffers. A request's line and a response's head must fit.
+const BUFFER_BYTES: usize = 128 << 10;
+
 /// The destination of a client's connections.
 #[derive(Clone, Debug)]
 pub(super) enum Route {
@@ -66,14 +69,13 @@ impl Connector for Route {
         details: &ConnectionDetails,
         _: Option<()>,
     ) -> Result<Option<Connection>, ureq::Error> {
-        let ConnectionDetails { config, uri, .. } = details;
         let is_forwarded = self.dialer().and_then(Dialer::forwarding_proxy).is_some();
-        let authority = if is_forwarded { uri.authority() } else { None };
+        let authority = if is_forwarded { details.uri.authority() } else { None };
         Ok(Some(Connection {
             failures_at_open: self.dialer().map_or(0, Dialer::failure_count),
             stream: self.open(to_deadline(details.timeout)).map_err(io::Error::other)?,
             route: self.clone(),
-            buffers: LazyBuffers::new(config.input_buffer_size(), config.output_buffer_size()),
+            buffers: LazyBuffers::new(BUFFER_BYTES, BUFFER_BYTES),
             is_tls: details.needs_tls(),
             origin: authority.map(|authority| format!("http://{authority}")),
             has_write_failed: false,
@@ -193,6 +195,10 @@ impl Transport for Connection {
     }
 
     fn is_open(&mut self) -> bool {
+        // `ureq` asks this between requests. Free the buffers, which are most of the memory of an idle source.
+        if self.buffers.input().is_empty() {
+            self.buffers = LazyBuffers::new(BUFFER_BYTES, BUFFER_BYTES);
+        }
         // A connection to a proxy is not reused, because `origin` is inserted only into the
         // first request.
         self.route.dialer().and_then(Dialer::forwarding_proxy).is_none()
