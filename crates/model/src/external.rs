@@ -10,7 +10,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer_kernel::sync::ArcSwap;
-use tachometer_support::sync::Mutex;
+use tachometer_support::sync::{ForkLock, Mutex};
 
 /// The name of the gauge that holds the time of a source's last scrape, in seconds since the Unix
 /// epoch. The history uses that time as the timestamp of the source's samples.
@@ -89,8 +89,14 @@ impl ExternalSeries {
 
 /// The values of the external series of one source, which are replaced all at once.
 pub struct ValueStore {
-    values: ArcSwap<Values>,
-    is_scraped: bool,
+    values: Current,
+}
+
+enum Current {
+    Local(ArcSwap<Values>),
+    /// A store to an `ArcSwap` visits every thread that has used one, and each source has a thread, so the
+    /// cost of polling would be quadratic. The lock is held only to copy or replace the pointer.
+    Scraped(ForkLock<Arc<Values>>),
 }
 
 /// The contents of a store. An update must not shorten either list.
@@ -143,12 +149,16 @@ impl std::fmt::Debug for ValueStore {
 impl ValueStore {
     /// Creates an empty store. `is_scraped` is `true` if its values come from another process.
     pub fn new(is_scraped: bool) -> ValueStore {
-        ValueStore { values: ArcSwap::default(), is_scraped }
+        if is_scraped {
+            ValueStore { values: Current::Scraped(ForkLock::default()) }
+        } else {
+            ValueStore { values: Current::Local(ArcSwap::default()) }
+        }
     }
 
     /// Whether the values were read from another process.
     pub fn is_scraped(&self) -> bool {
-        self.is_scraped
+        matches!(self.values, Current::Scraped(_))
     }
 
     /// Returns the store that holds the value of a series.
@@ -158,12 +168,20 @@ impl ValueStore {
 
     /// Returns the current values.
     pub fn values(&self) -> Arc<Values> {
-        self.values.load_full()
+        match &self.values {
+            Current::Local(current) => current.load_full(),
+            Current::Scraped(current) => Arc::clone(&current.lock()),
+        }
     }
 
     /// Replaces all values.
     pub fn set(&self, values: Values) {
-        self.values.store(Arc::new(values));
+        let mut values = Arc::new(values);
+        match &self.values {
+            Current::Local(current) => current.store(values),
+            // The old values are freed after the lock is released.
+            Current::Scraped(current) => std::mem::swap(&mut *current.lock(), &mut values),
+        }
     }
 }
 
@@ -200,7 +218,7 @@ impl ExternalSeries {
         let is_unread =
             self.last_read_fingerprint.load(Ordering::Relaxed) != self.fingerprint_in(&values);
         if is_unread {
-            let copy = || Box::new(ValueStore { values: ArcSwap::new(values), is_scraped: false });
+            let copy = || Box::new(ValueStore { values: Current::Local(ArcSwap::new(values)) });
             self.frozen_store.get_or_init(copy);
         }
         is_unread
