@@ -64,14 +64,16 @@ pub(crate) fn former_commits(period: &str) -> String {
     )
 }
 
-/// Returns the leaders that lack entries up to their `former` commit index, which Raft rules out.
+/// Returns the leaders that lack entries up to the `former` commit index of a replica that has lost them.
+/// Raft rules that out.
 ///
 /// A restart can reset the commit index, so the log decides, unless the node has not reported it. If the group
 /// has several `leaders`, another one may have the entries.
 fn leaders_behind(former: &str, leaders: &str, nodes: &str) -> String {
     format!(
-        "{former} > (raft_commit_index > 0) and raft_serving == 1 unless raft_last_log_index >= {former} \
-         unless raft_last_log_index == 0 unless ignoring ({nodes}) {leaders}"
+        "(max without ({nodes}) ({former} > (raft_commit_index > 0) unless raft_last_log_index >= {former}) \
+         unless {leaders}) > ignoring ({nodes}) group_right () \
+         ((raft_last_log_index or raft_commit_index) * (raft_serving == 1) > 0 and raft_commit_index > 0)"
     )
 }
 

@@ -123,7 +123,7 @@ bundle! {
                    .severity(Severity::Critical)
                    .component("consensus")
                    .summary("The Raft group has lost committed entries")
-                   .description("This node had committed the entries up to {{ $value | printf \"%.0f\" }}, and now leads with \
+                   .description("The group had committed the entries up to {{ $value | printf \"%.0f\" }}, and this node leads with \
                                  fewer. The end of this alert does not mean that they are back.")
                    .action("Keep clients away, and check that the nodes have their data directories. Restore those, or a backup.")),
                alert(Alert::when("RaftGroupsMixed", format!("{} unless {DIVIDED}", several_leaders(&node_labels())))

@@ -125,6 +125,18 @@ fn a_group_that_restarts_pages_only_if_its_log_has_become_shorter() {
 }
 
 #[test]
+fn a_leader_that_never_had_the_lost_entries_pages() {
+    run_isolated(|| {
+        with_group(|lab, group| {
+            kill(lab, group, 3);
+            let mut group = start_group(lab, &[4, 1, 2], 100);
+            run(lab, &mut group, 20);
+            assert_eq!(firing(lab), ["RaftCommitsLost"]);
+        });
+    });
+}
+
+#[test]
 fn a_rolling_restart_does_not_page_even_if_the_followers_lose_their_logs() {
     run_isolated(|| {
         with_group(|lab, mut group| {

@@ -87,7 +87,7 @@ pub(crate) fn discontinuities(roles: &Roles, run: Run<'_>) -> Result<Vec<String>
     }
     for (leader, index) in run(&behind)? {
         sentences.push(format!(
-            "The leader {leader} has lost data: it had committed the entries up to {index}, and now has fewer."
+            "The leader {leader} has lost data: its group had committed the entries up to {index}, and it has fewer."
         ));
     }
     Ok(sentences)
