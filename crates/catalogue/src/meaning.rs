@@ -3,6 +3,9 @@
 
 use tachometer_support::thresholds::Latencies;
 
+/// The alerts which say that a group commits nothing.
+pub const OUTAGES: [&str; 3] = ["RaftClusterDown", "RaftNoQuorum", "HotStuffChainHalted"];
+
 /// What an alert reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Topic {

@@ -4,6 +4,7 @@
 //! that group's interval. Only the symptoms listed here are inhibited, so a new alert is never hidden.
 
 use crate::verdict::roster::roles::Roles;
+use tachometer_catalogue::meaning::OUTAGES;
 use tachometer_support::labels::GROUP_LABELS;
 
 /// The alerts that a fault of a cluster may cause.
@@ -12,9 +13,6 @@ const OF_CLUSTER: &str = "(Raft|HotStuff|Canary|FleetTarget|Process).*|FleetOuta
 /// Data is lost or may have diverged, which must not wait behind another page.
 const DAMAGE: [&str; 4] =
     ["RaftSplitBrain", "RaftLogsLost", "RaftCommitsLost", "HotStuffSafetyViolation"];
-
-/// A group commits nothing.
-const OUTAGES: [&str; 3] = ["RaftClusterDown", "RaftNoQuorum", "HotStuffChainHalted"];
 
 /// The pages that follow from an outage.
 const CONSEQUENCES: [&str; 10] = [

@@ -1,7 +1,7 @@
 //! Makes the trouble of one cluster one page at a webhook, however many alerts and rule groups it has.
 //!
 //! The alerts that have a [`Fault`] in the same cluster form an [`Episode`], and join the rule group of its
-//! first alert. Their changes are held until there is news: the episode begins, its severity rises, it has
+//! first alert. Their changes are held until there is news: the episode begins, it gets worse, it has
 //! a fault that was not yet announced, or it ends. They also go out with any other message of that group.
 //!
 //! Nothing that matters is held for longer than [`LAPSE_MS`]. After that, a page is closed even if a
@@ -9,6 +9,7 @@
 
 mod episode;
 mod fault;
+mod harm;
 
 pub(super) use fault::Fault;
 
@@ -157,7 +158,7 @@ impl Faults {
             }
             let Some(episode) = self.episodes.get_mut(cluster) else { continue };
             let news = episode.observe(now_ms, situation);
-            if !news.is_empty() || episode.has_eased(now_ms) {
+            if !news.is_empty() || episode.has_worsened(now_ms) || episode.has_eased(now_ms) {
                 urgent.insert(cluster.clone());
             }
             // The diagnosis may be all that has changed.

@@ -1,6 +1,7 @@
 //! What webhooks have been told about one cluster since its first alert, and what is news to them.
 
 use super::Fault;
+use super::harm::Harm;
 use crate::notify::notification::ReportedAlert;
 use crate::rules::incidents::GroupName;
 use crate::rules::status::Diagnosis;
@@ -11,7 +12,7 @@ use std::sync::Arc;
 pub(super) const LAPSE_MS: u64 = 5 * 60_000;
 
 /// An episode ends after this long without an alert, so that a fault that comes and goes pages once.
-const CALM_MS: u64 = 60_000;
+pub(super) const CALM_MS: u64 = 60_000;
 
 /// How long a further fault must be known before it is news. A recovery passes through several diagnoses.
 const SETTLE_MS: u64 = 10_000;
@@ -28,6 +29,7 @@ pub(super) struct Situation<'a> {
     pub(super) worst: Option<&'a ReportedAlert>,
     /// The worst alert of each fault that shows now.
     pub(super) leads: BTreeMap<&'a Arc<Fault>, &'a ReportedAlert>,
+    pages: Vec<&'a ReportedAlert>,
 }
 
 impl<'a> Situation<'a> {
@@ -35,6 +37,9 @@ impl<'a> Situation<'a> {
         let rank = reported.rank();
         if rank < self.rank() {
             self.worst = Some(reported);
+        }
+        if reported.alert.labels.get("severity").is_some_and(crate::severity::pages) {
+            self.pages.push(reported);
         }
         if self.leads.get(fault).is_none_or(|lead| rank < lead.rank())
             && fault.is_shown_by(Diagnosis::of(&reported.alert.annotations))
@@ -73,6 +78,9 @@ pub(super) struct Episode {
     faults: BTreeMap<Arc<Fault>, Announcement>,
     /// When each fault that is not yet announced was first diagnosed.
     unsettled: BTreeMap<Arc<Fault>, i64>,
+    harm: Harm,
+    /// Whether that has grown since the latest message.
+    has_more_harm: bool,
     /// When the latest message was sent.
     announced_ms: i64,
     /// When an alert was last firing.
@@ -88,6 +96,8 @@ impl Episode {
             severity,
             faults: BTreeMap::new(),
             unsettled: BTreeMap::new(),
+            harm: Harm::default(),
+            has_more_harm: false,
             announced_ms: now_ms,
             firing_ms: now_ms,
         }
@@ -100,6 +110,7 @@ impl Episode {
         situation: &Situation<'a>,
     ) -> Vec<&'a ReportedAlert> {
         self.firing_ms = now_ms;
+        self.has_more_harm |= self.harm.observe(now_ms, &situation.pages);
         if situation.rank() <= self.severity.rank {
             self.severity.confirmed_ms = now_ms;
         }
@@ -150,6 +161,11 @@ impl Episode {
         self.faults.get(fault).is_some_and(|told| told.rank <= rank)
     }
 
+    /// Whether a message about more harm is due. The groups that fail one after another share one.
+    pub(super) fn has_worsened(&self, now_ms: i64) -> bool {
+        self.has_more_harm && now_ms.abs_diff(self.announced_ms) >= SETTLE_MS
+    }
+
     /// Whether the severity has long been lower than receivers take it to be.
     pub(super) fn has_eased(&self, now_ms: i64) -> bool {
         self.severity.has_lapsed(now_ms)
@@ -163,6 +179,7 @@ impl Episode {
     /// Records that a message has described `situation`.
     pub(super) fn announce(&mut self, now_ms: i64, situation: &Situation<'_>) {
         self.announced_ms = now_ms;
+        self.has_more_harm = false;
         self.severity = Announcement { rank: situation.rank(), confirmed_ms: now_ms };
         for (&fault, lead) in &situation.leads {
             if !fault.is_vague() {

@@ -30,6 +30,10 @@ groups:
   - {alert: RaftRpcErrors, expr: 'leader{group="rpc"} == 0', labels: {component: network}}
   - {alert: HotStuffPeerSilent, expr: 'leader{group="peer"} == 0', labels: {component: network, peer: v2}}
   - {alert: RaftSplitBrain, expr: 'leader{group="split"} == 0', labels: {severity: critical, component: consensus}}
+  - {alert: RaftReadsFailing, expr: 'leader{group="reads"} == 0', labels: &page_a {severity: critical, component: consensus, group: a}}
+  - {alert: RaftWritesFailing, expr: 'leader{group="failing"} == 0', labels: *page_a}
+  - {alert: RaftNoQuorum, expr: 'leader{group="quorum"} == 0', labels: *page_a}
+  - {alert: RaftNoLeader, expr: 'leader{group="b"} == 0', labels: {severity: critical, component: consensus}}
 - name: storage
   rules:
   - {alert: Sync, expr: 'leader{group=~"sync.*"} == 0', labels: {severity: warning}, annotations: *node_3}
@@ -197,6 +201,35 @@ fn an_unexplained_symptom_waits_five_minutes_unless_it_names_a_node_or_is_about_
         channel.step(&[]);
         let messages = channel.finish();
         assert_eq!(statuses(&messages[..2])[name] == "firing", is_sent, "{name} for {seconds} s");
+    }
+}
+
+#[test]
+fn more_harm_is_news_even_without_a_cause() {
+    for (first, seconds, second, is_news) in [
+        ("reads", 70, "quorum", true),
+        ("reads", 70, "failing", true),
+        ("quorum", 2, "b", true),
+        ("reads", 20, "failing", false),
+        ("quorum", 70, "failing", false),
+    ] {
+        let mut channel = Channel::new();
+        channel.stay(seconds, &[first]);
+        channel.stay(10, &[first, second]);
+        channel.step(&[]);
+        assert_eq!(channel.finish().len(), 2 + usize::from(is_news), "{second} after {first}");
+    }
+}
+
+#[test]
+fn a_relapse_is_news_after_a_minute_although_a_warning_remains() {
+    for (seconds, is_news) in [(50, false), (70, true)] {
+        let mut channel = Channel::new();
+        channel.step(&["down", "lag", "writes"]);
+        channel.stay(seconds, &["down", "lag"]);
+        channel.step(&["down", "lag", "writes"]);
+        channel.step(&[]);
+        assert_eq!(channel.finish().len(), 2 + usize::from(is_news), "after {seconds} s");
     }
 }
 
