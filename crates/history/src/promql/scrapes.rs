@@ -116,7 +116,11 @@ impl Scrapes {
     /// there is no new scrape, or if a change of the system time has put the scrape out of order.
     fn assign_time(&mut self, new_scrape: Option<i64>, row_ms: i64) -> i64 {
         let Some(time) = new_scrape.filter(|time| *time <= row_ms) else { return row_ms };
-        let earlier = self.samples.partition_point(|sample| sample.time < time);
+        let earlier = match self.samples.last() {
+            // This runs for each sample, so the usual case must not search.
+            Some(last) if last.time < time => self.samples.len(),
+            _ => self.samples.partition_point(|sample| sample.time < time),
+        };
         if self.samples[earlier..].iter().any(|sample| sample.is_scrape) {
             return row_ms;
         }
