@@ -110,7 +110,6 @@ fn main() {
     if let Some(name) = fresh::case() {
         return print_memory_row(&name);
     }
-    let mut criterion = Criterion::default().configure_from_args();
     // An argument selects one table (`memory`, `append`, or its parts `append-memory`,
     // `append-disk` and `reopen`), or is a criterion filter.
     let arguments: Vec<String> =
@@ -119,6 +118,7 @@ fn main() {
         let days = arguments.get(1).map_or(30, |days| days.parse().expect("a number of days"));
         return with_temp_directory(|path| restart::print_restart_times(path, days));
     }
+    let mut criterion = Criterion::default().configure_from_args();
     let is_selected =
         |part: &str| arguments.is_empty() || arguments.iter().any(|argument| argument == part);
     if is_selected("memory") {
