@@ -185,6 +185,7 @@ fn find_quantiles<'a>(node: &'a Node, found: &mut Vec<ClassicQuantile<'a>>) {
             find_quantiles(&binary.lhs, found);
             find_quantiles(&binary.rhs, found);
         }
+        Node::Binary(binary) if binary.op == Op::Unless => find_quantiles(&binary.lhs, found),
         // `> 0` only removes the NaN of a range without values.
         Node::Binary(binary) if matches!(binary.rhs, Node::Number(0.0)) => {
             find_quantiles(&binary.lhs, found);

@@ -4,8 +4,8 @@
 use tachometer_support::thresholds::Latencies;
 
 /// A view has several writes, such as those of a block and of two votes, and one execution.
-const WRITE_SHARE: f64 = 0.2;
-const EXECUTION_SHARE: f64 = 0.5;
+pub(crate) const WRITE_SHARE: f64 = 0.2;
+pub(crate) const EXECUTION_SHARE: f64 = 0.5;
 
 /// Returns the longest durable write that does not hold up a node whose views have this `timeout`.
 pub fn write(timeout: f64) -> f64 {
@@ -15,6 +15,12 @@ pub fn write(timeout: f64) -> f64 {
 /// Like [`write()`], for the execution of a block.
 pub fn execution(timeout: f64) -> f64 {
     (EXECUTION_SHARE * timeout).max(Latencies::DEFAULT.apply)
+}
+
+/// Returns the validators for which the query `duration` is within this `share` of their views' timeout.
+/// The timeout comes first, so that the rest is skipped for Raft nodes.
+pub(crate) fn within_view(duration: &str, share: f64) -> String {
+    format!("{share} * hotstuff_own_timeout_seconds >= ({duration})")
 }
 
 /// A validator is behind if it lacks more than [`BEHIND_BLOCKS`] of the blocks that a peer had this long

@@ -8,8 +8,8 @@
 use super::leader::{RecordsLeadership as _, often_unavailable, paused_leader, unstable_leader};
 use super::queries::{
     LIMITS, awaited_followers, failing_proposals, logs_lost, nodes_without_log, outlying_stages,
-    reads_failing, slow_writes_description, slower_than_peers, spare_nodes, split_brain,
-    stages_within_commits, typical, unless_served,
+    reads_failing, slow_disks, slow_writes_description, slower_than_peers, slowest_applies,
+    spare_nodes, split_brain, stages_within_commits, typical, unless_served,
 };
 use super::{RaftMetrics, RaftOperationMetrics, WriteStage};
 use crate::continuity::{
@@ -246,7 +246,7 @@ bundle! {
                    .plotted_apart("Write latency, p99", "Do clients wait for their writes?", PanelUnit::Seconds)),
                alert(Alert::when_beyond(
                        "RaftApplySlow",
-                       quantile_query("0.99", "raft_apply_duration_seconds", "10s"),
+                       slowest_applies(),
                        Bound::Above(LIMITS.apply),
                    )
                    .hold(Duration::from_secs(15))
@@ -259,14 +259,7 @@ bundle! {
         /// adapter for openraft 0.10 sets it.
         pub unflushed_age: Gauge = "unflushed_age_seconds", unit(Unit::Seconds)
             => asks("Does a log that flushes in the background keep up?"), titled("Oldest unflushed entry"),
-               alert(Alert::when(
-                       "RaftDiskSlow",
-                       format!(
-                           "({}) > {limit} or avg_over_time(raft_unflushed_age_seconds[10s]) > {limit}",
-                           quantile_query("0.99", "raft_log_append_duration_seconds", "10s"),
-                           limit = LIMITS.append,
-                       ),
-                   )
+               alert(Alert::when("RaftDiskSlow", slow_disks())
                    .hold(Duration::from_secs(15))
                    .component("storage")
                    .summary("The Raft log is slow")

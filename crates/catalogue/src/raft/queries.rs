@@ -4,6 +4,7 @@
 //! Each begins with a cheap test that a healthy group fails.
 
 use crate::continuity::{DIVIDED, several_leaders};
+use crate::hotstuff2::limits::{EXECUTION_SHARE, WRITE_SHARE, within_view};
 use crate::quantile_query;
 use crate::served::node_labels;
 use tachometer_support::thresholds::{
@@ -92,6 +93,22 @@ pub(super) fn logs_lost() -> String {
          (count without ({nodes}) (max_over_time(raft_member[10m]) == 1) > 1 unless raft:spare_nodes:count \
          or max without ({nodes}) (max_over_time(raft_cluster_size[10m]) and max_over_time(raft_member[10m]) == 1) == 1 \
          or last_over_time(ALERTS{{alertname=\"RaftLogsLost\"}}[10m]))"
+    )
+}
+
+/// Returns the 99th percentile of the applies, except on the validators whose views have time for it.
+pub(super) fn slowest_applies() -> String {
+    let p99 = quantile_query("0.99", "raft_apply_duration_seconds", "10s");
+    format!("({p99}) unless {}", within_view(&p99, EXECUTION_SHARE))
+}
+
+/// Returns the nodes whose appends are slow, except for the validators whose views have time for them.
+pub(super) fn slow_disks() -> String {
+    let p99 = quantile_query("0.99", "raft_log_append_duration_seconds", "10s");
+    format!(
+        "({p99}) > {limit} unless {} or avg_over_time(raft_unflushed_age_seconds[10s]) > {limit}",
+        within_view(&p99, WRITE_SHARE),
+        limit = LIMITS.append,
     )
 }
 

@@ -65,6 +65,7 @@ fn no_rule_template_or_panel_keeps_the_default_prefix() {
         [
             "raft_commit_index",
             "raft_running",
+            "hotstuff_own_timeout_seconds",
             "process_start_time_seconds",
             "process_paused_seconds_total",
             "process_pauses_total",

@@ -75,3 +75,33 @@ fn an_execution_is_slow_only_for_the_timeout_of_the_views() {
         }
     });
 }
+
+#[test]
+fn storage_warns_only_if_it_is_slow_for_the_timeout_of_the_views() {
+    run_isolated(|| {
+        for (write_ms, execution_ms, warns) in
+            [(300, 400, false), (1_500, 400, true), (300, 2_800, true)]
+        {
+            Chain::run(small(1), |chain| {
+                for view in 1..=25 {
+                    let node = &mut chain.nodes[0];
+                    node.tick();
+                    node.view_began(view, 1, 5 * TIMEOUT);
+                    node.proposed(view);
+                    (0..4).for_each(|id| node.voted(view, id));
+                    node.certified(view, 0..4);
+                    node.committed(view);
+                    node.append_began();
+                    chain.wait(write_ms);
+                    chain.nodes[0].append_ended();
+                    chain.nodes[0].apply_began();
+                    chain.wait(execution_ms);
+                    chain.nodes[0].apply_ended();
+                    chain.wait(500);
+                }
+                let firing = chain.firing();
+                assert_eq!(!firing.is_empty(), warns, "{write_ms}, {execution_ms}: {firing:#?}");
+            });
+        }
+    });
+}
