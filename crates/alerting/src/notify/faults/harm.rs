@@ -11,6 +11,8 @@ use tachometer_support::labels::GROUP_LABELS;
 
 /// The pages of one fault begin within this time, because their rules have different windows.
 const ONSET_MS: u64 = 60_000;
+/// Those about an outage need no window, so they are among the first.
+const OUTAGE_ONSET_MS: u64 = 15_000;
 
 /// The pages of one group since it was last calm.
 #[derive(Debug)]
@@ -39,7 +41,8 @@ impl Pages {
         if is_new {
             self.kinds.push(kind.map(str::to_owned));
         }
-        if follows_outage || now_ms.abs_diff(self.first_ms) < ONSET_MS {
+        let onset_ms = if is_outage { OUTAGE_ONSET_MS } else { ONSET_MS };
+        if follows_outage || now_ms.abs_diff(self.first_ms) < onset_ms {
             return false;
         }
         is_outage || (is_new && !has_cause)

@@ -207,7 +207,8 @@ fn an_unexplained_symptom_waits_five_minutes_unless_it_names_a_node_or_is_about_
 #[test]
 fn more_harm_is_news_even_without_a_cause() {
     for (first, seconds, second, is_news) in [
-        ("reads", 70, "quorum", true),
+        ("reads", 20, "quorum", true),
+        ("reads", 5, "quorum", false),
         ("reads", 70, "failing", true),
         ("quorum", 2, "b", true),
         ("reads", 20, "failing", false),
