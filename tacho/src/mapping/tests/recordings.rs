@@ -51,6 +51,16 @@ pub(super) fn built_in(prefix: &str, interval: usize) -> Vec<RuleFile> {
 
 /// Returns the seconds from the fault to the first page, with an evaluation every `step` seconds.
 fn first_page(fault: &str, interval: usize, step: usize) -> Option<i64> {
+    first_page_of(|_| true, fault, interval, step)
+}
+
+/// Like [`first_page`], for the alerts whose name `counts`.
+fn first_page_of(
+    counts: fn(&str) -> bool,
+    fault: &str,
+    interval: usize,
+    step: usize,
+) -> Option<i64> {
     let source = Mapped::new(Arc::new(load(fault, interval, None)));
     let mut rules = Rules::new(built_in("raft_", interval), RuleSettings::default());
     let page = (180..=LAST).step_by(step).find(|second| {
@@ -61,7 +71,9 @@ fn first_page(fault: &str, interval: usize, step: usize) -> Option<i64> {
             assert_eq!(status.last_error, None, "{} during {fault}", rule.name());
         }
         let mut firing = rules.alerts().filter(|(.., alert)| alert.state == AlertState::Firing);
-        firing.any(|(.., alert)| alert.labels.get("severity") == Some("critical"))
+        firing.any(|(_, name, alert)| {
+            counts(name) && alert.labels.get("severity") == Some("critical")
+        })
     });
     page.map(|second| second - BEGAN)
 }
@@ -85,9 +97,17 @@ fn outages_page_at_every_scrape_interval() {
 #[test]
 #[ignore = "takes 5 s"]
 fn a_fault_that_clients_do_not_notice_does_not_page() {
-    for fault in ["replaced", "dead-follower", "crash-loop", "hung-database-of-follower"] {
+    for fault in ["dead-follower", "crash-loop", "hung-database-of-follower"] {
         assert_eq!(first_page(fault, 30, 60), None, "{fault}");
     }
+}
+
+/// The only member returns with an empty data directory. It serves at once, but its 185 commits are gone.
+#[test]
+#[ignore = "takes 5 s"]
+fn a_replaced_only_member_pages_for_its_lost_data_alone() {
+    assert_eq!(first_page_of(|name| name == "RaftCommitsLost", "replaced", 30, 60), Some(113));
+    assert_eq!(first_page_of(|name| name != "RaftCommitsLost", "replaced", 30, 60), None);
 }
 
 #[test]
