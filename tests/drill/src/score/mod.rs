@@ -39,7 +39,7 @@ pub enum Check {
     Innocent,
     /// No wrong cause stands for long.
     Truthful,
-    /// No fault ever has two rows.
+    /// A fault of one node never has two rows, and a shared one for at most a scrape.
     OneRow,
     /// In a replay, a single fault is at most one page and four messages.
     OnePage,
@@ -220,11 +220,21 @@ impl Score {
                 || (named.is_empty() && fault.answer != Answer::Node)
         };
         let is_split = |fault: &&Truth| {
-            // The nodes of a shared fault recover one by one.
-            let lasts = |at: f64| fault.answer == Answer::Node || at <= ended;
-            samples.iter().filter(|sample| lasts(sample.at)).any(|sample| {
-                sample.view.rows.iter().filter(|row| is_about(fault, row)).count() > 1
-            })
+            let has_two_rows =
+                |view: &View| view.rows.iter().filter(|row| is_about(fault, row)).count() > 1;
+            if fault.answer == Answer::Node {
+                return samples.iter().any(|sample| has_two_rows(&sample.view));
+            }
+            // The nodes of a shared fault are scraped one by one, and recover one by one.
+            let mut split_for = 0.0;
+            let mut next_at = ended;
+            for sample in during() {
+                if has_two_rows(&sample.view) {
+                    split_for += next_at - sample.at;
+                }
+                next_at = sample.at;
+            }
+            split_for > record.pace.scrape + record.pace.poll
         };
         self.verdicts.extend([
             (Check::Node, require(is_located, &names)),

@@ -192,6 +192,18 @@ fn a_fault_has_one_row_and_a_shared_one_has_no_node() {
 }
 
 #[test]
+fn only_a_shared_fault_may_have_two_rows_until_all_nodes_are_scraped() {
+    let judge = |answer, joined_at| {
+        let rows = [blames("1", "disk"), blames("3", "disk")];
+        let record = Record::routine().has("disk", &[0, 2], answer).shows(20.0, FLEET, &rows);
+        record.shows(joined_at, FLEET, &rows[..1]).passes(Check::OneRow).unwrap()
+    };
+    assert!(judge(Answer::NodeOrNone, 26.0));
+    assert!(!judge(Answer::NodeOrNone, 27.0));
+    assert!(!judge(Answer::Node, 21.0));
+}
+
+#[test]
 fn a_lost_quorum_pages_even_without_clients() {
     let judge = |ended, at, severity| {
         let record = Record { quorum_lost: Some(10.0), ended: Some(ended), ..Record::kill() };
