@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use tachometer::query::{Labels, Query, Series};
-use tachometer_query::syntax::Inspect as _;
+use tachometer_query::syntax::{Inspect as _, Node};
 use tachometer_query::{Content, Distribution};
 
 use super::copy::SampleCopy;
@@ -23,8 +23,22 @@ const TIMESTAMPS: [&str; 2] =
 
 /// Whether `query` asks how old samples are. It must then see them at their own times.
 pub(super) fn asks_for_age(query: &Query) -> bool {
-    let text = query.root().to_string();
-    text.contains("time()") || text.contains("absent_over_time(")
+    reads_age(query.root())
+}
+
+fn reads_age(node: &Node) -> bool {
+    match node {
+        Node::Number(_) | Node::Text(_) | Node::Selector(_) | Node::Matrix(..) => false,
+        Node::Subquery(subquery) => reads_age(&subquery.inner),
+        Node::Paren(inner) | Node::Negate(inner) => reads_age(inner),
+        Node::Binary(binary) => reads_age(&binary.lhs) || reads_age(&binary.rhs),
+        Node::Aggregate(aggregate) => {
+            reads_age(&aggregate.inner) || aggregate.param.as_ref().is_some_and(reads_age)
+        }
+        Node::Call(name, _, arguments) => {
+            name == "time" || name == "absent_over_time" || arguments.iter().any(reads_age)
+        }
+    }
 }
 
 /// The newest sample of a cluster.
@@ -142,6 +156,24 @@ impl Series for Moved {
         self.series.histograms(self.original_ms(from_ms), self.original_ms(to_ms), out);
         for (time_ms, _) in &mut out[start..] {
             *time_ms += self.delay_ms;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_call_asks_for_age() {
+        for (text, expected) in [
+            ("max(-(timestamp(up) - time())) > 10", true),
+            ("max_over_time(absent_over_time(up[1m])[5m:])", true),
+            ("topk(time(), up)", true),
+            ("rate(calls_total{function='time()'}[1m])", false),
+            ("label_replace(up, 'a', 'absent_over_time(', '', '')", false),
+        ] {
+            assert_eq!(asks_for_age(&Query::parse(text).unwrap()), expected, "{text}");
         }
     }
 }
