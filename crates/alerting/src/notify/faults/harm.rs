@@ -6,6 +6,7 @@
 use super::episode::CALM_MS;
 use crate::notify::notification::ReportedAlert;
 use std::collections::HashMap;
+use std::hash::BuildHasher as _;
 use tachometer_catalogue::meaning::OUTAGES;
 use tachometer_support::labels::GROUP_LABELS;
 
@@ -52,7 +53,8 @@ impl Pages {
 /// The groups of a cluster that page, or did so recently.
 #[derive(Debug, Default)]
 pub(super) struct Harm {
-    groups: HashMap<[String; GROUP_LABELS.len()], Pages>,
+    /// By a randomly keyed hash of their [`GROUP_LABELS`], so that a lookup allocates nothing.
+    groups: HashMap<u64, Pages>,
     observed_ms: i64,
 }
 
@@ -68,8 +70,9 @@ impl Harm {
         let mut has_grown = self.groups.is_empty() && !pages.is_empty();
         for page in pages {
             let has_cause = page.fault.as_ref().is_some_and(|fault| fault.has_cause());
-            let label = |name| page.alert.labels.get(name).unwrap_or_default().to_owned();
-            let group = self.groups.entry(GROUP_LABELS.map(label)).or_insert_with(|| {
+            let label = |name| page.alert.labels.get(name).unwrap_or_default();
+            let key = self.groups.hasher().hash_one(GROUP_LABELS.map(label));
+            let group = self.groups.entry(key).or_insert_with(|| {
                 has_grown |= !has_cause;
                 Pages { first_ms: now_ms, last_ms: now_ms, outage_ms: None, kinds: Vec::new() }
             });
