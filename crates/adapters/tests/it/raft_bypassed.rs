@@ -1,6 +1,7 @@
 //! A loop of tikv's `raft` whose calls all bypass the wrapper, as if its node type derefs to `RawNode`.
 
 use crate::consensus::Lab;
+use crate::ready_loop::handle_ready;
 use raft::storage::MemStorage;
 use raft::{RawNode, StateRole};
 use tachometer::facade::raft::{Probe, ProbedNode};
@@ -30,12 +31,7 @@ fn run_unseen(lab: &mut Lab, nodes: &mut [ProbedNode<MemStorage>], seconds: u32)
             if node.raft.state == StateRole::Leader {
                 node.propose(Vec::new(), vec![1]).unwrap();
             }
-            let mut ready = node.ready();
-            node.store().wl().append(ready.entries()).unwrap();
-            messages.extend(ready.take_messages());
-            messages.extend(ready.take_persisted_messages());
-            messages.extend(node.advance(ready).take_messages());
-            node.advance_apply();
+            handle_ready!(node, messages);
         }
         lab.wait(100);
     }

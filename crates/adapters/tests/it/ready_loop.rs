@@ -1,5 +1,17 @@
 //! Three nodes of tikv's `raft` on one thread.
 
+/// Handles one `Ready` of `$node`, and adds what it sends to `$messages`.
+macro_rules! handle_ready {
+    ($node:ident, $messages:ident) => {{
+        let mut ready = $node.ready();
+        $node.store().wl().append(ready.entries()).unwrap();
+        $messages.extend(ready.take_messages());
+        $messages.extend(ready.take_persisted_messages());
+        $messages.extend($node.advance(ready).take_messages());
+        $node.advance_apply();
+    }};
+}
+
 /// Creates the nodes, each wrapped by `$wrap`, and elects the first. Returns a function that makes one
 /// write. This is a macro because `RawNode` and its wrapper share no trait.
 macro_rules! writer {
@@ -16,12 +28,7 @@ macro_rules! writer {
                 nodes[0].propose(Vec::new(), vec![1]).unwrap();
             }
             while let Some(node) = nodes.iter_mut().find(|node| node.has_ready()) {
-                let mut ready = node.ready();
-                node.store().wl().append(ready.entries()).unwrap();
-                messages.extend(ready.take_messages());
-                messages.extend(ready.take_persisted_messages());
-                messages.extend(node.advance(ready).take_messages());
-                node.advance_apply();
+                $crate::ready_loop::handle_ready!(node, messages);
                 for message in messages.drain(..) {
                     nodes[message.to as usize - 1].step(message).unwrap();
                 }
@@ -32,4 +39,4 @@ macro_rules! writer {
     }};
 }
 
-pub(crate) use writer;
+pub(crate) use {handle_ready, writer};
