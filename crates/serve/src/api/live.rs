@@ -56,10 +56,18 @@ pub(super) struct DashboardCache {
     queries: Mutex<HashMap<String, Arc<Query>>>,
 }
 
-/// The JSON results for one evaluation time.
+/// Identifies the data that an update reads.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+struct Version {
+    time_ms: i64,
+    /// When the rules last ran. A snapshot is visible before they have recorded their series for it.
+    rules_ms: Option<i64>,
+}
+
+/// The JSON results for one version of the data.
 #[derive(Default)]
 struct Results {
-    time_ms: i64,
+    version: Version,
     texts: HashMap<CacheKey, Arc<str>>,
 }
 
@@ -76,24 +84,24 @@ enum CacheKey {
 
 impl DashboardCache {
     /// Returns the cached result for `key`, or computes and caches it. Errors are not cached.
-    /// Caching a result for a different `time_ms` discards the earlier results.
+    /// Caching a result for a different `version` discards the earlier results.
     fn get_or_compute<E>(
         &self,
-        time_ms: i64,
+        version: Version,
         key: CacheKey,
         compute: impl FnOnce() -> Result<String, E>,
     ) -> Result<Arc<str>, E> {
         let results = self.results.lock();
         if let Some(cached) = results.texts.get(&key)
-            && results.time_ms == time_ms
+            && results.version == version
         {
             return Ok(cached.clone());
         }
         drop(results);
         let text: Arc<str> = compute()?.into();
         let mut results = self.results.lock();
-        if results.time_ms != time_ms {
-            *results = Results { time_ms, texts: HashMap::new() };
+        if results.version != version {
+            *results = Results { version, texts: HashMap::new() };
         }
         // Once the cache is full, further expressions are evaluated separately for each viewer.
         if results.texts.len() < MAX_HTTP_LIVE_SHARED {
@@ -153,13 +161,20 @@ impl Api {
             None => (self.remote_alerts(time_ms, alert_filter)?, "[]".to_owned()),
         };
 
+        // This is read after the alerts, so that the values are not older than those.
+        let rules_ms = match &self.rules {
+            Some(rules) if self.remote.is_none() => rules.evaluated_ms(),
+            _ => None,
+        };
+        let version = Version { time_ms, rules_ms };
+
         // Returns the JSON result of an expression, or an object with its error.
         let evaluate = |text: &str, quantiles: Option<&[f64]>| {
             let bytes_before = request.bytes();
             let quantile_bits = quantiles.map(|list| list.iter().map(|q| q.to_bits()).collect());
             let key = CacheKey::Expression { text: text.to_owned(), quantile_bits };
             let compute = || self.evaluate(text, quantiles, time_ms, request, context);
-            let result = self.dashboard_cache.get_or_compute(time_ms, key, compute);
+            let result = self.dashboard_cache.get_or_compute(version, key, compute);
             let json = result
                 .unwrap_or_else(|error| json::to_string(object! { "error": error.reason }).into());
             // Only the JSON remains allocated, whether or not the evaluation succeeded, so stop
@@ -219,8 +234,9 @@ impl Api {
         let alerts = match &self.remote {
             Some(remote) => {
                 let fetch = || remote.alerts().ok_or("null");
+                let version = Version { time_ms, rules_ms: None };
                 self.dashboard_cache
-                    .get_or_compute(time_ms, CacheKey::BackendAlerts, fetch)
+                    .get_or_compute(version, CacheKey::BackendAlerts, fetch)
                     .unwrap_or_else(Arc::from)
             }
             None => Arc::from("[]"),

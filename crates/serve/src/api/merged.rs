@@ -166,6 +166,10 @@ impl RulesProvider for MergedRules {
         self.local.warnings()
     }
 
+    fn evaluated_ms(&self) -> Option<i64> {
+        self.local.evaluated_ms()
+    }
+
     fn bound(&self, alert: &str, declared: Bound) -> Bound {
         self.local.bound(alert, declared)
     }

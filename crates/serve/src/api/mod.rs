@@ -7,6 +7,7 @@
 //! | `/api/v1/query_range` | `query`, `start`, `end`, `step`, `limit`, `timeout`, `lookback_delta`, `stats` | a range query |
 //! | `/api/v1/query_exemplars` | `query`, `start`, `end` | the latest exemplars of the selected histograms: see [`exemplars`] |
 //! | `/api/v1/slowest` | `start`, `end`, `metric`, `match[]`, `limit`, `notes` | the slowest operations: see [`slowest`] |
+//! | `/api/v1/groups` | `name`, `condition`, `limit` | the rows of Raft groups: see [`groups`] |
 //! | `/api/v1/format_query`, `/api/v1/parse_query` | `query` | the formatted expression, or its syntax tree |
 //! | `/api/v1/series` | `match[]` (at least one), `start`, `end`, `limit` | the matching series |
 //! | `/api/v1/labels` | `match[]`, `start`, `end`, `limit` | names of labels |
@@ -51,6 +52,7 @@ mod evaluate;
 mod exemplars;
 #[cfg(feature = "backend")]
 mod forward;
+mod groups;
 mod heatmap;
 mod live;
 mod lookup;
@@ -133,6 +135,9 @@ pub(super) trait RulesProvider: Send + Sync {
     /// Returns a JSON array of `[name, explanation]` for each rule that reads a missing metric or
     /// reads further back than the history's retention.
     fn warnings(&self) -> JsonResult;
+
+    /// Returns the time of the latest evaluation, whose recorded series can be queried.
+    fn evaluated_ms(&self) -> Option<i64>;
 
     /// Returns the bound that a bundle's `alert` has under the expected latency of these rules.
     fn bound(&self, alert: &str, declared: Bound) -> Bound;
@@ -363,6 +368,7 @@ impl Api {
             (Endpoint::Metadata, _) => self.metadata(form),
             (Endpoint::Exemplars, _) => self.exemplars(form),
             (Endpoint::Slowest, _) => self.slowest(request, form),
+            (Endpoint::Groups, _) => self.groups(form),
             (Endpoint::FormatQuery, _) => syntax::format(form),
             (Endpoint::ParseQuery, _) => syntax::parse(form),
             (Endpoint::Rules, Some(rules)) => rules.rules(form),

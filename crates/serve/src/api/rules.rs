@@ -37,6 +37,11 @@ impl RulesProvider for Evaluator {
         to_json(object! { "groups": groups, "groupNextToken": omit_if_none(next_token) })
     }
 
+    fn evaluated_ms(&self) -> Option<i64> {
+        let (time_ms, _) = self.view().iter().filter_map(|group| group.last_evaluation).max()?;
+        Some(time_ms)
+    }
+
     fn bound(&self, alert: &str, declared: Bound) -> Bound {
         let view = self.view();
         let expected = || Some(bound_expecting(alert, declared, expected_latency(&view)?));

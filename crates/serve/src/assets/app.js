@@ -14,6 +14,7 @@ import { showHealth } from "./health.js";
 import { chooseNodeWord, labelName, labelRoles } from "./nodes.js";
 import { Panel, view } from "./panel.js";
 import { showRange, startRange } from "./range.js";
+import { GroupTable, sharesSeries } from "./rows.js";
 import { findOperations } from "./slowest.js";
 import { isConsensus } from "./split.js";
 import { applyTheme, begin, change, follow, state, switchTheme } from "./state.js";
@@ -36,6 +37,7 @@ let nodeTable = null;
 let validatorTable = null;
 /** How many targets are up, if this is a fleet. */
 let targetCount = null;
+const groupTable = new GroupTable(byId("rows"));
 let last = null;
 let heardAt = performance.now();
 let heardTime = Date.now() / 1000;
@@ -105,6 +107,7 @@ function soon() {
 /** Updates what has queries of its own instead of a part in the stream. */
 async function updateOverview() {
   targetCount?.update(last.time);
+  groupTable.update(last.time);
   validatorTable?.update(last.time);
   nodeTable?.update(last.time, last.causes ?? []);
   if (await findOperations(view(last.time, interval))) for (const panel of panels.values()) panel.arrange();
@@ -200,11 +203,15 @@ function onTick(tick, parameters) {
   const values = new Map(parameters.getAll("query").map((query, index) => [query, tick.values[index]]));
   const heatmaps = new Map(parameters.getAll("heatmap").map((query, index) => [query, tick.heatmaps[index]]));
   for (const panel of panels.values()) {
-    // A panel may have missed this time because it was loading, or because the stream did not have its queries yet.
-    const isBehind = panel.isLarge || (!panel.isDue && panel.frame?.times.at(-1) < tick.time);
-    if (!panel.isShown || !(isNew || isBehind)) continue;
-    if (panel.isDue) { panel.load(); continue; }
-    if (panel.wanted().queries.every((query) => values.has(query))) panel.tick(tick.time, values, heatmaps);
+    if (!panel.isShown) continue;
+    if (panel.isDue) {
+      if (isNew || panel.isLarge) panel.load();
+      continue;
+    }
+    // A tick that repeats its time counts too: the panel may have missed the first, or the rules may have run since.
+    const needs = panel.wanted();
+    const isAnswered = needs.queries.every((query) => values.has(query)) && needs.heatmaps.every((query) => heatmaps.has(query));
+    if (isAnswered) panel.tick(tick.time, values, heatmaps);
   }
   updateOverview();
   if (isNew) exploring.tick();
@@ -326,7 +333,9 @@ async function build({ hasRoles = false } = {}) {
     byId("panels").replaceChildren(...layOut(all, place, soon));
     const prefix = all.find(({ raftPrefix }) => typeof raftPrefix === "string")?.raftPrefix;
     nodeTable = prefix === undefined ? null : new NodeTable(prefix, () => { refit(); watchLayout(all, 2000); });
-    const totals = nodeTable ? [throughput(prefix)].filter(hasData(known.names)).map(place) : [];
+    const hasRows = sharesSeries(known);
+    groupTable.element.hidden = !hasRows;
+    const totals = nodeTable ? [throughput(prefix, hasRows)].filter(hasData(known.names)).map(place) : [];
     const states = panelsOf(all).find(({ metric }) => metric === VALIDATOR_STATE && known.names.includes(metric))?.states;
     validatorTable = states?.length ? new ValidatorTable(states) : null;
     const tables = [validatorTable, nodeTable].filter(Boolean).map(({ element }) => element);

@@ -88,8 +88,6 @@ fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds(
         ["node 3", "RaftFollowerLag started firing · reported by node 1"],
         ["node 3", "RaftFollowerSilent started firing · reported by node 1"],
     ]);
-    // An update can read the last snapshot before the rules have recorded its alerts, and no later one follows.
-    browser.run("document.dispatchEvent(new Event('visibilitychange'))");
     browser.wait("the event log", |browser| (browser.run(events) == expected).then_some(()));
 
     wait_for_first_entry(&browser, TIMELINE, &["node 3", "none"]);

@@ -46,9 +46,6 @@ fn a_heat_map_of_recurring_stalls_is_wide_uncovered_and_has_their_p99() {
     };
     browser.go(&run(200, 300));
     wait_for_p99(300.0);
-    // The stream gets the heat map's queries only when all panels have loaded.
-    browser
-        .wait("the other panels", |browser| (browser.count("[aria-busy=true]") == 0).then_some(()));
     run(10, 600);
     wait_for_p99(600.0);
     assert_eq!(browser.text(&format!("{WRITES} .at")).as_deref(), Some("Last 10 s"));
