@@ -3,9 +3,8 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::browser::driver::Browser;
 use crate::browser::{
@@ -71,6 +70,56 @@ fn request_count(prometheus: &Server, handler: &str) -> f64 {
     body.lines().filter_map(count).sum()
 }
 
+/// Keeps in `calm` the times of the updates since the dashboard last had a reason to load a panel: a
+/// late or failed update, another scrape interval, or other panels.
+const WATCH_UPDATES: &str = "
+    const parse = JSON.parse;
+    let before = null;
+    window.calm = [];
+    JSON.parse = (text) => {
+      const json = parse(text);
+      const tick = json.data;
+      if (!tick?.heatmaps) return json;
+      const panels = [...document.querySelectorAll('.panel')].filter((panel) => panel.checkVisibility());
+      const now = performance.now() / 1000;
+      const isCalm = before !== null && now - before.now + before.tick.age < 2.5 * tick.gap
+        && tick.spacing === before.tick.spacing
+        && ![...tick.values, ...tick.heatmaps].some(({ error }) => error)
+        && panels.length === before.panels.length && panels.every((panel, at) => panel === before.panels[at])
+        && !document.querySelector('.panel:not([aria-busy=false]), .panel .chart .error');
+      if (!isCalm) calm.length = 0;
+      else if (calm.at(-1) !== tick.time) calm.push(tick.time);
+      before = { tick, panels, now };
+      return json;
+    };";
+
+/// Judges the first calm stretch of updates that is long enough, whatever it has queried.
+fn check_that_updates_need_no_ranges(browser: &Browser, prometheus: &Server) {
+    browser.run(WATCH_UPDATES);
+    // The counts of requests after each of the calm updates.
+    let mut counts: Vec<(Value, [f64; 2])> = Vec::new();
+    browser.wait("four calm updates", |browser| {
+        let calm = browser.run("return calm");
+        let calm = calm.as_array().expect("times");
+        counts.retain(|(time, _)| calm.contains(time));
+        let latest = calm.last()?;
+        if counts.iter().any(|(time, _)| time == latest) {
+            return None;
+        }
+        // This update shows that it was still calm at the last count.
+        if counts.len() == 3 {
+            return Some(());
+        }
+        let paths = ["/api/v1/query_range", "/api/v1/query"];
+        counts.push((latest.clone(), paths.map(|path| request_count(prometheus, path))));
+        None
+    });
+    let [ranges_before, instants_before] = counts[0].1;
+    let [ranges_after, instants_after] = counts[2].1;
+    assert_eq!(ranges_after, ranges_before, "range queries");
+    assert!(instants_after > instants_before, "no instant queries");
+}
+
 #[test]
 #[ignore = "needs Chromium and Prometheus"]
 fn dashboard_works_with_a_prometheus_backend() {
@@ -121,16 +170,7 @@ fn dashboard_works_with_a_prometheus_backend() {
     browser.go("about:blank");
     browser.go(&cluster.dashboard_url());
     wait_for_panels(&browser);
-    let count =
-        || ["/api/v1/query_range", "/api/v1/query"].map(|path| request_count(&prometheus, path));
-    // A late update or a new metric rightly reloads the panels.
-    browser.wait("two updates with instant queries and without ranges", |browser| {
-        (browser.count(".panel:not([aria-busy=false])") == 0).then_some(())?;
-        let [ranges_before, instants_before] = count();
-        std::thread::sleep(Duration::from_secs(11));
-        let [ranges_after, instants_after] = count();
-        (ranges_after == ranges_before && instants_after > instants_before).then_some(())
-    });
+    check_that_updates_need_no_ranges(&browser, &prometheus);
     wait_for_state(&browser, "live");
     // After a scrape that has timed out, Prometheus has no nodes until the next.
     browser.wait("three nodes", |browser| (browser.count("#nodes tbody tr") == 3).then_some(()));
