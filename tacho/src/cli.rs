@@ -243,10 +243,10 @@ pub struct HotStuffArgs {
     #[arg(value_parser = fault_duration, conflicts_with_all = ["compare", "overhead"])]
     pub byzantine_replica: Option<Duration>,
 
-    /// Simulate a nearly full disk on one replica. The fault alternates on and off for this
-    /// duration (2s to 1m) [default duration: 10s].
-    #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
-    #[arg(value_parser = fault_duration, conflicts_with_all = ["compare", "overhead"])]
+    /// Simulate a nearly full disk on one replica, which pages after a minute. The fault begins at
+    /// once, and alternates on and off for this duration [default duration: 90s].
+    #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "90s")]
+    #[arg(value_parser = duration, conflicts_with_all = ["compare", "overhead"])]
     pub crowd_storage: Option<Duration>,
 
     /// Drop a quorum-critical replica's outgoing messages, so that no block commits. The fault

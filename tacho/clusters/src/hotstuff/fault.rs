@@ -100,7 +100,11 @@ pub async fn inject(
     context: RunContext,
 ) -> anyhow::Result<()> {
     let mut ticker = context.ticker(period);
-    let mut is_on = false;
+    // Its alert takes a minute, so this fault does not wait for a period first.
+    let mut is_on = fault == Fault::FillStorage;
+    if is_on {
+        context.timeline.add(fault.set(&cluster, true).await?);
+    }
     while ticker.wait_for_tick().await {
         is_on = !is_on;
         context.timeline.add(fault.set(&cluster, is_on).await?);

@@ -30,6 +30,7 @@ pub struct ReplicaState {
     /// Records the replica's metrics.
     probe: Probe,
     is_running: Arc<AtomicBool>,
+    is_storage_full: AtomicBool,
 }
 
 /// A replica's progress.
@@ -55,7 +56,15 @@ impl ReplicaState {
         let (state, validators) = switch.members().genesis();
         Replica::initialize(store.clone(), state, validators);
         let ledger = Ledger::new(id, confirmations, store.clone(), probe.clone());
-        Self { id, switch, store, ledger: Arc::new(ledger), probe, is_running: Arc::default() }
+        Self {
+            id,
+            switch,
+            store,
+            ledger: Arc::new(ledger),
+            probe,
+            is_running: Arc::default(),
+            is_storage_full: AtomicBool::new(false),
+        }
     }
 
     pub fn probe(&self) -> &Probe {
@@ -128,11 +137,10 @@ impl ReplicaState {
         read_account(&state?)
     }
 
-    /// Lowers the reported capacity to 5 % above the store's current size, or restores it.
+    /// Keeps the reported capacity 5 % above the store's size, which grows, or restores it.
     pub fn set_storage_full(&self, is_full: bool) {
-        let size = self.store.size().bytes;
-        let bytes = if is_full { size + size / 20 } else { STORAGE_BYTES };
-        self.probe.record(|it| it.storage.storage_capacity.set(bytes as f64));
+        // Relaxed, here and in `update_gauges`: the flag publishes nothing else.
+        self.is_storage_full.store(is_full, Ordering::Relaxed);
     }
 
     /// Updates the gauges from the replica's current state.
@@ -141,7 +149,12 @@ impl ReplicaState {
         self.probe.report(|validator| validator.tick());
         self.probe.record(|it| {
             let size = self.store.size();
-            it.storage.storage_size.set(size.bytes as f64);
+            let is_full = self.is_storage_full.load(Ordering::Relaxed);
+            let capacity = if is_full { size.bytes + size.bytes / 20 } else { STORAGE_BYTES };
+            let group = tachometer::group();
+            group.set(&it.storage.storage_capacity, capacity as f64);
+            group.set(&it.storage.storage_size, size.bytes as f64);
+            drop(group);
             it.storage.cache_size.set(self.ledger.cache_bytes() as f64);
             it.state.state_size.set(size.state_bytes as f64);
             it.state.accounts.set(size.accounts as f64);
