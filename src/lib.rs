@@ -4,8 +4,8 @@
 //! without a lock, an atomic read-modify-write or an allocation. A background thread merges the
 //! shards into immutable [`Snapshot`]s. Exporters, queries and your own code read only snapshots.
 //!
-//! In a service, enable the `start` feature and call `tachometer::start("127.0.0.1:9464")`. That
-//! call starts the background thread, and serves `/metrics`, queries, alerts and a dashboard. The
+//! To serve `/metrics`, enable the `http` feature and bind a `Listener`. With the `start` feature,
+//! `tachometer::start("127.0.0.1:9464")` also serves queries, alerts and a dashboard. The
 //! example below needs no feature, so it starts an [`Engine`] and reads a snapshot itself:
 //!
 //! ```
@@ -289,7 +289,7 @@ pub use tachometer_serve::{Listener, ListenerBuilder};
 struct Readme;
 
 /// The examples of the tutorial.
-#[cfg(all(doctest, feature = "start", feature = "testing"))]
+#[cfg(all(doctest, feature = "start", feature = "consensus", feature = "testing"))]
 #[doc = include_str!("../docs/tutorial.md")]
 struct Tutorial;
 
