@@ -337,3 +337,7 @@ struct Bft;
 #[cfg(all(doctest, feature = "consensus"))]
 #[doc = include_str!("../docs/raft.md")]
 struct Raft;
+
+#[cfg(all(doctest, feature = "consensus"))]
+#[doc = include_str!("../docs/groups.md")]
+struct ManyGroups;
