@@ -11,16 +11,18 @@
 //!   finds the same series.
 
 pub use crate::aggregate::losses::ADAPTER_REFUSALS;
-pub use crate::record::builder::register_slot;
+pub use crate::record::builder::{hidden_if, register_slot};
 pub use crate::record::current_trace::{
     TraceIds, current_trace, has_trace_source, set_trace_source,
 };
 pub use crate::record::family::dynamic::origin_of;
 pub use crate::record::family::lookup::record_duration_with_exemplar;
 pub use crate::record::lease::{Lease, LeasedBuckets};
+pub use crate::record::outlet::{CounterOutlet, HistogramOutlet};
 pub use crate::record::stages::list_if_slow;
 pub use crate::registry::amendments::{Amendments, add_amending_collector};
-pub use crate::registry::attached::attached;
+pub use crate::registry::attached::{attached, group_directory};
+pub use crate::registry::carried::{Carried, carried, carrying};
 pub use crate::registry::collectors::{
     add_named_collector, add_weak_collector, keep_while_running, when_running,
 };
@@ -34,7 +36,7 @@ pub use crate::registry::{SlotGuard, declare_bundle, scope_without_overridden};
 pub use crate::summary::family::Summaries;
 pub use crate::summary::has_expired;
 pub use crate::time::timer_clock::{TimerInstant, wall_time};
-pub use tachometer_kernel::probe;
 pub use tachometer_kernel::ring::Ring;
 pub use tachometer_kernel::running::RunningClock;
 pub use tachometer_kernel::slowest::Table as SlowestTable;
+pub use tachometer_kernel::{prefetch, probe};

@@ -8,6 +8,7 @@ mod future;
 pub mod input;
 pub mod labels;
 pub mod limits;
+pub mod rows;
 pub mod sync;
 pub mod thresholds;
 pub mod worker;

@@ -9,19 +9,19 @@ use tachometer_support::thresholds::DEFAULT_LATENCY;
 
 /// A canary's own latency, or one that it shares with its registry, whose monitor may start later.
 #[derive(Debug, Default)]
-pub(super) struct Latency(Mutex<Option<Duration>>);
+pub(crate) struct Latency(Mutex<Option<Duration>>);
 
 impl Latency {
     pub(super) fn new(registry: &Registry, own: Option<Duration>) -> Arc<Latency> {
         if own.is_some() { Arc::new(Latency(Mutex::new(own))) } else { Latency::shared(registry) }
     }
 
-    fn shared(registry: &Registry) -> Arc<Latency> {
+    pub(crate) fn shared(registry: &Registry) -> Arc<Latency> {
         let unscoped = scope_without_overridden(registry, registry.constant_labels());
         attached(&unscoped, "", Latency::default)
     }
 
-    pub(super) fn get(&self) -> Duration {
+    pub(crate) fn get(&self) -> Duration {
         self.0.lock().unwrap_or(Duration::from_secs_f64(DEFAULT_LATENCY))
     }
 }

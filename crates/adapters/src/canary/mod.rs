@@ -9,7 +9,7 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 
-mod latency;
+pub(crate) mod latency;
 mod turns;
 
 #[doc(hidden)]

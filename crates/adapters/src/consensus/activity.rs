@@ -65,9 +65,14 @@ impl InProgress {
         self.count.set(count as u64);
     }
 
+    #[inline]
+    pub fn is_any(&self) -> bool {
+        self.count.get() > 0
+    }
+
     /// Returns the number of operations, and the age of the oldest.
     pub fn read(&self) -> (usize, Duration) {
-        if self.count.get() == 0 {
+        if !self.is_any() {
             return (0, Duration::ZERO);
         }
         // Read the clock first, so that an operation cannot seem older than it became.
@@ -136,9 +141,14 @@ impl Calls {
         self.beat.add(1);
     }
 
+    #[inline]
+    pub fn is_any(&self) -> bool {
+        self.beat.get() & 1 == 1
+    }
+
     /// Returns the age of the call in progress, if there is one.
     pub fn read(&self) -> Option<Duration> {
-        if self.beat.get() & 1 == 0 {
+        if !self.is_any() {
             return None;
         }
         let (before, beat) = (now(), self.beat.get());

@@ -2,49 +2,54 @@
 
 use super::condition::STALL_LIMIT;
 use super::sampling::Kind;
+use super::summary::Clients;
 use super::timeline::Timeline;
 use super::{Instant, now};
 use crate::overdue::Open;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_catalogue::raft::{Outcome, RaftConditionMetrics};
+use tachometer_catalogue::raft::Outcome;
+use tachometer_engine::Stamp;
 use tachometer_engine::adapter::probe::Waiting;
-use tachometer_engine::{Counter, Histogram, LabelEnum, Stamp};
 
 /// What the writes of one node share.
 #[derive(Debug)]
 pub(crate) struct WriteState {
-    waiting: Waiting,
     timeline: Arc<Timeline>,
 }
 
 impl WriteState {
     pub fn new(timeline: &Arc<Timeline>) -> WriteState {
         timeline.expect_clients();
-        WriteState { waiting: Waiting::default(), timeline: timeline.clone() }
+        WriteState { timeline: timeline.clone() }
+    }
+
+    #[inline]
+    fn waiting(&self) -> &Waiting {
+        &self.timeline.open_writes.0
     }
 
     /// If writes are open, returns a number that changes when one succeeds.
     pub fn open(&self) -> Option<u32> {
-        let (open, successes) = self.waiting.counts();
+        let (open, successes) = self.waiting().counts();
         (open > 0).then_some(successes)
     }
 
     /// Returns for how long a write has waited while none ended. A write that the application has
     /// forgotten therefore only counts until the next one ends.
     pub fn unanswered(&self) -> Duration {
-        if self.waiting.since().is_none() {
+        if self.waiting().since().is_none() {
             return Duration::ZERO;
         }
         // Read the clock first, so that a write cannot seem older than it became.
         let now = now();
-        self.waiting.since().map_or(Duration::ZERO, |since| (now - Instant(since)).duration())
+        self.waiting().since().map_or(Duration::ZERO, |since| (now - Instant(since)).duration())
     }
 
     /// Leaves the writes that are open now out of [`WriteState::unanswered`].
     #[inline]
     pub fn clear_unanswered(&self) {
-        self.waiting.forget_arrivals();
+        self.waiting().forget_arrivals();
     }
 }
 
@@ -62,7 +67,7 @@ impl Writes {
     pub fn start(&self) -> PendingWrite {
         let arrived = self.0.as_ref().map_or(Instant::ZERO, |state| {
             let now = now();
-            state.waiting.begin(now.0);
+            state.waiting().begin(now.0);
             now
         });
         PendingWrite { state: self.0.clone(), arrived, commands: None }
@@ -114,7 +119,7 @@ impl PendingWrite {
     /// If the items are only a sample, set the true number with [`commands`](Self::commands).
     pub fn succeeded_each(mut self, index: u64, arrivals: impl IntoIterator<Item = (Stamp, u64)>) {
         let Some(state) = self.state.take() else { return };
-        state.waiting.end(true);
+        state.waiting().end(true);
         let parts = arrivals.into_iter().map(|(at, commands)| (Instant::of(at), commands));
         state.timeline.on_write_succeeded(index, None, self.arrived, parts, self.commands);
     }
@@ -124,51 +129,31 @@ impl Drop for PendingWrite {
     #[inline]
     fn drop(&mut self) {
         if let Some(state) = &self.state {
-            state.waiting.end(false);
+            state.waiting().end(false);
             state.timeline.on_write_failed(None, self.arrived, self.commands.unwrap_or(1));
         }
     }
 }
 
-/// The series of one node's reads.
+/// The node of an open read.
 #[derive(Clone, Debug)]
-struct ReadSeries {
-    /// The count and the durations for each [`Outcome`].
-    outcomes: [(Counter, Histogram); 2],
-    /// The time waited for the quorum, and for the apply.
-    stages: [Counter; 2],
+struct Reader {
     timeline: Arc<Timeline>,
 }
 
 /// What the reads of one node share.
 #[derive(Debug)]
-pub(crate) struct ReadState(Open<ReadSeries>);
+pub(crate) struct ReadState(Open<Reader>);
 
 impl ReadState {
-    pub fn new(metrics: &RaftConditionMetrics, timeline: &Arc<Timeline>) -> ReadState {
-        let outcome = |at: usize| [<Outcome as LabelEnum>::VALUES[at]];
-        let series =
-            |at| (metrics.reads.member(outcome(at)), metrics.read_duration.member(outcome(at)));
-        let stages = ["quorum", "apply"].map(|stage| metrics.read_stages.member([stage]));
-        let series = ReadSeries {
-            outcomes: std::array::from_fn(series),
-            stages,
-            timeline: timeline.clone(),
-        };
-        let state = ReadState(Open::new(series));
-        state.attach();
-        state
-    }
-
-    /// Lets successful reads be sampled, if sampled timing is enabled.
-    pub fn attach(&self) {
-        let ReadSeries { outcomes, stages, timeline } = &*self.0.start();
-        timeline.sampling.attach(Kind::Read, &outcomes[Outcome::Ok as usize].1, stages);
+    pub fn new(timeline: &Arc<Timeline>) -> ReadState {
+        timeline.connect(|parts| parts.has_reads = true);
+        ReadState(Open::new(Reader { timeline: timeline.clone() }))
     }
 
     /// See [`Open::overdue`].
-    pub fn count_overdue(&self) -> usize {
-        self.0.overdue(STALL_LIMIT).count
+    pub(super) fn count_overdue(&self) -> Clients {
+        Clients { overdue: self.0.overdue(STALL_LIMIT).count, are_waiting: self.0.had_any() }
     }
 }
 
@@ -187,8 +172,11 @@ impl Reads {
     #[inline]
     pub fn start(&self) -> PendingRead {
         let arrived = if self.0.is_some() { now() } else { Instant::ZERO };
-        let series = self.0.as_ref().map(|state| state.0.start());
-        PendingRead { series, arrived, confirmed: None, outcome: Outcome::Error }
+        let reader = self.0.as_ref().map(|state| state.0.start());
+        if let Some(reader) = &reader {
+            reader.timeline.sampling.note_arrival(Kind::Read);
+        }
+        PendingRead { reader, arrived, confirmed: None, outcome: Outcome::Error }
     }
 }
 
@@ -197,7 +185,7 @@ impl Reads {
 #[must_use = "a read that is dropped counts as an error"]
 pub struct PendingRead {
     /// `None` if the probe is off.
-    series: Option<Arc<ReadSeries>>,
+    reader: Option<Arc<Reader>>,
     arrived: Instant,
     confirmed: Option<Instant>,
     outcome: Outcome,
@@ -215,7 +203,7 @@ impl PendingRead {
     /// machine. Without this call, the read is not divided into stages.
     #[inline]
     pub fn confirmed(&mut self) {
-        self.confirmed = self.series.as_ref().map(|_| now());
+        self.confirmed = self.reader.as_ref().map(|_| now());
     }
 
     /// Reports that the read may be served.
@@ -228,27 +216,30 @@ impl PendingRead {
 impl Drop for PendingRead {
     #[inline]
     fn drop(&mut self) {
-        let Some(series) = &self.series else { return };
-        let (now, sampling, is_ok) =
-            (now(), &series.timeline.sampling, self.outcome == Outcome::Ok);
+        let Some(reader) = &self.reader else { return };
+        let Timeline { sampling, wiring, .. } = &*reader.timeline;
+        let is_ok = self.outcome == Outcome::Ok;
+        let now = now();
         let total_ns = (now - self.arrived).ns();
-        let ((count, durations), group) =
-            (&series.outcomes[self.outcome as usize], tachometer_engine::group());
-        group.add(count, 1);
+        let group = tachometer_engine::group();
+        wiring.read_counts[self.outcome as usize].add_in(&group, 1);
         if is_ok && sampling.skip(Kind::Read, total_ns, 1, now) {
             return;
         }
         if !is_ok {
-            group.record(durations, total_ns);
+            wiring.failed_reads.record_in(&group, total_ns, 1);
+            sampling.note_failure(Kind::Read, 1);
             return sampling.on_trouble();
         }
         let quorum_ns = self.confirmed.map(|at| (at - self.arrived).ns().min(total_ns));
         let stages = quorum_ns.map_or([0; 2], |quorum_ns| [quorum_ns, total_ns - quorum_ns]);
-        if !sampling.is_enabled() || sampling.must_record(Kind::Read, total_ns, &stages, 1, now) {
-            group.record(durations, total_ns);
+        if sampling.is_plain(total_ns)
+            || sampling.must_record(Kind::Read, total_ns, &stages, 1, now)
+        {
+            sampling.histogram(Kind::Read).record_in(&group, total_ns, 1);
             if quorum_ns.is_some() {
-                group.add(&series.stages[0], stages[0]);
-                group.add(&series.stages[1], stages[1]);
+                wiring.read_stages[0].add_in(&group, stages[0]);
+                wiring.read_stages[1].add_in(&group, stages[1]);
             }
         }
     }

@@ -1,13 +1,14 @@
 //! Decides whether a node has a quorum and can serve clients, and exports the evidence for a
 //! diagnosis: the node's ID, the cause of its failure, and what its slowest writes waited for.
 
+use super::home::Home;
 use super::presence::{Expectation, Silence};
+use super::summary::Service;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_catalogue::raft::RaftConditionMetrics;
-use tachometer_engine::adapter::{attached, giving_way};
-use tachometer_engine::{Error, Gauge, Registry, Stamp, Unregister as _};
+use tachometer_engine::{Gauge, Stamp};
 use tachometer_support::sync::Mutex;
 
 /// A leader does not serve while a commit, an operation or its loop has been outstanding for longer.
@@ -69,7 +70,7 @@ impl<Id: Ord> Standing<'_, Id> {
     /// A removed voter is not sent the membership that excludes it, so the joint membership is the
     /// last one that it sees. A leader takes part for as long as it accepts proposals. One of tikv's
     /// `raft` stays in office after its removal, but refuses them.
-    fn is_member(&self) -> bool {
+    pub fn is_member(&self) -> bool {
         let is_incoming = self.voter_sets.last().is_some_and(|voters| voters.contains(self.id));
         let is_removed = !self.is_listed && self.voter_sets.iter().any(|voters| !voters.is_empty());
         let leads = self.leading.as_ref().is_some_and(|it| it.accepts_proposals || !is_removed);
@@ -96,7 +97,6 @@ impl<Id: Ord> Standing<'_, Id> {
 
 /// The condition of one node.
 pub(crate) struct Condition {
-    pub metrics: RaftConditionMetrics,
     /// A validator's name, which is exported instead of its ID.
     pub name: std::sync::OnceLock<String>,
     state: Mutex<State>,
@@ -109,8 +109,6 @@ struct LastIdentity(Mutex<Option<Gauge>>);
 
 #[derive(Default)]
 struct State {
-    /// Keeps the series with the node's ID registered.
-    identity: Option<Gauge>,
     /// Whether the node is a leader with a quorum that accepts proposals.
     can_commit: bool,
     /// Whether the node has no leader, and will look for one when it has work.
@@ -132,24 +130,21 @@ struct State {
 }
 
 impl Condition {
-    pub fn register(registry: &Registry) -> Result<Condition, Error> {
-        let metrics = RaftConditionMetrics::register(&giving_way(registry))?;
-        metrics.loop_silence.set(f64::NAN);
-        let last_identity = attached(registry, "", LastIdentity::default);
-        Ok(Condition { metrics, name: Default::default(), state: Mutex::default(), last_identity })
+    pub fn new(home: &Home) -> Condition {
+        Condition {
+            name: Default::default(),
+            state: Mutex::default(),
+            last_identity: home.common(),
+        }
     }
 
-    /// Exports the node's Raft ID.
-    pub fn identify(&self, id: &impl ToString) {
-        let identity = self.metrics.node_info.member([self.name.get().unwrap_or(&id.to_string())]);
-        identity.set(1.0);
-        *self.last_identity.0.lock() = Some(identity.clone());
-        self.state.lock().identity = Some(identity);
+    /// Keeps the series with the node's ID after the probe is dropped, or ceases to.
+    pub fn keep_identity(&self, identity: Option<Gauge>) {
+        *self.last_identity.0.lock() = identity;
     }
 
     /// Takes note of the standing of a running node.
     pub fn update<Id: Ord>(&self, standing: &Standing<'_, Id>) {
-        self.metrics.member.set(standing.is_member().into());
         let (absence, now) = (standing.quorum_absence(), Stamp::now());
         let mut state = self.state.lock();
         let leading = standing.leading.as_ref();
@@ -161,16 +156,12 @@ impl Condition {
         state.commit_wait = waiting_at.map(|index| unchanged_since(state.commit_wait, index, now));
     }
 
-    pub fn set_failure(&self, failure: Option<Failure>) {
-        self.metrics.failure_cause.set(failure.map_or(0, |failure| failure as u8).into());
-    }
-
     /// Sets the series that depend on time. Called before each metrics snapshot.
-    pub fn publish(&self, activity: &Activity) {
+    pub(super) fn publish(&self, metrics: &RaftConditionMetrics, activity: &Activity) -> Service {
         let (mut state, now) = (self.state.lock(), Stamp::now());
         let elapsed = |since: Stamp| Duration::from_nanos(now.ns_since(since));
         let absence = state.quorum_lost.map(|(since, before)| before + elapsed(since));
-        self.metrics.quorum_absent.set(absence.unwrap_or_default().as_secs_f64());
+        metrics.quorum_absent.set(absence.unwrap_or_default().as_secs_f64());
 
         let silence = activity.silence.filter(|silence| silence.duration > STALL_LIMIT);
         let has_work = state.commit_wait.is_some()
@@ -188,7 +179,7 @@ impl Condition {
         });
         let has_ticked = silence.is_some_and(|it| it.expectation != Expectation::NoTicks);
         let is_stopped = stopped_for > STALL_LIMIT && has_ticked && !activity.is_blocked;
-        self.metrics.loop_stalled.set(if is_stopped { stopped_for.as_secs_f64() } else { 0.0 });
+        metrics.loop_stalled.set(if is_stopped { stopped_for.as_secs_f64() } else { 0.0 });
 
         let commit_wait = state.commit_wait.map(|(_, since)| elapsed(since)).unwrap_or_default();
         // Followers can form a quorum without the leader's log. That shows when a later entry is applied.
@@ -203,9 +194,16 @@ impl Condition {
         // A silent leader may be idle, or its loop may have stopped. It must neither fire an alert
         // nor suppress those of its followers.
         let is_unknown = is_serving && silence.is_some() || state.is_dormant;
-        self.metrics.serving.set(if is_unknown { f64::NAN } else { is_serving.into() });
+        metrics.serving.set(if is_unknown { f64::NAN } else { is_serving.into() });
         if let Some(previous) = state.published_at.replace(now).filter(|_| is_serving) {
-            self.metrics.serving_time.add(now.ns_since(previous));
+            metrics.serving_time.add(now.ns_since(previous));
+        }
+        Service {
+            is_serving,
+            quorum_absent: absence,
+            is_loop_stalled: is_stopped,
+            waited: commit_wait.max(activity.unanswered),
+            has_work,
         }
     }
 
@@ -221,23 +219,15 @@ impl Condition {
     }
 
     /// Called when the node stops. It keeps its ID and its membership.
-    pub fn on_stopped(&self) {
-        let mut state = self.state.lock();
-        *state = State { identity: state.identity.take(), ..State::default() };
+    pub fn on_stopped(&self, metrics: &RaftConditionMetrics) {
+        *self.state.lock() = State::default();
         let RaftConditionMetrics { quorum_absent, serving, unflushed_age, loop_stalled, .. } =
-            &self.metrics;
+            metrics;
         for gauge in [quorum_absent, serving, unflushed_age, loop_stalled] {
             gauge.set(0.0);
         }
-        self.metrics.reads_overdue.set(0.0);
-        self.metrics.loop_silence.set(f64::NAN);
-    }
-
-    pub fn unregister(&self) {
-        self.on_stopped();
-        self.set_failure(None);
-        self.metrics.unregister();
-        *self.last_identity.0.lock() = None;
+        metrics.reads_overdue.set(0.0);
+        metrics.loop_silence.set(f64::NAN);
     }
 }
 

@@ -25,7 +25,8 @@ pub(super) struct Signs {
 
 impl Signs {
     #[inline]
-    pub fn read(Shared { words, replica, .. }: &Shared) -> Signs {
+    pub fn read(Shared { replica, .. }: &Shared) -> Signs {
+        let words = &replica.timeline.words;
         let indexes = [
             &words.applied,
             &words.committed,
@@ -59,7 +60,7 @@ struct DormantPeer {
 impl Dormant {
     /// Called after all series have been set. Returns `None` if any others may still change with time.
     pub fn new(shared: &Shared, signs: Signs, now: Instant) -> Option<Dormant> {
-        let (replica, metrics) = (&shared.replica, &shared.replica.condition.metrics);
+        let (replica, metrics) = (&shared.replica, &shared.replica.home.series.condition);
         let (is_serving, published_at) = replica.condition.at_rest()?;
         if !replica.operations.were_none_published() {
             return None;
@@ -68,10 +69,10 @@ impl Dormant {
         replica.members.for_each_peer(|peer| {
             let heartbeat = peer
                 .silence(replica.running())
-                .map(|silence| (peer.metrics.last_heartbeat.clone(), silence));
+                .map(|silence| (peer.series().peer().last_heartbeat.clone(), silence));
             peers.push(DormantPeer {
                 link: peer.link.clone(),
-                received: peer.counted(Traffic::Received),
+                received: peer.link.counted(Traffic::Received),
                 heartbeat,
             });
         });

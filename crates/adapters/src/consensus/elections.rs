@@ -51,7 +51,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         if let Some(campaign) = self.elections.lock().campaign.as_mut().filter(|it| it.term == term)
         {
             campaign.votes += 1;
-            self.metrics.votes_received.set(campaign.votes as f64);
+            self.timeline.set_votes_received(campaign.votes);
         }
     }
 
@@ -67,9 +67,11 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         let known = self.elections.lock().known.replace((term, Some(leader.clone())));
         if known.is_none_or(|(known, id)| known != term || id.is_some_and(|id| id != *leader)) {
             let interruption_ns = self.append_history.lock().take_interruption_ns(Stamp::now());
+            self.timeline.summarize(|it| it.leader_changes = it.leader_changes.wrapping_add(1));
+            let series = self.series();
             let group = tachometer_engine::group();
-            group.add(&self.metrics.leader_changes, 1);
-            group.add(&self.condition.metrics.leaderless_time, interruption_ns);
+            group.add(&series.raft.leader_changes, 1);
+            group.add(&series.condition.leaderless_time, interruption_ns);
         }
         if is_this_node {
             self.members.for_each_peer(|peer| peer.reset_for_new_leader(self.running()));
@@ -90,9 +92,10 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         let Some(campaign) = self.elections.lock().campaign.take() else { return false };
         let is_won = led_term == Some(campaign.term);
         let result = if is_won { ElectionResult::Won } else { ElectionResult::Lost };
+        let series = self.series();
         let group = tachometer_engine::group();
-        group.add(self.metrics.elections.at(result), 1);
-        group.record(&self.metrics.election_duration, campaign.started.elapsed_ns());
+        group.add(series.raft.elections.at(result), 1);
+        group.record(&series.raft.election_duration, campaign.started.elapsed_ns());
         is_won
     }
 }

@@ -4,14 +4,15 @@
 //! A follower's *silence* is the leader's [running time](super::presence) since the last response.
 //! An idle leader waits for nothing, so the silence is that of a [`SilenceClock`].
 
+use super::series::LinkSeries;
 use super::tally::{Least, Tally};
 use super::timeline::{MIN_QUORUM_WAIT_NS, QuorumWait};
 use super::{Instant, MS, RunningTime, Span};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
-use tachometer_catalogue::raft::RaftConditionMetrics;
+use tachometer_engine::Stamp;
 use tachometer_engine::adapter::probe::{Published, SilenceClock};
-use tachometer_engine::{Counter, Gauge, Stamp};
+use tachometer_engine::adapter::{CounterOutlet, prefetch};
 use tachometer_support::sync::Mutex;
 
 /// For how long a silence grows after the last request. This equals TiKV's tick interval, which is
@@ -39,9 +40,14 @@ pub(crate) struct Link {
     pub tallies: [Tally; 3],
     /// The totals of each kind of [`Traffic`], if one task counts them all.
     traffic: [Published; 4],
+    /// The counter of each kind of [`Traffic`].
+    pub counters: [CounterOutlet; 4],
+    /// The part of `traffic` that is in the counters.
+    counted: Mutex<[u64; 4]>,
     /// The time that commits have waited for the follower since the series were last set.
     quorum_wait_ns: Tally,
-    series: Mutex<Option<Series>>,
+    /// When the exported round trip was measured.
+    measured_at: Mutex<Stamp>,
 }
 
 /// What is counted about append-entries requests. Effects come before their causes, as they are read.
@@ -51,13 +57,6 @@ pub(crate) enum Traffic {
     SentBytes,
     Sent,
     Received,
-}
-
-struct Series {
-    silence: Gauge,
-    round_trip: Gauge,
-    measured_at: Stamp,
-    quorum_wait: Counter,
 }
 
 impl Link {
@@ -72,7 +71,9 @@ impl Link {
             quorum_wait_ns: Tally::default(),
             traffic: Default::default(),
             tallies: Default::default(),
-            series: Mutex::default(),
+            counters: Default::default(),
+            counted: Mutex::default(),
+            measured_at: Mutex::new(Stamp::now()),
         }
     }
 
@@ -106,7 +107,19 @@ impl Link {
     }
 
     pub fn silence(&self, running: RunningTime) -> Duration {
-        Span(self.silence.read(running.0)).duration()
+        self.silent_for(running).duration()
+    }
+
+    #[inline]
+    pub fn silent_for(&self, running: RunningTime) -> Span {
+        Span(self.silence.read(running.0))
+    }
+
+    /// Prefetches the silence and the traffic.
+    #[inline]
+    pub fn prefetch(&self) {
+        prefetch::value(&self.silence);
+        prefetch::value(&self.traffic);
     }
 
     #[inline(always)]
@@ -118,8 +131,26 @@ impl Link {
         self.traffic[kind as usize].get()
     }
 
+    #[inline]
     pub fn traffic(&self) -> [u64; 4] {
-        self.traffic.each_ref().map(Published::get)
+        std::array::from_fn(|kind| self.traffic[kind].get())
+    }
+
+    /// Brings the counters up to these `totals` of the traffic, unless a later reading has.
+    #[inline]
+    pub fn publish_traffic(&self, totals: [u64; 4]) {
+        let mut counted = self.counted.lock();
+        for ((counter, counted), total) in self.counters.iter().zip(&mut *counted).zip(totals) {
+            if total > *counted {
+                counter.add(total - *counted);
+                *counted = total;
+            }
+        }
+    }
+
+    /// Returns the total that has been added to the counter.
+    pub fn counted(&self, kind: Traffic) -> u64 {
+        self.counted.lock()[kind as usize]
     }
 
     #[inline]
@@ -142,20 +173,10 @@ impl Link {
         }
     }
 
-    /// Sets the series of the follower `name`, which has a `silence` if this node leads it. The series
-    /// are registered once it does.
-    pub fn publish(&self, metrics: &RaftConditionMetrics, name: &str, silence: Option<Duration>) {
+    /// Sets the `series` of the follower, which has a `silence` if this node leads it.
+    pub fn publish(&self, series: Option<&LinkSeries>, silence: Option<Duration>) {
         let fastest_ns = self.fastest_ns.take();
-        let mut series = self.series.lock();
-        if series.is_none() && silence.is_none() {
-            return;
-        }
-        let series = series.get_or_insert_with(|| Series {
-            silence: metrics.follower_silence.member([name]),
-            round_trip: metrics.follower_round_trip.member([name]),
-            measured_at: Stamp::now(),
-            quorum_wait: metrics.quorum_wait.member([name]),
-        });
+        let Some(series) = series else { return };
         series.silence.set(silence.unwrap_or_default().as_secs_f64());
         if let waited_ns @ 1.. = self.quorum_wait_ns.take() {
             series.quorum_wait.add(waited_ns);
@@ -164,8 +185,9 @@ impl Link {
             && let Some(fastest_ns) = fastest_ns
         {
             series.round_trip.set(fastest_ns as f64 / 1e9);
-            series.measured_at = Stamp::now();
-        } else if silence.is_none() || series.measured_at.elapsed_ns() > ROUND_TRIP_VALIDITY_NS {
+            *self.measured_at.lock() = Stamp::now();
+        } else if silence.is_none() || self.measured_at.lock().elapsed_ns() > ROUND_TRIP_VALIDITY_NS
+        {
             series.round_trip.set(0.0);
         }
     }

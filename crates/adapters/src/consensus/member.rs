@@ -2,14 +2,17 @@
 
 use super::RunningTime;
 use super::append_history::AppendHistory;
-use super::link::{Link, Traffic};
+use super::link::Link;
+use super::series::MemberSeries;
 use super::tally::Tally;
-use std::sync::atomic::{AtomicBool, Ordering};
+use arc_swap::{ArcSwap, Guard};
+use std::panic::AssertUnwindSafe;
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::sync::{Arc, Once, Weak};
 use std::time::Duration;
-use tachometer_catalogue::raft::{NodeState, PeerMetrics, RaftConditionMetrics, RaftMetrics, Rpc};
+use tachometer_catalogue::raft::{NodeState, PeerMetrics, Rpc};
 use tachometer_engine::adapter::Amendments;
-use tachometer_engine::{Counter, Gauge, Stamp};
+use tachometer_engine::{Counter, Stamp};
 use tachometer_support::sync::Mutex;
 
 /// The series of one member, which can be this node.
@@ -19,24 +22,52 @@ pub(crate) struct Member {
     pub received: Tally,
     /// The metrics of calls to the member. Unset for this node itself.
     pub peer: std::sync::OnceLock<Box<Peer>>,
-    state: Gauge,
-    /// 1 if the member is the leader, otherwise 0.
-    leader_partitions: Gauge,
-    /// 1 if the member is a follower, otherwise 0.
-    follower_partitions: Gauge,
+    pub name: Arc<str>,
+    /// Its [`Membership`]. Relaxed: it stands alone.
+    membership: AtomicU8,
+    series: Mutex<Arc<MemberSeries>>,
+}
+
+/// Whether a membership lists a node, and in which sets of voters.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Membership(u8);
+
+impl Membership {
+    pub const VOTER_SETS: usize = 2;
+    const LISTED: u8 = 1 << Membership::VOTER_SETS;
+
+    pub fn new(is_listed: bool, votes: impl Iterator<Item = bool>) -> Membership {
+        let mut bits = if is_listed { Membership::LISTED } else { 0 };
+        for (set, votes) in votes.take(Membership::VOTER_SETS).enumerate() {
+            bits |= u8::from(votes) << set;
+        }
+        Membership(bits)
+    }
+
+    #[inline]
+    pub fn is_listed(self) -> bool {
+        self.0 & Membership::LISTED != 0
+    }
+
+    #[inline]
+    pub fn is_voter(self) -> bool {
+        self.0 & !Membership::LISTED != 0
+    }
+
+    #[inline]
+    pub fn votes_in(self, set: usize) -> bool {
+        self.0 & 1 << set != 0
+    }
 }
 
 /// The series and the replication progress of a member other than this node.
 pub(crate) struct Peer {
-    name: String,
-    pub metrics: PeerMetrics,
+    series: AssertUnwindSafe<ArcSwap<MemberSeries>>,
     pub link: Arc<Link>,
     /// Whether this node is the peer's leader. Accesses are relaxed, because the flag only decides
     /// what is exported.
     is_our_follower: AtomicBool,
     progress: Mutex<Progress>,
-    /// The link's traffic that has been added to the counters.
-    counted: Mutex<[u64; 4]>,
     /// Adds the peer to the [`TalliedPeers`].
     listing: Once,
 }
@@ -53,30 +84,47 @@ struct Progress {
 }
 
 impl Member {
-    pub fn new(metrics: &RaftMetrics, name: &str) -> Self {
+    pub fn new(series: Arc<MemberSeries>) -> Self {
         Self {
-            state: metrics.node_state.member([name]),
-            leader_partitions: metrics.leader_partitions.member([name]),
-            follower_partitions: metrics.follower_partitions.member([name]),
+            name: series.name.clone(),
+            membership: AtomicU8::new(0),
+            series: Mutex::new(series),
             peer: std::sync::OnceLock::new(),
             received: Tally::default(),
         }
     }
 
-    /// Returns the member's [`Peer`]. On first use, registers the peer's series with `name` as
-    /// their label value. `running` is the node's running time.
-    pub fn peer(&self, metrics: &RaftMetrics, name: &impl ToString, running: RunningTime) -> &Peer {
+    /// Registers the member's [`Peer`], unless it has one. `running` is the node's running time.
+    pub fn add_peer(&self, running: RunningTime) {
         self.peer.get_or_init(|| {
-            Box::new(Peer {
-                name: name.to_string(),
-                metrics: metrics.peer(&name.to_string()),
+            let series = self.series.lock();
+            let peer = Peer {
+                series: AssertUnwindSafe(ArcSwap::new(series.clone())),
                 link: Arc::new(Link::new(running)),
                 is_our_follower: AtomicBool::new(false),
                 progress: Mutex::default(),
-                counted: Mutex::default(),
                 listing: Once::new(),
-            })
-        })
+            };
+            peer.connect(&series);
+            Box::new(peer)
+        });
+    }
+
+    /// Records into `series` from now on.
+    pub fn hand_over(&self, series: Arc<MemberSeries>) {
+        if let Some(peer) = self.peer.get() {
+            peer.connect(&series);
+            peer.series.store(series.clone());
+        }
+        *self.series.lock() = series;
+    }
+
+    pub fn membership(&self) -> Membership {
+        Membership(self.membership.load(Ordering::Relaxed))
+    }
+
+    pub fn set_membership(&self, membership: Membership) {
+        self.membership.store(membership.0, Ordering::Relaxed);
     }
 
     /// Returns the [`Peer`] of a member that came from `Replica::peer`.
@@ -88,7 +136,7 @@ impl Member {
     fn count_tallies(&self) {
         let Some(peer) = self.peer.get() else { return };
         let tallies = peer.link.tallies.iter().chain([&self.received]);
-        for (counter, tally) in peer.traffic_counters().iter().zip(tallies) {
+        for (counter, tally) in peer.link.counters.iter().zip(tallies) {
             if let amount @ 1.. = tally.take() {
                 counter.add(amount);
             }
@@ -97,13 +145,35 @@ impl Member {
 
     /// Sets the gauges of the member's state.
     pub fn publish(&self, state: NodeState) {
-        self.state.set(state.value());
-        self.leader_partitions.set(f64::from(state == NodeState::Leader));
-        self.follower_partitions.set(f64::from(state == NodeState::Follower));
+        let series = self.series.lock();
+        series.state.set(state.value());
+        series.leader_partitions.set(f64::from(state == NodeState::Leader));
+        series.follower_partitions.set(f64::from(state == NodeState::Follower));
     }
 }
 
+/// Returns the counter of each kind of [`Traffic`](super::link::Traffic).
+fn traffic_counters(metrics: &PeerMetrics) -> [&Counter; 4] {
+    [
+        &metrics.requests(Rpc::AppendEntries).ok,
+        &metrics.append_entries_sent_bytes,
+        &metrics.append_entries_sent,
+        &metrics.append_entries_received,
+    ]
+}
+
 impl Peer {
+    /// Returns the current series, without a lock. Do not keep them.
+    pub fn series(&self) -> Guard<Arc<MemberSeries>> {
+        self.series.load()
+    }
+
+    fn connect(&self, series: &MemberSeries) {
+        for (outlet, counter) in self.link.counters.iter().zip(traffic_counters(series.peer())) {
+            outlet.connect(counter);
+        }
+    }
+
     /// Called when this node becomes the leader.
     pub fn reset_for_new_leader(&self, running: RunningTime) {
         self.link.restart(running);
@@ -117,7 +187,7 @@ impl Peer {
         let Some(index) = matched else { return };
         let previous = self.progress.lock().confirmed.replace((term, index));
         let previous = previous.filter(|it| it.0 == term).map_or(elected_at_index, |it| it.1);
-        self.metrics.entries_replicated.add(index.saturating_sub(previous));
+        self.series().peer().entries_replicated.add(index.saturating_sub(previous));
     }
 
     /// Sets the gauges of a follower. The follower has confirmed the entries up to the index
@@ -140,46 +210,22 @@ impl Peer {
         self.publish(true, matched.unwrap_or(0), lag, age);
     }
 
-    /// Returns the counter of each kind of [`Traffic`].
-    fn traffic_counters(&self) -> [&Counter; 4] {
-        let metrics = &self.metrics;
-        [
-            &metrics.requests(Rpc::AppendEntries).ok,
-            &metrics.append_entries_sent_bytes,
-            &metrics.append_entries_sent,
-            &metrics.append_entries_received,
-        ]
-    }
-
     /// Amends the series that follow from the peer's progress.
     pub fn amend(&self, amendments: &mut Amendments) {
+        let series = self.series();
         let PeerMetrics { matched_index, lag_entries, lag_seconds, entries_replicated, .. } =
-            &self.metrics;
+            series.peer();
         for gauge in [matched_index, lag_entries, lag_seconds] {
             amendments.gauge(gauge);
         }
-        for counter in self.traffic_counters().into_iter().chain([entries_replicated]) {
+        for counter in traffic_counters(series.peer()).into_iter().chain([entries_replicated]) {
             amendments.counter(counter);
         }
     }
 
-    /// Brings the counters up to these `totals` of the link's traffic.
-    pub fn publish_traffic(&self, totals: [u64; 4]) {
-        let mut counted = self.counted.lock();
-        for ((counter, counted), total) in
-            self.traffic_counters().iter().zip(&mut *counted).zip(totals)
-        {
-            // A node that is still used after its successor has started can set a total back.
-            let new = total.saturating_sub(std::mem::replace(counted, total));
-            if new > 0 {
-                counter.add(new);
-            }
-        }
-    }
-
-    /// Returns the total that has been added to the counter.
-    pub fn counted(&self, kind: Traffic) -> u64 {
-        self.counted.lock()[kind as usize]
+    /// Returns the append time of the oldest entry that the follower lacks.
+    pub fn behind_since(&self) -> Option<Stamp> {
+        self.progress.lock().oldest_missing.map(|(_, time)| time)
     }
 
     /// Returns the peer's silence, if this node leads it.
@@ -188,18 +234,14 @@ impl Peer {
     }
 
     /// Sets the series that depend on time. Called before each metrics snapshot.
-    pub fn publish_link(
-        &self,
-        metrics: &RaftConditionMetrics,
-        running: RunningTime,
-        wall_time: Duration,
-    ) {
+    pub fn publish_link(&self, running: RunningTime, wall_time: Duration) {
         let silence = self.silence(running);
         // An idle leader sends no requests and so is not waiting. This time therefore advances even
         // without new responses.
         let responded_at = silence.map(|silence| wall_time.saturating_sub(silence));
-        self.metrics.last_heartbeat.set(responded_at.unwrap_or_default().as_secs_f64());
-        self.link.publish(metrics, &self.name, silence);
+        let series = self.series();
+        series.peer().last_heartbeat.set(responded_at.unwrap_or_default().as_secs_f64());
+        self.link.publish(series.link(silence.is_some()), silence);
     }
 
     /// Resets the gauges of [`Peer::publish_progress`] when this node is not the peer's leader.
@@ -210,15 +252,20 @@ impl Peer {
 
     fn publish(&self, is_our_follower: bool, matched: u64, lag: u64, age: Duration) {
         self.is_our_follower.store(is_our_follower, Ordering::Relaxed);
-        self.metrics.matched_index.set(matched as f64);
-        self.metrics.lag_entries.set(lag as f64);
-        self.metrics.lag_seconds.set(age.as_secs_f64());
+        let series = self.series();
+        let metrics = series.peer();
+        metrics.matched_index.set(matched as f64);
+        metrics.lag_entries.set(lag as f64);
+        metrics.lag_seconds.set(age.as_secs_f64());
     }
 }
 
 impl Drop for Member {
     fn drop(&mut self) {
         self.count_tallies();
+        if let Some(peer) = self.peer.get() {
+            peer.link.publish_traffic(peer.link.traffic());
+        }
     }
 }
 
@@ -242,7 +289,7 @@ impl TalliedPeers {
     pub fn count(&self, mut counted: impl FnMut(&Counter)) {
         for member in self.0.lock().iter().filter_map(Weak::upgrade) {
             member.count_tallies();
-            member.as_peer().traffic_counters().into_iter().for_each(&mut counted);
+            traffic_counters(member.as_peer().series().peer()).into_iter().for_each(&mut counted);
         }
     }
 }

@@ -3,7 +3,7 @@
 
 use super::link::charge_quorum_wait;
 use super::member::{Member, Peer};
-use super::timeline::QuorumWait;
+use super::timeline::{QuorumWait, Timeline};
 use arc_swap::ArcSwap;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Once};
@@ -33,13 +33,13 @@ impl<Id> Default for Members<Id> {
 
 impl<Id: Clone + PartialEq + ToString> Members<Id> {
     /// Returns the member `id`, and registers its series if it is new.
-    pub fn get_or_register(&self, metrics: &RaftMetrics, id: &Id) -> Arc<Member> {
+    pub fn get_or_register(&self, timeline: &Timeline, id: &Id) -> Arc<Member> {
         let _changing = self.changing.lock();
         let list = self.list.load();
         if let Some((_, member)) = list.iter().find(|(other, _)| other == id) {
             return member.clone();
         }
-        let member = Arc::new(Member::new(metrics, &id.to_string()));
+        let member = timeline.add_member(&id.to_string());
         self.list.store(Arc::new([&list[..], &[(id.clone(), member.clone())]].concat()));
         member
     }

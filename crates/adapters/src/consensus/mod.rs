@@ -30,7 +30,8 @@
 //! Every call is optional. Leaving one out leaves its series empty and its cause unknown, and fires
 //! no alert. A call that begins something needs the call that ends it.
 //!
-//! If the leader changes with every view, as in BFT protocols, use a [`Validator`] instead.
+//! If the leader changes with every view, as in BFT protocols, use a [`Validator`] instead. If a node has
+//! more than a few dozen groups, register their probes in [`Groups`].
 //!
 //! # Cost
 //!
@@ -50,6 +51,8 @@ pub(crate) mod clients;
 pub(crate) mod condition;
 mod dormant;
 mod elections;
+mod groups;
+pub(crate) mod home;
 pub(crate) mod link;
 pub(crate) mod member;
 pub(crate) mod members;
@@ -62,9 +65,12 @@ pub(crate) mod queue;
 pub(crate) mod replica;
 mod requests;
 pub(crate) mod sampling;
+pub(crate) mod series;
 pub(crate) mod stages;
 #[cfg(test)]
 pub(crate) mod stress;
+mod summary;
+mod symptoms;
 pub(crate) mod sync;
 pub(crate) mod tally;
 mod time;
@@ -72,6 +78,7 @@ pub(crate) mod timeline;
 mod validator;
 
 pub use clients::{PendingRead, PendingWrite, Reads, Writes};
+pub use groups::Groups;
 pub use node::{Node, Request, Role};
 pub use probe::Probe;
 pub use requests::{PendingRequest, Reply, Requests};

@@ -25,8 +25,8 @@ use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
-use tachometer_catalogue::raft::{NodeState, Rpc};
-use tachometer_engine::{Histogram, Registry, Stamp};
+use tachometer_catalogue::raft::NodeState;
+use tachometer_engine::{Registry, Stamp};
 
 /// A call that may read the log is taken to have waited for it if it takes this long.
 const MIN_LOG_WAIT_NS: u64 = MS;
@@ -55,7 +55,6 @@ pub struct Node {
     knows_responses: bool,
     time: LoopTime,
     peers: Vec<PeerState>,
-    round_trips: Histogram,
     log: Log,
     entries: Entries,
     always_ticks: bool,
@@ -69,7 +68,7 @@ tachometer_engine::debug! { Node { is_leader } }
 impl Node {
     pub(super) fn start(probe: &Probe, id: u64) -> Node {
         let (shared, now) = (probe.shared.clone(), now());
-        let (words, replica) = (&shared.words, &shared.replica);
+        let (words, replica) = (&shared.replica.timeline.words, &shared.replica);
         let mut state = shared.state.lock();
         shared.stop(&mut state);
         let number = words.starts.fetch_add(1, Relaxed) + 1;
@@ -96,13 +95,11 @@ impl Node {
             word.set(0);
         }
         words.committed.set(UNKNOWN);
-        replica.members.get_or_register(&replica.metrics, &id);
-        replica.condition.identify(&id);
-        replica.metrics.running.set(1.0);
+        replica.identify(&id);
+        replica.publish_running();
         replica.set_failure(None);
         let timeline = replica.timeline.clone();
         drop(state);
-        let round_trips = replica.metrics.rpc_duration.handle(Rpc::AppendEntries);
         let mut node = Node {
             timeline,
             shared,
@@ -111,7 +108,6 @@ impl Node {
             knows_responses: false,
             time: LoopTime::new(now, Span::of(Duration::from_millis(1))),
             peers: Vec::new(),
-            round_trips,
             log: Log::default(),
             entries: Entries::default(),
             always_ticks: probe.always_ticks,
@@ -141,7 +137,7 @@ impl Node {
         self.time.on_tick();
         let expectation = if self.always_ticks { Expectation::Ticks } else { Expectation::MayIdle };
         self.timeline.presence.expect(expectation);
-        self.shared.words.is_idle.store(false, Relaxed);
+        self.timeline.words.is_idle.store(false, Relaxed);
         now
     }
 
@@ -150,7 +146,7 @@ impl Node {
     /// [`Probe::always_ticks`].
     pub fn idle(&mut self) {
         self.always_ticks = true;
-        self.shared.words.is_idle.store(true, Relaxed);
+        self.timeline.words.is_idle.store(true, Relaxed);
         let now = self.now();
         let running = self.time.running(now);
         self.peers.iter().for_each(|peer| peer.link.on_cancelled(running));
@@ -236,7 +232,7 @@ impl Node {
     #[cold]
     #[inline(never)]
     fn check(&mut self, now: Instant) {
-        if self.shared.words.starts.load(Relaxed) != self.number {
+        if self.timeline.words.starts.load(Relaxed) != self.number {
             self.detach();
         }
         self.time.check(now, paused(now - self.time.now()), &self.timeline.presence);
@@ -261,13 +257,13 @@ impl Node {
     #[inline(always)]
     fn block(&mut self, blocker: Blocker, now: Instant) {
         self.time.block(blocker, now);
-        self.shared.words.is_blocked.store(true, Relaxed);
+        self.timeline.words.is_blocked.store(true, Relaxed);
     }
 
     #[inline(always)]
     fn unblock(&mut self) {
         self.time.unblock();
-        self.shared.words.is_blocked.store(false, Relaxed);
+        self.timeline.words.is_blocked.store(false, Relaxed);
     }
 
     /// Ends the block, whose work may go on in the background.
@@ -342,9 +338,9 @@ impl Shared {
             timeline.log.stop(|| now);
             timeline.machine.stop(|| now);
             timeline.presence.on_stopped(now);
-            self.words.is_blocked.store(false, Relaxed);
+            timeline.words.is_blocked.store(false, Relaxed);
             self.replica.publish_stopped();
-            timeline.recorder.publish_slowest();
+            timeline.publish_slowest();
         }
     }
 }
@@ -353,7 +349,7 @@ impl Drop for Node {
     fn drop(&mut self) {
         let mut state = self.shared.state.lock();
         // If the probe has started a newer node, the gauges belong to that node.
-        if self.shared.words.starts.load(Relaxed) == self.number {
+        if self.timeline.words.starts.load(Relaxed) == self.number {
             self.shared.stop(&mut state);
             self.shared.replica.set_failure(std::thread::panicking().then_some(Failure::Other));
         }

@@ -4,13 +4,13 @@
 //! The node's own tasks report their operations in its [`Timeline`]. An operation that can end on any
 //! thread is tracked by [`Operations`].
 
+use super::home::Home;
+use super::summary::Ages;
 use super::timeline::Timeline;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
-use tachometer_catalogue::raft::RaftOperationMetrics;
-use tachometer_engine::adapter::{add_weak_collector, attached, giving_way};
-use tachometer_engine::{Collector, Error, Gauge, Operations, Registry, Unregister as _};
+use tachometer_engine::{Collector, Operations};
 use tachometer_support::sync::Mutex;
 
 /// The maximum number of simultaneous operations of one kind whose age is tracked. Further
@@ -19,7 +19,7 @@ use tachometer_support::sync::Mutex;
 const MAX_TIMED_OPERATIONS: u16 = 32;
 
 /// The number of kinds that one node has.
-const KINDS: usize = 4;
+pub(super) const KINDS: usize = 4;
 
 /// The reading of a kind without operations.
 const NOTHING: (usize, Duration) = (0, Duration::ZERO);
@@ -34,7 +34,6 @@ pub(crate) const READY: &str = "ready";
 
 /// The metrics of a node's operations in progress.
 pub(crate) struct NodeOperations {
-    pub metrics: RaftOperationMetrics,
     kinds: Arc<Kinds>,
 }
 
@@ -52,8 +51,7 @@ struct Kinds {
     /// Whether all gauges are zero. Relaxed: the collector's calls do not overlap.
     are_zero: AtomicBool,
     names: [&'static str; KINDS],
-    /// The number in progress, and the age of the oldest.
-    gauges: [[Gauge; 2]; KINDS],
+    timeline: Arc<Timeline>,
 }
 
 impl Kinds {
@@ -81,12 +79,19 @@ impl Kinds {
     fn publish(&self) {
         let all = self.read();
         let are_zero = all == [NOTHING; KINDS];
-        // Another node of the scope may have set the gauges.
-        if are_zero && self.are_zero.load(Relaxed) && self.scope.timelines.lock().len() == 1 {
+        // Another node of the scope may have set the gauges, and a promoted group gets new ones.
+        if are_zero
+            && self.are_zero.load(Relaxed)
+            && self.scope.timelines.lock().len() == 1
+            && self.timeline.wiring.handovers() == 0
+        {
             return;
         }
         self.are_zero.store(are_zero, Relaxed);
-        for ([in_progress, oldest_age], (count, age)) in self.gauges.iter().zip(all) {
+        let series = self.timeline.series();
+        for ([in_progress, oldest_age], (count, age)) in
+            series.in_progress(self.names).iter().zip(all)
+        {
             in_progress.set(count as f64);
             oldest_age.set(age.as_secs_f64());
         }
@@ -95,19 +100,18 @@ impl Kinds {
 
 impl NodeOperations {
     /// Registers the series for the kinds of operation that every node has, and for the kind `other`.
-    pub fn register(registry: &Registry, other: &'static str) -> Result<Self, Error> {
-        let metrics = RaftOperationMetrics::register(&giving_way(registry))?;
+    pub fn register(home: &Home, timeline: &Arc<Timeline>, other: &'static str) -> Self {
         let names = [LOG_WRITE, APPLY, SNAPSHOT_INSTALL, other];
+        home.series.in_progress(names);
         let kinds = Arc::new(Kinds {
-            scope: attached(registry, "", Scope::default),
+            scope: home.common(),
             are_zero: AtomicBool::new(false),
             names,
-            gauges: names.map(|name| {
-                [metrics.in_progress.member([name]), metrics.oldest_age.member([name])]
-            }),
+            timeline: timeline.clone(),
         });
-
-        Ok(NodeOperations { metrics, kinds })
+        let operations = NodeOperations { kinds };
+        operations.watch(timeline);
+        operations
     }
 
     /// Returns the tracker of a registered kind. All nodes in one registry scope share it.
@@ -118,7 +122,7 @@ impl NodeOperations {
     }
 
     /// Reports the operations of `timeline` for as long as it exists.
-    pub fn watch(&self, timeline: &Arc<Timeline>) {
+    fn watch(&self, timeline: &Arc<Timeline>) {
         let mut timelines = self.kinds.scope.timelines.lock();
         timelines.retain(|timeline| timeline.strong_count() > 0);
         timelines.push(Arc::downgrade(timeline));
@@ -136,37 +140,32 @@ impl NodeOperations {
     }
 
     /// Sets the gauges before each metrics snapshot, for a node whose own collector does not.
-    pub fn add_collector(&self, registry: &Registry) -> Collector {
-        add_weak_collector(registry, &self.kinds, Kinds::publish)
+    pub fn add_collector(&self, home: &Home) -> Option<Collector> {
+        home.add_collector(&self.kinds, Kinds::publish)
     }
 
     pub fn were_none_published(&self) -> bool {
         self.kinds.are_zero.load(Relaxed)
     }
 
-    /// For each list of kinds, returns the age of the oldest such operation in progress.
-    pub fn oldest_ages<const N: usize>(&self, lists: [&[&str]; N]) -> [Duration; N] {
-        let all = self.kinds.read();
-        lists.map(|names| {
-            let kinds = all.iter().zip(&self.kinds.names);
-            let listed = kinds.filter(|((count, _), name)| *count > 0 && names.contains(name));
-            listed.map(|((_, age), _)| *age).max().unwrap_or_default()
-        })
+    pub(super) fn oldest_ages(&self) -> Ages {
+        let [log_write, apply, snapshot, other] =
+            self.kinds.read().map(|(count, age)| if count > 0 { age } else { Duration::ZERO });
+        if self.kinds.names[KINDS - 1] == READY {
+            Ages { log_write, apply, snapshot, turn: other }
+        } else {
+            Ages { log_write, apply, snapshot: snapshot.max(other), turn: Duration::ZERO }
+        }
     }
 
     pub fn is_any_in_progress(&self) -> bool {
         self.kinds.read().iter().any(|(count, _)| *count > 0)
     }
 
-    /// Sets the gauge that reports whether an error has stopped the node.
-    pub fn set_failed(&self, has_failed: bool) {
-        self.metrics.failed.set(has_failed.into());
-    }
-
-    pub fn unregister(&self) {
-        // Reset the gauges, so that their final values do not report a removed node as stuck.
-        self.kinds.gauges.iter().flatten().for_each(|gauge| gauge.set(0.0));
-        self.set_failed(false);
-        self.metrics.unregister();
+    /// Resets the gauges, so that their final values do not report a removed node as stuck.
+    pub fn reset(&self) {
+        for gauge in self.kinds.timeline.series().in_progress(self.kinds.names).iter().flatten() {
+            gauge.set(0.0);
+        }
     }
 }

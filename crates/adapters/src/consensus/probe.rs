@@ -6,7 +6,7 @@ use super::link::Link;
 use super::member::Member;
 use super::node::Node;
 use super::operations::READY;
-use super::progress::{Change, Progress, Words};
+use super::progress::{Change, Progress};
 use super::replica::{Liveness, Replica, Status};
 use super::requests::Requests;
 use super::{Instant, now};
@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tachometer_catalogue::raft::RaftMetrics;
-use tachometer_engine::adapter::{Amendments, add_amending_collector};
+use tachometer_engine::adapter::Amendments;
 use tachometer_engine::{Collector, Error, Registry};
 use tachometer_support::sync::Mutex;
 
@@ -34,12 +34,11 @@ pub struct Probe {
     pub(super) shared: Arc<Shared>,
     pub(super) always_ticks: bool,
     /// The callback that runs [`Shared::collect`] before each metrics snapshot.
-    collector: Collector,
+    collector: Option<Collector>,
 }
 
 #[repr(C, align(64))]
 pub(super) struct Shared {
-    pub words: Words,
     pub replica: Replica<u64>,
     pub state: Mutex<State>,
 }
@@ -67,6 +66,7 @@ pub(super) struct State {
 #[derive(Clone, Copy, PartialEq)]
 pub(super) struct Inputs {
     appends: u64,
+    handovers: u32,
     inherited_end: u64,
     is_idle: bool,
     knows_progress: bool,
@@ -86,7 +86,7 @@ fn is_responsive(counts_ticks: bool, link: &Link, silence: Duration) -> bool {
 fn publish_traffic(progress: &Progress, members: &[(u64, Arc<Member>)]) {
     for (id, member) in members {
         if let Some(peer) = progress.peer(*id) {
-            member.as_peer().publish_traffic(peer.traffic);
+            member.as_peer().link.publish_traffic(peer.traffic);
         }
     }
 }
@@ -95,14 +95,16 @@ impl Shared {
     /// Makes the collector set all series again. Call it before changing `state`.
     pub fn wake(&self, state: &mut State) {
         (state.settled, state.idle) = (None, None);
+        self.replica.timeline.on_changed();
         if let Some(dormant) = state.dormant.take() {
             self.replica.condition.resume(dormant.published_at.stamp());
         }
     }
 
     fn inputs(&self) -> Inputs {
-        let (words, replica) = (&self.words, &self.replica);
+        let (words, replica) = (&self.replica.timeline.words, &self.replica);
         Inputs {
+            handovers: replica.timeline.wiring.handovers(),
             appends: replica.append_history.appends(),
             inherited_end: words.inherited_end.get(),
             is_idle: words.is_idle.load(Relaxed)
@@ -123,7 +125,7 @@ impl Shared {
         let is_settled = state.settled == Some(self.inputs())
             && replica.timeline.is_alone()
             && (status.replication.is_none() || are_followers_up());
-        match is_settled.then(|| state.progress.refresh(&self.words, &members)) {
+        match is_settled.then(|| state.progress.refresh(&self.replica.timeline.words, &members)) {
             Some(Change::Nothing) => {}
             Some(Change::Traffic) => {
                 state.idle = None;
@@ -142,7 +144,7 @@ impl Shared {
         let Some(Running { id, status, counts_ticks }) = &mut state.running else { return };
         let (replica, progress, members) =
             (&self.replica, &mut state.progress, self.replica.members.all());
-        progress.refresh(&self.words, &members);
+        progress.refresh(&self.replica.timeline.words, &members);
         publish_traffic(progress, &members);
         let has_strangers = members.len() > status.roles.len().max(1);
         drop(members);
@@ -164,14 +166,15 @@ impl Shared {
         status.last_applied = progress.applied;
         // Followers need not confirm anything until their leader has appended an entry.
         status.knows_progress = inputs.knows_progress && has_own_entries;
-        replica.metrics.last_log_index.set(status.last_index as f64);
-        replica.metrics.commit_index.set(status.committed.map_or(f64::NAN, |index| index as f64));
+        let series = replica.series();
+        series.raft.last_log_index.set(status.last_index as f64);
+        series.raft.commit_index.set(status.committed.map_or(f64::NAN, |index| index as f64));
         if let (Some(committed), Some(counted)) = (status.committed, &mut state.counted_commit) {
-            replica.metrics.entries_committed.add(committed.saturating_sub(*counted));
+            series.raft.entries_committed.add(committed.saturating_sub(*counted));
             *counted = committed.max(*counted);
         }
         let entries = status.last_index.saturating_sub(status.purged_index);
-        replica.metrics.log_entries.set(entries as f64);
+        series.raft.log_entries.set(entries as f64);
         let are_all_up = Cell::new(true);
         let is_responsive = |link: &Link, silence| {
             let is_up = is_responsive(*counts_ticks, link, silence);
@@ -190,19 +193,21 @@ impl Shared {
 
     /// Gives the snapshot the [progress](super::progress) that the node has made since `collect`.
     fn amend(&self, amendments: &mut Amendments) {
-        let (mut state, Replica { metrics, members, .. }) = (self.state.lock(), &self.replica);
+        let (mut state, members) = (self.state.lock(), &self.replica.members);
         match &state.dormant {
             Some(dormant) if dormant.signs == Signs::read(self) => return,
             Some(_) => self.wake(&mut state),
             None => {}
         }
-        let change = state.progress.refresh(&self.words, &members.all());
+        let change = state.progress.refresh(&self.replica.timeline.words, &members.all());
         if change != Change::Nothing {
             self.update(&mut state);
         }
         if !state.needs_amending {
             return;
         }
+        let series = self.replica.series();
+        let metrics = &series.raft;
         for gauge in [
             &metrics.purged_index,
             &metrics.last_applied,
@@ -233,18 +238,21 @@ impl Shared {
             self.update_if_changed(&mut state);
             let silence = self.replica.timeline.presence.last_seen(now);
             let seconds = silence.map_or(f64::NAN, |silence| silence.as_secs_f64());
-            self.replica.condition.metrics.loop_silence.set(seconds);
+            self.replica.series().condition.loop_silence.set(seconds);
             let is_in_turn = self.replica.timeline.read_turn().0 > 0;
-            self.replica.publish(is_in_turn || self.words.is_blocked.load(Relaxed));
+            self.replica
+                .publish(is_in_turn || self.replica.timeline.words.is_blocked.load(Relaxed));
             let idle = state.idle.filter(|it| it.0 == signs).unwrap_or((signs, now));
             state.idle = state.settled.is_some_and(|it| it.is_idle).then_some(idle);
-            if state.idle.is_some() && (now - idle.1).ns() > DELAY_NS {
+            // The collector of a row does not run at all while it is idle.
+            if state.idle.is_some() && !self.replica.home.is_row() && (now - idle.1).ns() > DELAY_NS
+            {
                 state.dormant = Dormant::new(self, signs, now);
             }
         } else {
             self.replica.publish_links();
         }
-        self.replica.timeline.recorder.publish_slowest();
+        self.replica.timeline.publish_slowest();
         state.needs_amending = false;
     }
 }
@@ -255,18 +263,18 @@ impl Probe {
     /// Creates a probe and registers its series in `registry`.
     ///
     /// If the process has several nodes, give each a [scope](Registry::scope), such as one with its
-    /// group as a constant label.
+    /// group as a constant label. For many groups, use [`Groups`](super::Groups).
     ///
     /// # Errors
     /// See [`RaftMetrics::register`].
     pub fn register(registry: &Registry) -> Result<Probe, Error> {
         let replica = Replica::register(registry, READY)?;
-        let shared = Arc::new(Shared { words: Words::default(), replica, state: Mutex::default() });
+        let shared = Arc::new(Shared { replica, state: Mutex::default() });
         let collect = |shared: &Shared| {
             shared.collect();
             true
         };
-        let collector = add_amending_collector(registry, &shared, collect, Shared::amend);
+        let collector = shared.replica.home.add_amending_collector(&shared, collect, Shared::amend);
         Ok(Probe { shared, always_ticks: false, collector })
     }
 
@@ -321,16 +329,25 @@ impl Probe {
         self.shared.replica.reads().clone()
     }
 
-    /// Returns the metric handles, for events that have no call, such as snapshots taken.
+    /// Returns the metric handles, for events that have no call, such as snapshots taken. In
+    /// [`Groups`](super::Groups), they are those that the groups share, and their gauges are not exported.
     #[inline]
     pub fn metrics(&self) -> &RaftMetrics {
-        &self.shared.replica.metrics
+        &self.shared.replica.home.series.raft
+    }
+
+    #[cfg(feature = "raft-base")]
+    #[inline]
+    pub(crate) fn timeline(&self) -> &super::timeline::Timeline {
+        &self.shared.replica.timeline
     }
 
     /// Unregisters the probe's series, for example when its group moves to another node. The series
     /// end as described for [`Registry::unregister`]. Register a new probe if the group returns.
     pub fn unregister(&self) {
-        self.collector.unregister();
+        if let Some(collector) = &self.collector {
+            collector.unregister();
+        }
         self.shared.collect();
         self.shared.replica.unregister();
     }

@@ -13,14 +13,14 @@
 
 use super::member::Member;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use tachometer_engine::adapter::probe::Published;
 
 /// The value of `Words::committed` until a commit index is reported.
 pub(super) const UNKNOWN: u64 = u64::MAX;
 
 /// What a node publishes with plain stores. The flags are relaxed, because each stands alone.
-#[derive(Default)]
+#[derive(Debug, Default)]
 #[repr(C)]
 pub(super) struct Words {
     /// The index after the last entry of the log.
@@ -39,6 +39,24 @@ pub(super) struct Words {
     /// The number of nodes that have started. A node may start before its predecessor is dropped, so this
     /// tells it whether it is still the newest. Relaxed: it changes under the probe's lock.
     pub starts: AtomicU64,
+}
+
+impl Words {
+    #[inline]
+    pub fn is_idle(&self) -> bool {
+        self.is_idle.load(Relaxed)
+    }
+
+    /// Returns a number that changes with the indexes, and when the group becomes idle or wakes up.
+    #[inline]
+    pub fn digest(&self) -> u64 {
+        const ODD_FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
+        let mut digest = u64::from(self.is_idle()) << 63;
+        for index in [&self.applied, &self.committed, &self.durable, &self.log_end] {
+            digest = digest.wrapping_add(index.get()).wrapping_mul(ODD_FACTOR);
+        }
+        digest
+    }
 }
 
 /// One reading of a node's words.

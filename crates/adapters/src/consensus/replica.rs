@@ -4,26 +4,31 @@ use super::append_history::SharedHistory;
 use super::clients::{ReadState, Reads, WriteState, Writes};
 use super::condition::{Activity, Condition, Failure, Leading, Standing};
 use super::elections::Elections;
+use super::home::Home;
 use super::link::Link;
-use super::member::{Member, Peer};
+use super::member::{Member, Membership, Peer};
 use super::members::{Members, Roles};
-use super::operations::{APPLY, LOG_WRITE, NodeOperations, READY};
-use super::sampling::Kind;
-use super::stages::WriteRecorder;
+use super::operations::{NodeOperations, READY};
+use super::series::Series;
+use super::summary::{Ages, Clients, Service};
 use super::timeline::Timeline;
 use super::{NO_LEADER, Requests, RunningTime, now};
+use arc_swap::Guard;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tachometer_catalogue::raft::{NodeState, RaftMetrics, Rpc};
-use tachometer_engine::adapter::{add_amending_collector, giving_way, wall_time};
+use tachometer_catalogue::raft::NodeState;
+use tachometer_engine::adapter::{giving_way, wall_time};
 use tachometer_engine::diagnostics::{Level, log_message};
-use tachometer_engine::{Error, Registry, Stamp, Unregister as _, WeakRegistry};
+use tachometer_engine::{Error, Registry, Stamp};
 use tachometer_support::sync::Mutex;
 
 /// A follower that is missing more entries than this is not in sync.
 const MAX_IN_SYNC_LAG: u64 = 1_000;
+
+/// The factor by which one among many groups keeps fewer append times.
+const ROW_COARSENESS: usize = 4;
 
 /// The state of a running node. An index is 0 if there is no such entry.
 pub(crate) struct Status<Id> {
@@ -82,38 +87,44 @@ pub(crate) struct Replica<Id> {
     reads: OnceLock<Reads>,
     pub append_history: SharedHistory,
 
-    pub metrics: RaftMetrics,
     pub operations: NodeOperations,
     pub condition: Condition,
 
     requests: OnceLock<Requests>,
-    registry: WeakRegistry,
+    pub home: Home,
     leadership: Mutex<Option<Leadership>>,
     pub(super) elections: Mutex<Elections<Id>>,
+}
+
+impl<Id> Replica<Id> {
+    /// Returns the current series. Do not keep them.
+    pub fn series(&self) -> Guard<Arc<Series>> {
+        self.timeline.series()
+    }
 }
 
 impl<Id: Clone + Ord + ToString> Replica<Id> {
     /// `operation` is the kind of operation that only this kind of node has.
     pub fn register(registry: &Registry, operation: &'static str) -> Result<Self, Error> {
-        let metrics = RaftMetrics::register(registry)?;
-        let operations = NodeOperations::register(registry, operation)?;
-        let condition = Condition::register(registry)?;
-        let recorder = WriteRecorder::new(&metrics, &operations.metrics, &condition.metrics)?;
-        let timeline = Arc::new(Timeline::new(recorder));
-        operations.watch(&timeline);
-        metrics.current_leader.set(NO_LEADER);
+        // Only a `Node` has turns, and tells the probe of each change.
+        let (home, timeline) = Home::register(registry, operation != READY)?;
+        let operations = NodeOperations::register(&home, &timeline, operation);
+        let condition = Condition::new(&home);
         Ok(Replica {
             timeline,
             writes: OnceLock::new(),
-            append_history: SharedHistory::default(),
+            append_history: SharedHistory::smaller_by(if home.is_row() {
+                ROW_COARSENESS
+            } else {
+                1
+            }),
             members: Members::default(),
-            metrics,
             operations,
             condition,
             has_sizes: true,
             reads: OnceLock::new(),
             requests: OnceLock::new(),
-            registry: registry.downgrade(),
+            home,
             leadership: Mutex::default(),
             elections: Mutex::default(),
         })
@@ -121,8 +132,8 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
 
     /// Enables [sampled timing](super::sampling).
     pub fn sample_timing(&self) {
-        let Some(registry) = self.registry.upgrade() else { return };
-        let (metrics, sampling) = (&self.metrics, &self.timeline.sampling);
+        let Some(registry) = self.home.registry() else { return };
+        let sampling = &self.timeline.sampling;
         let help = "Observations in the histograms whose values sampled timing has estimated.";
         match giving_way(&registry)
             .counter("raft_estimated_observations_total", help)
@@ -130,10 +141,14 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         {
             Ok(true) => {
                 let collect = |it: &Timeline| {
+                    // The remainder of many groups is not amended.
+                    if it.sampling.symptoms.is_some() {
+                        it.peers.count(|_| ());
+                    }
                     it.sampling.collect();
                     true
                 };
-                _ = add_amending_collector(&registry, &self.timeline, collect, |it, amendments| {
+                self.home.add_amending_collector(&self.timeline, collect, |it, amendments| {
                     it.peers.count(|counter| amendments.counter(counter))
                 });
             }
@@ -147,30 +162,17 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
                 );
             }
         }
-        for (kind, histogram) in [
-            (Kind::Append, &metrics.log_append_duration),
-            (Kind::Apply, &metrics.apply_duration),
-            (Kind::RoundTrip, &metrics.rpc_duration.handle(Rpc::AppendEntries)),
-            (Kind::Commit, &metrics.commit_latency),
-            (Kind::Batch, &metrics.commit_batch),
-        ] {
-            sampling.attach(kind, histogram, &[]);
-        }
-        self.timeline.recorder.attach_to(sampling);
-        if let Some(Reads(Some(reads))) = self.reads.get() {
-            reads.attach();
-        }
-        if let Some(requests) = self.requests.get() {
-            requests.attach();
-        }
+        self.timeline.connect(|_| ());
     }
 
     pub fn unregister(&self) {
         self.timeline.peers.count(|_| ());
         self.timeline.sampling.unregister();
-        self.metrics.unregister();
-        self.operations.unregister();
-        self.condition.unregister();
+        self.operations.reset();
+        self.condition.on_stopped(&self.series().condition);
+        self.set_failure(None);
+        self.home.unregister();
+        self.condition.keep_identity(None);
     }
 
     pub fn writes(&self) -> Writes {
@@ -179,16 +181,11 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
     }
 
     pub fn reads(&self) -> &Reads {
-        self.reads.get_or_init(|| {
-            Reads(Some(Arc::new(ReadState::new(&self.condition.metrics, &self.timeline))))
-        })
+        self.reads.get_or_init(|| Reads(Some(Arc::new(ReadState::new(&self.timeline)))))
     }
 
     pub fn requests(&self) -> Requests {
-        let Some(registry) = self.registry.upgrade() else { return Requests::OFF };
-        self.requests
-            .get_or_init(|| Requests::new(&registry, &self.condition.metrics, &self.timeline))
-            .clone()
+        self.requests.get_or_init(|| Requests::new(&self.home, &self.timeline)).clone()
     }
 
     /// Returns the node's [running time](super::presence).
@@ -198,19 +195,21 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
 
     /// Returns the member `id` with its peer, and registers their series if they are new.
     pub fn peer(&self, id: &Id) -> Arc<Member> {
-        let member = self.members.get_or_register(&self.metrics, id);
-        member.peer(&self.metrics, id, self.running());
+        let member = self.members.get_or_register(&self.timeline, id);
+        self.timeline.add_peer(&member, self.running());
         member
     }
 
     /// Sets the gauges that follow from the `status` of the node `id`. The caller has set the last index and the
     /// commit index.
     pub fn update(&self, id: &Id, status: &Status<Id>, liveness: Liveness<'_>) {
-        let metrics = &self.metrics;
+        let series = self.series();
+        let metrics = &series.raft;
         // A node that has not reported its role must not look like one that has lost its log.
         let is_known = status.state != NodeState::None || status.term > 0;
         metrics.current_term.set(if is_known { status.term as f64 } else { f64::NAN });
-        metrics.current_leader.set(status.leader.as_ref().map_or(NO_LEADER, id_as_gauge_value));
+        let leader = status.leader.as_ref().map(Id::to_string);
+        metrics.current_leader.set(leader.as_deref().map_or(NO_LEADER, id_as_gauge_value));
         metrics.last_applied.set(status.last_applied as f64);
         metrics.purged_index.set(status.purged_index as f64);
         let (_, log_bytes) = self.append_history.lock().entries_and_bytes();
@@ -218,10 +217,11 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
             metrics.log_bytes.set(log_bytes.map_or(f64::NAN, |bytes| bytes as f64));
         }
         let roles = &status.roles;
-        metrics.cluster_size.set(roles.values().filter(|is_voter| **is_voter).count() as f64);
+        let voters = roles.values().filter(|is_voter| **is_voter).count();
+        metrics.cluster_size.set(voters as f64);
 
         for member in roles.keys() {
-            self.members.get_or_register(metrics, member);
+            self.members.get_or_register(&self.timeline, member);
         }
         // A new node receives requests from its leader before it learns the membership.
         if roles.is_empty() {
@@ -238,6 +238,8 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
             Some(link.silence(running)).filter(|silence| !(liveness.is_responsive)(link, *silence))
         };
         for (member, series) in members.iter() {
+            let votes = status.voter_sets.iter().map(|voters| voters.contains(member));
+            series.set_membership(Membership::new(roles.contains_key(member), votes));
             series.publish(match roles.get(member) {
                 None => NodeState::None,
                 _ if member == id => status.state,
@@ -252,7 +254,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         let peers = members.iter().filter(|(member, _)| member != id);
         let peers = peers.filter_map(|(member, series)| Some((member, &**series.peer.get()?)));
         self.publish_followers(id, status, liveness.timeout, peers, &silence);
-        self.condition.update(&Standing {
+        let standing = Standing {
             id,
             is_listed: roles.contains_key(id),
             voter_sets: &status.voter_sets,
@@ -264,6 +266,20 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
                 accepts_proposals: status.accepts_proposals,
                 indexes: (status.last_applied, status.last_index),
             }),
+        };
+        self.condition.update(&standing);
+        let is_member = standing.is_member();
+        series.condition.member.set(is_member.into());
+        self.timeline.summarize(|summary| {
+            summary.state = Some(status.state);
+            summary.term = status.term;
+            summary.set_leader(leader.as_deref());
+            summary.is_member = is_member;
+            summary.voters = voters;
+            summary.is_idle = status.is_idle;
+            summary.last_index = status.last_index;
+            summary.committed = status.committed;
+            summary.last_applied = status.last_applied;
         });
     }
 
@@ -325,71 +341,102 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
             false => replication.get(member).copied().flatten().unwrap_or(0),
         });
         let acked = acked.min(last_index);
-        self.metrics.max_follower_lag_entries.set(largest_lag as f64);
-        self.metrics.isr_size.set(in_sync.into());
-        self.metrics.last_quorum_acked_index.set(acked as f64);
+        let series = self.series();
+        series.raft.max_follower_lag_entries.set(largest_lag as f64);
+        series.raft.isr_size.set(in_sync.into());
+        series.raft.last_quorum_acked_index.set(acked as f64);
     }
 
     fn publish_no_followers(&self) {
         self.members.for_each_peer(Peer::publish_no_progress);
-        self.metrics.max_follower_lag_entries.set(0.0);
-        self.metrics.isr_size.set(0.0);
-        self.metrics.last_quorum_acked_index.set(0.0);
+        let series = self.series();
+        series.raft.max_follower_lag_entries.set(0.0);
+        series.raft.isr_size.set(0.0);
+        series.raft.last_quorum_acked_index.set(0.0);
     }
 
     /// Sets the series that depend on time. Called before each metrics snapshot, after `update`.
     /// `is_blocked` says whether the node's loop is in one of its operations.
     pub fn publish(&self, is_blocked: bool) {
-        let [log_write, other_operation] =
-            self.operations.oldest_ages([&[LOG_WRITE], &[APPLY, READY]]);
-        self.condition.publish(&Activity {
-            log_write,
-            other_operation,
+        let ages = self.operations.oldest_ages();
+        let activity = Activity {
+            log_write: ages.log_write,
+            other_operation: ages.apply.max(ages.turn),
             silence: self.timeline.presence.silence(now()),
             is_blocked,
             open_writes: self.writes.get().and_then(|writes| writes.open()),
             unanswered: self.writes.get().map_or(Duration::ZERO, |writes| writes.unanswered()),
-        });
+        };
+        let service = self.condition.publish(&self.series().condition, &activity);
+        self.timeline.summarize(|summary| (summary.service, summary.ages) = (service, ages));
         self.publish_reads();
         self.publish_links();
     }
 
     pub fn publish_reads(&self) {
         if let Some(Reads(Some(reads))) = self.reads.get() {
-            self.condition.metrics.reads_overdue.set(reads.count_overdue() as f64);
+            let clients = reads.count_overdue();
+            self.series().condition.reads_overdue.set(clients.overdue as f64);
+            self.timeline.summarize(|summary| summary.reads = clients);
         }
     }
 
     pub fn publish_links(&self) {
-        let (metrics, running) = (&self.condition.metrics, self.running());
+        let running = self.running();
         let wall_time = wall_time();
-        self.members.for_each_peer(|peer| peer.publish_link(metrics, running, wall_time));
+        self.members.for_each_peer(|peer| peer.publish_link(running, wall_time));
     }
 
     /// Exports what has stopped the node, if anything.
     pub fn set_failure(&self, failure: Option<Failure>) {
-        self.operations.set_failed(failure.is_some());
-        self.condition.set_failure(failure);
+        self.timeline.summarize(|summary| {
+            summary.failure = failure;
+            summary.publish_failure(&self.series());
+        });
+    }
+
+    /// Exports the node's Raft ID.
+    pub fn identify(&self, id: &Id) {
+        self.members.get_or_register(&self.timeline, id);
+        let identity = self.timeline.identify(self.condition.name.get().unwrap_or(&id.to_string()));
+        self.condition.keep_identity(identity);
+    }
+
+    pub fn publish_running(&self) {
+        self.timeline.summarize(|summary| {
+            summary.is_running = true;
+            self.series().raft.running.set(1.0);
+        });
     }
 
     /// Sets the gauges of a node that is not running.
     pub fn publish_stopped(&self) {
         self.discard_campaign();
-        self.metrics.running.set(0.0);
-        self.metrics.current_leader.set(NO_LEADER);
+        self.timeline.summarize(|summary| {
+            summary.is_running = false;
+            summary.state = None;
+            summary.has_leader = false;
+            summary.is_idle = false;
+            summary.service = Service::default();
+            summary.ages = Ages::default();
+            summary.reads = Clients::default();
+            let series = self.series();
+            series.raft.running.set(0.0);
+            series.raft.current_leader.set(NO_LEADER);
+        });
         for (_, member) in self.members.all().iter() {
             member.publish(NodeState::None);
         }
         self.publish_no_followers();
-        self.condition.on_stopped();
+        self.condition.on_stopped(&self.series().condition);
         // The collector stops if the probe is dropped before the next snapshot.
         self.publish_links();
     }
 }
 
 /// Converts a node's ID to the value of a gauge. An ID that is not a number becomes 0.
-pub(crate) fn id_as_gauge_value(id: &impl ToString) -> f64 {
-    id.to_string().parse().unwrap_or(0.0)
+pub(crate) fn id_as_gauge_value(id: &str) -> f64 {
+    id.parse().unwrap_or(0.0)
 }
 
 /// Returns the highest index that is replicated to a majority of every set in `voter_sets`.

@@ -1,16 +1,15 @@
 //! Reports how an application answers its clients. This needs nothing from the consensus loop.
 
 use super::condition::STALL_LIMIT;
+use super::home::Home;
 use super::sampling::Kind;
+use super::summary::Clients;
 use super::timeline::Timeline;
 use super::{Instant, STALL_NS, now};
 use crate::overdue::Open;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
-use tachometer_catalogue::raft::RaftConditionMetrics;
-use tachometer_engine::adapter::add_weak_collector;
-use tachometer_engine::{Counter, Gauge, Histogram, Registry};
 use tachometer_support::owned_future;
 
 /// What a response means for the client.
@@ -32,7 +31,7 @@ pub enum Reply {
 }
 
 /// The label `result` of each [`Reply`].
-const RESULTS: [&str; 5] = ["ok", "error", "redirected", "ignored", "cancelled"];
+pub(super) const RESULTS: [&str; 5] = ["ok", "error", "redirected", "ignored", "cancelled"];
 
 /// A request that is cancelled sooner has not waited, and would only lower the latencies.
 const SHORTEST_WAIT_NS: u64 = 1_000_000;
@@ -45,47 +44,34 @@ impl Reply {
     }
 }
 
-/// The series of the writes or the reads of one node.
+/// The label `operation` of writes and reads, and their histograms.
+pub(super) const OPERATIONS: [(&str, Kind); 2] =
+    [("write", Kind::WriteRequest), ("read", Kind::ReadRequest)];
+
+/// The writes or the reads of one node.
 #[derive(Clone, Debug)]
-#[repr(C)]
-struct Series {
+struct Operation {
     timeline: Arc<Timeline>,
-    kind: Kind,
-    results: [Counter; RESULTS.len()],
-    durations: Histogram,
+    is_read: bool,
 }
 
 #[derive(Debug)]
-struct Operation {
-    open: Open<Series>,
-    overdue: Gauge,
-    overdue_age: Gauge,
+struct State {
+    open: [Open<Operation>; 2],
+    timeline: Arc<Timeline>,
 }
 
-impl Operation {
-    fn new(
-        metrics: &RaftConditionMetrics,
-        timeline: &Arc<Timeline>,
-        (name, kind): (&str, Kind),
-    ) -> Operation {
-        let results = RESULTS.map(|result| metrics.requests.member([name, result]));
-        let series = Series {
-            timeline: timeline.clone(),
-            kind,
-            results,
-            durations: metrics.request_duration.member([name]),
-        };
-        Operation {
-            open: Open::new(series),
-            overdue: metrics.requests_overdue.member([name]),
-            overdue_age: metrics.requests_overdue_age.member([name]),
-        }
-    }
-
+impl State {
     fn publish_overdue(&self) {
-        let overdue = self.open.overdue(STALL_LIMIT);
-        self.overdue.set(overdue.count as f64);
-        self.overdue_age.set(overdue.oldest.as_secs_f64());
+        let mut clients = Clients::default();
+        for (open, series) in self.open.iter().zip(self.timeline.series().requests()) {
+            let overdue = open.overdue(STALL_LIMIT);
+            series.overdue.set(overdue.count as f64);
+            series.overdue_age.set(overdue.oldest.as_secs_f64());
+            clients.overdue += overdue.count;
+            clients.are_waiting |= open.had_any();
+        }
+        self.timeline.summarize(|summary| summary.requests = clients);
     }
 }
 
@@ -107,7 +93,7 @@ impl Operation {
 /// Requests have their own series, so this adds nothing to the proposals and the reads that a probe
 /// counts. Any thread can use it. It takes no lock, and allocates only in a thread's first call.
 #[derive(Clone, Debug)]
-pub struct Requests(Option<Arc<[Operation; 2]>>);
+pub struct Requests(Option<Arc<State>>);
 
 const WRITE: usize = 0;
 const READ: usize = 1;
@@ -116,27 +102,12 @@ impl Requests {
     pub(crate) const OFF: Requests = Requests(None);
 
     /// Clients still come after the node has stopped, so the requests have their own collector.
-    pub(crate) fn new(
-        registry: &Registry,
-        metrics: &RaftConditionMetrics,
-        timeline: &Arc<Timeline>,
-    ) -> Requests {
-        let kinds = [("write", Kind::WriteRequest), ("read", Kind::ReadRequest)];
-        let operations = Arc::new(kinds.map(|kind| Operation::new(metrics, timeline, kind)));
-        let _ = add_weak_collector(registry, &operations, |operations| {
-            operations.iter().for_each(Operation::publish_overdue);
-        });
-        let requests = Requests(Some(operations));
-        requests.attach();
-        requests
-    }
-
-    /// Lets the durations be sampled, if sampled timing is enabled.
-    pub(crate) fn attach(&self) {
-        for operation in self.0.as_deref().into_iter().flatten() {
-            let series = operation.open.start();
-            series.timeline.sampling.attach(series.kind, &series.durations, &[]);
-        }
+    pub(crate) fn new(home: &Home, timeline: &Arc<Timeline>) -> Requests {
+        timeline.connect(|parts| parts.has_requests = true);
+        let open = |is_read| Open::new(Operation { timeline: timeline.clone(), is_read });
+        let state = Arc::new(State { open: [false, true].map(open), timeline: timeline.clone() });
+        home.add_collector(&state, State::publish_overdue);
+        Requests(Some(state))
     }
 
     /// Runs the `handler` of a write, and reports the `reply` that its response stands for.
@@ -184,7 +155,11 @@ impl Requests {
 
     #[inline]
     fn start(&self, operation: usize) -> PendingRequest {
-        let open = self.0.as_ref().map(|all| (all[operation].open.start(), now()));
+        let open = self.0.as_ref().map(|state| {
+            let open = state.open[operation].start();
+            state.timeline.sampling.note_arrival(OPERATIONS[operation].1);
+            (open, now())
+        });
         PendingRequest { open, reply: Reply::Failed }
     }
 }
@@ -193,8 +168,8 @@ impl Requests {
 #[derive(Debug)]
 #[must_use = "a request that is dropped has failed"]
 pub struct PendingRequest {
-    /// Its series and its arrival, unless the probe is off.
-    open: Option<(Arc<Series>, Instant)>,
+    /// Its operation and its arrival, unless the probe is off.
+    open: Option<(Arc<Operation>, Instant)>,
     reply: Reply,
 }
 
@@ -215,25 +190,31 @@ impl PendingRequest {
 impl Drop for PendingRequest {
     #[inline]
     fn drop(&mut self) {
-        let Some((series, arrived)) = &self.open else { return };
-        let (now, sampling, group) = (now(), &series.timeline.sampling, tachometer_engine::group());
-        group.add(&series.results[self.reply as usize], 1);
+        let Some((operation, arrived)) = &self.open else { return };
+        let Timeline { sampling, wiring, .. } = &*operation.timeline;
+        let position = usize::from(operation.is_read);
+        let kind = if operation.is_read { Kind::ReadRequest } else { Kind::WriteRequest };
+        let now = now();
+        let duration_ns = (now - *arrived).ns();
+        let group = tachometer_engine::group();
+        wiring.request_results[position][self.reply as usize].add_in(&group, 1);
         match self.reply {
-            Reply::Served if sampling.is_enabled() => sampling.record_or_skip(
-                series.kind,
-                &series.durations,
-                (now - *arrived).ns(),
-                1,
-                now,
-            ),
-            Reply::Served => group.record(&series.durations, (now - *arrived).ns()),
-            Reply::Failed => sampling.on_trouble(),
-            Reply::Redirected | Reply::Cancelled if (now - *arrived).ns() >= STALL_NS => {
-                group.record(&series.durations, (now - *arrived).ns());
+            Reply::Served if sampling.is_plain(duration_ns) => {
+                sampling.histogram(kind).record_in(&group, duration_ns, 1);
+            }
+            Reply::Served => sampling.record_or_skip(kind, duration_ns, 1, now),
+            Reply::Failed => {
+                sampling.note_failure(kind, 1);
                 sampling.on_trouble();
             }
-            Reply::Cancelled if (now - *arrived).ns() >= SHORTEST_WAIT_NS => {
-                group.record(&series.durations, (now - *arrived).ns());
+            Reply::Redirected | Reply::Cancelled if duration_ns >= STALL_NS => {
+                sampling.histogram(kind).record_in(&group, duration_ns, 1);
+                sampling.note(kind, duration_ns, 1);
+                sampling.on_trouble();
+            }
+            Reply::Cancelled if duration_ns >= SHORTEST_WAIT_NS => {
+                sampling.histogram(kind).record_in(&group, duration_ns, 1);
+                sampling.note(kind, duration_ns, 1);
             }
             Reply::Redirected | Reply::Ignored | Reply::Cancelled => {}
         }

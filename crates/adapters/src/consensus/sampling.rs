@@ -20,20 +20,23 @@ mod sample;
 mod skipped;
 mod windows;
 
+use super::symptoms::Symptoms;
 use super::{Instant, MS, STALL_NS, now};
 use sample::{Distribution, Sample};
 use skipped::Skipped;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
+use tachometer_engine::adapter::HistogramOutlet;
 use tachometer_engine::{Counter, Histogram};
 use tachometer_support::sync::Mutex;
+use tachometer_support::thresholds::Latencies;
 use windows::Windows;
 
 /// The shortest time from which a rate and a limit are derived.
 const MIN_INTERVAL_NS: u64 = 500 * MS;
 
 /// A histogram that can be sampled.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Kind {
     Append,
     Apply,
@@ -46,10 +49,10 @@ pub(crate) enum Kind {
     Read,
 }
 
-const KINDS: usize = Kind::Read as usize + 1;
+pub(super) const KINDS: usize = Kind::Read as usize + 1;
 
-/// The sampling of one node. It records everything until a kind is [attached](Sampling::attach).
-#[derive(Debug, Default)]
+/// The histograms of one node, and their sampling.
+#[derive(Debug)]
 #[repr(C, align(64))]
 pub(crate) struct Sampling {
     // The first cache line changes only once per window.
@@ -57,9 +60,13 @@ pub(crate) struct Sampling {
     next_window: AtomicU64,
     /// The least value of each kind that is never skipped.
     limits: [AtomicU32; KINDS],
-    is_enabled: AtomicBool,
+    /// Lower values are just recorded. This is zero if sampling is enabled.
+    plain_below: AtomicU32,
     /// The collector allocates these once the rate is high.
     skipped: OnceLock<Box<[Skipped; KINDS]>>,
+    histograms: [HistogramOutlet; KINDS],
+    /// Set if the node is one of many groups.
+    pub(super) symptoms: Option<Arc<Symptoms>>,
     enabled: OnceLock<Box<Enabled>>,
 }
 
@@ -90,26 +97,68 @@ struct Target {
 }
 
 impl Sampling {
+    pub(super) fn new(symptoms: Option<Arc<Symptoms>>) -> Sampling {
+        Sampling {
+            next_window: AtomicU64::new(0),
+            limits: Default::default(),
+            plain_below: AtomicU32::new(u32::MAX),
+            skipped: OnceLock::new(),
+            histograms: Default::default(),
+            symptoms,
+            enabled: OnceLock::new(),
+        }
+    }
+
+    /// Sets the durations beyond which an operation is a symptom.
+    pub fn expect(&self, limits: &Latencies) {
+        let Some(symptoms) = &self.symptoms else { return };
+        symptoms.expect(limits);
+        let least_ns = ((limits.append * 1e9) as u32).max(1);
+        let update = |old| (old != 0 && old != least_ns).then_some(least_ns);
+        _ = self.plain_below.fetch_update(Relaxed, Relaxed, update);
+    }
+
+    /// Tells the row of a group that a client's request is open.
+    #[inline]
+    pub fn note_arrival(&self, kind: Kind) {
+        if let Some(symptoms) = &self.symptoms {
+            symptoms.on_arrived(kind);
+        }
+    }
+
+    /// Tells it of operations that may be late.
+    pub fn note(&self, kind: Kind, duration_ns: u64, count: u64) {
+        if let Some(symptoms) = &self.symptoms {
+            symptoms.on_ended(kind, duration_ns, count);
+        }
+    }
+
+    /// Tells it of operations that have failed.
+    pub fn note_failure(&self, kind: Kind, count: u64) {
+        if let Some(symptoms) = &self.symptoms {
+            symptoms.on_failed(kind, count);
+        }
+    }
+
     /// Returns `false` if sampling was enabled before. `estimated` counts the skipped operations.
     pub fn enable(&self, estimated: Counter) -> bool {
         let (is_troubled, samples, targets) = Default::default();
         let state = Mutex::new(State { interval_start: now(), targets });
         let windows = Windows::default();
         windows.set_spacing(None);
-        self.is_enabled.store(true, Relaxed);
+        self.plain_below.store(0, Relaxed);
         self.enabled
             .set(Box::new(Enabled { windows, is_troubled, samples, estimated, state }))
             .is_ok()
     }
 
-    /// Lets `kind` be sampled, if sampling is enabled.
-    pub fn attach(&self, kind: Kind, histogram: &Histogram, stages: &[Counter]) {
+    /// Records `kind` in `histogram` from now on, and lets it be sampled if sampling is enabled.
+    pub fn connect(&self, kind: Kind, histogram: &Histogram, stages: &[Counter]) {
+        self.histogram(kind).connect(histogram);
         let Some(enabled) = self.enabled.get() else { return };
-        enabled.state.lock().targets[kind as usize].get_or_insert_with(|| Target {
-            histogram: histogram.clone(),
-            stages: stages.to_vec(),
-            earlier: Distribution::default(),
-        });
+        let target = &mut enabled.state.lock().targets[kind as usize];
+        let earlier = target.take().map(|target| target.earlier).unwrap_or_default();
+        *target = Some(Target { histogram: histogram.clone(), stages: stages.to_vec(), earlier });
     }
 
     #[inline(always)]
@@ -119,7 +168,23 @@ impl Sampling {
 
     #[inline(always)]
     pub fn is_enabled(&self) -> bool {
-        self.is_enabled.load(Relaxed)
+        self.plain_below.load(Relaxed) == 0
+    }
+
+    /// Returns `true` if `value` need only be recorded.
+    #[inline(always)]
+    pub fn is_plain(&self, value: u64) -> bool {
+        value < u64::from(self.plain_below.load(Relaxed))
+    }
+
+    #[inline(always)]
+    pub fn histogram(&self, kind: Kind) -> &HistogramOutlet {
+        &self.histograms[kind as usize]
+    }
+
+    /// Returns `true` while operations of any kind may be skipped.
+    pub fn is_skipping(&self) -> bool {
+        self.limits.iter().any(|limit| limit.load(Relaxed) > 0)
     }
 
     /// Returns `true` while operations of this kind may be skipped.
@@ -130,41 +195,27 @@ impl Sampling {
 
     /// Records or skips `count` operations that end `now`.
     #[inline(always)]
-    pub fn record(&self, kind: Kind, histogram: &Histogram, value: u64, count: u64, now: Instant) {
-        if !self.is_enabled() {
-            histogram.record_n(value, count);
+    pub fn record(&self, kind: Kind, value: u64, count: u64, now: Instant) {
+        if self.is_plain(value) {
+            self.histogram(kind).record(value, count);
         } else {
-            self.record_or_skip(kind, histogram, value, count, now);
+            self.record_or_skip(kind, value, count, now);
         }
     }
 
     /// Like [`Sampling::record`], but with less code and slower unless it skips.
     #[inline(always)]
-    pub fn record_or_skip(
-        &self,
-        kind: Kind,
-        histogram: &Histogram,
-        value: u64,
-        count: u64,
-        now: Instant,
-    ) {
+    pub fn record_or_skip(&self, kind: Kind, value: u64, count: u64, now: Instant) {
         if !self.skip(kind, value, count, now) {
-            self.record_unskipped(kind, histogram, value, count, now);
+            self.record_unskipped(kind, value, count, now);
         }
     }
 
     #[cold]
     #[inline(never)]
-    fn record_unskipped(
-        &self,
-        kind: Kind,
-        histogram: &Histogram,
-        value: u64,
-        count: u64,
-        now: Instant,
-    ) {
+    fn record_unskipped(&self, kind: Kind, value: u64, count: u64, now: Instant) {
         if self.must_record(kind, value, &[], count, now) {
-            histogram.record_n(value, count);
+            self.histogram(kind).record(value, count);
         }
     }
 
@@ -208,6 +259,7 @@ impl Sampling {
         count: u64,
         now: Instant,
     ) -> bool {
+        self.note(kind, value, count);
         let limit = self.limit(kind);
         if value >= STALL_NS {
             self.on_trouble();
@@ -276,7 +328,8 @@ impl Sampling {
     /// Must be called before the histograms are unregistered.
     pub fn unregister(&self) {
         self.collect();
-        if let Some(enabled) = self.enabled.get() {
+        // Many groups share the counter.
+        if let (Some(enabled), None) = (self.enabled.get(), &self.symptoms) {
             enabled.estimated.unregister();
         }
     }

@@ -6,13 +6,14 @@
 //! delayed the node, even if that was the work for another write.
 
 use super::sampling::{Kind, Sampling};
+use super::series::Series;
 use super::{Instant, STALL_NS, Span};
-use tachometer_catalogue::raft::{
-    Outcome, RaftConditionMetrics, RaftMetrics, RaftOperationMetrics, WriteStage,
-};
+use arc_swap::Guard;
+use std::sync::Arc;
+use tachometer_catalogue::raft::{Outcome, WriteStage};
 use tachometer_engine::adapter::probe::Record;
-use tachometer_engine::adapter::{SlowestTable, list_if_slow};
-use tachometer_engine::{Counter, EnumFamily, Error, Group, Histogram, LabelEnum as _, Stages};
+use tachometer_engine::adapter::{CounterOutlet, HistogramOutlet, SlowestTable, list_if_slow};
+use tachometer_engine::{Group, LabelEnum as _, Stages};
 use tachometer_support::sync::Mutex;
 
 pub(super) const STAGES: usize = WriteStage::ALL.len();
@@ -160,16 +161,16 @@ fn cold_path() {}
 #[derive(Debug)]
 #[repr(C)]
 pub(crate) struct WriteRecorder {
-    outcomes: [Counter; 2],
-    durations: Histogram,
-    counters: [Counter; STAGES],
+    outcomes: [CounterOutlet; 2],
+    durations: HistogramOutlet,
+    counters: [CounterOutlet; STAGES],
     list: Stages<WriteStage>,
     /// The end and the start of the last append that took [`STALL_NS`] or longer.
     last_stall: Record<2>,
     slowest: SlowestTable<STAGES>,
     /// Locked while `slowest` is taken.
-    slowest_totals: Mutex<EnumFamily<Counter, WriteStage>>,
-    pub dropped_timings: Counter,
+    taking: Mutex<()>,
+    pub dropped_timings: CounterOutlet,
 }
 
 /// The nanoseconds of a write's stages, from the time `start` on.
@@ -222,26 +223,33 @@ impl Timing {
 }
 
 impl WriteRecorder {
-    pub fn new(
-        metrics: &RaftMetrics,
-        operations: &RaftOperationMetrics,
-        condition: &RaftConditionMetrics,
-    ) -> Result<WriteRecorder, Error> {
-        let RaftOperationMetrics { write_duration, write_stages, .. } = operations;
-        Ok(WriteRecorder {
-            outcomes: [Outcome::Ok, Outcome::Error].map(|it| metrics.proposals.handle(it)),
-            durations: write_duration.clone(),
-            counters: std::array::from_fn(|stage| write_stages.handle(WriteStage::ALL[stage])),
-            list: Stages::new(write_duration, write_stages)?,
+    /// The recorder must be [connected](WriteRecorder::connect) before its first use.
+    pub fn new(series: &Series) -> WriteRecorder {
+        WriteRecorder {
+            outcomes: Default::default(),
+            durations: HistogramOutlet::default(),
+            counters: Default::default(),
+            list: series.writes.clone(),
             last_stall: Default::default(),
             slowest: SlowestTable::new(1, 1 + MAX_OFFERS),
-            slowest_totals: Mutex::new(condition.slowest_write_stages.clone()),
-            dropped_timings: condition.dropped_timings.clone(),
-        })
+            taking: Mutex::default(),
+            dropped_timings: CounterOutlet::default(),
+        }
     }
 
-    pub fn attach_to(&self, sampling: &Sampling) {
-        sampling.attach(Kind::Write, &self.durations, &self.counters);
+    pub fn connect(&self, series: &Series, sampling: &Sampling) {
+        let Series { raft, operations, condition, .. } = series;
+        for outcome in [Outcome::Ok, Outcome::Error] {
+            self.outcomes[outcome as usize].connect(raft.proposals.at(outcome));
+        }
+        let stages: [_; STAGES] =
+            std::array::from_fn(|stage| operations.write_stages.handle(WriteStage::ALL[stage]));
+        for (outlet, counter) in self.counters.iter().zip(&stages) {
+            outlet.connect(counter);
+        }
+        self.durations.connect(&operations.write_duration);
+        self.dropped_timings.connect(&condition.dropped_timings);
+        sampling.connect(Kind::Write, &operations.write_duration, &stages);
     }
 
     /// Called when an append has become durable. Returns its duration in nanoseconds.
@@ -289,7 +297,9 @@ impl WriteRecorder {
     #[inline(always)]
     pub fn list(&self, timing: &Timing, index: u64) {
         let total = timing.total();
-        list_if_slow(&self.list, index, timing.start.stamp(), total, || timing.nanos);
+        list_if_slow(&self.list, &self.durations, index, timing.start.stamp(), total, || {
+            timing.nanos
+        });
         self.slowest.offer(total, || std::array::from_fn(|stage| timing.nanos[stage]));
     }
 
@@ -298,17 +308,21 @@ impl WriteRecorder {
         !self.slowest.admits(1)
     }
 
-    /// Counts the stages of the slowest write since the last call.
-    pub fn publish_slowest(&self) {
-        let totals = self.slowest_totals.lock();
+    /// Counts the stages of the slowest write since the last call, and returns its nanoseconds or 0.
+    pub fn publish_slowest(&self, series: impl Fn() -> Guard<Arc<Series>>) -> u64 {
+        let _taking = self.taking.lock();
+        let mut total = 0_u64;
         let missed = self.slowest.take(|stages| {
+            let series = series();
             for (stage, nanos) in WriteStage::ALL.iter().zip(stages) {
-                totals.at(*stage).add(nanos);
+                series.condition.slowest_write_stages.at(*stage).add(nanos);
+                total = total.saturating_add(nanos);
             }
         });
         if missed > 0 {
             self.dropped_timings.add(missed);
         }
+        total
     }
 }
 
@@ -323,13 +337,13 @@ impl Recording<'_> {
     /// Counts `commands` as successful.
     #[inline(always)]
     pub fn count(&self, commands: u64) {
-        self.group.add(&self.recorder.outcomes[Outcome::Ok as usize], commands);
+        self.recorder.outcomes[Outcome::Ok as usize].add_in(&self.group, commands);
     }
 
     /// Records `commands` that all had the same `timing`.
     #[inline(always)]
     pub fn add(&mut self, timing: &Timing, commands: u64) {
-        self.group.record_n(&self.recorder.durations, timing.total(), commands);
+        self.recorder.durations.record_in(&self.group, timing.total(), commands);
         for (sum, nanos) in self.sums.iter_mut().zip(timing.nanos) {
             *sum = sum.wrapping_add(nanos.wrapping_mul(commands));
         }
@@ -341,7 +355,7 @@ impl Drop for Recording<'_> {
     fn drop(&mut self) {
         for (counter, sum) in self.recorder.counters.iter().zip(self.sums) {
             if sum > 0 {
-                self.group.add(counter, sum);
+                counter.add_in(&self.group, sum);
             }
         }
     }

@@ -4,7 +4,7 @@
 //! calls the state machine marks applies. Both can be the same task. Whoever ends a write reads the
 //! marks. None of them locks or waits, and none needs an engine.
 //!
-//! The rings of appends and commits grow with the backlog, at most four times. At the largest size,
+//! The rings of appends and commits grow with the backlog, at most five times. At the largest size,
 //! the marks of the oldest batches, and so of the slowest, are the ones that stay. A further batch takes
 //! the times of the one before it, and is counted as a dropped timing. At most half of a ring is
 //! pending, so that a mark outlasts the apply until its clients have run. If a client is later still,
@@ -15,38 +15,45 @@
 
 mod log_writer;
 mod marks;
+mod wiring;
+mod writes;
 
 pub(crate) use log_writer::LogWriter;
 
 use super::activity::{BusyClock, Calls, InProgress, Slot};
 use super::member::TalliedPeers;
 use super::presence::Presence;
-use super::sampling::{Kind, Sampling};
+use super::progress::Words;
+use super::sampling::Sampling;
+use super::series::Series;
 use super::stages::{Moment, Timing, Write, WriteRecorder};
-use super::{Instant, MS, now};
+use super::symptoms::Symptoms;
+use super::{Instant, MS};
 use marks::{Commit, Marks};
 use std::ops::Range;
-
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
-use tachometer_catalogue::raft::Outcome;
-use tachometer_engine::adapter::Ring;
-use tachometer_engine::adapter::probe::{Growing, Published, Record};
+use tachometer_engine::adapter::probe::{Growing, Published, Record, Waiting};
+use tachometer_engine::adapter::{Ring, prefetch};
+use wiring::Wiring;
 
-/// The number of batches that can wait for their commit or their apply, for each size of the rings.
-const MAX_PENDING: [u64; 5] = [16, 64, 256, 1_024, 4_096];
+/// The number of batches that can wait for their commit or their apply: at first, and at most. The rings of one
+/// among many groups start a size smaller.
+const FIRST_PENDING: u64 = 16;
+const MOST_PENDING: u64 = 4_096;
+/// The factor between two sizes of the rings, and the number of sizes.
+const GROWTH: u64 = 4;
+const SIZES: usize = 6;
 
-/// The number of recent applies that are remembered: at first, and once the other rings have grown or a
-/// commit has been applied in parts.
-const APPLY_SLOTS: [usize; 2] = [2 * MAX_PENDING[0] as usize, 128];
+/// The number of recent applies that are remembered once the other rings have grown, or a commit has been
+/// applied in parts. Before that, all rings have one length.
+const APPLY_SLOTS: usize = 128;
 
 /// Shorter waits for a quorum are not charged to a follower, which keeps that work off the path of
 /// ordinary commits.
 pub(super) const MIN_QUORUM_WAIT_NS: u64 = 5 * MS;
-
-/// A write that fails sooner, such as one that a follower refuses, is not listed as slow.
-const MIN_LISTED_FAILURE_NS: u64 = MS;
 
 /// The value of a field that holds no number.
 const NONE: u64 = u64::MAX;
@@ -68,12 +75,16 @@ pub(crate) struct Timeline {
     /// Runs while the state machine has entries to apply. It need only run on a leader.
     pub machine: BusyClock,
     pub applies: InProgress,
+    /// The indexes of a [`Node`](super::Node).
+    pub(super) words: Words,
     pub sampling: Sampling,
     has_led: AtomicBool,
     /// Set by a client whose marks were overwritten before it ran.
     is_too_small: AtomicBool,
     /// Whether clients end their own writes.
     has_clients: AtomicBool,
+    /// The size with which the rings start.
+    first_pending: u32,
 
     pub presence: Presence,
     /// The turn of the loop that is in progress.
@@ -90,12 +101,19 @@ pub(crate) struct Timeline {
     first_append: AtomicU64,
     first_commit: AtomicU64,
     /// The range of indexes of each apply, followed by its moment. Only clients read it.
-    applied: Growing<Ring<6>, { APPLY_SLOTS.len() }>,
+    applied: Growing<Ring<6>, 2>,
     /// The first size is allocated when the node first leads.
-    marks: Growing<Marks, { MAX_PENDING.len() }>,
+    marks: Growing<Marks, SIZES>,
     pub recorder: WriteRecorder,
+    pub wiring: Wiring,
     pub peers: TalliedPeers,
+    pub open_writes: OpenWrites,
 }
+
+/// The writes that the application has reported. Their threads have this cache line to themselves.
+#[derive(Debug, Default)]
+#[repr(align(64))]
+pub(crate) struct OpenWrites(pub Waiting);
 
 /// Identifies a marked append, so that it can be reported as durable.
 #[derive(Clone, Copy, Debug)]
@@ -109,8 +127,14 @@ pub(crate) struct QuorumWait {
 }
 
 impl Timeline {
-    pub fn new(recorder: WriteRecorder) -> Timeline {
-        Timeline {
+    /// One among many groups has `symptoms`.
+    pub(super) fn new(series: &Arc<Series>, symptoms: Option<Arc<Symptoms>>) -> Timeline {
+        let first_pending = if symptoms.is_some() { FIRST_PENDING / GROWTH } else { FIRST_PENDING };
+        let timeline = Timeline {
+            first_pending: first_pending as u32,
+            words: Words::default(),
+            open_writes: OpenWrites::default(),
+            wiring: Wiring::new(series.clone()),
             log_writes: InProgress::default(),
             applies: InProgress::default(),
             turn: InProgress::default(),
@@ -121,7 +145,7 @@ impl Timeline {
             commit_index: Published::default(),
             peers: TalliedPeers::default(),
             has_led: AtomicBool::new(false),
-            sampling: Sampling::default(),
+            sampling: Sampling::new(symptoms),
             calls: Calls::default(),
             is_shared: AtomicBool::new(false),
             presence: Presence::default(),
@@ -132,9 +156,35 @@ impl Timeline {
             is_too_small: AtomicBool::new(false),
             has_clients: AtomicBool::new(false),
             applied: Growing::default(),
-            recorder,
+            recorder: WriteRecorder::new(series),
             marks: Growing::default(),
-        }
+        };
+        timeline.connect(|_| ());
+        timeline
+    }
+
+    /// Returns a number that changes with the work of a [`Node`](super::Node) and its writes, or `None` while
+    /// any is in progress.
+    #[inline]
+    pub fn progress(&self) -> Option<u64> {
+        let (open, succeeded) = self.open_writes.0.counts();
+        let is_busy = open > 0
+            || self.log_writes.is_any()
+            || self.applies.is_any()
+            || self.turn.is_any()
+            || self.calls.is_any();
+        (!is_busy).then(|| self.words.digest().wrapping_add(succeeded.into()))
+    }
+
+    /// Prefetches what [`Timeline::progress`] reads, and the presence.
+    #[inline]
+    pub fn prefetch_progress(&self) {
+        prefetch::value(&self.log_writes);
+        prefetch::value(&self.applies);
+        prefetch::value(&self.words);
+        prefetch::value(&self.presence);
+        prefetch::value(&self.calls);
+        prefetch::value(&self.open_writes);
     }
 
     /// Returns 1 if the loop is in a turn or a call, and for how long it has been.
@@ -163,7 +213,7 @@ impl Timeline {
     /// Called when the node becomes the leader.
     pub fn prepare_to_lead(&self) {
         if !self.has_led() {
-            self.marks.grow(|size| Marks::new(MAX_PENDING[size]));
+            self.marks.grow(|_| Marks::new(self.first_pending.into()));
             self.has_led.store(true, Relaxed);
         }
     }
@@ -232,7 +282,7 @@ impl Timeline {
         let Some(applies) = self.applied.get() else { return self.grow_applies() };
         let is_continued = self.last_applied_commit.load(Relaxed) == commit;
         self.last_applied_commit.store(commit, Relaxed);
-        if is_continued || marks.max_pending > MAX_PENDING[0] {
+        if is_continued || marks.max_pending > u64::from(self.first_pending) {
             self.grow_applies()
         } else {
             Some(applies)
@@ -242,201 +292,11 @@ impl Timeline {
     #[cold]
     fn grow_applies(&self) -> Option<&Ring<6>> {
         let old = self.applied.get();
-        let grown = |slots| old.map_or_else(|| Ring::new(slots), |ring| ring.grown(slots));
-        self.applied.grow(|size| grown(APPLY_SLOTS[size])).or(old)
-    }
-
-    /// Counts, times and lists a client's write, which has succeeded with the entry at `index`. Each of its
-    /// `parts` has an arrival and a number of commands. If they are only a sample, `commands` is the total.
-    #[inline(always)]
-    pub fn on_write_succeeded(
-        &self,
-        index: u64,
-        proposed: Option<Moment>,
-        arrived: Instant,
-        parts: impl IntoIterator<Item = (Instant, u64)>,
-        commands: Option<u64>,
-    ) {
-        if self.sampling.is_enabled() {
-            return self.on_sampled_write(index, proposed, arrived, parts, commands);
-        }
-        let (recorder, timing) = (&self.recorder, self.time_write(index, proposed, arrived, now()));
-        let (mut recording, mut earliest, mut timed) = (recorder.record(), arrived, 0_u64);
-        for (arrived, commands) in parts {
-            timed = timed.saturating_add(commands);
-            earliest = earliest.min(arrived);
-            recording.add(&recorder.since(arrived, timing), commands);
-        }
-        recording.count(commands.unwrap_or(timed));
-        drop(recording);
-        recorder.list(&recorder.since(earliest, timing), index);
-    }
-
-    /// Like [`Timeline::on_write_succeeded`], but looks for the stages only if a part is not skipped.
-    #[inline(never)]
-    fn on_sampled_write(
-        &self,
-        index: u64,
-        proposed: Option<Moment>,
-        arrived: Instant,
-        parts: impl IntoIterator<Item = (Instant, u64)>,
-        commands: Option<u64>,
-    ) {
-        let (recorder, now, mut earliest, mut timing) = (&self.recorder, now(), arrived, None);
-        // Count first, so that the histogram is never ahead.
-        if let Some(commands) = commands {
-            recorder.count(Outcome::Ok, commands);
-        }
-        for (at, count) in parts {
-            if commands.is_none() {
-                recorder.count(Outcome::Ok, count);
-            }
-            if !self.sampling.skip(Kind::Write, (now - at).ns(), count, now) {
-                earliest = earliest.min(at);
-                let timing =
-                    timing.get_or_insert_with(|| self.time_any(index, proposed, arrived, now));
-                self.record_sampled_part(at, timing, count, now);
-            }
-        }
-        if let Some(timing) = timing {
-            recorder.list(&recorder.since(earliest, timing), index);
-        }
-    }
-
-    #[cold]
-    fn record_sampled_part(&self, arrived: Instant, timing: &Timing, commands: u64, now: Instant) {
-        let timing = self.recorder.since(arrived, *timing);
-        if timing.must_record(&self.sampling, commands, now) {
-            self.recorder.record().add(&timing, commands);
-        }
-    }
-
-    /// Counts and lists a client's write that has failed or was cancelled.
-    #[cold]
-    pub fn on_write_failed(&self, proposed: Option<Moment>, arrived: Instant, commands: u64) {
-        self.recorder.count(Outcome::Error, commands);
-        self.sampling.on_trouble();
-        self.list_failure(proposed, arrived, now());
-    }
-
-    /// Returns the timing of the successful write at `index` that ends `now`. It begins when the write
-    /// was `proposed`, or else at its append, but not before its request `arrived`.
-    #[inline]
-    fn time_write(
-        &self,
-        index: u64,
-        proposed: Option<Moment>,
-        arrived: Instant,
-        now: Instant,
-    ) -> Timing {
-        let timing = self.time_latest(index, now).and_then(|timing| match proposed {
-            Some(Moment { at, log, .. }) => timing.proposed(at, log),
-            None => Some(timing).filter(|timing| timing.start >= arrived),
-        });
-        timing.unwrap_or_else(|| self.time_any(index, proposed, arrived, now))
-    }
-
-    /// Returns the timing of the write at `index` from its append on, if it is in the latest commit and
-    /// that has been applied at once.
-    #[inline(always)]
-    fn time_latest(&self, index: u64, now: Instant) -> Option<Timing> {
-        let (marks, applies) = (self.marks.get()?, self.applied.get()?);
-        let commit = marks.commits.get(marks.commits.next_number().wrapping_sub(1));
-        let commit = commit.map(Commit::from_words).filter(|it| it.indexes.contains(&index))?;
-        let [first, end, applied @ ..] = applies.get(applies.next_number().wrapping_sub(1))?;
-        let write =
-            marks.write(commit.append, commit.moment).filter(|_| (first..end).contains(&index))?;
-        let (applied, log) = (Moment::from_words(applied), self.log.read(now));
-        Some(Timing::of(&Write { applied, ended: Moment { at: now, log, ..applied }, ..write }))
-    }
-
-    #[inline(never)]
-    fn time_any(
-        &self,
-        index: u64,
-        proposed: Option<Moment>,
-        arrived: Instant,
-        now: Instant,
-    ) -> Timing {
-        let ended = self.moment(now);
-        // Nothing is known about an entry that another leader appended.
-        let start = proposed.unwrap_or(Moment { at: arrived, ..ended });
-        Timing::of(&match self.find_write(index, ended).filter(|write| write.applied.at >= arrived)
-        {
-            Some(write) if proposed.is_none() && write.appended.at >= arrived => write,
-            Some(write) => Write { proposed: start, ..write },
-            None => Write::at_once(start, ended, ended),
-        })
-    }
-
-    /// Lists a write that has failed or was cancelled, with the stage that it had reached. It is taken
-    /// to be in the first append after its arrival, unless that was applied without it.
-    #[cold]
-    fn list_failure(&self, proposed: Option<Moment>, arrived: Instant, now: Instant) {
-        if (now - arrived).ns() < MIN_LISTED_FAILURE_NS {
-            return;
-        }
-        let ended = self.moment(now);
-        let write = self.marks.get().and_then(|marks| {
-            let first = self.first_append.load(Relaxed);
-            let append = marks.appends.partition_point(first, |[_, at, ..]| Instant(at) < arrived);
-            let [index, ..] = marks.appends.get(append)?;
-            let write = self.find_write(index, ended).or_else(|| marks.write(append, ended))?;
-            // The write has waited for a flush that is still in progress.
-            let durable = if write.durable.at == Instant::NEVER { ended } else { write.durable };
-            let is_applied = self.find_apply(index, write.committed).is_some();
-            (!is_applied).then_some(Write { durable, ..write })
-        });
-        let write = write.unwrap_or(Write::at_once(ended, ended, ended));
-        let timing = Timing::of(&Write { proposed: proposed.unwrap_or(write.appended), ..write });
-        self.recorder.list(&self.recorder.since(arrived, timing), 0);
-    }
-
-    /// Returns the write at `index`, as if it was proposed at its append, if its commit is marked.
-    #[inline(always)]
-    fn find_write(&self, index: u64, ended: Moment) -> Option<Write> {
-        let (marks, first) = (self.marks.get()?, self.first_commit.load(Relaxed));
-        let after = marks.commits.partition_point(first, |[first, ..]| first <= index);
-        if after <= first {
-            return None;
-        }
-        let commit = marks.commits.get(after - 1).map(Commit::from_words);
-        let found = commit.and_then(|commit| {
-            Some((commit.indexes.end, marks.write(commit.append, commit.moment)?))
-        });
-        let Some((end, write)) = found else {
-            self.recorder.dropped_timings.inc();
-            self.is_too_small.store(true, Relaxed);
-            return None;
+        let grown = |_| match old {
+            None => Ring::new(2 * self.first_pending as usize),
+            Some(ring) => ring.grown(APPLY_SLOTS),
         };
-        // An entry beyond the commit has no mark if the rings were full, and otherwise is not committed.
-        if index >= end && marks.max_pending < MAX_PENDING[MAX_PENDING.len() - 1] {
-            return None;
-        }
-        let applied = match self.find_apply(index, write.committed) {
-            Some(applied) => applied,
-            // A state machine can respond to a client before it has applied the whole batch.
-            None if write.committed.machine != ended.machine => ended,
-            None if self.next_to_apply.load(Relaxed) != NONE => ended,
-            None => write.committed,
-        };
-        Some(Write { applied, ended, ..write })
-    }
-
-    #[inline(always)]
-    fn find_apply(&self, index: u64, committed: Moment) -> Option<Moment> {
-        let is_later = |[_, end, at, ..]: &[u64; 6]| index < *end && committed.at <= Instant(*at);
-        let applies = self.applied.get()?;
-        let (count, [_, _, applied @ ..]) =
-            applies.newest().take_while(is_later).enumerate().last()?;
-        let (applied, held) = (Moment::from_words(applied), applies.numbers());
-        if held.start == 0 || count as u64 + 1 < held.end - held.start {
-            return Some(applied);
-        }
-        // The apply may be older than all that are remembered. It took at most the state machine's time.
-        self.recorder.dropped_timings.inc();
-        let [_, _, busy, _] = committed.until(applied);
-        Some(Moment { at: committed.at + busy, machine: applied.machine, ..committed })
+        self.applied.grow(grown).or(old)
     }
 }
 

@@ -52,7 +52,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
             Ok(AppendEntriesResponse::Success | AppendEntriesResponse::PartialSuccess(_))
             | Err(_) => return response,
         };
-        shared.replica.metrics.append_entries_rejected.at(rejection).inc();
+        shared.replica.series().raft.append_entries_rejected.at(rejection).inc();
         response
     }
 

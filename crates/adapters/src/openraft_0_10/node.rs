@@ -154,7 +154,7 @@ fn count_rejection<C: RaftTypeConfig, K>(
     response: &StreamResponse<C>,
 ) {
     if let Some(rejection) = rejection::<C>(response) {
-        shared.replica.metrics.append_entries_rejected.at(rejection).inc();
+        shared.replica.series().raft.append_entries_rejected.at(rejection).inc();
     }
 }
 

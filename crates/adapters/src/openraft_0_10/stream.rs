@@ -201,7 +201,8 @@ mod tests {
 
     /// Returns the numbers of successful and failed requests.
     fn results(connection: &Connection<u64, ()>) -> [u64; 2] {
-        let counters = connection.peer().metrics.requests(Rpc::AppendEntries);
+        let series = connection.peer().series();
+        let counters = series.peer().requests(Rpc::AppendEntries);
         [counters.ok.value(), counters.error.value()]
     }
 
@@ -235,7 +236,7 @@ mod tests {
         (1_001..=1_100).for_each(|index| requests.on_sent(Some(index), 1));
         responses.on_acknowledged(Some(1_010));
         assert_eq!(results(&connection), [1_010, 0]);
-        let dropped = connection.state.replica.timeline.recorder.dropped_timings.value();
+        let dropped = connection.state.replica.series().condition.dropped_timings.value();
         assert_eq!(dropped, 1_000 - MAX_TIMED);
         drop(responses);
         assert_eq!(results(&connection), [1_010, 90]);

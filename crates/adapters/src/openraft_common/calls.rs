@@ -10,7 +10,6 @@ use crate::consensus::{Instant, RunningTime, now};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_catalogue::raft::{Direction, Outcome, Rpc, RpcError};
-use tachometer_engine::{Counter, Histogram};
 
 /// The metrics of a connection to one peer. The peer's series stay registered while this exists.
 ///
@@ -19,14 +18,9 @@ use tachometer_engine::{Counter, Histogram};
 pub(crate) struct Connection<Id, K> {
     pub state: Arc<ProbeState<Id, K>>,
     member: Arc<Member>,
-    // A successful append-entries request updates the handles below. They are copied from `member`,
-    // where they are spread over several cache lines.
+    // These are copied, to spare a request the cache misses on the way to them.
     pub link: Arc<Link>,
     timeline: Arc<Timeline>,
-    appends_sent: Counter,
-    append_bytes_sent: Counter,
-    appends_succeeded: Counter,
-    append_durations: Histogram,
 }
 
 /// A request in flight.
@@ -43,15 +37,10 @@ impl<Id: NodeId, K> Connection<Id, K> {
     pub fn new(state: &Arc<ProbeState<Id, K>>, target: &Id) -> Self {
         let member = state.replica.peer(target);
         state.replica.timeline.peers.add(&member);
-        let Peer { metrics, link, .. } = member.as_peer();
         Connection {
             state: state.clone(),
-            link: link.clone(),
+            link: member.as_peer().link.clone(),
             timeline: state.replica.timeline.clone(),
-            appends_sent: metrics.append_entries_sent.clone(),
-            append_bytes_sent: metrics.append_entries_sent_bytes.clone(),
-            appends_succeeded: metrics.requests(Rpc::AppendEntries).ok.clone(),
-            append_durations: state.replica.metrics.rpc_duration.handle(Rpc::AppendEntries),
             member,
         }
     }
@@ -81,13 +70,14 @@ impl<Id, K> Connection<Id, K> {
             self.link.tallies[Traffic::Sent as usize].add(1);
             return self.link.tallies[Traffic::SentBytes as usize].add(bytes);
         }
+        let counters = &self.link.counters;
         if bytes == 0 {
-            return self.appends_sent.inc();
+            return counters[Traffic::Sent as usize].inc();
         }
         // Group the updates, so that a metrics snapshot contains either both or neither.
         let group = tachometer_engine::group();
-        group.add(&self.appends_sent, 1);
-        group.add(&self.append_bytes_sent, bytes);
+        counters[Traffic::Sent as usize].add_in(&group, 1);
+        counters[Traffic::SentBytes as usize].add_in(&group, bytes);
     }
 
     /// Starts a request, and returns a guard for recording its result.
@@ -107,14 +97,13 @@ impl<Id, K> Connection<Id, K> {
         let running = self.running(now);
         let duration_ns = (running - request.started).ns();
         if request.rpc == Rpc::AppendEntries && request.is_timed && result.is_ok() {
-            let (sampling, durations) = (&self.timeline.sampling, &self.append_durations);
+            let sampling = &self.timeline.sampling;
             if sampling.is_enabled() {
                 self.link.tallies[Traffic::Succeeded as usize].add(1);
-                sampling.record_or_skip(Kind::RoundTrip, durations, duration_ns, 1, now);
             } else {
-                self.appends_succeeded.inc();
-                durations.record(duration_ns);
+                self.link.counters[Traffic::Succeeded as usize].inc();
             }
+            sampling.record(Kind::RoundTrip, duration_ns, 1, now);
             self.link.on_response(running);
             self.link.on_round_trip(duration_ns);
         } else {
@@ -125,7 +114,8 @@ impl<Id, K> Connection<Id, K> {
     /// The slow path of `finish`, for errors, untimed requests, and RPCs other than append-entries.
     #[cold]
     fn finish_slow(&self, request: Request, result: Result<u64, RpcError>, running: RunningTime) {
-        let counters = self.peer().metrics.requests(request.rpc);
+        let series = self.peer().series();
+        let counters = series.peer().requests(request.rpc);
         match result {
             Err(error) => {
                 counters.failed(error);
@@ -133,7 +123,7 @@ impl<Id, K> Connection<Id, K> {
                 return self.link.on_failure(running);
             }
             Ok(ns) if request.is_timed => {
-                self.state.replica.metrics.rpc_duration.at(request.rpc).record(ns)
+                self.timeline.series().raft.rpc_duration.at(request.rpc).record(ns)
             }
             Ok(_) => self.timeline.recorder.dropped_timings.inc(),
         }
@@ -182,9 +172,9 @@ impl<'a, Id, K> Call<'a, Id, K> {
     pub fn finish_snapshot(self, result: Result<(), Option<RpcError>>) {
         let outcome = if result.is_ok() { Outcome::Ok } else { Outcome::Error };
         self.connection
-            .state
-            .replica
-            .metrics
+            .timeline
+            .series()
+            .raft
             .snapshot_transfers
             .at((Direction::Send, outcome))
             .inc();

@@ -6,7 +6,7 @@ use crate::consensus::sampling::{Kind, Sampling};
 use std::any::TypeId;
 use std::cell::Cell;
 use std::fmt;
-use tachometer_engine::{Group, Histogram, Stamp};
+use tachometer_engine::{Group, Stamp};
 
 /// An implementation of `Contents` that uses all the defaults.
 #[derive(Clone, Copy, Debug, Default)]
@@ -37,17 +37,15 @@ pub(crate) fn knows_sizes<K: 'static>(bytes: impl FnOnce() -> u64) -> bool {
 pub struct Commit<'a> {
     /// `None` while most observations are skipped.
     group: Option<Group>,
-    is_sampled: bool,
-    latency: &'a Histogram,
     sampling: &'a Sampling,
     now: Stamp,
 }
 
 impl<'a> Commit<'a> {
     #[inline]
-    pub(super) fn new(latency: &'a Histogram, sampling: &'a Sampling, now: Stamp) -> Self {
+    pub(super) fn new(sampling: &'a Sampling, now: Stamp) -> Self {
         let group = (!sampling.is_active(Kind::Commit)).then(tachometer_engine::group);
-        Self { group, is_sampled: sampling.is_enabled(), latency, sampling, now }
+        Self { group, sampling, now }
     }
 
     /// Records the latency of commands that were proposed at the time `at`. `commands` is the
@@ -56,10 +54,10 @@ impl<'a> Commit<'a> {
     pub fn proposed_at(&self, at: Stamp, commands: u64) {
         let (latency_ns, now) = (self.now.ns_since(at), Instant::of(self.now));
         match &self.group {
-            Some(group) if !self.is_sampled => group.record_n(self.latency, latency_ns, commands),
-            _ => {
-                self.sampling.record_or_skip(Kind::Commit, self.latency, latency_ns, commands, now)
+            Some(group) if self.sampling.is_plain(latency_ns) => {
+                self.sampling.histogram(Kind::Commit).record_in(group, latency_ns, commands)
             }
+            _ => self.sampling.record_or_skip(Kind::Commit, latency_ns, commands, now),
         }
     }
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use tachometer_engine::adapter::probe::Loan;
 
 use tachometer_engine::diagnostics::{Level, log_message};
-use tachometer_engine::{Histogram, Operation, Operations};
+use tachometer_engine::{Operation, Operations};
 
 /// The value of `Flushes::marked_append` if the append has no mark.
 const UNMARKED: u64 = u64::MAX;
@@ -32,17 +32,11 @@ pub(crate) struct Flushes {
     dropped: Tally,
     timeline: Arc<Timeline>,
     in_progress: Operations,
-    durations: Histogram,
     warning: Once,
 }
 
 impl Flushes {
-    pub fn new(
-        blocks_node: bool,
-        timeline: Arc<Timeline>,
-        in_progress: Operations,
-        durations: Histogram,
-    ) -> Flushes {
+    pub fn new(blocks_node: bool, timeline: Arc<Timeline>, in_progress: Operations) -> Flushes {
         let marked_append = AtomicU64::new(UNMARKED);
         let is_timed_by_log = AtomicBool::new(false);
         Flushes {
@@ -51,7 +45,6 @@ impl Flushes {
             blocks_node,
             timeline,
             in_progress,
-            durations,
             dropped: Tally::default(),
             warning: Once::new(),
         }
@@ -167,9 +160,9 @@ impl Appending {
             flush.flushes.timeline.on_durable(number, now);
         }
         flush.release_node(|| now);
-        let Flushes { timeline, durations, .. } = &*flush.flushes;
+        let timeline = &flush.flushes.timeline;
         let duration_ns = timeline.recorder.on_durable(flush.started, now);
-        timeline.sampling.record(Kind::Append, durations, duration_ns, 1, now);
+        timeline.sampling.record(Kind::Append, duration_ns, 1, now);
         flush.is_recorded = true;
     }
 }

@@ -55,7 +55,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
                 return false;
             };
             // Each update sets this, because the node of an earlier probe in this scope may end later.
-            state.replica.metrics.running.set(1.0);
+            state.replica.publish_running();
             // During a pre-vote, openraft still reports the node as a follower with a leader.
             // Export the node as a candidate without a leader.
             if status.state == NodeState::Follower
@@ -67,7 +67,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             if state.is_paused() {
                 state.indexes.freeze();
             } else {
-                state.replica.metrics.snapshot_index.set(report.snapshot_index as f64);
+                state.replica.timeline.set_snapshot_index(report.snapshot_index);
                 state.publish(status, report.flushed, peer_timeout, &counted_index);
             }
             true
@@ -77,7 +77,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// Called when the node stops. Stops reading its metrics, and resets the gauges of all members.
     pub(crate) fn on_stopped(&self) {
         self.gauge_updates.stop(|| self.publish_stopped());
-        self.replica.timeline.recorder.publish_slowest();
+        self.replica.timeline.publish_slowest();
     }
 
     pub(super) fn publish_stopped(&self) {
@@ -110,18 +110,19 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let done = if self.flushes.blocks_node { status.last_applied } else { committed };
         let has_more = replica.append_history.lock().appends_from(done + 1).next().is_some();
         status.waiting_at = (has_more || done < status.last_index.max(committed)).then_some(done);
+        status.committed = Some(committed);
         let is_responsive = |link: &Link, silence| link.has_responded() && silence <= timeout;
         replica.update(&self.node, &status, Liveness { timeout, is_responsive: &is_responsive });
 
         let history = replica.append_history.lock();
-        replica.metrics.log_entries.set(history.entries_and_bytes().0 as f64);
+        replica.series().raft.log_entries.set(history.entries_and_bytes().0 as f64);
         let unflushed_since = flushed.and_then(|index| history.unflushed_since(index));
         drop(history);
         let unflushed_age = Duration::from_nanos(unflushed_since.map_or(0, Stamp::elapsed_ns));
         // The node reports no flush while it is in its log, so only the log's own timer can tell.
         let is_in_log = flushed.is_some() && replica.timeline.log_writes.read().0 > 0;
         let unflushed_age = if is_in_log { self.flushes.oldest_age() } else { unflushed_age };
-        replica.condition.metrics.unflushed_age.set(unflushed_age.as_secs_f64());
+        replica.series().condition.unflushed_age.set(unflushed_age.as_secs_f64());
         // Any operation can be the one that blocks the executor.
         replica.publish(replica.operations.is_any_in_progress());
     }

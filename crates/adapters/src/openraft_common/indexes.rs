@@ -5,12 +5,11 @@
 //! upper bounds of the other indexes and of the counts, so exporting the newest values keeps those in
 //! order. They are read again after the cut, and [amend](Amendments) the snapshot.
 
+use crate::consensus::home::Home;
 use crate::consensus::timeline::Timeline;
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
-use tachometer_catalogue::raft::RaftMetrics;
-use tachometer_engine::adapter::{Amendments, attached};
-use tachometer_engine::{Counter, Gauge, Registry};
+use tachometer_engine::adapter::Amendments;
 use tachometer_support::sync::Mutex;
 
 /// The index up to which any probe has counted the commits of one running node.
@@ -26,9 +25,6 @@ pub(crate) struct Indexes {
 
     state: Mutex<State>,
     nodes: Arc<CountedIndexes>,
-    last_log_index: Gauge,
-    commit_index: Gauge,
-    entries_committed: Counter,
 }
 
 #[derive(Default)]
@@ -49,15 +45,8 @@ pub(crate) struct Reported {
 }
 
 impl Indexes {
-    pub fn new(registry: &Registry, metrics: &RaftMetrics, timeline: Arc<Timeline>) -> Indexes {
-        Indexes {
-            timeline,
-            state: Mutex::default(),
-            nodes: attached(registry, "", CountedIndexes::default),
-            last_log_index: metrics.last_log_index.clone(),
-            commit_index: metrics.commit_index.clone(),
-            entries_committed: metrics.entries_committed.clone(),
-        }
+    pub fn new(home: &Home, timeline: Arc<Timeline>) -> Indexes {
+        Indexes { timeline, state: Mutex::default(), nodes: home.common() }
     }
 
     /// Called when a node starts, which may have lost the log of its predecessor.
@@ -115,19 +104,23 @@ impl Indexes {
             return;
         };
         self.export(reported, counted);
-        amendments.counter(&self.entries_committed);
-        amendments.gauge(&self.commit_index);
-        amendments.gauge(&self.last_log_index);
+        let series = self.timeline.series();
+        amendments.counter(&series.raft.entries_committed);
+        amendments.gauge(&series.raft.commit_index);
+        amendments.gauge(&series.raft.last_log_index);
     }
 
     fn export(&self, reported: &Reported, counted: &mut u64) -> u64 {
         let committed = self.timeline.commit_index.get().max(reported.committed);
+        let series = self.timeline.series();
         // A snapshot, or an append during a pause, extends the log unseen.
-        self.last_log_index
+        series
+            .raft
+            .last_log_index
             .set(self.timeline.last_index.get().max(reported.last).max(committed) as f64);
-        self.commit_index.set(committed as f64);
+        series.raft.commit_index.set(committed as f64);
         let new = raise(counted, committed).min(raise(&mut reported.counted.lock(), committed));
-        self.entries_committed.add(new);
+        series.raft.entries_committed.add(new);
         committed
     }
 }

@@ -135,8 +135,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         // If the entries carry no proposal time, the leader records the time from append to commit.
         let record = |latency_ns, entries| {
             if !shared.has_proposal_times && shared.votes.is_leader() {
-                let latencies = &replica.metrics.commit_latency;
-                replica.timeline.sampling.record(Kind::Commit, latencies, latency_ns, entries, now);
+                replica.timeline.sampling.record(Kind::Commit, latency_ns, entries, now);
             }
         };
         if self.writer.awaits(index)
@@ -202,7 +201,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     pub fn on_purged(&self, upto: u64) {
         if let Some(shared) = &self.shared {
             shared.replica.append_history.lock().purge(upto);
-            shared.replica.metrics.log_compactions.inc();
+            shared.replica.series().raft.log_compactions.inc();
         }
     }
 }
@@ -271,8 +270,7 @@ impl<Id: NodeId, K> Append<'_, Id, K> {
         if let Some(durable_at) = durable_at {
             timeline.log.stop(|| durable_at);
             let duration_ns = timeline.recorder.on_durable(started.at, durable_at);
-            let durations = &replica.metrics.log_append_duration;
-            timeline.sampling.record(Kind::Append, durations, duration_ns, 1, durable_at);
+            timeline.sampling.record(Kind::Append, duration_ns, 1, durable_at);
         }
         let Some(first) = self.first_index else { return };
         replica.append_history.append(first, entry_count, self.bytes, started.at.stamp());

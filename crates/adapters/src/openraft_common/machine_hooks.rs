@@ -95,13 +95,11 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
             return shared.set_initial_membership(roles);
         }
         let outcome = if is_ok { Outcome::Ok } else { Outcome::Error };
+        let series = shared.replica.series();
         let group = tachometer_engine::group();
-        group.add(shared.replica.metrics.snapshot_transfers.at((Direction::Receive, outcome)), 1);
+        group.add(series.raft.snapshot_transfers.at((Direction::Receive, outcome)), 1);
         if is_ok {
-            group.record(
-                &shared.replica.metrics.snapshot_apply_duration,
-                install.stop().as_nanos() as u64,
-            );
+            group.record(&series.raft.snapshot_apply_duration, install.stop().as_nanos() as u64);
             drop(group);
             shared.on_membership_applied(membership_index, roles);
         }
@@ -158,11 +156,7 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
         if self.is_leader {
             self.commands += commands;
             if shared.has_proposal_times {
-                let commit = Commit::new(
-                    &shared.replica.metrics.commit_latency,
-                    &shared.replica.timeline.sampling,
-                    self.started.stamp(),
-                );
+                let commit = Commit::new(&shared.replica.timeline.sampling, self.started.stamp());
                 proposed_at(&shared.contents, &commit);
             }
         }
@@ -195,10 +189,9 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
             shared.forget_lost_writes();
         }
         if commands > 0 {
-            timeline.sampling.record(Kind::Batch, &replica.metrics.commit_batch, commands, 1, now);
+            timeline.sampling.record(Kind::Batch, commands, 1, now);
         }
-        let durations = &replica.metrics.apply_duration;
-        timeline.sampling.record(Kind::Apply, durations, (now - started).ns(), 1, now);
+        timeline.sampling.record(Kind::Apply, (now - started).ns(), 1, now);
     }
 
     /// The direct `commands` of the batch are taken to be spread evenly over its entries.
@@ -235,14 +228,12 @@ impl<Id, K> SnapshotBuild<Id, K> {
     pub fn finish(&mut self, bytes: impl FnOnce(&K) -> Option<u64>) {
         let (Some(shared), Some(build)) = (&self.shared, self.build.take()) else { return };
         let bytes = bytes(&shared.contents);
+        let series = shared.replica.series();
         let group = tachometer_engine::group();
-        group.add(shared.replica.metrics.snapshots_created.at(self.trigger), 1);
-        group.record(
-            &shared.replica.metrics.snapshot_create_duration,
-            build.stop().as_nanos() as u64,
-        );
+        group.add(series.raft.snapshots_created.at(self.trigger), 1);
+        group.record(&series.raft.snapshot_create_duration, build.stop().as_nanos() as u64);
         if let Some(bytes) = bytes {
-            group.record(&shared.replica.metrics.snapshot_size, bytes);
+            group.record(&series.raft.snapshot_size, bytes);
         }
     }
 }

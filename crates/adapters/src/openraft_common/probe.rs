@@ -58,10 +58,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
         state.replica.has_sizes =
             knows_sizes::<K>(|| state.contents.bytes(&blank_entry::<C>(&state.node)));
         if !state.replica.has_sizes {
-            // The next snapshot has the final value of an unregistered series.
-            state.replica.metrics.log_bytes.set(f64::NAN);
-            state.replica.metrics.log_bytes.unregister();
-            state.replica.metrics.append_entries_sent_bytes.unregister();
+            state.replica.timeline.connect(|parts| parts.lacks_sizes = true);
         }
         Ok(Self { shared: Some(Arc::new(state)) })
     }
@@ -117,7 +114,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     pub fn metrics(&self) -> Option<&RaftMetrics> {
         let shared = self.shared.as_ref()?;
         shared.direct_writes.leave_counting_to_the_application();
-        Some(&shared.replica.metrics)
+        Some(&shared.replica.home.series.raft)
     }
 
     /// Returns a handle that reports how the application answers its clients.

@@ -10,15 +10,16 @@
 //! application.
 
 use super::updater::SendUpdater;
+use crate::consensus::timeline::Timeline;
 use crate::consensus::{Instant, MS, now};
-use tachometer_engine::Gauge;
+use std::sync::Arc;
 use tachometer_support::sync::Mutex;
 
 /// Two looks that are further apart do not show whether the core has run recently.
 const MAX_GAP_NS: u64 = 2_000 * MS;
 
 pub(crate) struct Pulse {
-    silence: Gauge,
+    timeline: Arc<Timeline>,
     /// `None` unless the probe follows a running node.
     watch: Mutex<Option<Watch>>,
 }
@@ -46,8 +47,8 @@ impl Watch {
 }
 
 impl Pulse {
-    pub fn new(silence: Gauge) -> Pulse {
-        Pulse { silence, watch: Mutex::default() }
+    pub fn new(timeline: Arc<Timeline>) -> Pulse {
+        Pulse { timeline, watch: Mutex::default() }
     }
 
     /// Watches a node. Without `has_run`, the node's thread must call [`Pulse::record`].
@@ -75,7 +76,7 @@ impl Pulse {
     pub fn stop(&self) {
         let mut watch = self.watch.lock();
         *watch = None;
-        self.silence.set(f64::NAN);
+        self.timeline.series().condition.loop_silence.set(f64::NAN);
     }
 
     pub fn record(&self, has_run: bool) {
@@ -98,6 +99,10 @@ impl Pulse {
         let Some(watch) = &*self.watch.lock() else { return };
         let silence_ns = (now() - watch.ran_at).ns();
         let is_known = watch.is_known || silence_ns > MAX_GAP_NS;
-        self.silence.set(if is_known { silence_ns as f64 / 1e9 } else { f64::NAN });
+        self.timeline.series().condition.loop_silence.set(if is_known {
+            silence_ns as f64 / 1e9
+        } else {
+            f64::NAN
+        });
     }
 }

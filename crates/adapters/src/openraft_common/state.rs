@@ -17,11 +17,12 @@ use crate::consensus::members::{Roles, count_changes};
 use crate::consensus::operations::{LOG_WRITE, SNAPSHOT_BUILD};
 use crate::consensus::replica::Replica;
 
+use crate::consensus::link::Traffic;
+use crate::consensus::timeline::Timeline;
 use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use tachometer_catalogue::raft::SnapshotTrigger;
-use tachometer_engine::adapter::{add_amending_collector, add_weak_collector};
 use tachometer_engine::{Collector, Error, Registry};
 use tachometer_support::sync::Mutex;
 
@@ -73,7 +74,7 @@ pub(crate) struct ProbeState<Id, K> {
     pub indexes: Arc<Indexes>,
 
     /// Read the operations, run `gauge_updates` and `pulse`, count the slowest write, and amend `indexes`.
-    collectors: [Collector; 5],
+    collectors: [Option<Collector>; 5],
 }
 
 impl<Id: NodeId, K> ProbeState<Id, K> {
@@ -86,20 +87,23 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         flush_blocks_node: bool,
     ) -> Result<Self, Error> {
         let replica = Replica::register(registry, SNAPSHOT_BUILD)?;
-        let operations = replica.operations.add_collector(registry);
-        replica.condition.identify(&node);
-        replica.members.get_or_register(&replica.metrics, &node);
-        let (timeline, durations) =
-            (replica.timeline.clone(), replica.metrics.log_append_duration.clone());
+        replica.identify(&node);
+        let (home, timeline) = (&replica.home, replica.timeline.clone());
         let log_writes = replica.operations.tracker(LOG_WRITE).clone();
         let gauge_updates = Arc::<GaugeUpdates>::default();
-        let pulse = Arc::new(Pulse::new(replica.condition.metrics.loop_silence.clone()));
-        // A write can end after its node, so this does not depend on the updater.
-        let slowest = add_weak_collector(registry, &timeline, |it| it.recorder.publish_slowest());
-        let indexes = Arc::new(Indexes::new(registry, &replica.metrics, timeline.clone()));
+        let pulse = Arc::new(Pulse::new(timeline.clone()));
+        let indexes = Arc::new(Indexes::new(home, timeline.clone()));
+        let collectors = [
+            replica.operations.add_collector(home),
+            // A write can end after its node, so this does not depend on the updater.
+            home.add_collector(&timeline, Timeline::publish_slowest),
+            home.add_collector(&gauge_updates, GaugeUpdates::update),
+            home.add_collector(&pulse, Pulse::publish),
+            home.add_amending_collector(&indexes, Indexes::is_live, Indexes::amend),
+        ];
         Ok(Self {
             replica,
-            flushes: Arc::new(Flushes::new(flush_blocks_node, timeline, log_writes, durations)),
+            flushes: Arc::new(Flushes::new(flush_blocks_node, timeline, log_writes)),
             spawn_ticker: OnceLock::new(),
             next_ticker: Mutex::default(),
             node,
@@ -116,13 +120,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             applied_members: Mutex::default(),
             next_snapshot_trigger: Mutex::default(),
             is_paused: AtomicBool::new(false),
-            collectors: [
-                operations,
-                add_weak_collector(registry, &gauge_updates, GaugeUpdates::update),
-                add_weak_collector(registry, &pulse, Pulse::publish),
-                slowest,
-                add_amending_collector(registry, &indexes, Indexes::is_live, Indexes::amend),
-            ],
+            collectors,
             indexes,
             pulse,
             gauge_updates,
@@ -132,13 +130,15 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// Updates the gauges a last time, and unregisters all series.
     pub fn unregister(&self) {
         self.lives.lock().is_unregistered = true;
-        for collector in &self.collectors {
+        for collector in self.collectors.iter().flatten() {
             collector.unregister();
         }
         self.gauge_updates.update();
-        self.replica.timeline.recorder.publish_slowest();
+        self.replica.timeline.publish_slowest();
         self.pulse.stop();
-        self.gauge_updates.stop(|| self.replica.unregister());
+        // Not under the updater's lock, for which a scan of the groups may wait.
+        self.gauge_updates.stop(|| ());
+        self.replica.unregister();
         self.indexes.freeze();
     }
 
@@ -182,7 +182,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
                 .find_map(|it| it.get().filter(|it| it.0 == *leader)?.1.upgrade())
             {
                 Some(member) if is_tallied => member.received.add(1),
-                Some(member) => member.as_peer().metrics.append_entries_received.inc(),
+                Some(member) => member.as_peer().link.counters[Traffic::Received as usize].inc(),
                 None => self.on_other_leader(leader),
             }
         }
@@ -191,7 +191,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     #[cold]
     fn on_other_leader(&self, leader: &Id) {
         let member = self.replica.members.peer(leader).unwrap_or_else(|| self.replica.peer(leader));
-        member.as_peer().metrics.append_entries_received.inc();
+        member.as_peer().link.counters[Traffic::Received as usize].inc();
         if let Some(free) = self.leaders.iter().find(|it| it.get().is_none()) {
             self.replica.timeline.peers.add(&member);
             _ = free.set((leader.clone(), Arc::downgrade(&member)));
@@ -219,7 +219,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     pub fn on_membership_applied(&self, index: Option<u64>, roles: Roles<Id>) {
         let (applied_roles, counted_index) = &mut *self.applied_members.lock();
         if index > *counted_index {
-            count_changes(&self.replica.metrics, applied_roles, &roles);
+            count_changes(&self.replica.series().raft, applied_roles, &roles);
             *counted_index = index;
         }
         *applied_roles = roles;

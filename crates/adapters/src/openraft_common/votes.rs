@@ -135,8 +135,9 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         self.votes.is_leader.store(is_committed && is_for_this_node, Ordering::Relaxed);
         self.votes.is_following.store(!is_for_this_node, Ordering::Relaxed);
         if let Some(leader) = candidate.filter(|_| is_committed) {
-            replica.metrics.current_term.set(term as f64);
-            replica.metrics.current_leader.set(id_as_gauge_value(&leader));
+            let series = replica.series();
+            series.raft.current_term.set(term as f64);
+            series.raft.current_leader.set(id_as_gauge_value(&leader.to_string()));
             if replica.on_leader(term, &leader, is_for_this_node) {
                 self.own_entries.on_elected();
             }

@@ -40,6 +40,12 @@ impl<S: Clone> Open<S> {
         self.current.load_full()
     }
 
+    /// Returns `true` if the last call of [`Open::overdue`] has found any open request.
+    #[allow(dead_code, reason = "only the consensus probe asks")]
+    pub fn had_any(&self) -> bool {
+        !self.earlier.lock().is_empty()
+    }
+
     /// Returns the requests that have been open for longer than `limit`. Called before each metrics
     /// snapshot. A request's age counts from the first of these calls that it sees.
     pub fn overdue(&self, limit: Duration) -> Overdue {

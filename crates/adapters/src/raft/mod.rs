@@ -167,6 +167,11 @@ impl Probe {
         self.probe.metrics()
     }
 
+    #[inline]
+    fn timeline(&self) -> &consensus::timeline::Timeline {
+        self.probe.timeline()
+    }
+
     /// Unregisters the probe's series, for example when its group moves to another node. The series
     /// end as described for [`Registry::unregister`]. Register a new probe if the group returns.
     pub fn unregister(&self) {

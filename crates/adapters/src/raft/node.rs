@@ -238,8 +238,9 @@ impl<T: Storage> ProbedNode<T> {
         bytes: u64,
         duration: Duration,
     ) {
-        let metrics = self.observer.metrics();
-        metrics.snapshot_index.set(index as f64);
+        let timeline = self.observer.timeline();
+        timeline.set_snapshot_index(index);
+        let metrics = &timeline.series().raft;
         metrics.snapshots_created.at(trigger).inc();
         metrics.snapshot_size.record(bytes);
         metrics.snapshot_create_duration.record_duration(duration);

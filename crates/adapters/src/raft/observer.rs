@@ -6,6 +6,7 @@ use super::Probe;
 use super::proposals::Proposals;
 use super::reads::IndexReads;
 use super::work::Work;
+use crate::consensus::timeline::Timeline;
 use crate::consensus::{Node, Reads, Role};
 use messages::Peer;
 use raft::eraftpb::{ConfState, Entry, EntryType};
@@ -15,7 +16,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
-use tachometer_catalogue::raft::{Outcome, RaftMetrics, RpcError};
+use tachometer_catalogue::raft::RpcError;
 
 /// The default proposal timeout, in election timeouts.
 const ELECTION_TIMEOUTS_PER_PROPOSAL: u64 = 5;
@@ -102,8 +103,8 @@ impl Observer {
     }
 
     #[inline(always)]
-    pub fn metrics(&self) -> &RaftMetrics {
-        self.probe.metrics()
+    pub fn timeline(&self) -> &Timeline {
+        self.probe.timeline()
     }
 
     /// Called after each tick. Times out old requests, and reports what bypassed the wrapper.
@@ -114,7 +115,7 @@ impl Observer {
         let (log, election_ticks) = (&raft.raft_log, raft.election_timeout() as u64);
         let timeout =
             self.probe.proposal_timeout.unwrap_or(ELECTION_TIMEOUTS_PER_PROPOSAL * election_ticks);
-        self.proposals.expire(self.probe.metrics(), self.tick.saturating_sub(timeout));
+        self.proposals.expire(self.probe.timeline(), self.tick.saturating_sub(timeout));
         self.index_reads.on_applied(log.applied);
         self.index_reads.expire(self.tick.saturating_sub(timeout));
         for Peer { id, requests, .. } in &mut self.peers {
@@ -186,9 +187,9 @@ impl Observer {
 
     #[inline(never)]
     fn count_outcomes<T: Storage>(&mut self, raft: &Raft<T>) {
-        let (log, metrics) = (&raft.raft_log, self.probe.metrics());
+        let (log, timeline) = (&raft.raft_log, self.probe.timeline());
         self.proposals
-            .count_outcomes(metrics, (log.committed, raft.term), |index| log.term(index).ok());
+            .count_outcomes(timeline, (log.committed, raft.term), |index| log.term(index).ok());
     }
 
     #[cold]
@@ -212,7 +213,7 @@ impl Observer {
 
     fn count_vote(&mut self, voter: u64) {
         self.votes.1.insert(voter);
-        self.metrics().votes_received.set(self.votes.1.len() as f64);
+        self.timeline().set_votes_received(self.votes.1.len() as u64);
     }
 
     /// Called when the application has applied a committed change of the membership.
@@ -260,7 +261,7 @@ impl Observer {
                 self.proposals.add(indexes, raft.term, self.tick);
             }
         } else if !is_accepted && is_counted {
-            self.metrics().proposals.at(Outcome::Error).add(entries);
+            self.timeline().count_failed_writes(entries);
         }
     }
 
@@ -370,7 +371,7 @@ fn report_accepting<T: Storage>(node: &mut Node, raft: &Raft<T>) {
 impl Drop for Observer {
     fn drop(&mut self) {
         // Count all outstanding proposals as errors.
-        self.proposals.expire(self.probe.metrics(), u64::MAX);
+        self.proposals.expire(self.probe.timeline(), u64::MAX);
         self.probe.shared.replayed_index.fetch_max(self.applied_index, Relaxed);
     }
 }

@@ -1,8 +1,9 @@
 //! Determines the outcome of the proposals that this node appended as the leader.
 
 use crate::consensus::queue::Queue;
+use crate::consensus::timeline::Timeline;
 use std::ops::Range;
-use tachometer_catalogue::raft::{Outcome, RaftMetrics};
+use tachometer_catalogue::raft::Outcome;
 
 /// The proposals without an outcome, oldest first.
 #[derive(Default)]
@@ -38,17 +39,17 @@ impl Proposals {
     #[inline(always)]
     pub(super) fn count_outcomes(
         &mut self,
-        metrics: &RaftMetrics,
+        timeline: &Timeline,
         (commit, term): (u64, u64),
         term_of: impl Fn(u64) -> Option<u64>,
     ) {
         while let Some(Batch { indexes, term: proposed_in, .. }) = self.0.front_mut() {
             // Only a leader of a later term can replace an entry.
             if *proposed_in != term {
-                return self.check_outcomes(metrics, commit, &term_of);
+                return self.check_outcomes(timeline, commit, &term_of);
             }
             let end = indexes.end.min(commit + 1).max(indexes.start);
-            metrics.proposals.at(Outcome::Ok).add(end - indexes.start);
+            timeline.recorder.count(Outcome::Ok, end - indexes.start);
             indexes.start = end;
             if !indexes.is_empty() {
                 return;
@@ -60,7 +61,7 @@ impl Proposals {
     #[cold]
     fn check_outcomes(
         &mut self,
-        metrics: &RaftMetrics,
+        timeline: &Timeline,
         commit: u64,
         term_of: &dyn Fn(u64) -> Option<u64>,
     ) {
@@ -71,8 +72,8 @@ impl Proposals {
             // find the last entry that was kept, and count the entries after it as errors.
             let last_kept = committed.clone().rev().find(|index| term_of(*index) == Some(*term));
             let kept_end = last_kept.map_or(committed.start, |index| index + 1);
-            metrics.proposals.at(Outcome::Ok).add(kept_end - committed.start);
-            metrics.proposals.at(Outcome::Error).add(committed.end - kept_end);
+            timeline.recorder.count(Outcome::Ok, kept_end - committed.start);
+            timeline.count_failed_writes(committed.end - kept_end);
             indexes.start = committed.end;
             !indexes.is_empty()
         });
@@ -80,9 +81,9 @@ impl Proposals {
 
     /// Counts the proposals that were made before `tick` as errors.
     #[inline]
-    pub(super) fn expire(&mut self, metrics: &RaftMetrics, tick: u64) {
+    pub(super) fn expire(&mut self, timeline: &Timeline, tick: u64) {
         while let Some(Batch { indexes, .. }) = self.0.front().filter(|batch| batch.tick < tick) {
-            metrics.proposals.at(Outcome::Error).add(indexes.end - indexes.start);
+            timeline.count_failed_writes(indexes.end - indexes.start);
             self.0.remove_front();
         }
     }

@@ -35,6 +35,16 @@ pub struct MetricBuilder<'a> {
     pub(crate) options: Options,
 }
 
+/// Moves `metric` to a registry that nothing exports, if `is_hidden` holds for its name. This leaves
+/// metrics out of a bundle. All hidden handles of one name share their series.
+pub fn hidden_if(metric: MetricBuilder<'_>, is_hidden: impl Fn(&str) -> bool) -> MetricBuilder<'_> {
+    static HIDDEN: once_cell::race::OnceBox<Registry> = once_cell::race::OnceBox::new();
+    if !is_hidden(&metric.name) {
+        return metric;
+    }
+    MetricBuilder { registry: HIDDEN.get_or_init(Box::default), ..metric }
+}
+
 impl Registry {
     /// Returns a builder for a metric with the given name and help text.
     ///

@@ -41,7 +41,7 @@ use tachometer_kernel::record;
 #[derive(Debug)]
 #[must_use = "the group closes when the guard is dropped"]
 pub struct Group {
-    inner: record::Group,
+    pub(super) inner: record::Group,
 }
 
 /// Opens a group on the calling thread.

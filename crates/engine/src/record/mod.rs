@@ -27,6 +27,7 @@ pub(crate) mod lease;
 #[allow(unsafe_code)]
 mod metadata;
 pub(crate) mod operations;
+pub(crate) mod outlet;
 pub(crate) mod owned_timer;
 pub(crate) mod prepare;
 pub(crate) mod read;

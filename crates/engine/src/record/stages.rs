@@ -1,6 +1,7 @@
 //! Times operations stage by stage, and keeps the slowest operations. The lock-free table that
 //! keeps them is in [`tachometer_kernel::slowest`].
 
+use super::outlet::HistogramOutlet;
 use crate::limits::MAX_STAGES;
 use crate::registry::SlotGuard;
 use crate::registry::slowest::SlowestTable;
@@ -132,27 +133,35 @@ impl<S: LabelEnum> Stages<S> {
 
     #[inline]
     fn offer(&self, id: u64, start: Stamp, sum: u64, nanos: &[u64]) {
-        // Skip an operation whose series was unregistered. Snapshots cannot report it, and it could
-        // displace another operation from the list of the slowest.
-        if self.slowest.admits(sum) && !self.guard.as_ref().is_some_and(SlotGuard::is_unregistered)
-        {
+        if self.slowest.admits(sum) && self.is_registered() {
             self.slowest.offer(self.total.as_ref().slot, id, start, sum, nanos);
         }
     }
+
+    /// Snapshots cannot report an operation whose series was unregistered, and it could displace another
+    /// from the list of the slowest.
+    #[inline]
+    fn is_registered(&self) -> bool {
+        !self.guard.as_ref().is_some_and(SlotGuard::is_unregistered)
+    }
 }
 
-/// Offers an operation to the list of the slowest, without recording it in the histogram. `nanos`
-/// returns the time of each stage, and `sum` is their sum.
+/// Offers an operation to the list of the slowest, without recording it. It belongs to `series`, which must lead
+/// to the same metric as `stages`. `nanos` returns the time of each stage, and `sum` is their sum.
 #[inline(always)]
 pub fn list_if_slow<S: LabelEnum, const N: usize>(
     stages: &Stages<S>,
+    series: &HistogramOutlet,
     id: u64,
     start: Stamp,
     sum: u64,
     nanos: impl FnOnce() -> [u64; N],
 ) {
-    if stages.slowest.admits(sum) {
-        stages.offer(id, start, sum, &nanos());
+    if stages.slowest.admits(sum)
+        && stages.is_registered()
+        && let Some(slot) = series.0.claim()
+    {
+        stages.slowest.offer(slot, id, start, sum, &nanos());
     }
 }
 

@@ -5,12 +5,18 @@ use super::Registry;
 use super::contents::AttachedValues;
 use std::any::{Any, TypeId};
 use std::sync::Arc;
+use tachometer_support::rows::Directory;
 
 impl Registry {
     /// Returns a view of the same registry without this view's labels.
     pub(crate) fn without_scope(&self) -> Registry {
         self.with_scope(Default::default())
     }
+}
+
+/// Returns the tables of the Raft groups that share their series, in all scopes of `registry`.
+pub fn group_directory(registry: &Registry) -> Arc<Directory> {
+    attached(&registry.without_scope(), "", Directory::default)
 }
 
 /// Returns the value of type `T` that is stored under `key` in this scope of the registry. If there

@@ -208,7 +208,7 @@ impl DynamicFamily {
     /// Returns a view of the family's registry that adds its constant labels.
     pub(crate) fn registry_view(&self) -> Option<super::Registry> {
         let (inner, scope) = (self.scope.registry()?, self.constant_labels.clone());
-        Some(super::Registry { inner, scope, gives_way: false })
+        Some(super::Registry { inner, scope, gives_way: false, carried: None })
     }
 
     pub(super) fn constant_labels(&self) -> SeriesLabels<'_> {

@@ -18,6 +18,7 @@ pub(crate) mod amendments;
 pub(crate) mod attached;
 mod bind;
 pub(crate) mod borrowed_slots;
+pub(crate) mod carried;
 pub(crate) mod collectors;
 pub(crate) mod combinations;
 pub(crate) mod configure;
@@ -90,6 +91,7 @@ pub struct Registry {
     scope: Labels,
     /// Whether the metrics of this view [give way](giving_way) to the application's.
     gives_way: bool,
+    carried: Option<Arc<dyn carried::Carried>>,
 }
 
 impl fmt::Debug for Registry {
@@ -110,7 +112,12 @@ pub struct WeakRegistry {
 impl WeakRegistry {
     /// Returns the registry, or `None` if it has been dropped.
     pub fn upgrade(&self) -> Option<Registry> {
-        Some(Registry { inner: self.inner.upgrade()?, scope: self.scope.clone(), gives_way: false })
+        Some(Registry {
+            inner: self.inner.upgrade()?,
+            scope: self.scope.clone(),
+            gives_way: false,
+            carried: None,
+        })
     }
 }
 
@@ -131,6 +138,7 @@ impl Registry {
             inner: Arc::new(RegistryInner::default()),
             scope: Labels::default(),
             gives_way: false,
+            carried: None,
         }
     }
 
@@ -162,7 +170,7 @@ impl Registry {
     }
 
     fn with_scope(&self, scope: Labels) -> Registry {
-        Registry { inner: self.inner.clone(), scope, gives_way: self.gives_way }
+        Registry { inner: self.inner.clone(), scope, gives_way: self.gives_way, carried: None }
     }
 
     /// Returns a reference to this view that does not keep the registry alive.

@@ -75,6 +75,9 @@ impl Registry {
                            a bundle or a handle";
             return log_message(Level::Warn, message);
         }
+        if let Some(carried) = &self.carried {
+            carried.unregister();
+        }
         self.inner.unregister_with(|tables, removed| {
             for contents in tables.scopes.remove_within(&self.scope) {
                 for dynamic_family in &contents.families {

@@ -128,6 +128,14 @@ pub fn try_record(slot: u32, value: u64, n: u64) -> bool {
     true
 }
 
+/// Records in a leased histogram. Also returns `false` if the lease is not live.
+#[inline(always)]
+pub fn try_record_leased(lease: &Lease, value: u64, n: u64) -> bool {
+    let Some((buffer, slot)) = enter_with::<HISTOGRAM_GATE>(|| lease.word()) else { return false };
+    record(buffer, slot, value, n, 0);
+    true
+}
+
 /// Records in the current buffer, which the thread has entered through its histogram gate, and then
 /// sets the buffer's state to `state`.
 #[inline(always)]

@@ -14,6 +14,7 @@ use super::fast;
 use super::local::{ActiveBuffer, LOCAL, Local, Ownership, ShardlessGroups, current_buffer, leave};
 use crate::buffer::scalars;
 use crate::domain::domain;
+use crate::lease::Lease;
 use crate::shared::SectionKind;
 use crate::storage::ArenaPtr;
 use crate::storage::layout::{
@@ -64,6 +65,18 @@ impl Group {
             self.add(slot as usize, n);
         }
         is_admitted
+    }
+
+    /// Like [`Group::try_add`], for a leased counter. A group that may write its buffer is inside an update.
+    #[inline(always)]
+    pub fn try_add_leased(&self, lease: &Lease, n: u64) -> bool {
+        self.try_add(lease.word(), n)
+    }
+
+    /// Like [`Group::try_add_leased`], for a histogram.
+    #[inline(always)]
+    pub fn try_record_leased(&self, lease: &Lease, value: u64, n: u64) -> bool {
+        self.try_record(lease.word(), value, n)
     }
 
     /// Adds to a counter. A signal handler joins the group and may add to the same counter, so the

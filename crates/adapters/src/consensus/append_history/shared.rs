@@ -24,6 +24,7 @@ pub(crate) struct SharedHistory {
     /// The times of the last append and of the last record in `spaced`, as the bits of a [`Stamp`].
     last_at: AtomicU64,
     last_spaced_at: AtomicU64,
+    spacing_ns: u64,
     /// Every append.
     recent: Ring<6>,
     spaced: Ring<6>,
@@ -32,21 +33,25 @@ pub(crate) struct SharedHistory {
 
 impl Default for SharedHistory {
     fn default() -> SharedHistory {
-        let (total_entries, total_bytes, last_at, last_spaced_at, history) = Default::default();
-        let (recent, spaced) = (Ring::new(16), Ring::new(64));
-        SharedHistory {
-            total_entries,
-            total_bytes,
-            last_at,
-            last_spaced_at,
-            recent,
-            spaced,
-            history,
-        }
+        SharedHistory::smaller_by(1)
     }
 }
 
 impl SharedHistory {
+    /// Returns a history whose rings are shorter, and whose times are coarser, by a `factor` of up to 8.
+    pub fn smaller_by(factor: usize) -> SharedHistory {
+        SharedHistory {
+            total_entries: AtomicU64::new(0),
+            total_bytes: AtomicU64::new(0),
+            last_at: AtomicU64::new(0),
+            last_spaced_at: AtomicU64::new(0),
+            spacing_ns: SPACING_NS * factor as u64,
+            recent: Ring::new(16 / factor),
+            spaced: Ring::new(64 / factor),
+            history: Mutex::default(),
+        }
+    }
+
     /// See [`AppendHistory::append`]. If the entries replace others, truncate the history first.
     #[inline]
     pub fn append(&self, first: u64, entries: u64, bytes: u64, now: Stamp) {
@@ -60,7 +65,7 @@ impl SharedHistory {
         self.last_at.store(now.to_bits(), Relaxed);
         let record = [totals[0], totals[1], first, entries, previous_at, now.to_bits()];
         self.recent.push(record);
-        if now.ns_since(Stamp::from_bits(self.last_spaced_at.load(Relaxed))) >= SPACING_NS {
+        if now.ns_since(Stamp::from_bits(self.last_spaced_at.load(Relaxed))) >= self.spacing_ns {
             self.last_spaced_at.store(now.to_bits(), Relaxed);
             self.spaced.push(record);
         }

@@ -65,7 +65,7 @@ impl Node {
         self.on_event();
         if indexes.end > self.log.appended_end {
             // If the loop stops, no append will show that a write is waiting.
-            self.shared.words.log_end.set(indexes.end);
+            self.timeline.words.log_end.set(indexes.end);
             self.entries.unappended_since.get_or_insert(at);
         }
         if self.timeline.has_clients() || indexes.is_empty() {
@@ -99,7 +99,7 @@ impl Node {
             if std::mem::replace(&mut self.entries.committed_end, index + 1) == 0 {
                 self.count_commits_after(index);
             }
-            self.shared.words.committed.set(index);
+            self.timeline.words.committed.set(index);
             if self.entries.log.awaits(index) {
                 self.time_commit(index);
             }
@@ -109,9 +109,8 @@ impl Node {
     #[inline(never)]
     fn time_commit(&mut self, index: u64) {
         let now = self.now();
-        let latencies = &self.shared.replica.metrics.commit_latency;
         let record = |latency_ns, entries| {
-            self.timeline.sampling.record(Kind::Commit, latencies, latency_ns, entries, now)
+            self.timeline.sampling.record(Kind::Commit, latency_ns, entries, now)
         };
         if let Some(wait) = self.entries.log.on_committed(&self.timeline, index, now, record) {
             charge_quorum_wait(self.peers.iter().map(|peer| &*peer.link), wait);
@@ -140,9 +139,8 @@ impl Node {
     #[inline(always)]
     pub(super) fn count_batch(&self, indexes: &Range<u64>) {
         if self.is_leader {
-            let (sizes, size) =
-                (&self.shared.replica.metrics.commit_batch, indexes.end - indexes.start);
-            self.timeline.sampling.record(Kind::Batch, sizes, size, 1, self.time.now());
+            let size = indexes.end - indexes.start;
+            self.timeline.sampling.record(Kind::Batch, size, 1, self.time.now());
         }
     }
 
@@ -195,14 +193,13 @@ impl Node {
         }
         let now = self.now();
         let first = std::mem::replace(&mut self.entries.applied, index).saturating_add(1);
-        self.shared.words.applied.set(index);
+        self.timeline.words.applied.set(index);
         while let Some(&(last_index, started)) = self.entries.applies.front()
             && last_index <= index
         {
             self.entries.applies.remove_front();
             if is_timed {
-                let durations = &self.shared.replica.metrics.apply_duration;
-                self.timeline.sampling.record(Kind::Apply, durations, (now - started).ns(), 1, now);
+                self.timeline.sampling.record(Kind::Apply, (now - started).ns(), 1, now);
             }
         }
         self.publish_applies(now);

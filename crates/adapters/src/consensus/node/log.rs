@@ -44,11 +44,11 @@ impl Node {
     /// after a purge. Appends up to `durable` that are still in progress end without being timed.
     #[inline]
     pub fn set_log(&mut self, entries: Range<u64>, durable: u64) {
-        self.shared.words.log_end.set(entries.end);
+        self.timeline.words.log_end.set(entries.end);
         if entries.start != self.log.first_index || self.log.appended_end == 0 {
             self.move_log_start(&entries);
         }
-        self.shared.words.durable.set(durable);
+        self.timeline.words.durable.set(durable);
         self.cut_inherited(entries.end);
         let installs = &mut self.log.installs;
         // If an entry after a snapshot is durable, then so is the snapshot.
@@ -66,12 +66,12 @@ impl Node {
         let (replica, purged) = (&self.shared.replica, entries.start.saturating_sub(1));
         if self.log.appended_end == 0 {
             self.log.appended_end = entries.end.max(1);
-            self.shared.words.inherited_end.set(entries.end);
+            self.timeline.words.inherited_end.set(entries.end);
             replica.append_history.lock().start_with_entries(entries.clone(), Stamp::now());
             self.count_commits_after(entries.end.saturating_sub(1));
         } else if entries.start > self.log.first_index.max(1) {
             replica.append_history.lock().purge(purged);
-            replica.metrics.log_compactions.inc();
+            replica.series().raft.log_compactions.inc();
         }
         self.set_first_index(entries.start);
     }
@@ -80,8 +80,13 @@ impl Node {
         self.log.first_index = first_index;
         let purged = first_index.saturating_sub(1);
         // A snapshot covers the purged entries, even if the application has not reported it.
-        let snapshot_index = &self.shared.replica.metrics.snapshot_index;
-        snapshot_index.set(snapshot_index.value().max(purged as f64));
+        let home = &self.shared.replica.home;
+        let reported = if home.is_row() {
+            self.timeline.summarize(|summary| summary.snapshot_index)
+        } else {
+            home.series.raft.snapshot_index.value() as u64
+        };
+        self.timeline.set_snapshot_index(reported.max(purged));
         self.with_state(|state| {
             state.running.iter_mut().for_each(|running| running.status.purged_index = purged);
         });
@@ -142,8 +147,9 @@ impl Node {
             self.time.count_block_as_delay(&self.timeline.presence);
             self.timeline.sampling.on_trouble();
             self.log.appends.back_mut().into_iter().for_each(|it| it.is_timed = false);
-            let (metrics, group) =
-                (&self.shared.replica.condition.metrics, tachometer_engine::group());
+            self.timeline.sampling.note(Kind::Append, duration_ns, 1);
+            let series = self.timeline.series();
+            let (metrics, group) = (&series.condition, tachometer_engine::group());
             group.add(&metrics.append_or_apply, 1);
             group.add(&metrics.append_or_apply_time, duration_ns);
         }
@@ -189,14 +195,14 @@ impl Node {
             self.cut_log(indexes.start);
         }
         self.log.appended_end = indexes.end;
-        self.shared.words.log_end.set(indexes.end);
+        self.timeline.words.log_end.set(indexes.end);
         let history = &self.shared.replica.append_history;
         history.append(indexes.start, indexes.end - indexes.start, bytes, at.stamp());
     }
 
     #[inline]
     fn cut_inherited(&self, end: u64) {
-        let inherited_end = &self.shared.words.inherited_end;
+        let inherited_end = &self.timeline.words.inherited_end;
         inherited_end.set(inherited_end.get().min(end));
     }
 
@@ -217,7 +223,7 @@ impl Node {
         let empty = indexes.start..indexes.start;
         shared.replica.append_history.lock().start_with_entries(empty, now.stamp());
         self.log.appended_end = indexes.start;
-        shared.words.log_end.set(indexes.start);
+        self.timeline.words.log_end.set(indexes.start);
         self.set_first_index(indexes.start);
         if !indexes.is_empty() {
             self.extend_log(&indexes, bytes, now);
@@ -226,6 +232,7 @@ impl Node {
         if self.log.installs.len() < MAX_QUEUED {
             self.log.installs.push_back((u64::MAX, indexes.end.saturating_sub(1), install));
         }
+        self.timeline.on_changed();
         self.block(Blocker::Log, now);
     }
 
@@ -270,17 +277,16 @@ impl Node {
             Blocker::LogOrApply if id == u64::MAX => self.leave_log_or_apply(),
             _ => {}
         }
-        let (shared, timeline) = (&*self.shared, &*self.timeline);
+        let timeline = &*self.timeline;
         while let Some(&Append { id: own, last_index, started, is_timed, mark }) =
             self.log.appends.front()
             && own <= id
         {
             self.log.appends.remove_front();
-            shared.words.durable.set(last_index);
+            timeline.words.durable.set(last_index);
             if is_timed {
                 let duration_ns = timeline.recorder.on_durable(started, now);
-                let durations = &shared.replica.metrics.log_append_duration;
-                timeline.sampling.record(Kind::Append, durations, duration_ns, 1, now);
+                timeline.sampling.record(Kind::Append, duration_ns, 1, now);
             }
             if let Some(mark) = mark {
                 timeline.on_durable(mark, now);
@@ -294,10 +300,11 @@ impl Node {
 
     #[cold]
     fn end_installs(&mut self, id: u64) {
-        let (installs, metrics) = (&mut self.log.installs, &self.shared.replica.metrics);
+        let series = self.timeline.series();
+        let (installs, metrics) = (&mut self.log.installs, &series.raft);
         let done = installs.iter().take_while(|(own, ..)| *own <= id).count();
         for (_, last_index, install) in installs.drain(..done) {
-            self.shared.words.durable.set(last_index);
+            self.timeline.words.durable.set(last_index);
             metrics.snapshot_transfers.at((Direction::Receive, Outcome::Ok)).inc();
             metrics.snapshot_apply_duration.record_duration(install.stop());
         }

@@ -81,7 +81,7 @@ impl Node {
     /// Like [`answered`](Self::answered) and [`matched`](Self::matched) together.
     #[inline(always)]
     pub fn accepted(&mut self, peer: u64, request: Option<Request>, index: u64) {
-        self.shared.words.knows_progress.store(true, Relaxed);
+        self.timeline.words.knows_progress.store(true, Relaxed);
         self.on_response(peer, request, index);
     }
 
@@ -111,20 +111,20 @@ impl Node {
         let duration_ns = (now - sent_at).ns();
         link.count(Traffic::Succeeded, 1);
         link.on_round_trip(duration_ns);
-        self.timeline.sampling.record(Kind::RoundTrip, &self.round_trips, duration_ns, 1, now);
+        self.timeline.sampling.record(Kind::RoundTrip, duration_ns, 1, now);
     }
 
     /// Reports that a request to `peer` has failed.
     pub fn failed(&mut self, peer: u64, rpc: Rpc, error: RpcError) {
         if let Some(peer) = self.peer(peer) {
-            peer.member.as_peer().metrics.requests(rpc).failed(error);
+            peer.member.as_peer().series().peer().requests(rpc).failed(error);
             self.timeline.sampling.on_trouble();
         }
     }
 
     /// Reports that `peer` has confirmed the leader's entries up to `index`.
     pub fn matched(&mut self, peer: u64, index: u64) {
-        self.shared.words.knows_progress.store(true, Relaxed);
+        self.timeline.words.knows_progress.store(true, Relaxed);
         if self.peer(peer).is_some_and(|peer| index > peer.link.acknowledged()) {
             let now = self.now();
             self.peer(peer).into_iter().for_each(|peer| peer.link.on_acknowledged(index, || now));
@@ -182,9 +182,9 @@ fn count_rare_response(
 ) {
     match rpc {
         Rpc::AppendEntries => peer.link.count(Traffic::Succeeded, 1),
-        _ => peer.member.as_peer().metrics.requests(rpc).ok.inc(),
+        _ => peer.member.as_peer().series().peer().requests(rpc).ok.inc(),
     }
     if sent_at != Instant::ZERO {
-        replica.metrics.rpc_duration.at(rpc).record(time.unstalled_since(sent_at).ns());
+        replica.series().raft.rpc_duration.at(rpc).record(time.unstalled_since(sent_at).ns());
     }
 }

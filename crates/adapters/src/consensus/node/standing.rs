@@ -88,7 +88,7 @@ impl Node {
         self.update_peers();
         self.with_state(|state| {
             self.count_election(term, role);
-            let words = &self.shared.words;
+            let words = &self.timeline.words;
             if self.entries.unappended_since.is_some() {
                 words.log_end.set(self.log.appended_end.max(self.entries.committed_end));
             }
@@ -123,7 +123,7 @@ impl Node {
         let before = self.standing.roles.take();
         self.restore_members(voters, learners);
         if let (Some(before), Some(after)) = (&before, &self.standing.roles) {
-            count_changes(&self.shared.replica.metrics, before, after);
+            count_changes(&self.timeline.series().raft, before, after);
         }
     }
 
@@ -170,7 +170,7 @@ impl Node {
     /// Runs `change` on the probe's state, unless a newer node has started.
     pub(super) fn with_state(&self, change: impl FnOnce(&mut State)) {
         let mut state = self.shared.state.lock();
-        if self.shared.words.starts.load(Relaxed) == self.number {
+        if self.timeline.words.starts.load(Relaxed) == self.number {
             self.shared.wake(&mut state);
             change(&mut state);
         }

@@ -1,7 +1,7 @@
 //! Marks a leader's appends and commits in its timeline.
 
 use super::marks::{Commit, Marks};
-use super::{AppendNumber, MAX_PENDING, MIN_QUORUM_WAIT_NS, NONE, QuorumWait, Timeline};
+use super::{AppendNumber, GROWTH, MIN_QUORUM_WAIT_NS, MOST_PENDING, NONE, QuorumWait, Timeline};
 use crate::consensus::Instant;
 use crate::consensus::queue::Queue;
 use crate::consensus::stages::{Moment, Write};
@@ -45,7 +45,10 @@ impl LogWriter {
 
     #[cold]
     fn grow<'a>(timeline: &'a Timeline, marks: &Marks) -> Option<&'a Marks> {
-        timeline.marks.grow(|size| marks.grown(MAX_PENDING[size]))
+        if marks.max_pending == MOST_PENDING {
+            return None;
+        }
+        timeline.marks.grow(|_| marks.grown(GROWTH * marks.max_pending))
     }
 
     /// Returns the number that the next append will have, if it will be marked.

@@ -1,4 +1,5 @@
 use super::*;
+use crate::consensus::now;
 use crate::consensus::operations::READY;
 use crate::consensus::replica::Replica;
 use std::cell::RefCell;

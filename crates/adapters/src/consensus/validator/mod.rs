@@ -84,6 +84,8 @@ impl Validator {
     /// # Errors
     /// See [`ConsensusMetrics::register`].
     pub fn register(registry: &Registry, name: impl Display) -> Result<Validator, Error> {
+        // A validator has series of its own, even in the scope of one of `Groups`.
+        let registry = &registry.scope::<&str, &str>([])?;
         let participation = ParticipationMetrics::register(&giving_way(registry))?;
         let consensus = ConsensusMetrics::register(registry)?;
         let (probe, name) = (Probe::register(registry)?.always_ticks(), name.to_string());

@@ -110,7 +110,12 @@ impl Observer {
                     node.received(from);
                 }
                 if term < raft.term && term != 0 {
-                    self.metrics().append_entries_rejected.at(Rejection::StaleTerm).inc();
+                    self.timeline()
+                        .series()
+                        .raft
+                        .append_entries_rejected
+                        .at(Rejection::StaleTerm)
+                        .inc();
                 }
             }
             _ => {}
@@ -151,7 +156,12 @@ impl Observer {
             (MessageType::MsgAppendResponse, _)
                 if message.request_snapshot == raft::INVALID_INDEX =>
             {
-                self.metrics().append_entries_rejected.at(Rejection::LogInconsistency).inc();
+                self.timeline()
+                    .series()
+                    .raft
+                    .append_entries_rejected
+                    .at(Rejection::LogInconsistency)
+                    .inc();
             }
             (kind @ MessageType::MsgHeartbeat, Some(peer)) => {
                 peer.on_sent(
@@ -180,14 +190,14 @@ impl Observer {
     pub fn on_snapshot_sent(&mut self, node: &mut Node, id: u64, status: SnapshotStatus) {
         let is_ok = status == SnapshotStatus::Finish;
         let outcome = if is_ok { Outcome::Ok } else { Outcome::Error };
-        self.metrics().snapshot_transfers.at((Direction::Send, outcome)).inc();
+        self.timeline().series().raft.snapshot_transfers.at((Direction::Send, outcome)).inc();
         let Some(peer) = self.peers.iter_mut().find(|peer| peer.id == id) else { return };
         let sent_at = peer.snapshot_sent_at.take();
         if !is_ok {
             return node.failed(id, Rpc::InstallSnapshot, RpcError::Other);
         }
         // The transport reports this, so it is not a response of the peer.
-        let metrics = self.metrics();
+        let metrics = &self.timeline().series().raft;
         metrics.peer(&id.to_string()).requests(Rpc::InstallSnapshot).ok.inc();
         if let Some(sent_at) = sent_at {
             metrics.rpc_duration.at(Rpc::InstallSnapshot).record(sent_at.elapsed_ns());

@@ -1,0 +1,146 @@
+//! The result of a scan: the counts of the rows, and the best examples of each class of trouble.
+
+use super::seat::Group;
+use super::trouble::{Class, Conditions, NodeNumber};
+use std::cmp::Reverse;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// The number of examples of each class.
+const EXAMPLES: usize = 3;
+
+/// Numbers the nodes, so that a scan compares no names.
+#[derive(Default)]
+pub(super) struct Nodes {
+    pub names: Vec<Arc<str>>,
+    numbers: HashMap<Arc<str>, NodeNumber, foldhash::fast::RandomState>,
+}
+
+impl Nodes {
+    pub fn number(&mut self, name: &Arc<str>) -> NodeNumber {
+        if let Some(number) = self.numbers.get(name) {
+            return *number;
+        }
+        let number = self.names.len() as NodeNumber;
+        self.names.push(name.clone());
+        self.numbers.insert(name.clone(), number);
+        number
+    }
+}
+
+/// The numbers of groups that concern one node.
+#[derive(Clone, Copy, Default)]
+pub(super) struct NodeCounts {
+    /// Those in which it is this node, and those in which it is another member.
+    pub own: u32,
+    pub listed: u32,
+    /// Those that it leads and follows, if it is this node.
+    pub led: u32,
+    pub followed: u32,
+    /// See `RaftGroupsMetrics`.
+    pub expected: u32,
+    pub served: u32,
+    pub awaiting: u32,
+}
+
+/// Lower is better: first the higher severity, then the lower hash of the name.
+pub(super) type Rank = (Reverse<u32>, u64);
+
+type Examples = Vec<(Rank, Arc<Group>)>;
+
+#[derive(Default)]
+pub(super) struct Census {
+    /// The number of rows with each combination of conditions. Few combinations occur at once.
+    combinations: Vec<(Conditions, u32)>,
+    pub nodes: Vec<NodeCounts>,
+    /// The number of groups in which this node votes, by their number of voters.
+    pub by_voters: Vec<u32>,
+    pub commit_indexes: f64,
+    classes: Vec<(Class, Examples)>,
+}
+
+#[inline]
+fn at<T: Clone + Default>(counts: &mut Vec<T>, index: usize) -> &mut T {
+    if index >= counts.len() {
+        counts.resize(index + 1, T::default());
+    }
+    &mut counts[index]
+}
+
+#[inline]
+fn entry<K: PartialEq, V: Default>(entries: &mut Vec<(K, V)>, key: K) -> &mut V {
+    let position = entries.iter().position(|(known, _)| *known == key).unwrap_or_else(|| {
+        entries.push((key, V::default()));
+        entries.len() - 1
+    });
+    &mut entries[position].1
+}
+
+impl Census {
+    #[inline]
+    pub fn node(&mut self, node: NodeNumber) -> &mut NodeCounts {
+        at(&mut self.nodes, node as usize)
+    }
+
+    #[inline]
+    pub fn with_voters(&mut self, voters: usize) -> &mut u32 {
+        at(&mut self.by_voters, voters)
+    }
+
+    #[inline]
+    pub fn with_conditions(&mut self, conditions: Conditions) -> &mut u32 {
+        entry(&mut self.combinations, conditions)
+    }
+
+    /// Returns the number of rows whose conditions satisfy `holds`.
+    pub fn count(&self, holds: impl Fn(Conditions) -> bool) -> u32 {
+        self.combinations.iter().filter(|(it, _)| holds(*it)).map(|(_, count)| count).sum()
+    }
+
+    #[inline]
+    pub fn offer(&mut self, class: Class, rank: Rank, group: &Arc<Group>) {
+        let examples = entry(&mut self.classes, class);
+        if examples.get(EXAMPLES - 1).is_none_or(|(last, _)| rank < *last) {
+            let position = examples.partition_point(|(other, _)| *other <= rank);
+            examples.insert(position, (rank, group.clone()));
+            examples.truncate(EXAMPLES);
+        }
+    }
+
+    pub fn add(&mut self, other: &Census) {
+        for (conditions, count) in &other.combinations {
+            *self.with_conditions(*conditions) += count;
+        }
+        for (node, counts) in (0..).zip(&other.nodes) {
+            let sum = self.node(node);
+            sum.own += counts.own;
+            sum.listed += counts.listed;
+            sum.led += counts.led;
+            sum.followed += counts.followed;
+            sum.expected += counts.expected;
+            sum.served += counts.served;
+            sum.awaiting += counts.awaiting;
+        }
+        for (voters, count) in other.by_voters.iter().enumerate() {
+            *self.with_voters(voters) += count;
+        }
+        self.commit_indexes += other.commit_indexes;
+        for (class, examples) in &other.classes {
+            for (rank, group) in examples {
+                self.offer(*class, *rank, group);
+            }
+        }
+    }
+
+    /// Returns all examples, the most urgent first. Each class has its first before any has its second.
+    pub fn examples(&mut self) -> Vec<(Class, Arc<Group>)> {
+        self.classes.sort_by_key(|(class, _)| *class);
+        let mut all = Vec::new();
+        for nth in 0..EXAMPLES {
+            for (class, examples) in &self.classes {
+                all.extend(examples.get(nth).map(|(_, group)| (*class, group.clone())));
+            }
+        }
+        all
+    }
+}

@@ -1,0 +1,61 @@
+//! What the hooks of a group tell its [row](super::groups), because the shared series do not keep it apart.
+//!
+//! Each count is a [`Tally`], so a scan that takes one also sees what came before it, such as an open request.
+
+use super::sampling::{KINDS, Kind};
+use super::tally::Tally;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use tachometer_support::thresholds::Latencies;
+
+/// The kinds whose arrivals are counted.
+pub(crate) const CLIENTS: [Kind; 3] = [Kind::WriteRequest, Kind::ReadRequest, Kind::Read];
+
+/// Of a healthy group, a scan reads only the first cache line.
+#[derive(Debug, Default)]
+#[repr(C, align(64))]
+pub(crate) struct Symptoms {
+    /// Changes that neither the indexes nor the operations show.
+    pub changes: Tally,
+    pub arrivals: [Tally; CLIENTS.len()],
+    /// Rises after any of `late` and `failed`.
+    pub suffered: Tally,
+    /// The bits of the expected latency in seconds. Relaxed: it publishes nothing.
+    latency: AtomicU64,
+    pub late: [Tally; KINDS],
+    pub failed: [Tally; KINDS],
+}
+
+impl Symptoms {
+    pub fn expect(&self, limits: &Latencies) {
+        self.latency.store(limits.request.to_bits(), Relaxed);
+    }
+
+    /// Called once a request of one of the [`CLIENTS`] is open.
+    #[inline]
+    pub fn on_arrived(&self, kind: Kind) {
+        if let Some(position) = CLIENTS.iter().position(|client| *client == kind) {
+            self.arrivals[position].add(1);
+        }
+    }
+
+    /// Counts operations that took `duration_ns`, if that is too long.
+    pub fn on_ended(&self, kind: Kind, duration_ns: u64, count: u64) {
+        let limits = Latencies::expecting(f64::from_bits(self.latency.load(Relaxed)));
+        let limit = match kind {
+            Kind::Batch => return,
+            Kind::Append => limits.append,
+            Kind::Apply => limits.apply,
+            Kind::RoundTrip => limits.round_trip,
+            _ => limits.request,
+        };
+        if duration_ns as f64 > limit * 1e9 {
+            self.late[kind as usize].add(count);
+            self.suffered.add(1);
+        }
+    }
+
+    pub fn on_failed(&self, kind: Kind, count: u64) {
+        self.failed[kind as usize].add(count);
+        self.suffered.add(1);
+    }
+}

@@ -1,0 +1,148 @@
+//! The rows of Raft groups that share their series. The probe keeps them, and the listener reads them.
+
+use crate::sync::Mutex;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+/// The states in which a healthy group can be counted and found.
+pub const STATES: [&str; 5] = ["leading", "serving", "idle", "stopped", "promoted"];
+
+/// The troubles of a replica, the most urgent first.
+pub const TROUBLES: [&str; 15] = [
+    "no_quorum",
+    "failed",
+    "loop_stalled",
+    "log_stalled",
+    "apply_stalled",
+    "commits_stalled",
+    "hanging",
+    "failing",
+    "late",
+    "follower_silent",
+    "log_slow",
+    "apply_slow",
+    "follower_slow",
+    "follower_behind",
+    "flapping",
+];
+
+/// One replica of a group, as it was at the last snapshot.
+#[derive(Clone, Debug, Default)]
+pub struct Row {
+    /// The name of the group.
+    pub group: String,
+    /// The labels of the scope of its table, which tell several nodes in one process apart.
+    pub labels: Vec<(String, String)>,
+    /// The replica's own ID, once it has started.
+    pub node: Option<String>,
+    /// `none`, `leader`, `candidate`, `follower` or `learner`.
+    pub role: &'static str,
+    /// The current term.
+    pub term: u64,
+    /// The ID of the leader that the replica knows.
+    pub leader: Option<String>,
+    /// The index of the last entry in the log.
+    pub last_index: u64,
+    /// The commit index, if it has been reported.
+    pub commit_index: Option<u64>,
+    /// The index of the last applied entry.
+    pub last_applied: u64,
+    /// Its [`TROUBLES`], followed by its [`STATES`].
+    pub conditions: Vec<&'static str>,
+    /// The followers, if the replica leads.
+    pub followers: Vec<Follower>,
+}
+
+/// A leader's view of one follower.
+#[derive(Clone, Debug)]
+pub struct Follower {
+    /// The follower's ID.
+    pub node: String,
+    /// The index of the last entry that it has confirmed, or 0.
+    pub matched_index: u64,
+    /// How long the leader has waited for its response.
+    pub silence: Duration,
+}
+
+/// Selects rows.
+#[derive(Clone, Copy, Debug)]
+pub struct Search<'a> {
+    /// A part of the group's name, which may be empty.
+    pub name: &'a str,
+    /// One of the [`TROUBLES`] or the [`STATES`], or `troubled` for any trouble.
+    pub condition: Option<&'a str>,
+    /// The greatest number of rows to return.
+    pub limit: usize,
+}
+
+/// The result of a [`Search`].
+#[derive(Clone, Debug, Default)]
+pub struct Found {
+    /// The group of exactly that name first, then the others by their most urgent trouble and by name.
+    pub rows: Vec<Row>,
+    /// The number of rows that match, including those beyond the limit.
+    pub matches: usize,
+    /// The number of all rows.
+    pub total: usize,
+}
+
+impl Search<'_> {
+    /// Returns the key by which results are sorted. `trouble` is a position in [`TROUBLES`].
+    pub fn order<'a>(&self, group: &'a str, trouble: Option<usize>) -> impl Ord + use<'a> {
+        // The length puts `orders/9` before `orders/10`.
+        (group != self.name, trouble.unwrap_or(usize::MAX), group.len(), group)
+    }
+}
+
+/// The groups of one node.
+pub trait Table: Send + Sync {
+    /// Adds its counts to `found`, and at least the rows that are among its first `search.limit`.
+    fn find(&self, search: Search<'_>, found: &mut Found);
+}
+
+/// The tables of a registry.
+#[derive(Default)]
+pub struct Directory {
+    tables: Mutex<Vec<Weak<dyn Table>>>,
+    pinned: Mutex<Arc<[String]>>,
+}
+
+impl std::fmt::Debug for Directory {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Directory").finish_non_exhaustive()
+    }
+}
+
+impl Directory {
+    /// Lists `table` for as long as it exists.
+    pub fn add(&self, table: Weak<dyn Table>) {
+        let mut tables = self.tables.lock();
+        tables.retain(|table| table.strong_count() > 0);
+        tables.push(table);
+    }
+
+    /// Searches all tables.
+    pub fn find(&self, search: Search<'_>) -> Found {
+        let tables = Vec::from_iter(self.tables.lock().iter().filter_map(Weak::upgrade));
+        let mut found = Found::default();
+        for table in tables {
+            table.find(search, &mut found);
+        }
+        let trouble = |row: &Row| TROUBLES.iter().position(|name| row.conditions.contains(name));
+        found.rows.sort_by(|a, b| {
+            search.order(&a.group, trouble(a)).cmp(&search.order(&b.group, trouble(b)))
+        });
+        found.rows.truncate(search.limit);
+        found
+    }
+
+    /// Replaces the groups that the configuration pins in every table, present or future.
+    pub fn set_pinned(&self, groups: &[String]) {
+        *self.pinned.lock() = groups.into();
+    }
+
+    /// Returns the groups that the configuration pins.
+    pub fn pinned(&self) -> Arc<[String]> {
+        self.pinned.lock().clone()
+    }
+}
