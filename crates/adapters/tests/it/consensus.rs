@@ -3,6 +3,7 @@
 mod calls;
 mod continuity;
 mod faults;
+mod groups;
 mod omissions;
 mod quiet;
 mod replies;

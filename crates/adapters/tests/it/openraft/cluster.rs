@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer::catalogue::raft::NodeState;
+use tachometer::facade::consensus::Groups;
 use tachometer::facade::openraft::Probe;
 use tachometer::{Engine, Registry};
 use test_support::text_format::{Samples, parse, value};
@@ -23,6 +24,7 @@ pub struct DurableState {
 
 pub struct Cluster {
     engine: Engine,
+    has_groups: bool,
     pub registry: Registry,
     /// The in-memory network that connects the nodes.
     pub switchboard: Switchboard,
@@ -32,10 +34,19 @@ pub struct Cluster {
 
 impl Cluster {
     pub async fn with_three_nodes() -> Cluster {
+        Cluster::new(false).await
+    }
+
+    pub async fn with_three_nodes_in_groups() -> Cluster {
+        Cluster::new(true).await
+    }
+
+    async fn new(has_groups: bool) -> Cluster {
         let registry = Registry::new();
         let (engine, switchboard) = (manual_engine(&registry), Switchboard::default());
         let (durable_states, nodes) = (BTreeMap::new(), BTreeMap::new());
-        let mut cluster = Cluster { engine, registry, switchboard, durable_states, nodes };
+        let mut cluster =
+            Cluster { engine, has_groups, registry, switchboard, durable_states, nodes };
         for id in 1..=3 {
             cluster.start(id).await;
         }
@@ -45,9 +56,12 @@ impl Cluster {
     }
 
     pub async fn start(&mut self, id: u64) {
-        let replica = id.to_string();
-        let labels = [("group", "sums/0"), ("replica", replica.as_str())];
-        let registry = self.registry.scope(labels).expect("labels");
+        let node = self.registry.scope([("replica", id.to_string())]).expect("labels");
+        let registry = if self.has_groups {
+            Groups::register(&node).expect("groups").group("sums/0")
+        } else {
+            node.scope([("group", "sums/0")]).expect("labels")
+        };
         let durable = self.durable_states.entry(id).or_insert_with(|| DurableState {
             probe: Probe::register(&registry, id).expect("a new node"),
             log: Log::default(),

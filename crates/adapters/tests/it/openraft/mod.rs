@@ -7,6 +7,7 @@ mod example;
 mod failure;
 mod flushes;
 mod follow;
+mod groups;
 mod membership;
 #[path = "../../../../../examples/openraft/network.rs"]
 mod network;

@@ -1,0 +1,256 @@
+//! Groups that share their series: their rows, their promotion and their end.
+
+mod totals;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+use tachometer::catalogue::raft::Rpc;
+use tachometer::facade::consensus::{Groups, Node, Probe, Reply, Requests, Role, Writes};
+use tachometer::{Engine, Error, ManualClock, Registry, Value};
+use tachometer_support::sync::locks_taken;
+use test_support::counting::allocations;
+use test_support::random::Random;
+use test_support::{manual_engine_with_clock, run_isolated};
+
+/// Node 1 as the leader of nodes 1 to 3.
+struct Leader {
+    probe: Probe,
+    node: Node,
+    writes: Writes,
+    requests: Requests,
+    index: u64,
+}
+
+impl Leader {
+    fn start(scope: &Registry) -> Leader {
+        let probe = Probe::register(scope).unwrap().always_ticks();
+        let mut node = probe.start(1);
+        node.set_members(&[&[1, 2, 3]], &[]);
+        node.set_role(1, Role::Leader);
+        node.committed(0);
+        Leader { writes: probe.writes(), requests: probe.requests(), probe, node, index: 0 }
+    }
+
+    /// Sends a request to both followers, of which those that are `up` answer.
+    fn send(&mut self, up: &[u64]) {
+        for peer in [2, 3] {
+            let request = self.node.sent(peer, Rpc::AppendEntries, 10);
+            if up.contains(&peer) {
+                self.node.accepted(peer, Some(request), self.index);
+            }
+        }
+    }
+
+    fn beat(&mut self, up: &[u64]) {
+        self.node.tick();
+        self.send(up);
+    }
+
+    fn write(&mut self, reply: Reply) {
+        let (request, write) = (self.requests.start_write(), self.writes.start());
+        self.index += 1;
+        self.node.append_began(self.index..self.index + 1, 10);
+        self.node.append_ended();
+        self.send(&[2, 3]);
+        self.node.committed(self.index);
+        self.node.apply_began(self.index..self.index + 1);
+        self.node.apply_ended(self.index);
+        write.succeeded(self.index);
+        request.reply(reply);
+    }
+}
+
+struct Host {
+    registry: Registry,
+    engine: Engine,
+    clock: ManualClock,
+    groups: Groups,
+    leaders: Vec<Leader>,
+}
+
+impl Host {
+    /// Calls `test` with `count` groups that are named by their numbers, and have been quiet for a while.
+    fn with(count: usize, test: fn(&mut Host)) {
+        run_isolated(|| {
+            let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_000)));
+            let engine = manual_engine_with_clock(&registry, &clock);
+            clock.clone().drive_timers(|| {
+                let groups = Groups::register(&registry).unwrap();
+                let start = |number: usize| Leader::start(&groups.group(number.to_string()));
+                let leaders = (0..count).map(start).collect();
+                let mut host = Host { registry, engine, clock, groups, leaders };
+                host.run(5, |_, leader| leader.beat(&[2, 3]));
+                test(&mut host);
+            });
+        });
+    }
+
+    /// Gives each group five turns a second.
+    fn run(&mut self, seconds: u64, mut turn: impl FnMut(usize, &mut Leader)) {
+        for _ in 0..seconds {
+            for _ in 0..5 {
+                self.clock.advance(Duration::from_millis(200));
+                for (number, leader) in self.leaders.iter_mut().enumerate() {
+                    turn(number, leader);
+                }
+            }
+            self.engine.refresh();
+        }
+    }
+
+    fn count<const N: usize>(&self, conditions: [&str; N]) -> [u64; N] {
+        let snapshot = self.engine.refresh();
+        conditions
+            .map(|it| snapshot.gauge_with("raft_groups", &[("condition", it)]).unwrap() as u64)
+    }
+
+    /// Returns the groups that have any series of their own.
+    fn promoted(&self) -> BTreeSet<String> {
+        self.engine.refresh();
+        let snapshot = self.engine.refresh();
+        let own = snapshot.series().filter(|series| series.label("remainder").is_none());
+        own.filter_map(|series| series.label("group").map(str::to_owned)).collect()
+    }
+}
+
+#[test]
+fn one_stuck_group_is_promoted_during_a_fault_of_all_and_no_series_is_left() {
+    Host::with(200, |host| {
+        let healthy_series = host.engine.refresh().len();
+        assert_eq!(host.count(["all", "serving", "troubled", "promoted"]), [200, 200, 0, 0]);
+        host.run(3, |_, leader| leader.beat(&[2]));
+        assert_eq!(host.count(["follower_silent", "serving", "promoted"]), [200, 200, 3]);
+        assert!(!host.promoted().contains("7"));
+
+        host.leaders[7].node.apply_began(1..2);
+        host.run(4, |_, leader| leader.beat(&[2]));
+        assert_eq!(host.count(["apply_stalled", "serving", "promoted"]), [1, 199, 4]);
+        let labels = [("group", "7"), ("operation", "apply")];
+        let age = host.engine.refresh().gauge_with("raft_operations_oldest_age_seconds", &labels);
+        assert_eq!(age.unwrap().round(), 4.0);
+
+        host.leaders[7].node.apply_ended(1);
+        host.run(62, |_, leader| leader.beat(&[2, 3]));
+        assert_eq!(host.count(["serving", "troubled", "promoted"]), [200, 0, 0]);
+        assert_eq!(host.engine.refresh().len(), healthy_series);
+    });
+}
+
+#[test]
+fn quiet_groups_lose_and_regain_their_quorum_and_their_loop() {
+    Host::with(20, |host| {
+        host.run(10, |_, leader| leader.beat(&[]));
+        assert_eq!(host.count(["no_quorum", "serving", "promoted", "unlisted"]), [20, 0, 3, 17]);
+        host.run(1, |_, leader| leader.beat(&[2, 3]));
+        assert_eq!(host.count(["troubled", "serving"]), [0, 20]);
+
+        host.leaders[0].node.idle();
+        host.run(4, |_, _| ());
+        assert_eq!(host.count(["loop_stalled", "idle", "serving", "troubled"]), [19, 1, 1, 19]);
+        host.run(1, |_, leader| leader.beat(&[2, 3]));
+        assert_eq!(host.count(["troubled", "idle", "serving"]), [0, 0, 20]);
+    });
+}
+
+#[test]
+fn a_client_that_hangs_in_a_quiet_group_is_found() {
+    Host::with(20, |host| {
+        let _request = host.leaders[1].requests.start_read();
+        let _write = host.leaders[2].writes.start();
+        let _read = host.leaders[3].probe.reads().start();
+        host.run(5, |_, leader| leader.beat(&[2, 3]));
+        assert_eq!(Vec::from_iter(host.promoted()), ["1", "2", "3"]);
+        assert_eq!(host.count(["hanging", "commits_stalled"]), [2, 1]);
+    });
+}
+
+#[test]
+fn many_mild_cases_do_not_hide_a_bad_one() {
+    Host::with(200, |host| {
+        let mut random = Random::new(1);
+        let mut turn = |leader: &mut Leader, one_in| {
+            leader.node.tick();
+            leader.write(if random.below(one_in) == 0 { Reply::Failed } else { Reply::Served });
+        };
+        host.run(60, |_, leader| turn(leader, 50));
+        let promoted = host.promoted();
+        let bad = (0..200).find(|number: &usize| !promoted.contains(&number.to_string())).unwrap();
+        host.run(8, |number, leader| turn(leader, if number == bad { 3 } else { 50 }));
+        assert!(host.promoted().contains(&bad.to_string()));
+    });
+}
+
+#[test]
+fn a_promoted_group_has_the_series_of_a_probe_by_itself() {
+    Host::with(1, |host| {
+        host.leaders.push(Leader::start(&host.registry.scope([("group", "alone")]).unwrap()));
+        host.run(3, |_, leader| leader.write(Reply::Served));
+        host.run(3, |_, leader| leader.beat(&[2, 3]));
+        host.groups.pin("0");
+        host.run(2, |_, leader| leader.beat(&[2]));
+        let snapshot = host.engine.refresh();
+        let [pinned, alone] = ["0", "alone"].map(|group| {
+            let mut all = BTreeSet::new();
+            for series in snapshot.series().filter(|it| it.label("group") == Some(group)) {
+                let labels = Vec::from_iter(series.labels.iter().filter(|it| it.0 != "group"));
+                let value = if let Value::Gauge(value) = series.value { value } else { 0.0 };
+                all.insert(format!("{}{labels:?} {value:.2}", series.definition.name));
+            }
+            all
+        });
+        assert!(alone.len() > 140);
+        assert_eq!(Vec::from_iter(pinned.symmetric_difference(&alone)), [""; 0]);
+    });
+}
+
+#[test]
+fn a_row_ends_with_its_probe_or_its_scope_unless_its_node_has_failed() {
+    Host::with(5, |host| {
+        for name in ["0", "1", "2", "4"] {
+            host.groups.pin(name);
+        }
+        assert_eq!(host.promoted().len(), 4);
+        host.leaders[0].probe.unregister();
+        host.groups.group("1").unregister();
+        let _successor = Leader::start(&host.groups.group("2"));
+        host.leaders[2].probe.unregister();
+        drop(host.leaders.pop());
+        let failing = host.leaders.pop();
+        let fail = std::panic::AssertUnwindSafe(move || {
+            let _leader = failing;
+            panic!("the loop fails");
+        });
+        assert!(std::panic::catch_unwind(fail).is_err());
+
+        assert_eq!(host.count(["all", "failed", "serving"]), [2, 1, 1]);
+        assert_eq!(Vec::from_iter(host.promoted()), ["2", "3"]);
+        let snapshot = host.engine.refresh();
+        let gauges = ["raft_failed", "raft_running", "raft_member"];
+        let values = gauges.map(|name| snapshot.gauge_with(name, &[("group", "3")]).unwrap());
+        assert_eq!(values, [1.0, 0.0, 1.0]);
+    });
+}
+
+#[test]
+fn the_probe_reports_an_invalid_name() {
+    let groups = Groups::register(&Registry::new()).unwrap();
+    for name in ["", "(other)"] {
+        assert!(matches!(Probe::register(&groups.group(name)), Err(Error::InvalidName { .. })));
+    }
+    assert!(Probe::register(&groups.group("x".repeat(100_000))).is_err());
+}
+
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "locks are counted only in debug builds")]
+fn a_write_neither_locks_nor_allocates_after_a_handover() {
+    Host::with(1, |host| {
+        host.leaders[0].write(Reply::Served);
+        for change in [Groups::pin, Groups::unpin] {
+            change(&host.groups, "0");
+            host.engine.refresh();
+            let locks = locks_taken();
+            assert_eq!(allocations(|| host.leaders[0].write(Reply::Served)), 0);
+            assert_eq!(locks_taken(), locks);
+        }
+    });
+}
