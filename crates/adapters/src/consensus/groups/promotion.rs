@@ -10,8 +10,8 @@ use crate::consensus::{Instant, now};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_engine::Error;
 use tachometer_engine::diagnostics::{Level, log_message};
+use tachometer_engine::{Error, Gauge};
 
 /// The number of groups that can be promoted besides the pinned ones. `raft_groups` counts the others.
 const MAX_PROMOTED: usize = 48;
@@ -32,6 +32,7 @@ struct Promoted {
     group: Arc<Group>,
     series: Arc<Series>,
     example: Option<Example>,
+    _listing: Gauge,
 }
 
 /// A group's time as an example.
@@ -155,7 +156,8 @@ impl Promotions {
         group.collect();
         group.timeline.hand_over(&series);
         group.collect();
-        let promoted = Promoted { group: group.clone(), series, example: None };
+        let _listing = table.remainder.list(&group.name);
+        let promoted = Promoted { group: group.clone(), series, example: None, _listing };
         self.promoted.insert(group.name.clone(), promoted);
         Ok(())
     }

@@ -72,6 +72,13 @@ impl Remainder {
         })
     }
 
+    /// Tells the rules that the counts include the group `name`, for as long as the result exists.
+    pub fn list(&self, name: &str) -> Gauge {
+        let listing = self.metrics.promoted.member([name]);
+        listing.set(1.0);
+        listing
+    }
+
     /// Sets the gauges. `names` has the name of each node in the `census`.
     pub fn publish(&self, census: &Census, names: &[Arc<str>]) {
         let count = |name, holds: &dyn Fn(Conditions) -> bool| {

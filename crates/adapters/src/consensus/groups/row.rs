@@ -357,7 +357,10 @@ impl Row {
         let Row { known, conditions, .. } = self;
         *census.with_conditions(*conditions) += 1;
         let Some(node) = known.node else { return };
-        let served = u32::from(conditions.has(Condition::Serving));
+        let is_at_rest = conditions.has(Condition::Idle)
+            && known.conditions.has(Condition::Serving)
+            && !conditions.has(Condition::NoQuorum);
+        let served = u32::from(conditions.has(Condition::Serving) || is_at_rest);
         let is_leader = conditions.has(Condition::Leading);
         let own = census.node(node);
         own.own += 1;
