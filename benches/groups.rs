@@ -3,10 +3,11 @@
 //! `cargo bench --bench groups` measures everything. Arguments select one
 //! measurement:
 //!
-//! - `watch GROUPS [BUSY] [idle] [peer|quorum|slow|hung] [one] [requests] [churn] [real]`: the CPU time and
-//!   the memory of monitoring, in health and with that fault in all groups, or in `one`. Only `BUSY` groups
+//! - `watch GROUPS [BUSY] [idle] [peer|quorum|slow|hung] [one] [requests] [churn] [real] [rows] [5s]`: the CPU time,
+//!   the memory and the scrape of monitoring, in health and with that fault in all groups, or in `one`. Only `BUSY` groups
 //!   have writes. The others tick, unless they are `idle`. With `requests`, the groups report the requests of
-//!   their clients. `churn` replaces a group every two seconds, and `real` uses the system's clock.
+//!   their clients. `churn` replaces a group every two seconds, and `real` uses the system's clock. With `rows`, the
+//!   groups share their series through `Groups`. `5s` sets `engine.interval`.
 //! - `memory GROUPS`: the memory of a busy group without a history or rules.
 //! - `dashboard GROUPS SECONDS`: the CPU time of monitoring for one more minute, while Chromium
 //!   shows the dashboard.
@@ -27,7 +28,7 @@ mod host;
 #[path = "groups/watch.rs"]
 mod watch;
 
-use host::{Fault, Host, Load};
+use host::{Fault, Host, Load, Setup};
 use std::error::Error;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -46,7 +47,7 @@ const START_UNIX_TIME: Duration = Duration::from_secs(1_800_000_000);
 /// One group in this many has no quorum.
 const FAULTY_EVERY: usize = 100;
 const USAGE: &str = "usage: groups [watch GROUPS [BUSY] [idle] [peer|quorum|slow|hung] [one] \
-                     [requests] [churn] [real] | dashboard|open GROUPS SECONDS | memory|scrape|worst GROUPS]";
+                     [requests] [churn] [real] [rows] [5s] | dashboard|open GROUPS SECONDS | memory|scrape|worst GROUPS]";
 const SCRAPE_INTERVAL: Duration = Duration::from_secs(15);
 const MIB: f64 = (1 << 20) as f64;
 
@@ -54,8 +55,10 @@ fn main() -> Result {
     let args: Vec<String> = std::env::args().skip(1).filter(|arg| arg != "--bench").collect();
     match &args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         [] => {
-            let measurements: [&[&str]; 9] = [
+            let measurements: [&[&str]; 11] = [
                 &["watch", "1", "real"],
+                &["watch", "1", "real", "5s"],
+                &["watch", "100000", "100", "peer", "requests", "real", "rows"],
                 &["watch", "1000", "slow"],
                 &["watch", "10000", "100", "peer"],
                 &["watch", "10000", "100", "idle", "quorum"],
@@ -112,7 +115,7 @@ impl Node {
         let registry = Registry::new();
         let clock = ManualClock::at(START_UNIX_TIME);
         let mut host = Host::start(
-            &registry,
+            Setup::full_series(&registry),
             Some(clock.clone()),
             std::iter::repeat_n(Load::Busy, group_count),
         )?;

@@ -5,15 +5,17 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 use tachometer::catalogue::raft::Rpc;
 use tachometer::facade::consensus::{
-    Node, PendingRequest, PendingWrite, Probe, Reply, Request, Requests, Role, Writes,
+    Groups, Node, PendingRequest, PendingWrite, Probe, Reply, Request, Requests, Role, Writes,
 };
 use tachometer::{ManualClock, Registry};
 use test_support::random::Random;
 
-const TURNS_PER_SECOND: u64 = 10;
+pub const TURNS_PER_SECOND: u64 = 10;
 const TURN: Duration = Duration::from_millis(1_000 / TURNS_PER_SECOND);
 const CLIENT_TIMEOUT_TURNS: u64 = 5 * TURNS_PER_SECOND;
 const MAX_ENTRIES_IN_FLIGHT: usize = 10;
+/// More groups in a batch would make the appends of the busy ones slow.
+const MAX_BATCH: usize = 2_500;
 const PEERS: [u64; 2] = [2, 3];
 
 /// What a group does after its first second, in which it is busy.
@@ -38,6 +40,21 @@ pub enum Fault {
     Hung,
 }
 
+/// How the groups are registered.
+pub struct Setup {
+    pub registry: Registry,
+    /// Set if they share their series.
+    pub rows: Option<Groups>,
+    /// Whether they report the requests of their clients.
+    pub has_requests: bool,
+}
+
+impl Setup {
+    pub fn full_series(registry: &Registry) -> Setup {
+        Setup { registry: registry.clone(), rows: None, has_requests: false }
+    }
+}
+
 struct Entry {
     index: u64,
     turn: u64,
@@ -56,7 +73,7 @@ pub struct Group {
     load: Load,
     node: Node,
     writes: Writes,
-    probe: Probe,
+    _probe: Probe,
     /// Set if the application reports how it answers its clients.
     handlers: Option<Requests>,
     last_index: u64,
@@ -66,10 +83,17 @@ pub struct Group {
 }
 
 impl Group {
-    fn start(registry: &Registry, number: usize, load: Load) -> Result<Group> {
-        let scope = registry.scope([("group", format!("orders/{number}"))])?;
+    fn start(setup: &Setup, number: usize, load: Load) -> Result<Group> {
+        let name = format!("orders/{number}");
+        let scope = match &setup.rows {
+            Some(rows) => rows.group(name),
+            None => setup.registry.scope([("group", name)])?,
+        };
         let probe = Probe::register(&scope)?.always_ticks();
-        let (node, writes) = (probe.start(1), probe.writes());
+        let (mut node, writes) = (probe.start(1), probe.writes());
+        node.set_members(&[&[1, 2, 3]], &[]);
+        // Its first tick comes only when all groups are registered.
+        node.idle();
         let (fault, last_index, applied, requests, in_flight) = Default::default();
         Ok(Group {
             scope,
@@ -77,8 +101,8 @@ impl Group {
             load,
             node,
             writes,
-            probe,
-            handlers: None,
+            handlers: setup.has_requests.then(|| probe.requests()),
+            _probe: probe,
             last_index,
             applied,
             requests,
@@ -88,7 +112,6 @@ impl Group {
 
     fn send(&mut self, turn: u64) {
         if self.last_index == 0 {
-            self.node.set_members(&[&[1, 2, 3]], &[]);
             self.node.set_role(1, Role::Leader);
             self.node.committed(0);
         }
@@ -148,9 +171,10 @@ impl Group {
 pub struct Host {
     /// Sorted by their load.
     pub groups: Vec<Group>,
-    registry: Registry,
+    setup: Setup,
     clock: Option<ManualClock>,
-    turn: u64,
+    /// The number of turns so far.
+    pub turn: u64,
     random: Random,
 }
 
@@ -164,14 +188,14 @@ fn on_clock<T>(clock: Option<ManualClock>, run: impl FnOnce() -> T) -> T {
 
 impl Host {
     pub fn start(
-        registry: &Registry,
+        setup: Setup,
         clock: Option<ManualClock>,
         loads: impl Iterator<Item = Load>,
     ) -> Result<Host> {
-        let groups = loads.enumerate().map(|(number, load)| Group::start(registry, number, load));
+        let groups = loads.enumerate().map(|(number, load)| Group::start(&setup, number, load));
         let mut groups = on_clock(clock.clone(), || groups.collect::<Result<Vec<_>>>())?;
         groups.sort_by_key(|group| group.load);
-        Ok(Host { groups, registry: registry.clone(), clock, turn: 0, random: Random::new(1) })
+        Ok(Host { groups, setup, clock, turn: 0, random: Random::new(1) })
     }
 
     /// Calls `run` with the timers of the groups, which a snapshot needs too.
@@ -179,32 +203,27 @@ impl Host {
         on_clock(self.clock.clone(), run)
     }
 
-    /// Lets all groups report the requests of their clients.
-    pub fn report_requests(&mut self) {
-        on_clock(self.clock.clone(), || {
-            for group in &mut self.groups {
-                group.handlers = Some(group.probe.requests());
-            }
-        });
-    }
-
     /// Replaces the oldest group, for the `nth` time.
     pub fn replace_group(&mut self, nth: usize) -> Result {
         let count = self.groups.len();
-        let mut new = self.timed(|| Group::start(&self.registry, count + nth, Load::Busy))?;
-        if self.groups[nth % count].handlers.is_some() {
-            new.handlers = Some(self.timed(|| new.probe.requests()));
-        }
+        let new = self.timed(|| Group::start(&self.setup, count + nth, Load::Busy))?;
         let old = std::mem::replace(&mut self.groups[nth % count], new);
         self.timed(move || old.scope.unregister());
         Ok(())
     }
 
+    /// On the system's clock, a second has fewer turns if they overrun.
     pub fn run_one_second(&mut self) {
-        on_clock(self.clock.clone(), || (0..TURNS_PER_SECOND).for_each(|_| self.run_turn()));
+        let began = Instant::now();
+        for _ in 0..TURNS_PER_SECOND {
+            on_clock(self.clock.clone(), || self.run_turn());
+            if self.clock.is_none() && began.elapsed() >= Duration::from_secs(1) {
+                break;
+            }
+        }
     }
 
-    /// Runs the groups in up to four batches, each of which waits 0.2 to 0.8 ms for its disk and its peers.
+    /// Runs the groups in batches, each of which waits 0.2 to 0.8 ms for its disk and its peers.
     fn run_turn(&mut self) {
         let Host { groups, clock, turn, random, .. } = self;
         let count =
@@ -216,7 +235,7 @@ impl Host {
         let (began, mut simulated) = (Instant::now(), Duration::ZERO);
         let wait =
             |span| clock.as_ref().map_or_else(|| std::thread::sleep(span), |it| it.advance(span));
-        for batch in awake.chunks_mut(count.div_ceil(4).max(250)) {
+        for batch in awake.chunks_mut(count.div_ceil(4).clamp(250, MAX_BATCH)) {
             let latency = Duration::from_nanos(200_000 + random.below(600_000));
             batch.iter_mut().for_each(|group| group.send(*turn));
             wait(latency);

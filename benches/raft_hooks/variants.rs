@@ -7,7 +7,7 @@ use raft::{LightReady, Ready};
 use std::collections::VecDeque;
 use std::time::Duration;
 use tachometer::Registry;
-use tachometer::facade::consensus::{PendingWrite, Writes};
+use tachometer::facade::consensus::{Groups, PendingWrite, Writes};
 use tachometer::facade::raft::{Probe, ProbedNode};
 
 pub struct Variant {
@@ -20,10 +20,14 @@ pub struct Variant {
 /// Registers a probe for a node.
 type Register<'a> = &'a dyn Fn(&Raw) -> Probe;
 
+/// The variant that is like `adapter`, but registers its probe through `Groups`.
+const ROWS: &str = "rows";
+
 /// The first is the baseline.
 pub const VARIANTS: &[Variant] = &[
     Variant { name: "plain", has_probe: false, start: |batch, _| start(batch, |node| node) },
     Variant { name: "adapter", has_probe: true, start: start_probed::<NO_CALL> },
+    Variant { name: ROWS, has_probe: true, start: start_probed::<NO_CALL> },
     Variant { name: "marks", has_probe: true, start: start_probed::<MARKS> },
     Variant { name: "waited", has_probe: true, start: start_probed::<WAITED> },
     Variant { name: "writes", has_probe: true, start: start_probed::<WRITES> },
@@ -42,7 +46,11 @@ impl Variant {
         is_sampled: bool,
     ) -> Box<dyn Rounds> {
         (self.start)(batch_append, &|node| {
-            let probe = Probe::register(&crate::scope(registry, self.name, node.raft.id)).unwrap();
+            let mut scope = crate::scope(registry, self.name, node.raft.id);
+            if self.name == ROWS {
+                scope = Groups::register(&scope).unwrap().group("orders/7");
+            }
+            let probe = Probe::register(&scope).unwrap();
             if is_sampled { probe.sampled_timing() } else { probe }
         })
     }
