@@ -1,0 +1,200 @@
+//! One of three processes, each with a replica of every group. Logs are in memory, and messages go over UDP.
+//!
+//! It prints its two addresses. Then it reads a line with those of all nodes, and a line for each fault.
+
+use crate::{BUSY_GROUPS, FAULTY_GROUP, Fault, GROUPS, Result, group_name};
+use protobuf::Message as _;
+use raft::eraftpb::Message;
+use raft::storage::MemStorage;
+use raft::{Config, RawNode, StateRole};
+use std::collections::VecDeque;
+use std::net::{SocketAddr, UdpSocket};
+use std::sync::mpsc::{self, TryRecvError};
+use std::time::{Duration, Instant};
+use tachometer::facade::consensus::{Groups, PendingRequest, Reply, Requests};
+use tachometer::facade::raft::{Probe, ProbedNode};
+use tachometer::{Monitor, Registry};
+
+pub const TICK: Duration = Duration::from_millis(200);
+pub const ELECTION_TICKS: usize = 15;
+const HEARTBEAT_TICKS: usize = 5;
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
+const MAX_DATAGRAM_BYTES: usize = 65_507;
+
+struct Write {
+    index: u64,
+    began: Instant,
+    request: PendingRequest,
+}
+
+struct Replica {
+    node: ProbedNode<MemStorage>,
+    requests: Requests,
+    /// A write that is dropped has failed.
+    waiting: VecDeque<Write>,
+    is_cut_off: bool,
+    is_apply_hung: bool,
+}
+
+impl Replica {
+    fn start(groups: &Groups, group: usize, id: u64) -> Result<Replica> {
+        let config = Config {
+            election_tick: ELECTION_TICKS,
+            heartbeat_tick: HEARTBEAT_TICKS,
+            check_quorum: true,
+            pre_vote: true,
+            ..Config::new(id)
+        };
+        let storage = MemStorage::new_with_conf_state((1..=3, []));
+        let logger = slog::Logger::root(slog::Discard, slog::o!());
+        let probe = Probe::register(&groups.group(group_name(group)))?.always_ticks();
+        let mut node = probe.follow(RawNode::new(&config, storage, &logger)?);
+        // Node 3 leads no busy group, so that cutting it off fails no write.
+        let leaders = if group < BUSY_GROUPS { 2 } else { 3 };
+        if group as u64 % leaders + 1 == id {
+            node.campaign()?;
+        }
+        let (requests, waiting) = (probe.requests(), VecDeque::new());
+        Ok(Replica { node, requests, waiting, is_cut_off: false, is_apply_hung: false })
+    }
+
+    /// Takes a write if it leads.
+    fn write(&mut self) -> Result {
+        self.waiting.retain(|write| write.began.elapsed() < CLIENT_TIMEOUT);
+        if self.node.raft.state != StateRole::Leader {
+            self.waiting.clear();
+            return Ok(());
+        }
+        let request = self.requests.start_write();
+        self.node.propose(Vec::new(), vec![1])?;
+        let index = self.node.raft.raft_log.last_index();
+        self.waiting.push_back(Write { index, began: Instant::now(), request });
+        Ok(())
+    }
+
+    /// Returns the messages to send.
+    fn handle_ready(&mut self) -> Result<Vec<Message>> {
+        let mut messages = Vec::new();
+        while self.node.has_ready() {
+            let mut ready = self.node.ready();
+            messages.extend(ready.take_messages());
+            self.node.store().wl().append(ready.entries())?;
+            messages.extend(ready.take_persisted_messages());
+            messages.extend(self.node.advance_append(ready).take_messages());
+            if !self.is_apply_hung {
+                self.node.advance_apply();
+            }
+        }
+        let applied = self.node.raft.raft_log.applied;
+        let served = self.waiting.partition_point(|write| write.index <= applied);
+        for write in self.waiting.drain(..served) {
+            write.request.reply(Reply::Served);
+        }
+        if self.is_cut_off {
+            messages.clear();
+        }
+        Ok(messages)
+    }
+}
+
+struct Host {
+    replicas: Vec<Replica>,
+    socket: UdpSocket,
+    peers: Vec<SocketAddr>,
+    /// The next datagram for each node. Each message follows its group and its length, as `u16`s.
+    outgoing: [Vec<u8>; 3],
+}
+
+impl Host {
+    fn queue_messages(&mut self, group: usize) -> Result {
+        for message in self.replicas[group].handle_ready()? {
+            let bytes = message.write_to_bytes()?;
+            let datagram = &mut self.outgoing[message.to as usize - 1];
+            datagram.extend(u16::try_from(group)?.to_le_bytes());
+            datagram.extend(u16::try_from(bytes.len())?.to_le_bytes());
+            datagram.extend(bytes);
+        }
+        Ok(())
+    }
+
+    fn send(&mut self) -> Result {
+        for (datagram, peer) in self.outgoing.iter_mut().zip(&self.peers) {
+            if !datagram.is_empty() {
+                self.socket.send_to(datagram, peer)?;
+                datagram.clear();
+            }
+        }
+        Ok(())
+    }
+
+    fn tick(&mut self) -> Result {
+        for group in 0..GROUPS {
+            self.replicas[group].node.tick();
+            if group < BUSY_GROUPS {
+                self.replicas[group].write()?;
+            }
+            self.queue_messages(group)?;
+        }
+        self.send()
+    }
+
+    fn receive(&mut self, mut datagram: &[u8]) -> Result {
+        while let Some((head, rest)) = datagram.split_first_chunk::<4>() {
+            let group = usize::from(u16::from_le_bytes([head[0], head[1]]));
+            let (bytes, rest) = rest.split_at(u16::from_le_bytes([head[2], head[3]]).into());
+            datagram = rest;
+            if !self.replicas[group].is_cut_off {
+                self.replicas[group].node.step(Message::parse_from_bytes(bytes)?)?;
+                self.queue_messages(group)?;
+            }
+        }
+        self.send()
+    }
+
+    fn begin(&mut self, fault: Fault) {
+        match fault {
+            Fault::Quorum => self.replicas[FAULTY_GROUP].is_cut_off = true,
+            Fault::Apply => self.replicas[FAULTY_GROUP].is_apply_hung = true,
+            Fault::CutOff => self.replicas.iter_mut().for_each(|it| it.is_cut_off = true),
+            Fault::Death => std::process::exit(1),
+        }
+    }
+}
+
+/// Runs until its input ends.
+pub fn run(id: u64) -> Result {
+    // Only Prometheus evaluates rules.
+    let (config, shared) = tachometer::config::Config::parse_all("history.enabled = false")?;
+    let monitor = Monitor::builder().config(config, shared).listen("127.0.0.1:0").start()?;
+    let socket = UdpSocket::bind("127.0.0.1:0")?;
+    let listener = monitor.listener().ok_or("there is no listener")?;
+    println!("{} {}", socket.local_addr()?, listener.local_addr());
+    let (sender, lines) = mpsc::channel();
+    std::thread::spawn(move || std::io::stdin().lines().try_for_each(|line| sender.send(line)));
+
+    let mut host =
+        Host { replicas: Vec::new(), socket, peers: Vec::new(), outgoing: Default::default() };
+    for address in lines.recv()??.split(' ') {
+        host.peers.push(address.parse()?);
+    }
+    let groups = Groups::register(Registry::global())?;
+    for group in 0..GROUPS {
+        host.replicas.push(Replica::start(&groups, group, id)?);
+    }
+    let mut buffer = vec![0; MAX_DATAGRAM_BYTES];
+    loop {
+        match lines.try_recv() {
+            Ok(line) => host.begin(Fault::ALL[line?.parse::<usize>()?]),
+            Err(TryRecvError::Empty) => {}
+            Err(TryRecvError::Disconnected) => return Ok(()),
+        }
+        host.tick()?;
+        let ticked = Instant::now();
+        while let Some(left) = TICK.checked_sub(ticked.elapsed()).filter(|left| !left.is_zero()) {
+            host.socket.set_read_timeout(Some(left))?;
+            if let Ok(len) = host.socket.recv(&mut buffer) {
+                host.receive(&buffer[..len])?;
+            }
+        }
+    }
+}
