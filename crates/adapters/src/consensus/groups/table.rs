@@ -15,12 +15,16 @@ use tachometer_engine::adapter::{
 };
 use tachometer_engine::{Error, Registry, WeakRegistry};
 use tachometer_support::rows::{self, Directory, Found, Search};
-use tachometer_support::sync::Mutex;
+use tachometer_support::sync::{Mutex, MutexGuard};
 use tachometer_support::thresholds::Latencies;
 
 /// Each shard has its own lock and its own collector. So a registration waits for only a part of a scan, and a
 /// long scan is not taken for a blocked callback.
 const SHARDS: usize = 16;
+
+/// The number of successive rows that go to one shard. Their probes are neighbours in memory, which shortens the
+/// time that a scan waits for the page tables.
+const RUN_OF_ROWS: usize = 256;
 
 /// The number of rows by which each of the two steps of prefetching runs ahead of the next.
 const PREFETCH_DISTANCE: usize = 3;
@@ -34,6 +38,8 @@ pub(super) struct Table {
     latency: Arc<Latency>,
     nodes: Mutex<Nodes>,
     shards: [Mutex<Shard>; SHARDS],
+    /// Locked after a shard. An entry changes only while its shard is locked.
+    index: Mutex<Index>,
     /// Locked before a shard.
     promotions: Mutex<Promotions>,
 }
@@ -41,20 +47,15 @@ pub(super) struct Table {
 #[derive(Default)]
 struct Shard {
     rows: Vec<Row>,
-    positions: HashMap<Arc<str>, usize>,
     census: Census,
     scanned_at: Instant,
 }
 
-impl Shard {
-    fn remove(&mut self, position: usize) -> Arc<Group> {
-        let removed = self.rows.swap_remove(position).group;
-        self.positions.remove(&removed.name);
-        if let Some(moved) = self.rows.get(position) {
-            self.positions.insert(moved.group.name.clone(), position);
-        }
-        removed
-    }
+#[derive(Default)]
+struct Index {
+    /// The shard of each row, and its position there.
+    places: HashMap<Arc<str>, (usize, usize)>,
+    insertions: usize,
 }
 
 /// Nodes of different releases must agree on this.
@@ -77,6 +78,7 @@ impl Table {
             latency: Latency::shared(registry),
             nodes: Mutex::default(),
             shards: Default::default(),
+            index: Mutex::default(),
             promotions: Mutex::default(),
         });
         for shard in 0..SHARDS {
@@ -88,8 +90,27 @@ impl Table {
         Ok(table)
     }
 
-    fn shard_of(&self, name: &str) -> &Mutex<Shard> {
-        &self.shards[hash(name) as usize % SHARDS]
+    /// Locks the shard of the row `name`, and returns the row's position.
+    fn locate(&self, name: &str) -> Option<(MutexGuard<'_, Shard>, usize)> {
+        loop {
+            let (expected, _) = *self.index.lock().places.get(name)?;
+            let locked = self.shards[expected].lock();
+            let (shard, position) = *self.index.lock().places.get(name)?;
+            if shard == expected {
+                return Some((locked, position));
+            }
+        }
+    }
+
+    fn remove_at(&self, shard: &mut Shard, position: usize) -> Arc<Group> {
+        let removed = shard.rows.swap_remove(position).group;
+        let places = &mut self.index.lock().places;
+        if let Some(place) = places.remove(&removed.name)
+            && let Some(moved) = shard.rows.get(position)
+        {
+            places.insert(moved.group.name.clone(), place);
+        }
+        removed
     }
 
     fn limits(&self) -> Latencies {
@@ -99,24 +120,34 @@ impl Table {
     /// Adds a row, in place of any with the same name.
     pub fn insert(&self, group: &Arc<Group>) {
         group.timeline.sampling.expect(&self.limits());
-        let shard = &mut *self.shard_of(&group.name).lock();
-        if let Some(&position) = shard.positions.get(&group.name) {
-            shard.remove(position).collect();
+        while !self.insert_if_new(group) {
+            if let Some(replaced) = self.remove(&group.name, |_| true) {
+                replaced.collect();
+            }
         }
-        shard.positions.insert(group.name.clone(), shard.rows.len());
-        shard.rows.push(Row::new(group, hash(&group.name)));
+    }
+
+    fn insert_if_new(&self, group: &Arc<Group>) -> bool {
+        let shard = self.index.lock().insertions / RUN_OF_ROWS % SHARDS;
+        let rows = &mut self.shards[shard].lock().rows;
+        let mut index = self.index.lock();
+        if index.places.contains_key(&group.name) {
+            return false;
+        }
+        index.insertions = index.insertions.wrapping_add(1);
+        index.places.insert(group.name.clone(), (shard, rows.len()));
+        rows.push(Row::new(group, hash(&group.name)));
+        true
     }
 
     /// Removes the row `name` if it `is_meant`.
     pub fn remove(&self, name: &str, is_meant: impl Fn(&Arc<Group>) -> bool) -> Option<Arc<Group>> {
-        let mut shard = self.shard_of(name).lock();
-        let position = *shard.positions.get(name)?;
-        is_meant(&shard.rows[position].group).then(|| shard.remove(position))
+        let (mut shard, position) = self.locate(name)?;
+        is_meant(&shard.rows[position].group).then(|| self.remove_at(&mut shard, position))
     }
 
     fn with_row<T>(&self, name: &str, visit: impl FnOnce(&mut Row) -> T) -> Option<T> {
-        let mut shard = self.shard_of(name).lock();
-        let position = *shard.positions.get(name)?;
+        let (mut shard, position) = self.locate(name)?;
         Some(visit(&mut shard.rows[position]))
     }
 
@@ -153,7 +184,7 @@ impl Table {
             if shard.rows[position].scan(&mut scan) {
                 position += 1;
             } else {
-                shard.remove(position);
+                self.remove_at(shard, position);
             }
         }
         shard.census = scan.census;
@@ -189,12 +220,12 @@ impl rows::Table for Table {
         for shard in &self.shards {
             let shard = shard.lock();
             let mut matches = Vec::new();
-            for (name, position) in &shard.positions {
-                let row = &shard.rows[*position];
+            for (position, row) in shard.rows.iter().enumerate() {
+                let name = &row.group.name;
                 if wanted.is_none_or(|wanted| row.conditions.has_any(wanted))
                     && name.contains(search.name)
                 {
-                    matches.push((search.order(name, row.conditions.worst()), *position));
+                    matches.push((search.order(name, row.conditions.worst()), position));
                 }
             }
             found.total += shard.rows.len();
