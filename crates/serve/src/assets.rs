@@ -76,6 +76,7 @@ const FILES: &[File] = if cfg!(not(feature = "page")) {
         "plan.js" is SCRIPT,
         "promql.js" is SCRIPT,
         "range.js" is SCRIPT,
+        "rows.js" is SCRIPT,
         "slowest.js" is SCRIPT,
         "split.js" is SCRIPT,
         "state.js" is SCRIPT,

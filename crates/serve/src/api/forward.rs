@@ -61,7 +61,7 @@ fn validate(call: &ApiCall, form: &Form) -> Result<Option<Forwarding>, ApiError>
             return Ok(None);
         }
         // A Prometheus server has no such endpoints.
-        Slowest | Custom => return Ok(None),
+        Slowest | Groups | Custom => return Ok(None),
     };
     Ok(Some(forwarding))
 }

@@ -4,6 +4,7 @@ import { ask } from "./api.js";
 import { addBand } from "./bands.js";
 import { make } from "./dom.js";
 import { counted } from "./format.js";
+import { sharesSeries } from "./rows.js";
 import { change, state } from "./state.js";
 import { companions } from "./timeline.js";
 
@@ -85,6 +86,8 @@ export function groups({ bundles, metadata, names }) {
   const isCharted = hasData(names);
   // A validator records its loop and its disk in the Raft bundles, but has no Raft peers.
   const hasOnlyValidators = names.includes("hotstuff_own_state") && !names.includes("raft_follower_lag_seconds");
+  // Until a group is promoted, there are no roles to show.
+  const hasOnlyRows = sharesSeries({ names }) && !names.includes("raft_current_term");
   for (const bundle of bundles) {
     const isMinor = hasOnlyValidators && bundle.prefix === "raft_";
     const extra = companions(bundle);
@@ -94,7 +97,7 @@ export function groups({ bundles, metadata, names }) {
       panels: panels.map((panel) => {
         declared.add(panel.metric);
         // A source such as etcd has only some of a bundle's metrics. The other panels stay in their collapsed sections.
-        const headline = panel.headline && !isMinor && isCharted(panel);
+        const headline = panel.headline && !isMinor && isCharted(panel) && !(hasOnlyRows && panel.metric === "raft_node_state");
         return { ...panel, headline, bundle: bundle.title, companions: panel.kind === "timeline" && headline ? extra : undefined };
       }),
     }));

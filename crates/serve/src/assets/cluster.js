@@ -26,8 +26,9 @@ const HEADINGS = [
 /**
  * The panel of the cluster's total throughput.
  * @param {string} prefix The prefix of the Raft bundle's metrics.
+ * @param {boolean} hasRows Whether groups share their series, in which the entries of several replicas cannot be told apart.
  */
-export function throughput(prefix) {
+export function throughput(prefix, hasRows) {
   /** @param {string} matcher */
   const writes = (matcher) => `sum(rate(${prefix}proposals_total{${matcher}}[$window]))`;
   const committed = `${prefix}entries_committed_total`;
@@ -41,7 +42,7 @@ export function throughput(prefix) {
       { expression: writes('result!="ok"'), legend: "failed writes" },
       // Every node of a group commits the same entries, but a follower that catches up does so faster. Only a leader has
       // replicas in sync.
-      { expression: `sum(${entries(` and ${prefix}isr_size > 0`)} or ${entries("")})`, legend: "entries" },
+      ...hasRows ? [] : [{ expression: `sum(${entries(` and ${prefix}isr_size > 0`)} or ${entries("")})`, legend: "entries" }],
     ],
   };
 }

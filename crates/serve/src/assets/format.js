@@ -88,6 +88,8 @@ export function lasting(span) {
 /** The labels in which series differ: the others say nothing. */
 export function telling(all) {
   const names = new Set(all.flatMap((labels) => Object.keys(labels)));
+  // `group="(other)"` says the same.
+  if (all.every(({ remainder, group }) => !remainder || (remainder === "true" && group === "(other)"))) names.delete("remainder");
   return [...names].filter((name) => new Set(all.map((labels) => labels[name])).size > 1).sort();
 }
 

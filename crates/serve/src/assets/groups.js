@@ -55,7 +55,8 @@ async function submit() {
   const candidates = [found.filter((name) => name === text), found.filter((name) => name.endsWith(`/${text}`)), found];
   const [group] = candidates.find((all) => all.length === 1) ?? [];
   if (group !== undefined) { showGroup(group); return; }
-  input.setCustomValidity(found.length ? `${found.length} groups match. Type more of the name.` : `No group matches "${text}".`);
+  const none = names.includes("(other)") ? `No group with charts of its own matches "${text}".` : `No group matches "${text}".`;
+  input.setCustomValidity(found.length ? `${found.length} groups match. Type more of the name.` : none);
   input.reportValidity();
 }
 

@@ -56,8 +56,11 @@ export function factsQuery(prefix, hasMedian) {
     running: `max by (${process}) (${prefix}running)`,
     failed: `max by (${process}) (${prefix}failed)`,
     // A node that is starting or has stopped reports that no node has a role, which says nothing about the others.
-    roles: `count_values by (${process}, ${node}) ("role", ${prefix}node_state unless `
+    roles: `count_values by (${process}, ${node}) ("role", ${prefix}node_state{remainder=""} unless `
       + `(${prefix}node_state == 0 and ignoring (${node}) ${prefix}current_leader < 0))`,
+    // A remainder names the nodes of its groups, but not their roles.
+    listed: `count by (${process}, ${node}) (${prefix}node_state{remainder!=""})`,
+    rows: `sum by (${process}, condition) (${prefix}groups{remainder!="",condition=~"all|loop_stalled|stopped"})`,
     // An export of only the worst groups has the roles of those groups, but counts the leaders of all.
     leads: `sum by (${process}, ${node}) (${prefix}leader_partitions)`,
     leading: `count by (${process}) (${leading})`,
@@ -139,13 +142,17 @@ export function membersOf(result) {
     const leads = [...own("leads").filter(({ labels }) => labels.node === id), ...roles.filter((fact) => roleOf(fact) === "leader")];
     let state = stateOfRoles(roles);
     if (ids.has(processOf(running)) && roles.every((fact) => roleOf(fact) === "none")) state = { state: "not a member", tone: "" };
+    // The few groups that have their own series do not speak for the others.
+    if (own("listed").length) state = { state: "running", tone: "good" };
+    /** The number of its rows in a condition. @param {string} condition */
+    const rows = (condition) => highest(own("rows").filter(({ labels }) => labels.condition === condition));
     const claimed = highest(id ? leads : own("leading")) ?? 0;
     const deposed = Math.min(highest(own("deposed")) ?? 0, claimed);
     if (deposed && deposed === claimed && state.state === "leader") state = { state: "former leader", tone: "warning" };
-    const stalled = highest(own("stalled"));
+    const stalled = rows("loop_stalled") || highest(own("stalled"));
     if (stalled) state = { ...state, tone: "warning", note: `stuck in ${stalled.toLocaleString("en")} of its groups` };
-    if (stalled && stalled === highest(own("groups"))) state = { state: "stuck", tone: "critical" };
-    if (running.value === 0) state = { state: "stopped", tone: "critical" };
+    if (stalled && stalled === (rows("all") ?? highest(own("groups")))) state = { state: "stuck", tone: "critical" };
+    if (running.value === 0 || (rows("stopped") && rows("stopped") === rows("all"))) state = { state: "stopped", tone: "critical" };
     if (highest(own("failed"))) state = { state: "failed", tone: "critical" };
     return {
       cluster: clusterOf(running), id, instance: running.labels.instance ?? "", ...state,
@@ -179,12 +186,19 @@ export function membersOf(result) {
   }
 
   // A node that only its peers report on. It could be any node whose ID is unknown, so it gets no row beside such a node.
-  for (const fact of members.every(({ id }) => id) ? all("roles") : []) {
+  for (const fact of members.every(({ id }) => id) ? [...all("roles"), ...all("listed")] : []) {
     if (members.some(matches(fact, fact.labels.node))) continue;
     /** @type {Member} */
     const member = { cluster: clusterOf(fact), id: fact.labels.node, instance: "", state: "unreachable", tone: "critical" };
     const roles = about("roles", "node", member);
     member.leads = highest([...about("leads", "node", member), ...roles.filter((one) => roleOf(one) === "leader")]) ?? 0;
+    if (about("listed", "node", member).length) {
+      // Rows count only the groups that their own node leads.
+      if (all("rows").length) member.leads = undefined;
+      const state = silences(member).length ? "silent in some groups" : "member";
+      members.push({ ...member, state, tone: silences(member).length ? "warning" : "" });
+      continue;
+    }
     // Only a leader hears from its followers, so the role is all that is known.
     members.push(silences(member).length ? member : { ...member, ...stateOfRoles(roles), tone: "" });
   }

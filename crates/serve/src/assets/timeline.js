@@ -29,8 +29,8 @@ const DARK = new Set(["role-leader", "good", "warn", "bad"]);
 const NUMBERS = /(^|_)(term|view|epoch|round)$/;
 const CHANGES = /(^|_)(leader_changes|view_changes|view_timeouts|elections)_total$/;
 
-/** A target with one lane for all replicas of a group. */
-const ofGroup = ({ title, metric }) => ({ title, expression: `max without (${labelRoles.places.join(", ")}, node, validator) (${metric})` });
+/** A target with one lane for all replicas of a group. A remainder is no group. */
+const ofGroup = ({ title, metric }) => ({ title, expression: `max without (${labelRoles.places.join(", ")}, node, validator) (${metric}{remainder=""})` });
 
 /** What of a bundle belongs onto a timeline beside its states: expressions of numbers that rise, and of counters of changes. */
 export function companions(bundle) {

@@ -11,6 +11,7 @@ mod fleet;
 mod groups;
 mod history;
 mod layout;
+mod rows;
 mod sentences;
 mod service;
 mod slowest;
