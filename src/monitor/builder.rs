@@ -12,6 +12,7 @@ use tachometer_alerting::health::HealthBuilder;
 use tachometer_alerting::notify::Handler;
 use tachometer_alerting::rules::{RuleFile, RuleObserver};
 use tachometer_config::{Config, SharedConfig};
+use tachometer_engine::adapter::group_directory;
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{ManualClock, Peaks, Registry, Worst};
 use tachometer_support::sync::Mutex;
@@ -258,6 +259,7 @@ impl MonitorBuilder {
         }
 
         let engine = engine.start().map_err(in_section("engine"))?;
+        group_directory(&self.registry).set_pinned(&shared.pinned_groups);
         let health =
             (self.health)(config.health.builder()).start(&engine).map_err(in_section("health"))?;
         #[cfg(feature = "source")]

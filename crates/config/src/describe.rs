@@ -196,6 +196,9 @@ impl SharedConfig {
         for (label, metrics) in &scrape.sum_over {
             lines.push(format!("scrape: {} summed over {label}", metrics.join(", ")));
         }
+        if !self.pinned_groups.is_empty() {
+            lines.push(format!("groups: pins {:?}", self.pinned_groups));
+        }
         if let WorstConfig { label: Some(label), count, .. } = worst {
             lines.push(format!("worst: exports the worst {count} by {label}, and a remainder"));
         }

@@ -41,6 +41,7 @@
 //! | `[health]` | Which states count as unhealthy or not ready | `HealthConfig::builder` (feature `health`) |
 //! | `[sources.NAME]` | External sources to poll | `Config::sources` (feature `source`) |
 //! | `[canary.NAME]` | Requests that are made as a client would | Only a `Monitor` (feature `start`) |
+//! | `[groups]` | The Raft groups that always have their own series | Only a `Monitor` (feature `start`) |
 //! | `[push]`, `[targets.NAME]` | Push targets | `Config::pusher` (feature `push`) |
 //!
 //! [`Config::load_all`] loads all sections from a file, and [`Config::parse_all`] from a string.
@@ -79,6 +80,7 @@ mod engine;
 mod error;
 mod files;
 mod filter;
+mod groups;
 mod health;
 mod history;
 mod listener;
@@ -137,7 +139,7 @@ pub const EXAMPLE: &str = include_str!("example.toml");
 
 /// The operator's settings, with a field for most sections of the configuration file.
 ///
-/// `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]`, `[peaks]`, `[canary]` and
+/// `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]`, `[peaks]`, `[groups]`, `[canary]` and
 /// some keys of `[rules]` are in [`SharedConfig`] instead, because adding fields to this struct
 /// would break programs that build it with a struct literal.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -193,6 +195,8 @@ settings! {
         pub worst: WorstConfig,
         /// Recent extremes, which show a spike between two scrapes.
         pub peaks: PeaksConfig,
+        /// Raft groups that share their series through `consensus::Groups` (feature `start`).
+        pub groups: groups::GroupsConfig,
         /// The HTTP listener (feature `http`).
         pub listener: ListenerConfig,
         /// Rules that the process evaluates itself (features `history` and `rules`).
@@ -229,6 +233,7 @@ impl Schema {
             label_roles: std::mem::take(&mut self.rules.label_roles),
             keep_built_in: self.rules.keep_built_in,
             expected_latency: self.rules.expected_latency,
+            pinned_groups: self.groups.pinned,
             canaries: self.canary,
         };
 

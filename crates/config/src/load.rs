@@ -26,7 +26,7 @@ impl Config {
     /// Parses and validates a TOML configuration.
     ///
     /// A `Config` cannot hold `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]`,
-    /// `[peaks]` or some keys of `[rules]`, so this discards those settings, and logs a warning
+    /// `[peaks]`, `[groups]` or some keys of `[rules]`, so this discards those settings, and logs a warning
     /// if `text` changes one of them.
     ///
     /// # Errors
@@ -232,6 +232,7 @@ fn parse(
         .check_sections(Inputs::Skip)
         .and_then(|()| shared.scrape.filter().check(&["scrape"]))
         .and_then(|()| shared.check_rules())
+        .and_then(|()| shared.check_groups())
         .and_then(|()| shared.check_canaries(Inputs::Skip));
     result.map_err(|error| attribute_error(error, &overrides, text))?;
     super::lost_keys::note_loaded(&config);

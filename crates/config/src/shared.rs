@@ -46,6 +46,8 @@ pub struct SharedConfig {
     pub expected_latency: Option<Span>,
     /// `[rules.label_roles]`: whether a label separates clusters (`cluster`) or the nodes of one (`node`).
     pub label_roles: BTreeMap<String, String>,
+    /// `groups.pinned`: the Raft groups that a `Monitor` pins in every `Groups` of its registry.
+    pub pinned_groups: Vec<String>,
     /// `[canary.NAME]`, which a `Monitor` starts.
     pub(super) canaries: BTreeMap<String, CanaryConfig>,
 }
@@ -108,7 +110,16 @@ impl SharedConfig {
         self.peaks.check().map_err(in_section("peaks"))?;
         checked_labels(self.external_labels.clone().into_iter().collect(), Kind::Gauge)
             .map_err(|error| KeyError::from_error(&["rules", "external_labels"], error))?;
+        self.check_groups()?;
         self.check_rules()
+    }
+
+    pub(super) fn check_groups(&self) -> Result<(), KeyError> {
+        if self.pinned_groups.iter().any(|name| name.is_empty() || name == "(other)") {
+            let reason = r#"no group is called "" or "(other)"; expected names like "orders/7""#;
+            return Err(KeyError::at(&["groups", "pinned"], reason));
+        }
+        Ok(())
     }
 
     pub(super) fn check_rules(&self) -> Result<(), KeyError> {
@@ -143,6 +154,9 @@ pub(super) fn discard_shared((config, shared): (Config, SharedConfig)) -> Config
         ("expected_latency", shared.expected_latency.is_some()),
     ] {
         keys.extend(is_set.then(|| format!("`rules.{key}`")));
+    }
+    if !shared.pinned_groups.is_empty() {
+        keys.push("`groups.pinned`".to_owned());
     }
     keys.extend(shared.canaries.keys().map(|name| format!("`canary.{name}`")));
     if !keys.is_empty() {

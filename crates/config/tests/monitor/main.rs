@@ -7,6 +7,7 @@
 mod alerts;
 mod built_in;
 mod canary;
+mod groups;
 mod identity;
 mod lifetime;
 mod reload;
