@@ -176,6 +176,11 @@ pub struct RaftArgs {
     #[arg(value_parser = clap::value_parser!(u64).range(1..=groups::MAX_GROUPS), allow_negative_numbers = true)]
     pub groups: u64,
 
+    /// Let the groups of a node share their series. Only pinned groups and a few troubled ones have
+    /// their own.
+    #[arg(long, conflicts_with_all = ["no_metrics", "compare", "overhead"])]
+    pub shared_series: bool,
+
     /// Where the nodes store the Raft log.
     #[arg(long, value_enum, default_value = "disk")]
     pub log: LogKind,

@@ -73,6 +73,9 @@ impl Flags for RaftArgs {
         if self.groups > 1 {
             text = format!("{} groups, {text}", format_integer(self.groups));
         }
+        if self.shared_series {
+            text += ", shared series";
+        }
         if self.sampled_timing {
             text += ", sampled timing";
         }
@@ -100,7 +103,7 @@ impl System for Cluster {
         metrics: Option<&Registry>,
         sample_every: NonZeroU32,
     ) -> anyhow::Result<Self> {
-        Cluster::start(config(args, metrics, sample_every)).await
+        Cluster::start(config(args, metrics, sample_every)?).await
     }
 
     fn sampled_latencies(sample_every: NonZeroU32) -> Vec<SampledLatency> {
@@ -158,7 +161,7 @@ impl System for Groups {
         metrics: Option<&Registry>,
         sample_every: NonZeroU32,
     ) -> anyhow::Result<Self> {
-        Groups::start(config(args, metrics, sample_every), args.groups).await
+        Groups::start(config(args, metrics, sample_every)?, args.groups).await
     }
 
     fn sampled_latencies(sample_every: NonZeroU32) -> Vec<SampledLatency> {
@@ -199,8 +202,12 @@ impl System for Groups {
     }
 }
 
-fn config(args: &RaftArgs, metrics: Option<&Registry>, sample_every: NonZeroU32) -> ClusterConfig {
-    ClusterConfig {
+fn config(
+    args: &RaftArgs,
+    metrics: Option<&Registry>,
+    sample_every: NonZeroU32,
+) -> anyhow::Result<ClusterConfig> {
+    let mut config = ClusterConfig {
         metrics: metrics.cloned(),
         parent_folder: args.folder.clone(),
         sample_every,
@@ -209,7 +216,11 @@ fn config(args: &RaftArgs, metrics: Option<&Registry>, sample_every: NonZeroU32)
             .then(|| commands_per_stamp(args.run.clients, args.run.rate)),
         follower_delay: args.slow_follower,
         ..ClusterConfig::new(args.log)
+    };
+    if args.shared_series {
+        config.share_series()?;
     }
+    Ok(config)
 }
 
 /// Starts the faults that the flags request.

@@ -8,6 +8,8 @@ use tacho::raft::groups::Groups;
 use tacho::raft::nodes::Nodes;
 use tacho::timeline::Timeline;
 use tachometer::{Engine, ManualClock, Registry, Snapshot};
+use tachometer_engine::adapter::group_directory;
+use tachometer_support::rows::Search;
 
 use crate::common::command::{has_in_order, output_until, tacho};
 
@@ -56,4 +58,38 @@ fn a_run_with_groups_creates_and_removes_some_and_leaves_no_files() {
     assert!(output.status.success(), "{err}");
     assert!(out.contains("4 clients, 4 groups, log on disk"), "{out}");
     assert_eq!(std::fs::read_dir(folder.path()).expect("the folder exists").count(), 0);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn with_shared_series_a_replaced_group_leaves_no_rows_and_its_writes_stay_counted() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_800_000_000)));
+    let engine = Engine::builder().registry(&registry).manual(&clock).start().expect("an engine");
+    let directory = group_directory(&registry);
+    let mut config =
+        ClusterConfig { metrics: Some(registry), ..ClusterConfig::new(LogKind::Memory) };
+    config.share_series().expect("the shared series");
+    let groups = Groups::start(config, 3).await.expect("the groups start");
+    for group in groups.active_groups().all() {
+        group.client().put(1, [7; 16]).await.expect("the group commits");
+    }
+    groups.replace_one(&Timeline::begin()).await.expect("a group is replaced");
+
+    let snapshot = engine.refresh();
+    let writes = [("group", "(other)"), ("result", "ok")];
+    assert_eq!(snapshot.counter_with("raft_proposals_total", &writes).expect("writes"), 3);
+    assert_eq!(snapshot.histogram("tacho_write_duration_seconds").expect("writes").count(), 3);
+    let found = directory.find(Search { name: "", condition: None, limit: 100 });
+    let names = Vec::from_iter(found.rows.iter().map(|row| row.group.as_str()));
+    assert_eq!(names, [["demo/0"; 3], ["demo/2"; 3], ["demo/3"; 3]].concat());
+    groups.shutdown().await.expect("the groups stop");
+}
+
+#[test]
+fn a_run_with_shared_series_has_a_summary() {
+    let mut command =
+        tacho("raft --groups 4 --shared-series --log memory --rate 200 --for 2m --listen off");
+    let (output, out, err) = output_until(&mut command, |err| err.contains("demo/1 was removed"));
+    assert!(output.status.success(), "{err}");
+    let parts = ["4 groups, log in memory, shared series", "client write", "proposal to commit"];
+    assert!(has_in_order(&out, &parts), "{out}");
 }

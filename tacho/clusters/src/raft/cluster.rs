@@ -62,15 +62,7 @@ impl Cluster {
                 Some(folder) => Storage::Disk { folder: node_folder(folder.path(), id) },
                 None => Storage::in_memory(),
             };
-            let probe = match &config.metrics {
-                Some(registry) if config.sampled_timing.is_some() => {
-                    NodeProbe::register_sampled(registry, &config.group_name(), id)
-                }
-                Some(registry) => {
-                    NodeProbe::register(registry, &config.group_name(), id, config.sample_every)
-                }
-                None => Ok(NodeProbe::off()),
-            };
+            let probe = NodeProbe::configured(&config, id);
             let probe = probe.context("the nodes' metrics cannot be registered")?;
             let probe = if config.reports_requests { probe.with_requests() } else { probe };
             slots.insert(id, Slot { storage, probe, node: None });

@@ -1,5 +1,6 @@
 //! The configuration of a cluster, and the limits on its size.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
@@ -8,7 +9,10 @@ use std::time::Duration;
 
 use openraft::SnapshotPolicy;
 use tachometer::Registry;
+use tachometer::facade::consensus::Groups;
 use tachometer::limits::DEFAULT_SAMPLE_EVERY;
+
+use super::types::NodeId;
 
 /// The number of nodes. Their IDs start at 1.
 pub const NODES: u64 = 3;
@@ -72,6 +76,8 @@ pub struct ClusterConfig {
     pub parent_folder: Option<PathBuf>,
     /// The registry for the nodes' metrics. With `None`, nothing is recorded and no clock is read.
     pub metrics: Option<Registry>,
+    /// What the groups of each node share. It is empty if each group has its own series.
+    pub shared_series: BTreeMap<NodeId, Groups>,
     /// Whether the metrics include how clients are answered.
     pub reports_requests: bool,
     /// One in this many commands is timed from its proposal to its commit.
@@ -93,6 +99,7 @@ impl ClusterConfig {
             log,
             parent_folder: None,
             metrics: Some(Registry::new()),
+            shared_series: BTreeMap::new(),
             reports_requests: true,
             sample_every: DEFAULT_SAMPLE_EVERY,
             sampled_timing: None,
@@ -100,6 +107,16 @@ impl ClusterConfig {
             snapshot_after_bytes: SNAPSHOT_AFTER_BYTES,
             follower_delay: None,
         }
+    }
+
+    /// Lets the groups that start with this configuration, or a clone, share the series of each node.
+    pub fn share_series(&mut self) -> Result<(), tachometer::Error> {
+        let Some(registry) = &self.metrics else { return Ok(()) };
+        for node in 1..=NODES {
+            let scope = registry.scope([("replica", node.to_string())])?;
+            self.shared_series.insert(node, Groups::register(&scope)?);
+        }
+        Ok(())
     }
 
     /// The value of the `group` label.

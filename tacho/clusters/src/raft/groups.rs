@@ -104,15 +104,16 @@ impl Groups {
             (2..=MAX_GROUPS).contains(&count),
             "there must be 2 to {MAX_GROUPS} groups"
         );
+        let shares_series = !config.shared_series.is_empty();
         anyhow::ensure!(
-            config.metrics.is_none() || count <= MAX_GROUPS_WITH_METRICS,
+            config.metrics.is_none() || shares_series || count <= MAX_GROUPS_WITH_METRICS,
             "{count} groups need {} histograms for their {NODES} replicas each, but a process has \
-             room for {}; use at most {MAX_GROUPS_WITH_METRICS} groups, or --no-metrics",
+             room for {}; without --shared-series, use at most {MAX_GROUPS_WITH_METRICS} groups, or --no-metrics",
             count * NODES * HISTOGRAMS_PER_NODE,
             MAX_HISTOGRAMS as u64 - SPARE_HISTOGRAMS
         );
 
-        config.reports_requests &= count <= MAX_GROUPS_WITH_REQUESTS;
+        config.reports_requests &= shares_series || count <= MAX_GROUPS_WITH_REQUESTS;
         let slowdown = u32::try_from(count)?.div_ceil(GROUPS_PER_HEARTBEAT);
         config.heartbeat = (config.heartbeat * slowdown).min(MAX_HEARTBEAT);
         config.snapshot_after_entries =

@@ -16,13 +16,14 @@ use std::num::NonZeroU32;
 
 use openraft::AnyError;
 use openraft::error::Unreachable;
-use tachometer::facade::consensus::{PendingRequest, PendingWrite, Requests, Writes};
+use tachometer::facade::consensus::{Groups, PendingRequest, PendingWrite, Requests, Writes};
 use tachometer::facade::openraft::{Commit, Contents, Probe};
 use tachometer::{Histogram, Registry, Unit};
 
 pub use tachometer::catalogue::raft::{RpcError, SnapshotTrigger};
 
 use super::arrivals::{Gatherer, Weight};
+use super::config::ClusterConfig;
 use super::router::Isolated;
 use super::types::{Batch, Entry, NodeId, Types, commands_of, payload_bytes};
 use crate::clock::Stamp;
@@ -97,30 +98,41 @@ impl NodeProbe {
         node: NodeId,
         sample_every: NonZeroU32,
     ) -> Result<Self, tachometer::Error> {
-        Self::with_weight(registry, group, node, Weight::Fixed(sample_every.get().into()))
+        Self::with_weight(registry, None, group, node, Weight::Fixed(sample_every.get().into()))
     }
 
-    /// Like [`NodeProbe::register`], with sampled timing. Clients may timestamp any share of their commands.
-    pub(super) fn register_sampled(
-        registry: &Registry,
-        group: &str,
+    /// Creates the probe of `node` in a cluster. With sampled timing, clients may timestamp any share of their commands.
+    pub(super) fn configured(
+        config: &ClusterConfig,
         node: NodeId,
     ) -> Result<Self, tachometer::Error> {
-        let probe = Self::with_weight(registry, group, node, Weight::Shared)?;
+        let Some(registry) = &config.metrics else { return Ok(Self::off()) };
+        let (shared, group) = (config.shared_series.get(&node), config.group_name());
+        if config.sampled_timing.is_none() {
+            let weight = Weight::Fixed(config.sample_every.get().into());
+            return Self::with_weight(registry, shared, &group, node, weight);
+        }
+        let probe = Self::with_weight(registry, shared, &group, node, Weight::Shared)?;
         Ok(Self { hooks: probe.hooks.sampled_timing(), ..probe })
     }
 
     fn with_weight(
         registry: &Registry,
+        shared: Option<&Groups>,
         group: &str,
         node: NodeId,
         weight: Weight,
     ) -> Result<Self, tachometer::Error> {
         // All replicas share the process, so a label distinguishes them.
         let replica = node.to_string();
-        let registry = registry.scope([("group", group), ("replica", &replica)])?;
+        let node_scope = registry.scope([("replica", &replica)])?;
+        let registry = match shared {
+            Some(groups) => groups.group(group),
+            None => registry.scope([("group", group), ("replica", &replica)])?,
+        };
         let help = "A client's write, from its first proposal to its response.";
-        let write_latency = registry.metric("tacho_write_duration_seconds", help);
+        let latency_scope = if shared.is_some() { &node_scope } else { &registry };
+        let write_latency = latency_scope.metric("tacho_write_duration_seconds", help);
         let hooks = Probe::with_contents(&registry, node, Commands { weight })?;
         Ok(Self {
             writes: hooks.writes(),
