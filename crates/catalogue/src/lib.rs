@@ -42,6 +42,7 @@ pub fn declarations() -> Vec<Bundle> {
         raft::RaftMetrics::declaration(),
         raft::RaftOperationMetrics::declaration(),
         raft::RaftConditionMetrics::declaration(),
+        raft::RaftGroupsMetrics::declaration(),
     ];
     all.extend(hotstuff2::HotStuffMetrics::declarations());
     all.extend([

@@ -42,7 +42,7 @@ bundle! {
                alert(Alert::when_beyond("NodeCpuHigh", as_fraction("node_cpu_usage"), Bound::Above(0.9))
                    .hold(Duration::from_secs(60))
                    .component("host")
-                   .summary("High CPU usage on {{ $labels.node_id }}")
+                   .summary("High CPU usage on {{ or $labels.node_id $labels.instance \"this node\" }}")
                    .description("{{ $value | humanizePercentage }} of the node's CPU is in use.")
                    .action("Find the process that uses the most."));
         /// Fraction of the node's memory in use, from 0 to 1.
@@ -52,7 +52,7 @@ bundle! {
                alert(Alert::when_beyond("NodeMemoryHigh", as_fraction("node_memory_usage"), Bound::Above(0.9))
                    .hold(Duration::from_secs(60))
                    .component("host")
-                   .summary("High memory usage on {{ $labels.node_id }}")
+                   .summary("High memory usage on {{ or $labels.node_id $labels.instance \"this node\" }}")
                    .description("{{ $value | humanizePercentage }} of the node's memory is in use.")
                    .action("Find the process that uses the most."));
         /// Fraction of the node's disk space in use, from 0 to 1.
@@ -63,12 +63,12 @@ bundle! {
                    .hold(Duration::from_secs(60))
                    .severity(Severity::Critical)
                    .component("storage")
-                   .summary("The disk of {{ $labels.node_id }} is nearly full")
+                   .summary("The disk of {{ or $labels.node_id $labels.instance \"this node\" }} is nearly full")
                    .description("{{ $value | humanizePercentage }} of the node's disk is in use.")
                    .action("Find what uses the space, and free some.")),
                alert(Alert::when("NodeUsageOutOfRange", "node_disk_usage > 1 or node_memory_usage > 1 or node_cpu_usage > 1")
                    .component("metrics")
-                   .summary("The usage of {{ $labels.node_id }} has the wrong unit")
+                   .summary("The usage of {{ or $labels.node_id $labels.instance \"this node\" }} has the wrong unit")
                    .description("The node reports a usage of {{ $value }}, where a fraction from 0 to 1 is expected, so that usage is not checked.")
                    .action("If it is a percentage, divide it by 100 before exporting it."));
         /// Bytes that the node received and sent.

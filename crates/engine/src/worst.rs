@@ -57,7 +57,8 @@ pub(crate) const REMAINDER_LABEL: &str = "remainder";
 /// another group leaves, a new series with a later Unix time in its label replaces it. A group that
 /// is selected again after its series was removed starts a new series at zero.
 ///
-/// Summaries cannot be combined, so they keep the label.
+/// Summaries cannot be combined, so they keep the label. A troubled Raft group that is not selected
+/// still exports the few gauges that tell an outage from a node that is cut off.
 #[derive(Clone, Debug, PartialEq)]
 #[must_use]
 pub struct Worst {
@@ -166,7 +167,7 @@ impl Worst {
 }
 
 /// Returns the declarations of all metrics in `bundles`.
-fn declared_series(bundles: &[Arc<Bundle>]) -> impl Iterator<Item = &Series> {
+pub(crate) fn declared_series(bundles: &[Arc<Bundle>]) -> impl Iterator<Item = &Series> {
     bundles.iter().flat_map(|bundle| bundle.series())
 }
 

@@ -16,6 +16,7 @@ const DASHBOARDS: &[(&str, &[BundleSections])] = &[
             ("RaftMetrics", &["Node and cluster", "Elections", "Commits", "Quorum"]),
             ("RaftOperationMetrics", &[]),
             ("RaftConditionMetrics", &[]),
+            ("RaftGroupsMetrics", &[]),
             ("ConsensusMetrics", &[]),
             ("ParticipationMetrics", &[]),
             ("PerformanceMetrics", &[]),

@@ -31,7 +31,7 @@ groups:
       description: 'This node''s commit index has no current or recent sample, so no other alert can fire.'
       summary: 'Raft metrics are missing'
   - alert: RaftCommitsStalled
-    expr: 'raft_last_log_index - raft_commit_index > 0 and changes(raft_commit_index[15s]) == 0 unless raft_member == 0 unless raft_serving != 0 unless (raft_member and raft_isr_size == 0 and raft_current_leader >= 0) unless ignoring (instance, exported_instance, pod, host, rack, zone, replica, node_id, node) raft_serving == 1'
+    expr: 'raft_last_log_index - raft_commit_index > 0 and changes(raft_commit_index[15s]) == 0 unless raft_member == 0 unless raft_serving != 0 unless (raft_member and raft_isr_size == 0 and raft_current_leader >= 0) unless ignoring (instance, exported_instance, pod, host, rack, zone, replica, node_id, node) (raft_serving == 1 or raft:group_served:info or raft_serving{remainder!=""})'
     for: 10s
     labels:
       component: consensus
@@ -41,7 +41,7 @@ groups:
       description: '{{ $value | humanize }} entries are waiting in the log, and the commit index is not advancing.'
       summary: 'Raft commits have stalled'
   - alert: RaftNoLeader
-    expr: 'raft_current_leader < 0 and raft_running == 1 unless raft_member == 0 unless raft_serving != 0 unless ignoring (instance, exported_instance, pod, host, rack, zone, replica, node_id, node) raft_serving == 1'
+    expr: 'raft_current_leader < 0 and raft_running == 1 unless raft_member == 0 unless raft_serving != 0 unless ignoring (instance, exported_instance, pod, host, rack, zone, replica, node_id, node) (raft_serving == 1 or raft:group_served:info or raft_serving{remainder!=""})'
     for: 5s
     labels:
       component: consensus

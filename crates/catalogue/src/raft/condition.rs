@@ -5,13 +5,15 @@
 //! [`unless_served`]. They fire where only that node's series are visible, and do not fire where
 //! the series of a serving leader are visible too, as in a fleet.
 
+use super::counts::CountRules;
 use super::leader::{RecordsLeadership as _, often_unavailable, paused_leader, unstable_leader};
 use super::queries::{
-    LIMITS, awaited_followers, failing_proposals, logs_lost, nodes_without_log, outlying_stages,
-    reads_failing, slow_disks, slow_writes_description, slower_than_peers, slowest_applies,
-    spare_nodes, split_brain, stages_within_commits, typical, unless_served,
+    LIMITS, applies_in_time, awaited_followers, failing_proposals, logs_lost, nodes_without_log,
+    outlying_stages, reads_failing, slow_disks, slow_writes_description, slower_than_peers,
+    slowest_applies, spare_nodes, split_brain, stages_within_commits, typical, unless_served,
+    while_served,
 };
-use super::{RaftMetrics, RaftOperationMetrics, WriteStage};
+use super::{RaftGroupsMetrics, RaftMetrics, RaftOperationMetrics, WriteStage};
 use crate::continuity::{
     DIVIDED, FORMER_COMMIT, LEADERS, SHRUNK, commits_lost, divided_groups, former_commits,
     several_leaders, shrunk_memberships,
@@ -31,7 +33,7 @@ const FAILURE_CAUSES: &[(f64, &str)] =
 bundle! {
     /// The identity of one replica of a Raft group, whether it serves clients, and why it is slow.
     #[non_exhaustive]
-    pub struct RaftConditionMetrics("raft_", "Raft condition"; beside RaftMetrics, RaftOperationMetrics) {
+    pub struct RaftConditionMetrics("raft_", "Raft condition"; beside RaftMetrics, RaftOperationMetrics, RaftGroupsMetrics, CountRules) {
         "Availability":
         /// 1, with this node's own Raft ID as a label.
         pub node_info: Family<Gauge, 1> = "node_info", keys(["node"])
@@ -61,7 +63,7 @@ bundle! {
         /// How long a voter has been without a quorum: a leader without responses from a majority
         /// of each set of voters, or another voter without a leader. 0 while it has one.
         pub quorum_absent: Gauge = "quorum_absent_seconds", unit(Unit::Seconds)
-            => asks("Has a node lost its quorum?"), titled("Time without a quorum"),
+            => asks("Has a node lost its quorum?"), titled("Time without a quorum"), itemized(), itemizes_above(0.0),
                alert(Alert::when("RaftNoQuorum", unless_served("raft_quorum_absent_seconds > 2"))
                    .hold(Duration::from_secs(3))
                    .severity(Severity::Critical)
@@ -70,10 +72,7 @@ bundle! {
                    .description("This node has had no quorum for {{ $value | humanizeDuration }}, and no leader \
                                  is known to serve its group. Writes fail.")
                    .action("Check that a majority of the voters is running, and that they can reach each other.")),
-               alert(Alert::when(
-                       "RaftNodeIsolated",
-                       format!("raft_quorum_absent_seconds > 2 and ignoring ({}) raft_serving == 1", node_labels()),
-                   )
+               alert(Alert::when("RaftNodeIsolated", while_served("raft_quorum_absent_seconds > 2"))
                    .hold(Duration::from_secs(3))
                    .component("consensus")
                    .summary("The Raft node is cut off from its group")
@@ -85,7 +84,7 @@ bundle! {
         /// client's write while no other ended; otherwise 0. NaN while its loop is silent and may be
         /// idle, or is idle without a leader.
         pub serving: Gauge = "serving"
-            => asks("Which node accepts writes?"), titled("Serving"), combined(Min), states(YES_NO),
+            => asks("Which node accepts writes?"), titled("Serving"), combined(Min), itemized(), states(YES_NO),
                step("raft:proposals_failing:rate5s", failing_proposals()),
                // Only a leader has in-sync replicas.
                alert(Alert::when(
@@ -126,7 +125,7 @@ bundle! {
                    .description("The group had committed the entries up to {{ $value | printf \"%.0f\" }}, and this node leads with \
                                  fewer. The end of this alert does not mean that they are back.")
                    .action("Keep clients away, and check that the nodes have their data directories. Restore those, or a backup.")),
-               alert(Alert::when("RaftGroupsMixed", format!("{} unless {DIVIDED}", several_leaders(&node_labels())))
+               alert(Alert::when("RaftGroupsMixed", format!("{LEADERS} unless {DIVIDED}"))
                    .hold(Duration::from_secs(15))
                    .component("metrics")
                    .summary("Several Raft groups have the same labels")
@@ -170,7 +169,7 @@ bundle! {
         /// How long the leader has waited for a follower's response, while the leader itself ran. 0 on
         /// a node that is not the leader.
         pub follower_silence: Family<Gauge, 1> = "follower_silence_seconds", unit(Unit::Seconds), keys(["follower"])
-            => asks("How long has the leader waited for a follower?"), titled("Follower silence"), combined(Max);
+            => asks("How long has the leader waited for a follower?"), titled("Follower silence"), combined(Max), itemizes_above(1.0);
 
         "Requests":
         /// Requests of clients that arrived at this node, by `operation` (`write` or `read`) and `result`
@@ -254,7 +253,8 @@ bundle! {
                    .summary("The Raft state machine is slow")
                    .description("The 99th percentile of the time to apply a batch has been high for 15 s: {{ $value | humanizeDuration }}.")
                    .action("Profile this node's state machine, and check the storage that it writes to.")
-                   .plotted_apart("Apply duration, p99", "Is a node's state machine slow?", PanelUnit::Seconds));
+                   .plotted_apart("Apply duration, p99", "Is a node's state machine slow?", PanelUnit::Seconds)),
+               plots_apart("Apply duration, p99", "Is a node's state machine slow?", PanelUnit::Seconds, applies_in_time(), "");
         /// Age of the oldest entry that the log has accepted but not reported as durable. Only the
         /// adapter for openraft 0.10 sets it.
         pub unflushed_age: Gauge = "unflushed_age_seconds", unit(Unit::Seconds)

@@ -1,5 +1,6 @@
 //! The PromQL of the alerts on a leadership that is often interrupted, and of their recording rules.
 
+use super::counts::PARTIAL;
 use super::queries::LIMITS;
 use crate::quantile_query;
 use crate::served::node_labels;
@@ -31,13 +32,13 @@ impl RecordsLeadership for Series {
 }
 
 /// The time served is only known in full if the leaders' series were visible throughout, so most voters
-/// must have been visible before and early in the minute.
+/// must have been visible before and early in the minute, and all of a promoted group.
 fn rarely_served() -> String {
     let nodes = format!("without ({})", node_labels());
     format!(
         "sum {nodes} (rate(raft_serving_seconds_total[1m])) < 0.5 \
          and 2 * count {nodes} (raft_member offset 1m == 1 and last_over_time(raft_member[20s] offset 40s)) \
-         > max {nodes} (max_over_time(raft_cluster_size[1m]) > 0)"
+         > max {nodes} (max_over_time(raft_cluster_size[1m]) > 0) unless last_over_time({PARTIAL}[1m])"
     )
 }
 
@@ -68,7 +69,8 @@ fn changes_with_slow_writes() -> String {
 fn changes_while_served_under(share: f64) -> String {
     let nodes = node_labels();
     format!(
-        "{CHANGES} and ignoring ({nodes}) sum without ({nodes}) (rate(raft_serving_seconds_total[20s])) < {share}"
+        "{CHANGES} and ignoring ({nodes}) (sum without ({nodes}) (rate(raft_serving_seconds_total[20s])) < {share} \
+         unless last_over_time({PARTIAL}[20s]))"
     )
 }
 
@@ -95,7 +97,8 @@ pub(super) fn unstable_leader() -> String {
 pub(super) fn paused_leader() -> String {
     format!(
         "(rate(process_paused_seconds_total[10s]) > {PAUSED_SHARE}) / (rate(process_pauses_total[10s]) > 0) > {} \
-         and on (instance, job) (raft_serving == 1 and (rate(raft_entries_committed_total[10s]) > 0 \
+         and on (instance, job) ((raft_serving == 1 or raft_groups{{condition=\"serving\"}} > 0) \
+         and ignoring (condition) (rate(raft_entries_committed_total[10s]) > 0 \
          or sum without (result) (rate(raft_reads_total[10s])) > 0))",
         LIMITS.request
     )

@@ -4,6 +4,7 @@ use crate::meaning::{Meaning, Topic};
 
 pub(crate) const MEANINGS: &[Meaning] = &[
     ("RaftClusterDown", Topic::Roster, None),
+    ("RaftGroupsDown", Topic::Roster, None),
     ("RaftClientsUnserved", Topic::Clients, None),
     ("RaftClientsDegraded", Topic::Clients, None),
     ("raft:requests*", Topic::Clients, Some(|limits| limits.request)),

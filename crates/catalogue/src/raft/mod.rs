@@ -27,6 +27,7 @@
 //! [`RaftOperationMetrics`] adds the time that writes spend in each stage, the operations in
 //! progress, and an alert for a stuck node. [`RaftConditionMetrics`] adds the alerts for a lost
 //! quorum and for failing or slow writes and reads. The Raft adapters record all three bundles.
+//! [`RaftGroupsMetrics`] counts the groups of a node that share their series.
 //!
 //! With thousands of groups, [`Worst::new("group", 10)`](tachometer_engine::Worst) exports only ten
 //! groups, and combines all other groups into one remainder. `Worst` first selects the groups
@@ -41,6 +42,8 @@
 
 pub(crate) mod clients;
 mod condition;
+pub(crate) mod counts;
+mod groups;
 mod labels;
 mod leader;
 mod meanings;
@@ -49,6 +52,7 @@ mod peer;
 mod queries;
 
 pub use condition::RaftConditionMetrics;
+pub use groups::RaftGroupsMetrics;
 pub use labels::{
     ConfigChange, Direction, ElectionResult, NodeState, Outcome, Rejection, Rpc, RpcError,
     SnapshotTrigger, WriteStage,
@@ -70,11 +74,12 @@ use tachometer_support::thresholds::{ERROR_SHARE, LEADER_CHANGES, Latencies};
 //
 // - `plots` takes a PromQL query and a legend, which may be empty.
 // - `combined` sets how `Worst` merges a gauge across the groups in its remainder.
+// - `itemized` makes `Worst` also export a gauge for each troubled group in its remainder.
 // - `ranks` marks the metric by which `Worst` selects groups.
 // - An alert's `hold` is how long its condition must be true before the alert fires.
 bundle! {
     /// Metrics of one replica of a Raft group.
-    pub struct RaftMetrics("raft_", "Raft"; beside RaftConditionMetrics) {
+    pub struct RaftMetrics("raft_", "Raft"; beside RaftConditionMetrics, counts::CountRules) {
         "Node and cluster":
         /// Role of each node: 0 none, 1 leader, 2 candidate, 3 follower, 4 learner.
         pub node_state: Family<Gauge, 1> = "node_state", keys(["node"])
@@ -91,7 +96,7 @@ bundle! {
         /// Voters that are in sync with the leader, including the leader: they respond to it, and
         /// are missing at most 1,000 entries. 0 on a node that is not the leader.
         pub isr_size: Gauge = "isr_size"
-            => asks("How many replicas are in sync?"), titled("In-sync replicas"), low_is_worse();
+            => asks("How many replicas are in sync?"), titled("In-sync replicas"), low_is_worse(), itemized();
         /// Index of the last entry known to be committed. It drops when a node restarts, until the
         /// node learns the index again.
         pub commit_index: Gauge = "commit_index"

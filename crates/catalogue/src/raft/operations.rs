@@ -39,6 +39,7 @@ bundle! {
         /// Only openraft nodes stop themselves.
         pub failed: Gauge = "failed"
             => asks("Has an error stopped the node?"), titled("Failed"), combined(Combine::Max), states(&[(0.0, "no"), (1.0, "failed")]),
+               itemized(), itemizes_above(0.0),
                alert(Alert::when("RaftNodeFailed", "raft_failed == 1")
                    .component("storage")
                    .summary("The Raft node has stopped after a fatal error")

@@ -3,6 +3,7 @@
 //! A generated rule has room for three lists of node labels, so a longer condition is recorded in steps.
 //! Each begins with a cheap test that a healthy group fails.
 
+use super::counts::SERVED;
 use crate::continuity::{DIVIDED, several_leaders};
 use crate::hotstuff2::limits::{EXECUTION_SHARE, WRITE_SHARE, within_view};
 use crate::quantile_query;
@@ -16,9 +17,18 @@ pub(super) const LIMITS: Latencies = Latencies::DEFAULT;
 /// Each node's ID in the label `follower`. A target's own label `node` displaces that of its series.
 const ID_AS_FOLLOWER: &str = r#"label_replace(label_replace(raft_node_info, "follower", "$1", "node", "(.*)"), "follower", "$1", "exported_node", "(.+)")"#;
 
-/// Restricts `condition` to the replicas whose group is not known to have a serving leader.
+/// Restricts `condition` to the replicas whose group is not known to have a serving leader. The remainder of
+/// `Worst` has other groups on each node, so its troubled groups are judged by their itemized gauges instead.
 pub(crate) fn unless_served(condition: &str) -> String {
-    format!("{condition} unless ignoring ({}) raft_serving == 1", node_labels())
+    format!(
+        "{condition} unless ignoring ({}) (raft_serving == 1 or {SERVED} or raft_serving{{remainder!=\"\"}})",
+        node_labels()
+    )
+}
+
+/// Restricts `condition` to the replicas whose group is known to have a serving leader.
+pub(super) fn while_served(condition: &str) -> String {
+    format!("{condition} and ignoring ({}) (raft_serving == 1 or {SERVED})", node_labels())
 }
 
 /// Restricts `condition` to leaders. One that is not known to serve has NaN for `raft_serving` or has
@@ -102,6 +112,12 @@ pub(super) fn slowest_applies() -> String {
     format!("({p99}) unless {}", within_view(&p99, EXECUTION_SHARE))
 }
 
+/// Returns the percentiles that [`slowest_applies`] leaves out.
+pub(super) fn applies_in_time() -> String {
+    let p99 = quantile_query("0.99", "raft_apply_duration_seconds", "10s");
+    format!("({p99}) <= {EXECUTION_SHARE} * hotstuff_own_timeout_seconds")
+}
+
 /// Returns the nodes whose appends are slow, except for the validators whose views have time for them.
 pub(super) fn slow_disks() -> String {
     let p99 = quantile_query("0.99", "raft_log_append_duration_seconds", "10s");
@@ -126,7 +142,7 @@ pub(super) fn awaited_followers() -> String {
 }
 
 /// Returns the condition that one of the [`awaited_followers`] serves as a leader too, or that the group has
-/// fallen apart.
+/// fallen apart. It counts the leaders again, because an alert skips nothing until it has read some data.
 pub(super) fn split_brain() -> String {
     let nodes = node_labels();
     format!(

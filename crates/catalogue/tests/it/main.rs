@@ -8,6 +8,7 @@ mod declared;
 mod drive;
 mod event_store;
 mod giving_way;
+mod handles;
 mod inventory;
 mod prefixes;
 mod units;
@@ -25,7 +26,7 @@ use test_support::{manual_engine, manual_engine_with_clock, render_text, text_fo
 fn record_and_scrape() -> (Recording, String) {
     let registry = Registry::new();
     let mut recording = Recording::default();
-    drive::record_all(&registry, &mut recording);
+    handles::record_all(&registry, &mut recording);
     let scrape_text = render_text(&manual_engine(&registry));
     (recording, scrape_text)
 }
@@ -164,7 +165,7 @@ fn derived_series_have_the_expected_values() {
     let mut recording = Recording::default();
     for _ in 0..70 {
         recording = Recording::default();
-        drive::record_all(&registry, &mut recording);
+        handles::record_all(&registry, &mut recording);
         clock.advance(Duration::from_secs(1));
         engine.refresh();
     }
@@ -211,6 +212,7 @@ fn handle_names(bundle: &str) -> Option<&'static [&'static str]> {
         ("RaftMetrics", raft::RaftMetrics::NAMES),
         ("RaftOperationMetrics", raft::RaftOperationMetrics::NAMES),
         ("RaftConditionMetrics", raft::RaftConditionMetrics::NAMES),
+        ("RaftGroupsMetrics", raft::RaftGroupsMetrics::NAMES),
         ("ConsensusMetrics", hotstuff2::ConsensusMetrics::NAMES),
         ("PerformanceMetrics", hotstuff2::PerformanceMetrics::NAMES),
         ("NetworkMetrics", hotstuff2::NetworkMetrics::NAMES),

@@ -12,6 +12,7 @@ fn declarations_as(prefix: &str) -> Vec<Bundle> {
         raft::RaftMetrics::declaration_as(prefix),
         raft::RaftOperationMetrics::declaration_as(prefix),
         raft::RaftConditionMetrics::declaration_as(prefix),
+        raft::RaftGroupsMetrics::declaration_as(prefix),
         hotstuff2::ParticipationMetrics::declaration_as(prefix),
         event_store::EventStoreMetrics::declaration_as(prefix),
         event_store::ControlPlaneMetrics::declaration_as(prefix),
@@ -59,7 +60,10 @@ fn no_rule_template_or_panel_keeps_the_default_prefix() {
     // Only series of unrelated bundles keep their names.
     let (fleet, others): (Vec<_>, Vec<_>) =
         renamed.into_iter().partition(|bundle| bundle.title() == "Fleet");
-    assert_eq!(default_names(&fleet), ["raft_current_leader", "raft_node_info", "raft_serving"]);
+    assert_eq!(
+        default_names(&fleet),
+        ["raft_current_leader", "raft_node_info", "raft_serving", "raft:group_served:info"]
+    );
     assert_eq!(
         default_names(&others),
         [

@@ -76,6 +76,8 @@ struct SeriesData {
     headline: bool,
     low_is_worse: bool,
     ranks: bool,
+    itemized: bool,
+    itemizes_above: Option<f64>,
     combined: Option<Combine>,
     panel_kind: Option<PanelKind>,
     panel_unit: Option<PanelUnit>,
@@ -111,6 +113,8 @@ impl Series {
             headline: false,
             low_is_worse: false,
             ranks: false,
+            itemized: false,
+            itemizes_above: None,
             combined: None,
             panel_kind: None,
             panel_unit: None,
@@ -258,6 +262,21 @@ impl Series {
         self
     }
 
+    /// Lets [`Worst`](crate::Worst) also export this gauge for each troubled group in its remainder,
+    /// so that rules can match it across processes. This does nothing for a gauge that is summed.
+    #[doc(hidden)]
+    pub fn itemized(mut self) -> Self {
+        self.0.itemized = true;
+        self
+    }
+
+    /// Makes a group [troubled](Series::itemized) above `limit`, as a critical alert does.
+    #[doc(hidden)]
+    pub fn itemizes_above(mut self, limit: f64) -> Self {
+        self.0.itemizes_above = Some(limit);
+        self
+    }
+
     crate::setters! {
         /// Sets how a gauge is combined in the remainder of [`Worst`](crate::Worst), and when an
         /// export drops one of its labels.
@@ -389,6 +408,14 @@ impl Series {
 
     pub(crate) fn is_ranking(&self) -> bool {
         self.0.ranks
+    }
+
+    pub(crate) fn is_itemized(&self) -> bool {
+        self.0.itemized
+    }
+
+    pub(crate) fn itemizing_limit(&self) -> Option<f64> {
+        self.0.itemizes_above
     }
 
     /// Returns the combination that the declaration states or implies.

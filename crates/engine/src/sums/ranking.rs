@@ -24,7 +24,7 @@ use crate::declaration::Bundle;
 use crate::degraded::{Condition, Part};
 use crate::logging::{Level, log_message};
 use crate::recent::RecentMax;
-use crate::worst::{Urgency, Worst};
+use crate::worst::{Urgency, Worst, declared_series};
 use crate::{Snapshot, Value};
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -85,6 +85,8 @@ pub(super) struct Ranking {
     groups: HashSet<String>,
     /// The selected groups, each with its worst rank within the hold time.
     selected: BTreeMap<String, RecentMax<Rank>>,
+    /// The groups whose [itemized](crate::declaration::Series::itemized) gauges are exported.
+    troubled: HashSet<String>,
     challengers: Challengers,
     scores: Scores,
     /// Raised while the configured ranking metric has no series with the label.
@@ -99,6 +101,7 @@ impl Ranking {
             layout_id: 0,
             groups: HashSet::new(),
             selected: BTreeMap::new(),
+            troubled: HashSet::new(),
             challengers: Challengers::default(),
             scores: Scores::default(),
             has_warned: false,
@@ -110,6 +113,10 @@ impl Ranking {
 
     pub(super) fn is_selected(&self, group: &str) -> bool {
         self.selected.contains_key(group)
+    }
+
+    pub(super) fn is_troubled(&self, group: &str) -> bool {
+        self.troubled.contains(group) && self.groups.contains(group)
     }
 
     /// Selects the groups to export with `snapshot`.
@@ -138,6 +145,9 @@ impl Ranking {
             }
         }
         self.select(worst, &alerts, snapshot.elapsed());
+        self.troubled = groups_above_limits(&worst.label, bundles, snapshot);
+        alerts.retain(|_, urgency| *urgency == Urgency::Critical);
+        self.troubled.extend(alerts.into_keys());
     }
 
     /// Scores the groups by the ranking metric, and warns if the setting cannot work as intended.
@@ -260,12 +270,35 @@ impl Challengers {
     }
 }
 
+/// Returns the values of `label` for which a gauge exceeds the limit that its bundle declares.
+fn groups_above_limits(
+    label: &str,
+    bundles: &[Arc<Bundle>],
+    snapshot: &Snapshot,
+) -> HashSet<String> {
+    let mut groups = HashSet::new();
+    for declared in declared_series(bundles) {
+        let Some(limit) = declared.itemizing_limit() else { continue };
+        let Some(family) = snapshot.columns().layout.family(declared.full_name()) else { continue };
+        for entry in &family.series {
+            if let Value::Gauge(value) = snapshot.value(&family.definition, entry)
+                && value > limit
+            {
+                groups.extend(entry.labels.get(label).map(str::to_owned));
+            }
+        }
+    }
+    groups
+}
+
 fn groups_of(layout: &Layout, rules: &Rules) -> HashSet<String> {
     let mut groups = HashSet::new();
     for family in &layout.families {
         let rule = rules.for_family(layout, family);
         let selection = rules.filter.selection(layout, family);
         let exported = family.series.iter().filter(|series| selection.contains(&series.labels));
+        // What the application has already combined stays in the remainder.
+        let exported = exported.filter(|series| !rule.is_remainder(&series.labels));
         groups.extend(exported.filter_map(|series| rule.group(&series.labels)));
     }
     groups.into_iter().map(str::to_owned).collect()

@@ -11,7 +11,7 @@ use super::ranking::Ranking;
 use super::rules::{Rule, Rules};
 use crate::aggregate::handle::EngineHandle;
 use crate::declaration::{Bundle, Combine};
-use crate::worst::{REMAINDER_LABEL, Worst};
+use crate::worst::{REMAINDER_LABEL, Worst, declared_series};
 use crate::{Definition, Exemplar, Snapshot};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -147,6 +147,9 @@ impl Splitter {
         let gauges = Gauges { layout, declared: &metric.plan.declared, worst: Some(&self.worst) };
         let method = gauges.combination(recorded, Over::Groups);
         let within_group = gauges.combination(recorded, Over::DroppedLabels);
+        let is_itemized = method != Combine::Sum
+            && declared_series(&self.bundles)
+                .any(|series| series.is_itemized() && series.full_name() == definition.name);
 
         // `combined` maps the index of each sum to the combined value of the unselected groups.
         let mut combined = BTreeMap::new();
@@ -156,7 +159,8 @@ impl Splitter {
         let mut series = Vec::new();
         for (group, entry) in metric.series_with_groups() {
             let bits = values[entry.value_index];
-            if self.ranking.is_selected(group) {
+            let is_selected = self.ranking.is_selected(group);
+            if is_selected || is_itemized && self.ranking.is_troubled(group) {
                 let labels: Labels =
                     metric.rule.labels_if_selected(&entry.labels).into_iter().cloned().collect();
                 let value_index = *selected.entry(labels.clone()).or_insert(columns.scalars.len());
@@ -167,7 +171,9 @@ impl Splitter {
                     series.push(SeriesLayout { labels, value_index, ..entry.clone() });
                     columns.scalars.push(bits);
                 }
-            } else if method != Combine::Omit {
+            }
+            let is_kept = method != Combine::Omit || metric.rule.is_remainder(&entry.labels);
+            if !is_selected && is_kept {
                 combined
                     .entry(metric.plan.scalars[entry.value_index])
                     .and_modify(|current| {

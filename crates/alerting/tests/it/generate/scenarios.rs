@@ -156,6 +156,17 @@ scenarios! {
         {"raft_quorum_wait_seconds_total{instance=\"b\",follower=\"3\"}" "0+1x200"};
     "RaftFollowerSlow": {"raft_follower_round_trip_seconds{follower=\"2\"}" "0.4x200"}
         / {"raft_follower_round_trip_seconds{follower=\"2\"}" "0.01x200"};
+    "RaftGroupsUnserved": {"raft_groups_expected{instance=\"a\",member=\"1\"}" "90x200"} {"raft_groups_served{instance=\"b\",member=\"1\"}" "89x200"}
+        {"raft_groups{instance=\"a\",condition=\"unlisted\"}" "77x200"}
+        / {"raft_groups_expected{instance=\"a\",member=\"1\"}" "90x200"} {"raft_groups_served{instance=\"b\",member=\"1\"}" "90x200"}
+        {"raft_groups{instance=\"a\",condition=\"unlisted\"}" "77x200"};
+    // In the second case, the groups of `a` are removed before it leaves.
+    "RaftGroupsDown": {"raft_groups_expected{instance=\"a\",member=\"1\"}" "5x20 stale"} {"raft_groups_shares{instance=\"a\"}" "5x20 stale"}
+        {"raft_groups_shares{instance=\"b\"}" "7x200"} {"raft_groups{instance=\"b\",condition=\"leading\"}" "7x200"}
+        {"raft_groups_fewest_voters{instance=\"b\"}" "1x200"}
+        / {"raft_groups_expected{instance=\"a\",member=\"1\"}" "5x20 0 stale"} {"raft_groups_shares{instance=\"a\"}" "5x20 0 stale"}
+        {"raft_groups_shares{instance=\"b\"}" "7x200"} {"raft_groups{instance=\"b\",condition=\"leading\"}" "7x200"}
+        {"raft_groups_fewest_voters{instance=\"b\"}" "1x200"};
 
     "HotStuffBlockTimeHigh": {"hotstuff_blocks_committed_total" "0+1x200"} / {"hotstuff_blocks_committed_total" "0+10x200"};
     "HotStuffDataStale": {"hotstuff_committed_height" "0+1x100"} / {"hotstuff_committed_height" "0+1x200"};

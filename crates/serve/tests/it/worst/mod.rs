@@ -6,6 +6,7 @@
 //! *handover* time, and its updates count in the remainder.
 
 mod model;
+mod partitions;
 mod pushes;
 mod raft;
 
