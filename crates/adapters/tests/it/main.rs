@@ -4,6 +4,7 @@ mod allocations;
 mod bft;
 mod bodies;
 mod consensus;
+mod crowd;
 mod exemplars;
 mod grpc;
 mod increases;

@@ -166,13 +166,10 @@ impl Reader {
             self.of_review = Queries::default();
             self.reviewed_for = (roster.roles.clone(), latency);
         }
-        let run = &mut |text: &str| self.of_review.run(reading, text);
-        let mut sentences = unchecked::all(&roster, latency, run)?;
-        let ages = unchecked::late::ages(run)?;
-        if !ages.is_empty() {
-            sentences.extend(unchecked::late::sentence(&ages, self.pace(reading)?));
-        }
-        Ok(sentences)
+        let ages = unchecked::late::ages(&mut |text| self.of_review.run(reading, text))?;
+        let pace = if ages.is_empty() { Pace::default() } else { self.pace(reading)? };
+        let late = unchecked::late::sentence(&ages, pace);
+        unchecked::all(&roster, latency, late, &mut |text| self.of_review.run(reading, text))
     }
 
     /// Returns the time of each replica's newest sample, in Unix seconds.
@@ -242,9 +239,11 @@ impl Reader {
             }
             self.alerting.retain(|_, seen_ms| now_ms.abs_diff(*seen_ms) <= LINGER_MS);
             // Any group can show that a process that is not scraped still takes part. A source that
-            // evaluates queries itself must get them as they are.
+            // evaluates queries itself must get them as they are. Promoted groups are few.
             let has_failure = evidence.processes.values().any(|process| process.failure.is_some());
-            let needs_all = (has_failure && !are_examples) || reading.source.evaluates();
+            let needs_all = (has_failure && !are_examples)
+                || reading.source.evaluates()
+                || self.roster.has_remainder();
             if !needs_all && !self.alerting.is_empty() && 2 * self.alerting.len() <= *value_count {
                 selected = Some(any_of(name, self.alerting.keys().cloned().collect()));
             }

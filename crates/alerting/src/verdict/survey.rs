@@ -2,11 +2,13 @@
 
 use super::causes::Diagnosis;
 use super::causes::chain::ChainFindings;
+use super::causes::crowd::{self, Case};
 use super::causes::evidence::{Evidence, Replica};
 use super::causes::facts::facts;
 use super::causes::finding::{Finding, Strength, duration, merge, percent};
 use super::causes::group::GroupFindings;
 use super::causes::node::of_process;
+use super::causes::symptom::Symptom;
 use super::reader::{Reader, Reading};
 use super::roster::memory::{MEMORY_HOURS, discontinuities, vanished};
 use super::{served, unchecked};
@@ -143,18 +145,29 @@ pub fn survey(
     }
     let late = unchecked::late::sentence(&unchecked::late::ages(run)?, evidence.pace);
     doubts.extend(late.clone());
-    let mut unchecked = unchecked::all(roster, evidence.limits.request, run)?;
-    unchecked.extend(late);
+    let unchecked = unchecked::all(roster, evidence.limits.request, late, run)?;
 
     let shown = merge(evidence, findings.iter().map(|(finding, _)| finding));
+    let mut cases = Vec::new();
+    for (finding, group) in &findings {
+        let origin = group.and_then(|group| evidence.members(group).next());
+        let symptom = match &finding.node {
+            Some(node) => Symptom::Peer(&node.id),
+            None if group.is_some_and(|group| unserved.contains_key(&group)) => Symptom::Clients,
+            None => Symptom::Consensus,
+        };
+        cases.push(Case::new(origin, symptom, finding, &shown[&finding.subject()]));
+    }
+    crowd::complete(evidence, &shown, &mut cases);
     let mut rows: Vec<_> =
-        findings.iter().map(|(it, group)| (&shown[&it.subject()], *group)).collect();
+        cases.iter().zip(&findings).map(|(case, (_, group))| (&case.finding, *group)).collect();
     let mut seen = HashSet::new();
     rows.retain(|(finding, _)| seen.insert(finding.subject()));
     rows.sort_by_key(|(finding, _)| Reverse(finding.strength));
+    let (replicas, groups) = evidence.census();
     Ok(Survey {
-        replicas: evidence.replicas.len(),
-        groups: evidence.groups.len(),
+        replicas,
+        groups,
         faults: rows.into_iter().map(|(finding, group)| fault(evidence, finding, group)).collect(),
         doubts: doubts.into_iter().collect(),
         unchecked,
@@ -194,7 +207,12 @@ fn doubt(found: &GroupFindings<'_>) -> Option<String> {
     }
     let text = "A group has no visible leader that is known to serve it: the leader is not scraped, \
                 is being elected, has a silent loop or leaves writes waiting, or raft_serving is missing.";
-    found.serving.is_none().then(|| text.to_owned())
+    // The counts include the promoted groups, whose leaders may have no series.
+    let lacks_leader = |replica: &&Replica| match &replica.counts {
+        Some(counts) => counts.lacks_leader(),
+        None => replica.promoted.is_none() && found.serving.is_none(),
+    };
+    found.replicas.values().any(lacks_leader).then(|| text.to_owned())
 }
 
 fn old_samples<'a>(

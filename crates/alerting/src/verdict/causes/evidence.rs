@@ -37,6 +37,10 @@ pub(crate) struct Replica {
     pub sample_age: f64,
     /// What it sees of its chain, if it is a node of one.
     pub chain: Option<Box<super::sight::Sight>>,
+    /// The counts of its node's groups, if it is their remainder.
+    pub counts: Option<Box<super::crowd::Counts>>,
+    /// The name of its group, if it is promoted from a remainder.
+    pub promoted: Option<String>,
     pub is_stopped: bool,
     /// If it is stopped, whether its node still runs in another group.
     pub runs_elsewhere: bool,
@@ -51,7 +55,7 @@ pub(crate) struct Replica {
     pub failure: u8,
     pub is_serving: bool,
     pub quorum_absent: f64,
-    /// The IDs of the members that it knows. They are read only if it has no quorum.
+    /// The IDs of the members that it knows. They are read only if it has no quorum or is a remainder.
     pub members: BTreeSet<String>,
     /// The ID of the leader that it follows.
     pub leader: Option<f64>,
@@ -201,6 +205,8 @@ pub(crate) struct Process {
     /// If it cannot be scraped, the values of [`Roster::group_labels`] in the groups that it had, as
     /// far as they are known.
     pub groups: BTreeSet<Vec<String>>,
+    /// Whether it had a remainder, and so any group.
+    pub had_remainder: bool,
     /// If it cannot be scraped, a rank that is higher the more recently it could.
     pub recency: u8,
     /// The seconds from its start to its newest sample, which two different clocks have measured.
@@ -286,7 +292,9 @@ impl Process {
     /// Whether this process may have had a replica in the group of `peer`.
     pub fn may_know(&self, peer: &Replica) -> bool {
         may_be_equal(&self.cluster, &peer.cluster)
-            && (self.groups.is_empty() || self.groups.contains(&peer.group_key))
+            && (self.groups.is_empty()
+                || self.groups.contains(&peer.group_key)
+                || self.had_remainder && peer.promoted.is_some())
     }
 }
 

@@ -1,6 +1,7 @@
 //! What a diagnosis finds, and how the findings of many groups become one for each faulty node.
 
 use super::cause::{FaultCause, UNKNOWN};
+use super::crowd::Extent;
 use super::evidence::{Evidence, Replica};
 use super::fault::{GroupFault, NodeFault, Unexplained};
 use std::collections::{BTreeMap, HashMap};
@@ -35,6 +36,8 @@ pub(crate) struct Finding {
     pub cluster: Vec<String>,
     pub cause: FaultCause,
     pub strength: Strength,
+    /// The groups that it affects, if they share their series.
+    pub extent: Option<Extent>,
     statement: Statement,
 }
 
@@ -67,6 +70,7 @@ impl Node {
             cluster: self.cluster.clone(),
             cause: fault.cause(),
             strength: fault.strength(),
+            extent: None,
             statement: Statement::Node(self, fault),
         }
     }
@@ -79,7 +83,14 @@ impl Node {
         predicate: &str,
     ) -> Finding {
         let statement = Statement::Chain(self.sentence("Validator", &predicate));
-        Finding { cluster: self.cluster.clone(), node: Some(self), cause, strength, statement }
+        Finding {
+            cluster: self.cluster.clone(),
+            node: Some(self),
+            cause,
+            strength,
+            extent: None,
+            statement,
+        }
     }
 
     fn sentence(&self, noun: &str, predicate: &dyn Display) -> String {
@@ -101,7 +112,14 @@ impl Finding {
     /// Returns a finding that blames no single node of the cluster of `replica`.
     fn without_node(replica: &Replica, cause: FaultCause, statement: Statement) -> Finding {
         let strength = Strength::Slow;
-        Finding { node: None, cluster: replica.cluster.clone(), cause, strength, statement }
+        Finding {
+            node: None,
+            cluster: replica.cluster.clone(),
+            cause,
+            strength,
+            extent: None,
+            statement,
+        }
     }
 
     pub fn of_group(replica: &Replica, fault: GroupFault) -> Finding {
@@ -127,6 +145,14 @@ impl Finding {
 
     /// Puts the finding into words.
     pub fn text(&self) -> String {
+        let sentence = self.sentence();
+        match &self.extent {
+            Some(extent) => format!("{}; this affects {extent}.", sentence.trim_end_matches('.')),
+            None => sentence,
+        }
+    }
+
+    fn sentence(&self) -> String {
         match &self.statement {
             Statement::Node(node, fault) => node.sentence("Node", fault),
             Statement::Group(fault) => fault.to_string(),

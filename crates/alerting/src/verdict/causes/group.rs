@@ -20,6 +20,8 @@ const CHANGES_PER_STOP: f64 = 2.0;
 pub(crate) struct GroupFindings<'a> {
     pub evidence: &'a Evidence,
     pub replicas: BTreeMap<&'a str, &'a Replica>,
+    /// The remainders of the members that have not promoted this group.
+    pub stand_ins: BTreeMap<&'a str, &'a Replica>,
     /// The leader that serves the group.
     pub serving: Option<&'a Replica>,
     /// The findings by the ID of the faulty node.
@@ -35,9 +37,11 @@ impl<'a> GroupFindings<'a> {
         let members = evidence.members(group);
         let replicas: BTreeMap<_, _> =
             members.clone().map(|replica| (&*replica.id, replica)).collect();
-        let mut faulty: BTreeMap<&str, Finding> = (members.clone())
-            .filter_map(|replica| Some((&*replica.id, of_replica(evidence, replica)?)))
-            .collect();
+        let stand_ins = evidence.stand_ins(group);
+        let mut faulty: BTreeMap<&str, Finding> =
+            (members.clone().chain(stand_ins.values().copied()))
+                .filter_map(|replica| Some((&*replica.id, of_replica(evidence, replica)?)))
+                .collect();
 
         // A process that cannot be scraped, or has only just started, has no series of this group. Only
         // its IDs link it to the group.
@@ -66,11 +70,16 @@ impl<'a> GroupFindings<'a> {
         let mut findings = GroupFindings {
             evidence,
             replicas,
+            stand_ins,
             serving,
             faulty,
             unattributed: None,
             is_saturated: false,
         };
+        // The elections and the load of many groups add up to more than any of them has.
+        if members.clone().any(|replica| replica.counts.is_some()) {
+            return findings;
+        }
         findings.find_split_brain();
         let serving = findings.serving;
         if let Some(finding) = findings.shortage(group) {
@@ -110,6 +119,11 @@ impl<'a> GroupFindings<'a> {
             findings.faulty.retain(|_, finding| finding.strength != Recovered);
         }
         findings
+    }
+
+    /// Returns the replica with this ID, or else the remainder of its node.
+    pub fn peer(&self, id: &str) -> Option<&'a Replica> {
+        self.replicas.get(id).or(self.stand_ins.get(id)).copied()
     }
 
     /// Finds elections that follow each other although no node is at fault.

@@ -38,7 +38,7 @@ impl<'a> GroupFindings<'a> {
                 continue;
             }
             // The series of the follower may have yet to show a slow disk.
-            if let Some(replica) = self.replicas.get(id.as_str())
+            if let Some(replica) = self.peer(id)
                 && !self.is_seen_running(replica, leader, follower)
             {
                 continue;
@@ -74,19 +74,24 @@ impl<'a> GroupFindings<'a> {
     }
 
     fn blame_if_starved(&mut self, id: &'a str) -> bool {
-        let Some(how) = self.starvation_of(id) else { return false };
-        let node = Node::of(self.evidence, self.replicas[id]);
+        let Some((how, replica)) = self.starvation_of(id).zip(self.peer(id)) else { return false };
+        let node = Node::of(self.evidence, replica);
         self.faulty.insert(id, node.finding(NodeFault::Starved(how)));
         true
     }
 
     fn starvation_of(&self, id: &str) -> Option<Starvation> {
-        starvation(self.evidence.process_of(self.replicas.get(id)?)?)
+        starvation(self.evidence.process_of(self.peer(id)?)?)
     }
 
     /// Returns the finding about nodes that all wait for their CPUs, so that none stands out.
     pub fn starvation_of_all(&self, leader: &Replica) -> Option<Finding> {
-        if self.replicas.keys().any(|id| self.starvation_of(id).is_none()) {
+        if self
+            .replicas
+            .keys()
+            .chain(self.stand_ins.keys())
+            .any(|id| self.starvation_of(id).is_none())
+        {
             return None;
         }
         let on_leader = self.starvation_of(&leader.id)?;

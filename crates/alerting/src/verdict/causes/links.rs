@@ -35,6 +35,9 @@ impl<'a> GroupFindings<'a> {
         if replica.was_stuck(leader) || was_lost || self.has_just_started(replica, leader) {
             return false;
         }
+        if replica.counts.as_ref().is_some_and(|counts| counts.may_hide_fault(follower)) {
+            return false;
+        }
         if !follower.is_silent() {
             // It responds, so it runs. Its disk or its process may be what delays the responses.
             let is_newer = self.time_into(replica, leader, 0.0) >= 0.0;
@@ -46,6 +49,8 @@ impl<'a> GroupFindings<'a> {
         let time = self.time_into(replica, leader, follower.silence);
         match replica.loop_silence {
             Some(silence) => silence <= SILENCE && time - silence > TIME_TO_SHOW,
+            // Its node counts a stall only once that has lasted.
+            None if replica.counts.is_some() => time > SILENCE + TIME_TO_SHOW,
             None => {
                 let has_timed_out = replica.quorum_absent > 0.0 && replica.followers.is_empty();
                 time > TIME_TO_SHOW
@@ -62,7 +67,7 @@ impl<'a> GroupFindings<'a> {
         let others =
             leader.followers.iter().filter(|(other, it)| *other != id && it.round_trip > 0.0);
         // A response may wait for the follower's log and its state machine.
-        let work = self.replicas.get(id).map_or(0.0, |it| it.appends.median + it.applies.median);
+        let work = self.peer(id).map_or(0.0, |it| it.appends.median + it.applies.median);
         let usual = mean(others.map(|(_, other)| other.round_trip)).filter(|usual| {
             let least = limits.noticeable.max(PEER_RATIO * usual).max(WORK_PER_ROUND_TRIP * work);
             follower.steady_round_trip > least && waits_for(leader, id, round_trip)
@@ -166,11 +171,11 @@ impl<'a> GroupFindings<'a> {
         let Some(problem) = self.link_problem(leader, accused[0]) else { return };
         let followers = Vec::from_iter(accused.iter().map(|&id| id.to_owned()));
         let is_running = |&id: &&str| {
-            let replica = self.replicas.get(id);
+            let replica = self.peer(id);
             replica
                 .is_some_and(|replica| self.is_seen_running(replica, leader, &leader.followers[id]))
         };
-        let has_leader = |id: &&str| self.replicas[id].quorum_absent == 0.0;
+        let has_leader = |id: &&str| self.peer(id).is_some_and(|it| it.quorum_absent == 0.0);
         let fault = if !accused.iter().all(is_running) {
             GroupFault::TroubleReaching { leader: leader.id.clone(), followers }
         } else if accused.iter().all(|id| self.was_held_up(leader, id)) {
@@ -190,7 +195,7 @@ impl<'a> GroupFindings<'a> {
 
     /// Adds the finding about a follower that `leader` has a problem with.
     fn accuse(&mut self, leader: &'a Replica, id: &'a str) {
-        let replica = self.replicas.get(id).copied();
+        let replica = self.peer(id);
         let follower = &leader.followers[id];
         let running = replica.filter(|replica| self.is_seen_running(replica, leader, follower));
         if let Some(link) = running.and_then(|replica| self.cut_link(leader, replica)) {

@@ -6,7 +6,8 @@
 //!
 //! 1. [`node`] finds what each node shows about itself, and [`group`] weighs what the nodes report
 //!    about each other, or [`chain`] if they are BFT validators. They state a [`cause`] only with evidence for it.
-//! 2. [`symptom`] chooses the [`finding`] that explains each alert.
+//! 2. [`symptom`] chooses the [`finding`] that explains each alert. [`crowd`] completes those of groups
+//!    that share their series.
 //! 3. Each finding's [`fault`] is put into words, and attached to its alerts as annotations. The dashboard,
 //!    the health report, `tacho top` and notifications all read those, so they agree with each other.
 //!
@@ -17,6 +18,7 @@ mod canary;
 mod cause;
 pub(super) mod chain;
 mod clients;
+pub(super) mod crowd;
 mod description;
 pub(super) mod evidence;
 pub(super) mod facts;
@@ -30,7 +32,7 @@ pub(super) mod node;
 mod overload;
 mod queries;
 mod sight;
-mod symptom;
+pub(super) mod symptom;
 pub(crate) mod write;
 
 use super::reader::{Reader, Reading};
@@ -308,9 +310,12 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
         if merged.cause != finding.cause && is_of_storage(merged) && is_of_storage(finding) {
             merged = *second.entry(finding.subject()).or_insert(finding);
         }
-        (Labels::clone(alert), merged.clone())
+        crowd::Case::new(evidence.replica_of(alert), Symptom::of(alert), finding, merged)
     });
-    merged.collect()
+    let mut cases = Vec::from_iter(merged);
+    crowd::complete(evidence, &shown, &mut cases);
+    let alerts = explained.iter().map(|(alert, _)| Labels::clone(alert));
+    alerts.zip(cases.into_iter().map(|case| case.finding)).collect()
 }
 
 /// Returns the peer that an alert is about, if its series are visible.

@@ -121,6 +121,7 @@ fn cannot_be_scraped(evidence: &Evidence, process: &Process, id: &str) -> Option
             .followers
             .get(id)
             .is_some_and(|it| !it.is_silent() && (it.round_trip > 0.0 || !other.has_new_leader));
+        let is_heard = is_heard || other.counts.as_ref().is_some_and(|counts| counts.hears(id));
         // A replica of another cluster may have a visible peer with the same ID.
         let is_own = |peer: &Replica| peer.id == id && !evidence.is_lost(peer);
         (is_heard || (other.follows(id) && other.id != id && !other.is_learner))

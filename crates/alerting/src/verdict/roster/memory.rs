@@ -67,8 +67,12 @@ pub(crate) fn vanished(roles: &Roles, run: Run<'_>) -> Result<Vec<Labels>, Query
         "group by ({cluster}, {groups}) ({grouped}) unless on ({cluster}, {groups}) raft_commit_index"
     ))?;
     if !run("count(up)")?.is_empty() {
+        // The series of a promoted group end while it runs, so its node's remainder stands for it.
+        let remainder =
+            format!("last_over_time(raft_node_info{{remainder!=\"\"}}[{MEMORY_HOURS}h])");
         vanished.extend(run(&format!(
-            "group without (exported_node, {nodes}) (last_over_time(raft_node_info[{MEMORY_HOURS}h]) \
+            "group without (exported_node, {nodes}) \
+             (({remainder} or on (instance, job) last_over_time(raft_node_info[{MEMORY_HOURS}h])) \
              unless on (instance) up unless on ({cluster}, pod) raft_node_info{{pod!=\"\"}}) \
              unless group without (exported_node, {nodes}) (raft_node_info)"
         ))?);

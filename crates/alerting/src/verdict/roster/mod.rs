@@ -93,6 +93,11 @@ impl Roster {
         values(labels, &self.cluster_labels)
     }
 
+    /// Whether the groups of some node share their series.
+    pub fn has_remainder(&self) -> bool {
+        self.replica_labels.contains("remainder")
+    }
+
     /// Whether a visible replica may be in `cluster`. Without any labels, that may be any cluster.
     pub fn may_have_replicas(&self, cluster: &[String]) -> bool {
         let is_unlabelled = cluster.iter().all(String::is_empty);

@@ -63,7 +63,7 @@ impl Roles {
 
     /// Whether the series of the nodes may decide the role of the label `name`.
     pub(super) fn leaves_open(&self, name: &str) -> bool {
-        let mut fixed = GROUP_LABELS.iter().chain(&STAGE_LABELS).chain(&["cluster"]);
+        let mut fixed = GROUP_LABELS.iter().chain(&STAGE_LABELS).chain(&["cluster", "remainder"]);
         !(self.node.contains(name) || self.cluster.contains(name) || fixed.any(|it| *it == name))
     }
 

@@ -5,6 +5,7 @@ use super::in_services;
 use crate::verdict::Run;
 use crate::verdict::roster::Roster;
 use crate::verdict::served::expecting;
+use tachometer_catalogue::served::{PROMOTED_REPLICAS, unserved_groups};
 use tachometer_query::QueryError;
 use tachometer_support::thresholds::DEFAULT_LATENCY;
 
@@ -43,6 +44,13 @@ const REQUEST_INPUTS: [(&str, &str); 3] = [
     ("raft_requests_overdue", "whether requests hang"),
 ];
 
+const UNSEEN_VOTERS: &str = "not all voters are visible, so the requests to the others are not checked. \
+    Let one fleet scrape raft_member and the other series of all nodes.";
+const UNREPORTED_REQUESTS: &str = "a node does not report its requests, so errors and queues outside consensus \
+    are not checked. Wrap its handlers with Probe::requests or Validator::requests, which record raft_requests_total.";
+const UNSEEN_LEADER: &str = "no leader is seen to have its quorum (raft_serving). Scrape the leader. If its \
+    loop is silent, Probe::always_ticks tells a stuck one from an idle one.";
+
 /// So many redirects in a minute prove nothing, even if no request was served.
 const FEW_REDIRECTS: u32 = 5;
 
@@ -70,25 +78,25 @@ pub(super) fn unchecked(
         return Ok(sentences);
     }
     let nodes = format!("without (operation, result, {})", roster.roles.nodes());
+    // The other replicas of a promoted group are checked through their nodes' counts.
+    let mut members = "raft_member".to_owned();
+    if roster.has_remainder() {
+        members += &format!(" unless {PROMOTED_REPLICAS}");
+        sentences.extend(of_remainders(roster, run)?);
+    }
     let gaps = [
-        (
-            format!("count {nodes} (raft_member) < max {nodes} (raft_cluster_size)"),
-            "not all voters are visible, so the requests to the others are not checked. Let one \
-             fleet scrape raft_member and the other series of all nodes.",
-        ),
+        (format!("count {nodes} ({members}) < max {nodes} (raft_cluster_size)"), UNSEEN_VOTERS),
         (
             format!(
                 "group {nodes} (({REPLICAS} or hotstuff_own_state and raft_running == 1) unless {REPORTS})"
             ),
-            "a node does not report its requests, so errors and queues outside consensus are not checked. \
-             Wrap its handlers with Probe::requests or Validator::requests, which record raft_requests_total.",
+            UNREPORTED_REQUESTS,
         ),
         (
             format!(
-                "group {nodes} (raft_member unless hotstuff_own_state) unless group {nodes} (raft_serving == 1)"
+                "group {nodes} ({members} unless hotstuff_own_state) unless group {nodes} (raft_serving == 1)"
             ),
-            "no leader is seen to have its quorum (raft_serving). Scrape the leader. If its loop is \
-             silent, Probe::always_ticks tells a stuck one from an idle one.",
+            UNSEEN_LEADER,
         ),
         (
             format!("group {nodes} ({UNDRIVEN})"),
@@ -105,6 +113,37 @@ pub(super) fn unchecked(
         sentences.extend(in_groups(count(&groups, run)?, gap));
     }
     sentences.extend(unanswered(roster, run)?);
+    Ok(sentences)
+}
+
+/// Returns what cannot be checked about the groups that share their series.
+fn of_remainders(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, QueryError> {
+    let nodes = roster.roles.nodes();
+    let [identities, members] =
+        ["raft_node_info", "raft_node_state"].map(|name| format!("{name}{{remainder!=\"\"}}"));
+    let unseen = format!(
+        "count without (exported_node, {nodes}) ({identities}) \
+         < max without ({nodes}) (count without (node, exported_node) ({members}))"
+    );
+    let unserved = format!(
+        "({}) > 0 or raft_groups{{condition=\"leading\"}} > ignoring (condition) raft_groups{{condition=\"serving\"}}",
+        unserved_groups(&nodes)
+    );
+    let gaps = [
+        (unseen, UNSEEN_VOTERS),
+        (format!("raft_groups_shares > 0 unless {REPORTS}"), UNREPORTED_REQUESTS),
+        (unserved, UNSEEN_LEADER),
+        (
+            format!("{identities} unless ignoring (node, exported_node, condition) raft_groups"),
+            "a node has no raft_groups, so only its promoted groups are checked. Exempt raft_groups* from filters.",
+        ),
+    ];
+    let mut sentences = Vec::new();
+    for (query, gap) in gaps {
+        if count(&query, run)? > 0 {
+            sentences.push(format!("In groups that share their series, {gap}"));
+        }
+    }
     Ok(sentences)
 }
 
@@ -187,7 +226,8 @@ fn unanswered(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, QueryError> 
     for (groups, gap) in gaps {
         // A follower that sees only itself has no requests of its own. Sums of requests have lost their group.
         let groups = run(&format!(
-            "{groups} unless (group without ({nodes}) (raft_serving) unless ignoring ({nodes}) raft_serving == 1)"
+            "{groups} unless (group without ({nodes}) (raft_serving) unless ignoring ({nodes}) raft_serving == 1) \
+             unless sum without (condition, {nodes}) (raft_groups{{condition=\"serving\"}}) == 0"
         ))?;
         let count = without_canary(groups, &nodes, run)?;
         sentences.extend(in_groups(count, &format!("{gap}, and {ADD_CANARY}")));

@@ -10,7 +10,13 @@ use super::roster::Roster;
 use tachometer_query::QueryError;
 
 /// Returns what cannot be checked, each with the call, the series or the setting that would show it.
-pub(super) fn all(roster: &Roster, latency: f64, run: Run<'_>) -> Result<Vec<String>, QueryError> {
+/// `late` is the [sentence](late::sentence) about late samples.
+pub(super) fn all(
+    roster: &Roster,
+    latency: f64,
+    late: Option<String>,
+    run: Run<'_>,
+) -> Result<Vec<String>, QueryError> {
     let mut sentences = Vec::from_iter(roster.ambiguity.clone());
     sentences.extend(groups::missing(0, run)?);
     if routes::has_services(run)? {
@@ -18,6 +24,7 @@ pub(super) fn all(roster: &Roster, latency: f64, run: Run<'_>) -> Result<Vec<Str
         sentences.extend(routes::unvisited(&roster.roles.nodes(), run)?);
     }
     sentences.extend(groups::unchecked(roster, latency, run)?);
+    sentences.extend(late);
     Ok(sentences)
 }
 

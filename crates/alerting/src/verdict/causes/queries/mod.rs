@@ -104,6 +104,7 @@ impl Evidence {
         self.read_storage(run)?;
         self.read_chains(run)?;
         self.read_requests(run)?;
-        self.read_followers(run)
+        self.read_followers(run)?;
+        self.read_counts(run)
     }
 }

@@ -51,7 +51,9 @@ impl Evidence {
         use ScrapeFailure::{NoResponse, Other, Refused};
         for labels in absent {
             let group = values(labels, &self.roster.group_labels);
-            self.add_process(labels).groups.insert(group);
+            let process = self.add_process(labels);
+            process.groups.insert(group);
+            process.had_remainder |= labels.get("remainder").is_some();
         }
         if !absent.is_empty() {
             let bare = "up == 1 unless on (instance, job) raft_node_info";

@@ -1,0 +1,160 @@
+//! The same seeded faults with full series and with `Groups` must give the same pages and causes.
+//!
+//! `CROWD_SEEDS=0..34` runs each fault with and without stale leaders. `TACHOMETER_STRESS_SECONDS` extends the
+//! time limit.
+
+mod counts;
+mod fault;
+mod group;
+mod run;
+
+use fault::GroupFault::{self, Failing, Late, Leaderless, Stuck};
+use fault::NodeFault::{self, CutOff, Dead, Deaf, HungDisk, Mute, OneWayLink, SlowDisk, ThreeDead};
+use run::{Plan, Told, culprit, run};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use tachometer_alerting::rules::status::Survey;
+use test_support::run_isolated;
+
+/// The seconds by which a page may come later.
+const DELAY: u64 = 10;
+
+/// The seeds take these in turn. Their number is odd, and odd seeds have stale leaders.
+const FAULTS: [(Option<NodeFault>, Option<GroupFault>); 17] = [
+    (Some(OneWayLink), None),
+    (Some(Mute), None),
+    (Some(CutOff), Some(Leaderless)),
+    (Some(Dead), None),
+    (Some(ThreeDead), None),
+    (Some(CutOff), None),
+    (Some(Deaf), None),
+    (Some(SlowDisk), None),
+    (Some(HungDisk), None),
+    (None, Some(Stuck)),
+    (None, Some(Failing)),
+    (None, Some(Late)),
+    (None, Some(Leaderless)),
+    (Some(SlowDisk), Some(Stuck)),
+    (Some(Dead), Some(Failing)),
+    (Some(HungDisk), Some(Late)),
+    (Some(Mute), Some(Stuck)),
+];
+
+fn seeds() -> Range<u64> {
+    let Ok(text) = std::env::var("CROWD_SEEDS") else { return 0..3 };
+    let (first, end) = text.split_once("..").expect("CROWD_SEEDS is a range, such as 0..10");
+    first.parse().unwrap()..end.parse().unwrap()
+}
+
+/// Returns when each alert first paged for `group`, or for any. Groups without series can only be counted.
+fn first_pages<'a>(told: &'a Told, group: Option<&str>) -> BTreeMap<&'a str, u64> {
+    let mut first = BTreeMap::new();
+    for ((alert, own), &second) in &told.pages {
+        let alert = if alert == "RaftGroupsDown" { "RaftClusterDown" } else { alert };
+        if alert != "RaftGroupsUnserved" && group.is_none_or(|group| group == own) {
+            let earliest = first.entry(alert).or_insert(second);
+            *earliest = second.min(*earliest);
+        }
+    }
+    first
+}
+
+/// The two known differences. Each is a further page about what already has one of the `actual` pages.
+fn may_be_missing(alert: &str, actual: &BTreeMap<&str, u64>) -> bool {
+    match alert {
+        // It needs a minute of series from all voters.
+        "RaftOftenUnavailable" => !actual.is_empty(),
+        // The requests may fail on a node that has many other replicas without a quorum.
+        "RaftClientsUnserved" => actual.contains_key("RaftNoQuorum"),
+        _ => false,
+    }
+}
+
+fn culprits(survey: &Survey) -> BTreeSet<String> {
+    survey.faults.iter().map(|fault| culprit(fault.diagnosis())).collect()
+}
+
+/// Runs `plan` in both ways, and returns the differences.
+fn differences(plan: &Plan) -> Vec<String> {
+    let ((full, full_survey), (shared, survey)) = (run(plan, false), run(plan, true));
+    println!("{:?} {:?}\n{full:?}\n{shared:?}", plan.faults, plan.groups[plan.faults.victim]);
+    let mut found = Vec::new();
+    for group in [None, plan.faults.group.map(|_| plan.victim())] {
+        let (mut expected, actual) = (first_pages(&full, group), first_pages(&shared, group));
+        expected.retain(|alert, _| actual.contains_key(alert) || !may_be_missing(alert, &actual));
+        if !actual.keys().eq(expected.keys())
+            || actual.iter().any(|(alert, second)| *second > expected[alert] + DELAY)
+        {
+            found.push(format!("pages of {group:?}: {actual:?}, not {expected:?}"));
+        }
+    }
+    for (alert, group) in shared.pages.keys() {
+        if !full.pages.keys().any(|(_, paged)| paged == group || group == "(other)") {
+            found.push(format!("{alert} pages for {group}"));
+        }
+    }
+    if !shared.sentences.keys().eq(full.sentences.keys())
+        || shared.sentences.values().any(|sentences| sentences.len() > 1)
+    {
+        found.push(format!("causes: {:?}, not {:?}", shared.sentences, full.sentences));
+    }
+    if !shared.blamed.is_subset(&full.blamed) {
+        found.push(format!("blamed: {:?}, not {:?}", shared.blamed, full.blamed));
+    }
+    if culprits(&survey) != culprits(&full_survey) {
+        found.push(format!("survey: {:?}, not {:?}", culprits(&survey), culprits(&full_survey)));
+    }
+    found.dedup();
+    found
+}
+
+#[test]
+fn shared_series_give_the_same_pages_and_causes() {
+    run_isolated(|| {
+        let mut all = Vec::new();
+        for seed in seeds() {
+            let (node, group) = FAULTS[seed as usize % FAULTS.len()];
+            let found = differences(&Plan::new(seed, node, group));
+            all.extend(found.iter().map(|it| format!("seed {seed} {node:?} {group:?}: {it}")));
+        }
+        assert!(all.is_empty(), "{}", all.join("\n"));
+    });
+}
+
+#[test]
+fn the_sentence_counts_many_groups_and_names_one() {
+    run_isolated(|| {
+        let plan = Plan::new(0, Some(Dead), Some(Failing));
+        let (told, _) = run(&plan, true);
+        let ending = |fault: &str| told.sentences[fault].first().unwrap().rsplit("; ").next();
+        assert_eq!(ending("1 down"), Some("this affects at least 18 groups."));
+        assert_eq!(
+            ending("- unknown").unwrap(),
+            format!("this affects the group {}.", plan.victim())
+        );
+    });
+}
+
+#[test]
+fn groups_are_counted_although_all_of_their_replicas_are_dead() {
+    run_isolated(|| {
+        let (told, _) = run(&Plan { end: 40, ..Plan::new(0, Some(ThreeDead), None) }, true);
+        // Of the ten placements, one has no node left, and three have only node 4 or only node 5.
+        assert!(told.firing["RaftGroupsDown"].starts_with("21 groups"), "{told:?}");
+        assert!(told.firing["RaftGroupsUnserved"].contains("serve 9 of"), "{told:?}");
+    });
+}
+
+#[test]
+fn promotions_leave_no_trace_in_the_verdict() {
+    run_isolated(|| {
+        // The examples still have their series at the first end, and not at the second.
+        for end in [70, 125] {
+            let plan = Plan { repair: 35, end, ..Plan::new(0, Some(CutOff), None) };
+            let (told, survey) = run(&plan, true);
+            assert!(told.pages.is_empty() && told.firing.is_empty(), "{told:?}");
+            assert!(survey.faults.is_empty() && survey.doubts.is_empty(), "{survey:?}");
+            assert_eq!((survey.replicas, survey.groups, survey.unchecked), (90, 30, vec![]));
+        }
+    });
+}

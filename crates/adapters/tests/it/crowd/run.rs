@@ -1,0 +1,174 @@
+//! Runs five nodes under the shipped rules, and notes what an operator would be told.
+
+use super::fault::{Faults, GroupFault, NodeFault};
+use super::group::Group;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tachometer::facade::consensus::Groups;
+use tachometer::rules::{AlertState, RuleFile, RuleManager, Rules};
+use tachometer::{Clock as _, Gauge, History, ManualClock, Registry, catalogue};
+use tachometer_alerting::rules::built_in::{Scraper, roster_rules};
+use tachometer_alerting::rules::status::{Diagnosis, Survey, survey};
+use test_support::manual_engine_with_clock;
+use test_support::random::Random;
+
+/// Each set of three nodes has this many groups.
+const GROUPS_PER_PLACEMENT: usize = 3;
+const TICKS_PER_SECOND: u64 = 2;
+/// The seconds at which the faults of the node and of the group begin.
+const NODE_FAULT: u64 = 20;
+const GROUP_FAULT: u64 = 25;
+
+#[derive(Debug)]
+pub struct Plan {
+    pub faults: Faults,
+    /// The second at which the node's fault ends, and the last one of the run.
+    pub repair: u64,
+    pub end: u64,
+    /// The name and the members of each group.
+    pub groups: Vec<(String, [u64; 3])>,
+}
+
+impl Plan {
+    pub fn new(seed: u64, node: Option<NodeFault>, group: Option<GroupFault>) -> Plan {
+        let mut random = Random::new(seed);
+        let mut groups = Vec::new();
+        for set in (0..32u32).filter(|set| set.count_ones() == 3) {
+            let members = Vec::from_iter((1..=5).filter(|id| set >> (id - 1) & 1 == 1));
+            let mut members: [u64; 3] = members.try_into().unwrap();
+            for _ in 0..GROUPS_PER_PLACEMENT {
+                members.rotate_left(random.below(3) as usize);
+                groups.push((format!("t{}/{}", random.below(1_000), groups.len()), members));
+            }
+        }
+        let faults = Faults {
+            node,
+            group,
+            victim: random.below(groups.len() as u64) as usize,
+            group_since: GROUP_FAULT * TICKS_PER_SECOND,
+            keeps_stale_leaders: seed % 2 == 1,
+        };
+        Plan { faults, repair: u64::MAX, end: 65, groups }
+    }
+
+    pub fn victim(&self) -> &str {
+        &self.groups[self.faults.victim].0
+    }
+
+    fn faults_at(&self, second: u64) -> Faults {
+        Faults {
+            node: self.faults.node.filter(|_| (NODE_FAULT..self.repair).contains(&second)),
+            group: self.faults.group.filter(|_| second >= GROUP_FAULT),
+            ..self.faults
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct Told {
+    /// The second of each first page, by alert and group.
+    pub pages: BTreeMap<(String, String), u64>,
+    /// Each node and known cause that was ever named. A notifier sends a message for each.
+    pub blamed: BTreeSet<String>,
+    /// The alerts that fire at the end, each with one of its descriptions.
+    pub firing: BTreeMap<String, String>,
+    /// Their sentences, by node and cause.
+    pub sentences: BTreeMap<String, BTreeSet<String>>,
+}
+
+pub fn culprit(diagnosis: Diagnosis<'_>) -> String {
+    format!("{} {}", diagnosis.node.unwrap_or("-"), diagnosis.cause)
+}
+
+impl Told {
+    fn note(&mut self, rules: &Rules, second: u64) {
+        (self.firing, self.sentences) = Default::default();
+        for (_, name, alert) in rules.alerts().filter(|it| it.2.state == AlertState::Firing) {
+            if alert.labels.get("severity") == Some("critical") {
+                let group = alert.labels.get("group").unwrap_or_default();
+                self.pages.entry((name.to_owned(), group.to_owned())).or_insert(second);
+            }
+            let description = alert.annotations.get("description").unwrap();
+            self.firing.insert(name.to_owned(), description.to_owned());
+            if let Some(diagnosis) = Diagnosis::of(&alert.annotations) {
+                self.blamed.extend((diagnosis.cause != "unknown").then(|| culprit(diagnosis)));
+                self.sentences.entry(culprit(diagnosis)).or_default().insert(diagnosis.text.into());
+            }
+        }
+    }
+}
+
+/// A node's process, as Prometheus sees it.
+struct Target {
+    scope: Registry,
+    groups: Option<Groups>,
+    up: Gauge,
+}
+
+impl Target {
+    fn scrape(scope: &Registry, is_up: bool) -> Gauge {
+        scope.gauge("scrape_duration_seconds", "Duration.").unwrap().set(0.01);
+        let up = scope.gauge("up", "Up.").unwrap();
+        up.set(is_up.into());
+        up
+    }
+
+    fn start(registry: &Registry, id: u64, shares_series: bool) -> Target {
+        let scope = registry.scope([("instance", format!("n{id}"))]).unwrap();
+        let groups = shares_series.then(|| Groups::register(&scope).unwrap());
+        Target { up: Target::scrape(&scope, true), scope, groups }
+    }
+
+    fn group(&self, name: &str) -> Registry {
+        match &self.groups {
+            Some(groups) => groups.group(name),
+            None => self.scope.scope([("group", name)]).unwrap(),
+        }
+    }
+
+    fn die(&mut self) {
+        self.scope.unregister();
+        self.up = Target::scrape(&self.scope, false);
+    }
+}
+
+/// Returns what the alerts say, and what `tacho diagnose` finds at the end.
+pub fn run(plan: &Plan, shares_series: bool) -> (Told, Survey) {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1 << 30)));
+    let engine = manual_engine_with_clock(&registry, &clock);
+    let history = History::builder().start(&engine).unwrap();
+    let mut bundles = catalogue::declarations();
+    bundles.retain(|bundle| bundle.prefix() == "raft_");
+    let rules = RuleManager::builder()
+        .file(RuleFile::of_bundles("raft.yml", &bundles).unwrap())
+        .file(roster_rules(Scraper::Prometheus, Duration::ZERO));
+    let rules = rules.start(&engine, &history).unwrap();
+
+    clock.drive_timers(|| {
+        let mut targets = [1, 2, 3, 4, 5].map(|id| Target::start(&registry, id, shares_series));
+        let mut groups = Vec::new();
+        for (number, (name, members)) in plan.groups.iter().enumerate() {
+            groups.push(Group::start(number, *members, |id| targets[id as usize - 1].group(name)));
+        }
+        let mut told = Told::default();
+        for second in 0..plan.end {
+            let faults = plan.faults_at(second);
+            for (id, target) in (1..).zip(&mut targets) {
+                if second == NODE_FAULT && faults.is_dead(id) {
+                    groups.iter().for_each(|group| group.hide(id));
+                    target.die();
+                }
+            }
+            for tick in second * TICKS_PER_SECOND..(second + 1) * TICKS_PER_SECOND {
+                clock.advance(Duration::from_millis(1_000 / TICKS_PER_SECOND - 1));
+                groups.iter_mut().for_each(|group| group.first_half(&faults, tick));
+                clock.advance(Duration::from_millis(1));
+                groups.iter_mut().for_each(|group| group.second_half(&faults, tick));
+            }
+            engine.refresh();
+            rules.read(|rules| told.note(rules, second + 1));
+        }
+        let now_ms = clock.now().unix.as_millis() as i64;
+        (told, survey(&history, now_ms, &Default::default(), None, &[]).unwrap())
+    })
+}
