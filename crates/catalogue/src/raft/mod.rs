@@ -83,7 +83,9 @@ bundle! {
         "Node and cluster":
         /// Role of each node: 0 none, 1 leader, 2 candidate, 3 follower, 4 learner.
         pub node_state: Family<Gauge, 1> = "node_state", keys(["node"])
-            => asks("What is each node's role, and when did it change?"), titled("Role"), combined(Omit), headline(), states(NODE_STATES);
+            => asks("What is each node's role, and when did it change?"), titled("Role"), combined(Omit), headline(), states(NODE_STATES),
+               // A remainder lists the nodes of its groups, but not their roles.
+               plots("raft_node_state{remainder=\"\"}", "");
         /// The current term.
         pub current_term: Gauge = "current_term"
             => asks("Did a node start an election?"), titled("Term"), combined(Max), headline();
