@@ -9,6 +9,10 @@ use super::view::Threshold;
 /// The maximum number of default panels that also appear in the overview.
 const MAX_HEADLINES: usize = 12;
 
+/// If Raft groups share their series, these headlines are empty until one is promoted, and so come last.
+const ONLY_OF_PROMOTED: [&str; 3] =
+    ["raft_node_state", "raft_current_term", "raft_follower_lag_seconds"];
+
 /// The parts of a bundle's declaration that are shown. A bundle is a set of related metrics with
 /// their panels.
 #[derive(Clone, Debug, Deserialize)]
@@ -94,6 +98,10 @@ pub(super) fn overview<'a>(bundles: impl Iterator<Item = &'a Bundle>) -> Vec<&'a
         suffixes.any(|suffix| ["_stage_seconds", "_stage_seconds_total"].contains(&suffix))
     };
     let mut headlines: Vec<_> = panels().filter(|panel| panel.headline).collect();
+    if bundles.iter().any(|bundle| bundle.id == "raft_group_counts") {
+        headlines.splice(..0, panels().find(|panel| panel.metric == "raft_groups"));
+        headlines.sort_by_key(|panel| ONLY_OF_PROMOTED.contains(&&*panel.metric));
+    }
     if headlines.iter().any(|panel| has_stages(panel)) {
         headlines.sort_by_cached_key(|panel| !has_stages(panel));
     } else {
