@@ -93,10 +93,21 @@ pub enum ConfigCommand {
     Example,
 }
 
+/// The default rate with `--stall`. Without a rate, clients send nothing during a stall, so too few
+/// of their writes are late for an alert.
+const STALL_RATE: NonZeroU32 = NonZeroU32::new(200).unwrap();
+
 impl Cli {
     /// The command to run.
     pub fn command(self) -> Command {
-        self.command.unwrap_or(Command::Raft(self.raft))
+        let mut command = self.command.unwrap_or(Command::Raft(self.raft));
+        if let Command::Raft(args) = &mut command
+            && args.stall.is_some()
+            && args.groups == 1
+        {
+            args.run.rate.get_or_insert(STALL_RATE);
+        }
+        command
     }
 }
 
@@ -207,13 +218,13 @@ pub struct RaftArgs {
     pub sampled_timing: bool,
 
     /// Delay each append request to one follower. Requests time out after one heartbeat interval
-    /// [default duration: 30ms].
-    #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "30ms")]
+    /// [default duration: 60ms].
+    #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "60ms")]
     #[arg(value_parser = duration, conflicts_with_all = ["compare", "overhead"])]
     pub slow_follower: Option<Duration>,
 
     /// Stall the leader's log or state machine for 300ms every three seconds. With several groups,
-    /// only the first one stalls.
+    /// only the first one stalls. With one group, --rate defaults to 200.
     #[arg(long, value_enum, value_name = "WHAT", conflicts_with_all = ["compare", "overhead"])]
     pub stall: Option<Stall>,
 
@@ -261,8 +272,8 @@ pub struct HotStuffArgs {
     pub halt_commits: Option<Duration>,
 
     /// Delay all messages between replicas enough for views to time out. The fault alternates on
-    /// and off for this duration (2s to 1m) [default duration: 10s].
-    #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
+    /// and off for this duration (2s to 1m) [default duration: 45s].
+    #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "45s")]
     #[arg(value_parser = fault_duration, conflicts_with_all = ["compare", "overhead"])]
     pub slow_network: Option<Duration>,
 }
@@ -351,7 +362,7 @@ mod tests {
         assert_eq!((args.run.clients, args.run.duration), (7, Some(Duration::from_secs(9))));
         assert_eq!(args.stop_replica, Some(Duration::from_secs(10)));
         assert_eq!(args.byzantine_replica, Some(Duration::from_secs(4)));
-        assert_eq!((args.slow_network, args.crowd_storage), (Some(Duration::from_secs(10)), None));
+        assert_eq!((args.slow_network, args.crowd_storage), (Some(Duration::from_secs(45)), None));
     }
 
     #[test]

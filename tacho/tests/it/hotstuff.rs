@@ -275,37 +275,45 @@ fn a_comparison_reports_throughput_and_cpu_relative_to_paused_metrics() {
     assert_eq!(last_round(&err).matches(" metrics: ").count(), 4, "{err}");
 }
 
+/// The terminal has only the diagnoses of alerts that fire.
+#[test]
+#[ignore = "slow"]
+fn each_fault_flag_prints_its_sentence_with_its_default_duration() {
+    let faults = [
+        ("--crowd-storage", "Validator 4 is running out of storage: 95 % is in use"),
+        ("--byzantine-replica", "Validator 4 has violated the protocol: invalid signature."),
+        ("--stop-replica", "Validator 4 is down"),
+        ("--isolate-replica", "Validator 4 is cut off from the other validators"),
+        ("--halt-commits", "The chain has been halted"),
+        ("--slow-network", "The network is slow"),
+    ];
+    for (flag, sentence) in faults {
+        let line = format!("hotstuff {flag} --clients 1 --for 5m --listen off");
+        let (output, _, err) = output_until(&mut tacho(&line), |err| err.contains(sentence));
+        assert!(output.status.success(), "{err}");
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow"]
-async fn each_fault_gets_its_sentence() {
-    let faults = [
-        (Fault::FillStorage, "Validator 4 is running out of storage"),
-        (Fault::Byzantine, "Validator 4 has violated the protocol: invalid signature."),
-        (Fault::Stop, "Validator 4 is down"),
-        (Fault::Isolate, "Validator 4 is cut off from the other validators"),
-        (Fault::HaltCommits, "s: validator 1, with 29 % of the power, misses its proposals"),
-        (Fault::SlowNetwork, "The network is slow"),
-    ];
-    for (fault, sentence) in faults {
-        let (monitor, address) = start_served_monitor(Cluster::DESCRIPTOR.built_in_rules);
-        let config = ClusterConfig { metrics: Some(monitor.registry().clone()) };
-        let cluster = Cluster::start(config).await.expect("the cluster starts");
-        until("all replicas report commits", || {
-            ScrapeResponse::fetch(address).sum("hotstuff_blocks_committed_total") > 40.0
-        })
+async fn a_halt_shows_in_the_alerts_in_top_and_in_diagnose() {
+    let (monitor, address) = start_served_monitor(Cluster::DESCRIPTOR.built_in_rules);
+    let config = ClusterConfig { metrics: Some(monitor.registry().clone()) };
+    let cluster = Cluster::start(config).await.expect("the cluster starts");
+    until("all replicas report commits", || {
+        ScrapeResponse::fetch(address).sum("hotstuff_blocks_committed_total") > 40.0
+    })
+    .await;
+    Fault::HaltCommits.set(&cluster, true).await.expect("the cluster runs");
+    let sentence = "s: validator 1, with 29 % of the power, misses its proposals";
+    until(sentence, || get(address, "/api/v1/alerts").is_ok_and(|it| it.1.contains(sentence)))
         .await;
-        fault.set(&cluster, true).await.expect("the cluster runs");
-        until(sentence, || get(address, "/api/v1/alerts").is_ok_and(|it| it.1.contains(sentence)))
-            .await;
-        if fault == Fault::HaltCommits {
-            for (command, parts) in [
-                ("top --once", &["Validators", "│1 ", "blocks commits"][..]),
-                ("diagnose", &["The chain has been halted"]),
-            ] {
-                let line = format!("{command} http://{address}");
-                until(command, || has_in_order(&output(tacho(&line)).1, parts)).await;
-            }
-        }
-        cluster.shutdown().await.expect("the cluster stops");
+    for (command, parts) in [
+        ("top --once", &["Validators", "│1 ", "blocks commits"][..]),
+        ("diagnose", &["The chain has been halted"]),
+    ] {
+        let line = format!("{command} http://{address}");
+        until(command, || has_in_order(&output(tacho(&line)).1, parts)).await;
     }
+    cluster.shutdown().await.expect("the cluster stops");
 }

@@ -15,7 +15,7 @@ fn a_stalling_disk_pages_with_a_sentence_and_a_link() {
     let config = folder.path().join("tacho.toml");
     let text = format!("[notify.pager]\ntype = 'webhook'\nurls = ['{}']\n", webhook.url());
     std::fs::write(&config, text).expect("a file");
-    let mut command = tacho("raft --rate 200 --stall disk --listen 127.0.0.1:0");
+    let mut command = tacho("raft --stall disk --listen 127.0.0.1:0");
     let mut cluster =
         Process::spawn(command.arg("--folder").arg(folder.path()).arg("--config").arg(&config));
     let address = cluster.wait_for_address();
@@ -36,4 +36,13 @@ fn a_stalling_disk_pages_with_a_sentence_and_a_link() {
     let (status, body) = get(address, path).expect("a response");
     assert_eq!(status, 200, "{link}: {body}");
     assert!(body.contains("page/app.js"), "{body}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_slow_follower_prints_its_sentence_with_the_default_delay() {
+    let mut cluster =
+        Process::spawn(&mut tacho("raft --slow-follower --rate 200 --log memory --listen off"));
+    cluster.wait_for_line("alert firing: RaftFollower");
+    wait_until("a sentence", || cluster.log().iter().any(|line| line.contains("diagnosis: Node")));
 }
