@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics, RaftOperationMetrics};
+use tachometer::catalogue::raft::{
+    RaftConditionMetrics, RaftGroupsMetrics, RaftMetrics, RaftOperationMetrics,
+};
 use tachometer::config::{Config, RulesConfig, Span};
 use tachometer::rules::{Alert, AlertState, Evaluation, RuleFile, RuleObserver, Rules, Transition};
 use tachometer_alerting::rules::status::Diagnosis;
@@ -26,6 +28,13 @@ pub fn built_in_rules() -> anyhow::Result<Vec<RuleFile>> {
         RaftConditionMetrics::declaration(),
     ];
     Ok(vec![RuleFile::of_bundles("raft.yml", &bundles)?])
+}
+
+/// Returns the built-in rules for Raft groups that share their series.
+pub(crate) fn shared_series_rules() -> anyhow::Result<Vec<RuleFile>> {
+    let mut files = built_in_rules()?;
+    files.push(RuleFile::of_bundles("raft_group_counts.yml", &[RaftGroupsMetrics::declaration()])?);
+    Ok(files)
 }
 
 /// Loads the rule files. Returns an empty list if one path is `off`, and `None` if there are no

@@ -48,7 +48,7 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     let rules = alerts::configure_rules(&mut config, &flags.rules)?;
     let monitor = if has_metrics {
         let listen = flags.listen.clone();
-        let built_in_rules = S::DESCRIPTOR.built_in_rules;
+        let built_in_rules = args.setup().descriptor.built_in_rules;
         Some(Monitor::start_configured(&config, &shared, listen, rules, built_in_rules)?)
     } else {
         None

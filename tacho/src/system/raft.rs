@@ -73,14 +73,16 @@ impl Flags for RaftArgs {
         if self.groups > 1 {
             text = format!("{} groups, {text}", format_integer(self.groups));
         }
+        let mut descriptor = Cluster::DESCRIPTOR;
         if self.shared_series {
+            descriptor.built_in_rules = alerts::shared_series_rules;
             text += ", shared series";
         }
         if self.sampled_timing {
             text += ", sampled timing";
         }
         let RunArgs { clients, rate, .. } = self.run;
-        Setup { clients, rate, text, log: Some(self.log), descriptor: Cluster::DESCRIPTOR }
+        Setup { clients, rate, text, log: Some(self.log), descriptor }
     }
 }
 
