@@ -10,6 +10,7 @@ mod consensus;
 mod expiry;
 mod fork_gate;
 mod groups;
+mod handover;
 mod histograms;
 mod incomplete;
 mod latest;
@@ -25,4 +26,5 @@ mod shards;
 mod slowest;
 mod totals;
 
+use handover::{Handle as CounterRef, Handle as HistogramRef};
 use loom_tests::{RACE, models, mutation_tests};

@@ -67,16 +67,41 @@ impl Group {
         is_admitted
     }
 
-    /// Like [`Group::try_add`], for a leased counter. A group that may write its buffer is inside an update.
+    /// Like [`Group::try_add`], for a leased counter.
     #[inline(always)]
     pub fn try_add_leased(&self, lease: &Lease, n: u64) -> bool {
-        self.try_add(lease.word(), n)
+        let Some(slot) = self.try_enter_leased::<SCALAR_GATE>(lease) else { return false };
+        scalars::add(self.buffer, slot, n);
+        leave(self.buffer, GROUPED);
+        true
     }
 
-    /// Like [`Group::try_add_leased`], for a histogram.
+    /// Like [`Group::try_record`], for a leased histogram.
     #[inline(always)]
     pub fn try_record_leased(&self, lease: &Lease, value: u64, n: u64) -> bool {
-        self.try_record(lease.word(), value, n)
+        let Some(slot) = self.try_enter_leased::<HISTOGRAM_GATE>(lease) else { return false };
+        fast::record(self.buffer, slot, value, n, GROUPED);
+        true
+    }
+
+    /// Begins an update within the group, and returns the slot of `lease`. The caller must then set the state
+    /// back to `GROUPED`.
+    ///
+    /// A cut that gives up on a group is still settled if the group is between two updates. So the lease is read
+    /// again once the state shows an update. Only a buffer whose gate is open may be written at all.
+    #[inline(always)]
+    fn try_enter_leased<const GATE: usize>(&self, lease: &Lease) -> Option<usize> {
+        let slot = lease.word();
+        if !self.buffer.gate_admits::<GATE>(slot.into()) {
+            return None;
+        }
+        self.buffer.store(STATE, UPDATING);
+        barrier::light();
+        if lease.word() != slot && !is_weakened(Site::Lease) {
+            leave(self.buffer, GROUPED);
+            return None;
+        }
+        Some(slot as usize)
     }
 
     /// Adds to a counter. A signal handler joins the group and may add to the same counter, so the
