@@ -58,7 +58,9 @@ impl Evidence {
         if !absent.is_empty() {
             let bare = "up == 1 unless on (instance, job) raft_node_info";
             self.of_process(run, bare, |process, _| process.lacks_node = true)?;
-            let bare = "fleet_target_up == 1 and fleet_target_failure == 0 unless on (instance) raft_node_info";
+            // While a scrape hangs, all series of its target can expire before it has failed.
+            let bare = "fleet_target_up == 1 and fleet_target_failure == 0 unless on (instance) raft_node_info \
+                        unless on (instance) (last_over_time(process_start_time_seconds[1m]) unless process_start_time_seconds)";
             self.of_target(run, bare, |process, _| process.lacks_node = true)?;
         }
         if !run("up == 0")?.is_empty() {
