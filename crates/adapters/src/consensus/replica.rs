@@ -277,6 +277,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
             summary.is_member = is_member;
             summary.voters = voters;
             summary.is_idle = status.is_idle;
+            summary.refuses_proposals = !status.accepts_proposals;
             summary.last_index = status.last_index;
             summary.committed = status.committed;
             summary.last_applied = status.last_applied;

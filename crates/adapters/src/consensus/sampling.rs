@@ -127,6 +127,7 @@ impl Sampling {
     }
 
     /// Tells it of operations that may be late.
+    #[cold]
     pub fn note(&self, kind: Kind, duration_ns: u64, count: u64) {
         if let Some(symptoms) = &self.symptoms {
             symptoms.on_ended(kind, duration_ns, count);

@@ -289,8 +289,8 @@ impl WriteRecorder {
 
     /// Starts to record successful writes, which appear together in a metrics snapshot.
     #[inline(always)]
-    pub fn record(&self) -> Recording<'_> {
-        Recording { recorder: self, group: tachometer_engine::group(), sums: [0; STAGES] }
+    pub fn record<'a>(&'a self, sampling: &'a Sampling) -> Recording<'a> {
+        Recording { recorder: self, sampling, group: tachometer_engine::group(), sums: [0; STAGES] }
     }
 
     /// Offers a write to the lists of slow writes. The `index` of a write that failed is 0.
@@ -308,27 +308,25 @@ impl WriteRecorder {
         !self.slowest.admits(1)
     }
 
-    /// Counts the stages of the slowest write since the last call, and returns its nanoseconds or 0.
-    pub fn publish_slowest(&self, series: impl Fn() -> Guard<Arc<Series>>) -> u64 {
+    /// Counts the stages of the slowest write since the last call.
+    pub fn publish_slowest(&self, series: impl Fn() -> Guard<Arc<Series>>) {
         let _taking = self.taking.lock();
-        let mut total = 0_u64;
         let missed = self.slowest.take(|stages| {
             let series = series();
             for (stage, nanos) in WriteStage::ALL.iter().zip(stages) {
                 series.condition.slowest_write_stages.at(*stage).add(nanos);
-                total = total.saturating_add(nanos);
             }
         });
         if missed > 0 {
             self.dropped_timings.add(missed);
         }
-        total
     }
 }
 
 /// Successful writes that are being recorded. Their stages are counted when this is dropped.
 pub(crate) struct Recording<'a> {
     recorder: &'a WriteRecorder,
+    sampling: &'a Sampling,
     group: Group,
     sums: [u64; STAGES],
 }
@@ -344,6 +342,10 @@ impl Recording<'_> {
     #[inline(always)]
     pub fn add(&mut self, timing: &Timing, commands: u64) {
         self.recorder.durations.record_in(&self.group, timing.total(), commands);
+        // Sampled timing has already taken note of them.
+        if !self.sampling.is_plain(timing.total()) && !self.sampling.is_enabled() {
+            self.sampling.note(Kind::Write, timing.total(), commands);
+        }
         for (sum, nanos) in self.sums.iter_mut().zip(timing.nanos) {
             *sum = sum.wrapping_add(nanos.wrapping_mul(commands));
         }

@@ -29,6 +29,7 @@ pub(crate) struct Summary {
     pub is_member: bool,
     pub voters: usize,
     pub is_idle: bool,
+    pub refuses_proposals: bool,
 
     pub last_index: u64,
     pub committed: Option<u64>,

@@ -200,7 +200,7 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
         let Timeline { recorder, sampling, .. } = &*self.shared.replica.timeline;
         let own_entries = &self.shared.own_entries;
         let all = own_entries.count_in(self.indexes.clone()).max(1);
-        let (mut recording, mut recorded) = (recorder.record(), 0);
+        let (mut recording, mut recorded) = (recorder.record(sampling), 0);
         for (indexes, timing) in parts {
             let so_far = commands * own_entries.count_in(self.indexes.start..indexes.end) / all;
             let count = so_far.saturating_sub(recorded);

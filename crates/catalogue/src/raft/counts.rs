@@ -18,7 +18,9 @@ const PROMOTED: &str = "raft:group_promoted:info";
 pub(super) const SERVED: &str = "raft:group_served:info";
 /// The groups whose series do not cover all voters, or have just begun or ended on a node.
 pub(super) const PARTIAL: &str = "raft:group_partly_promoted:info";
-/// For each cluster: its groups, those of each member, and the voters of the smallest.
+/// The share of the last minute in which such a group was served, if it is low and its leader is the same.
+pub(super) const INTERRUPTED: &str = "raft:group_rarely_served:ratio1m";
+/// For each cluster: its groups, those of each member, and the voters of each member's smallest.
 const TOTAL: &str = "raft:groups_shares:sum";
 const OF_MEMBER: &str = "raft:groups_expected:max";
 const FEWEST_VOTERS: &str = "raft:groups_fewest_voters:min";
@@ -32,7 +34,7 @@ const MEMORY: &str = "1h";
 pub(super) struct CountRules;
 
 impl CountRules {
-    pub const NAMES: &[&str] = &[SERVED, PARTIAL];
+    pub const NAMES: &[&str] = &[SERVED, PARTIAL, INTERRUPTED];
 }
 
 /// Lets a declaration in `bundle!` say `records_counts()`.
@@ -50,27 +52,38 @@ impl RecordsCounts for Series {
              (label_replace(raft_groups_awaiting, \"member\", \"$1\", \"follower\", \"(.*)\")) > 0"
         );
         // A stopped replica may be served without being expected, and so make up for one that is not served.
+        // So may one that does not exist yet. A leader that has its quorum therefore speaks for itself.
         let served = format!(
             "{PROMOTED} and ignoring (group, remainder, member) ({UNSERVED} == 0 unless {UNMISSED} \
-             unless ignoring (condition, member) raft_groups{{condition=\"stopped\"}} > 0)"
+             unless ignoring (condition, member) raft_groups{{condition=\"stopped\"}} > 0) \
+             unless (raft_isr_size > 0 and raft_quorum_absent_seconds == 0)"
         );
         let partial = format!(
             "group without ({nodes}) ({PROMOTED} unless {PROMOTED} offset 5s or {PROMOTED} offset 5s unless {PROMOTED}) \
              or count without ({nodes}) ({PROMOTED}) < max without ({nodes}) (raft_cluster_size)"
         );
+        let interrupted = format!(
+            "max without ({nodes}) ({PROMOTED} * rate(raft_serving_seconds_total[1m]) < 0.5 and raft_isr_size offset 1m > 0 \
+             and changes(raft_current_term[1m]) == 0 and max_over_time(raft_serving[20s]) == 1)"
+        );
+        let fewest_voters = format!(
+            "min without ({nodes}) (0 * raft_groups_expected + ignoring (member) group_left () raft_groups_fewest_voters > 0)"
+        );
         // A node that has handed its groups over before it left is not missed.
+        let missed = format!("(last_over_time({OF_MEMBER}[{MEMORY}]) > 0 unless {OF_MEMBER})");
         let gone = format!(
-            "count without (member) (last_over_time({OF_MEMBER}[{MEMORY}]) > 0 unless {OF_MEMBER}) \
-             >= min_over_time({FEWEST_VOTERS}[{MEMORY}])"
+            "count without (member) {missed} \
+             >= min without (member) (last_over_time({FEWEST_VOTERS}[{MEMORY}]) and {missed})"
         );
         self.step(UNSERVED, unserved_groups(&nodes))
             .step(UNMISSED, unmissed)
             .step(PROMOTED, PROMOTED_REPLICAS)
             .step(SERVED, served)
             .step(PARTIAL, partial)
+            .step(INTERRUPTED, interrupted)
             .step(TOTAL, format!("sum without ({nodes}) (raft_groups_shares)"))
             .step(OF_MEMBER, format!("max without ({nodes}) (raft_groups_expected)"))
-            .step(FEWEST_VOTERS, format!("min without ({nodes}) (raft_groups_fewest_voters > 0)"))
+            .step(FEWEST_VOTERS, fewest_voters)
             .step(GONE, gone)
     }
 }

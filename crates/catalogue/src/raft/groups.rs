@@ -9,7 +9,7 @@ use tachometer_engine::{Family, Gauge, bundle};
 bundle! {
     /// How many of a node's Raft groups are in each condition. `consensus::Groups` records these.
     #[non_exhaustive]
-    pub struct RaftGroupsMetrics("raft_", "Raft group counts"; beside super::RaftMetrics) {
+    pub struct RaftGroupsMetrics("raft_", "Raft group counts"; beside super::RaftMetrics, super::RaftConditionMetrics) {
         "Groups":
         /// This node's replicas in each `condition`. A replica can be in several.
         pub groups: Family<Gauge, 1> = "groups", keys(["condition"])

@@ -1,6 +1,6 @@
 //! The PromQL of the alerts on a leadership that is often interrupted, and of their recording rules.
 
-use super::counts::PARTIAL;
+use super::counts::{INTERRUPTED, PARTIAL};
 use super::queries::LIMITS;
 use crate::quantile_query;
 use crate::served::node_labels;
@@ -38,7 +38,8 @@ fn rarely_served() -> String {
     format!(
         "sum {nodes} (rate(raft_serving_seconds_total[1m])) < 0.5 \
          and 2 * count {nodes} (raft_member offset 1m == 1 and last_over_time(raft_member[20s] offset 40s)) \
-         > max {nodes} (max_over_time(raft_cluster_size[1m]) > 0) unless last_over_time({PARTIAL}[1m])"
+         > max {nodes} (max_over_time(raft_cluster_size[1m]) > 0) unless last_over_time({PARTIAL}[1m]) \
+         or {INTERRUPTED}"
     )
 }
 

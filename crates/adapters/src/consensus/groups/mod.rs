@@ -7,6 +7,7 @@
 //! The scan decides no alert. A trouble only has to begin before the condition of any rule does.
 
 mod census;
+mod known;
 mod promotion;
 mod remainder;
 mod row;

@@ -89,7 +89,9 @@ impl Remainder {
         }
         count("all", &|_| true);
         count("troubled", &|row| row.has_any(Conditions::TROUBLED));
-        count("unlisted", &|row| row.lacks_service() && !row.has(Condition::Promoted));
+        count("unlisted", &|row| row.has(Condition::Unserved) && !row.has(Condition::Promoted));
+        let is_any = |is_stopped| census.count(|row| row.has(Condition::Stopped) == is_stopped) > 0;
+        self.of_node.raft.running.set((is_any(false) || !is_any(true)).into());
 
         let mut shares = 0.0;
         let mut fewest_voters = f64::NAN;

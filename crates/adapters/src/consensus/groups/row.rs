@@ -4,6 +4,7 @@
 //! without any work: the presence of the loop, and the links. All else comes from the probe's own collectors.
 
 use super::census::{Census, Nodes};
+use super::known::{Known, LONG_WAIT};
 use super::seat::Group;
 use super::suffering::{Step, Suffering};
 use super::trouble::{self, Class, Condition, Conditions, NodeNumber, Subject};
@@ -11,7 +12,6 @@ use crate::consensus::condition::STALL_LIMIT;
 use crate::consensus::link::Link;
 use crate::consensus::member::Membership;
 use crate::consensus::presence::Expectation;
-use crate::consensus::summary::Summary;
 use crate::consensus::symptoms::Symptoms;
 use crate::consensus::tally::Tally;
 use crate::consensus::timeline::Timeline;
@@ -25,10 +25,8 @@ use tachometer_support::rows;
 use tachometer_support::sync::Mutex;
 use tachometer_support::thresholds::Latencies;
 
-/// A wait of this length is a trouble. The rules begin at 2 or 3 s, and the silence of an idle link rests at 1 s.
-const LONG_WAIT: Duration = Duration::from_millis(1_500);
-/// The same for a snapshot, for which they begin at 30 s.
-const LONG_SNAPSHOT: Duration = Duration::from_secs(25);
+/// After a trouble has lasted this long, the series of a replica would page.
+const UNSERVED_AFTER: Duration = Duration::from_millis(3_500);
 /// A group flaps after this many changes of its leader, each within `FLAPPING_GAP` of the next.
 const FLAPPING_CHANGES: u32 = 3;
 const FLAPPING_GAP: Duration = Duration::from_secs(100);
@@ -76,25 +74,8 @@ pub(super) struct Row {
     suffering: Option<Box<Suffering>>,
     /// The number of recent changes of the leader, and the time of the last.
     changes: (u32, Instant),
-}
-
-/// What the collectors have last found.
-#[derive(Default)]
-struct Known {
-    conditions: Conditions,
-    /// Whether they can find nothing new unless the probe's progress changes.
-    is_settled: bool,
-    is_gone: bool,
-    node: Option<NodeNumber>,
-    former_leader: Option<NodeNumber>,
-    is_last_leader: bool,
-    needs_leader: bool,
-    membership: Membership,
-    voters: u32,
-    leader_changes: u32,
-    hanging: u32,
-    committed: Option<u64>,
-    quorum_lost_at: Option<Instant>,
+    /// Since when the replica has lacked service, or [`Instant::NEVER`].
+    unserved_since: Instant,
 }
 
 struct PeerRow {
@@ -120,6 +101,7 @@ impl Row {
             known: Known::default(),
             peers: Vec::new(),
             suffering: None,
+            unserved_since: Instant::NEVER,
             changes: (0, Instant::ZERO),
         }
     }
@@ -185,6 +167,13 @@ impl Row {
             }
         }
         self.conditions = self.judge(silence, hears_quorum, scan);
+        if self.conditions.lacks_service() {
+            self.unserved_since = self.unserved_since.min(scan.now);
+            let is_long = (scan.now - self.unserved_since).duration() > UNSERVED_AFTER;
+            self.conditions.set(Condition::Unserved, is_long);
+        } else {
+            self.unserved_since = Instant::NEVER;
+        }
         self.count(&mut scan.census);
         true
     }
@@ -250,6 +239,13 @@ impl Row {
         let nodes = &mut *scan.nodes.lock();
         let before = std::mem::replace(&mut self.known, Known::new(&summary, nodes, scan.now));
         self.known.is_settled &= !self.group.is_polled && !self.timeline.sampling.is_skipping();
+        if summary.refuses_proposals && self.known.conditions.has(Condition::Leading) {
+            let since =
+                *self.known.refusing_since.insert(before.refusing_since.unwrap_or(scan.now));
+            if scan.now - since > scan.long_wait {
+                self.known.conditions.set(Condition::CommitsStalled, true);
+            }
+        }
 
         self.peers.clear();
         self.peers.reserve_exact(members.len().saturating_sub(1));
@@ -416,47 +412,6 @@ impl Row {
             last_applied: summary.last_applied,
             conditions: conditions.map(|(_, name)| name).collect(),
             followers,
-        }
-    }
-}
-
-impl Known {
-    fn new(summary: &Summary, nodes: &mut Nodes, now: Instant) -> Known {
-        use Condition::*;
-        let Summary { service, ages, requests, reads, .. } = summary;
-        let is_leader = summary.state == Some(NodeState::Leader);
-        let has_failed = summary.failure.is_some();
-        let has_work = service.has_work || !ages.snapshot.is_zero();
-        let mut conditions = Conditions::default();
-        conditions.set(Failed, has_failed);
-        // Without work, each scan sees for itself whether the loop has stalled.
-        conditions.set(LoopStalled, has_work && service.is_loop_stalled);
-        conditions.set(LogStalled, ages.log_write > LONG_WAIT);
-        conditions.set(ApplyStalled, ages.apply > LONG_WAIT || ages.snapshot > LONG_SNAPSHOT);
-        if ages.turn > LONG_WAIT && !conditions.has_any(Conditions::TROUBLED) {
-            conditions.set(LoopStalled, true);
-        }
-        conditions.set(CommitsStalled, is_leader && service.waited > LONG_WAIT);
-        conditions.set(Leading, is_leader);
-        conditions.set(Serving, service.is_serving);
-        conditions.set(Idle, summary.is_idle);
-        conditions.set(Stopped, !summary.is_running);
-        Known {
-            conditions,
-            is_settled: !has_work && !requests.are_waiting && !reads.are_waiting,
-            is_gone: summary.is_abandoned && !has_failed,
-            node: summary.node.as_ref().map(|name| nodes.number(name)),
-            former_leader: summary.former_leader.as_ref().map(|name| nodes.number(name)),
-            is_last_leader: summary.last_leader == summary.node,
-            needs_leader: summary.is_member
-                && (summary.is_running || has_failed)
-                && (summary.has_leader || !summary.is_idle),
-            membership: Membership::default(),
-            voters: summary.voters as u32,
-            leader_changes: summary.leader_changes,
-            hanging: (requests.overdue + reads.overdue) as u32,
-            committed: summary.committed,
-            quorum_lost_at: service.quorum_absent.map(|absence| now.before(absence)),
         }
     }
 }

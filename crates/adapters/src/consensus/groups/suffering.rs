@@ -9,12 +9,15 @@ use crate::consensus::symptoms::{CLIENTS, Symptoms};
 
 /// The seconds in which a count halves. Work that has not suffered for this long is no trouble.
 const HALF_LIFE: f32 = 15.0;
-/// One bad operation is no trouble, but two within a half-life are.
+/// One bad operation among good ones is no trouble, but two within a half-life are.
 const LEAST_COUNT: f32 = 1.5;
 /// Half of the least share that any rule reports.
 const LEAST_SHARE: f32 = 0.005;
 /// So many good operations are assumed, because few say little about a share.
 const ASSUMED_GOOD: f32 = 10.0;
+
+/// The kinds of which a row does not know how many there are.
+const UNCOUNTED: [Kind; 3] = [Kind::Append, Kind::Apply, Kind::RoundTrip];
 
 /// The time between two scans.
 #[derive(Clone, Copy)]
@@ -45,13 +48,13 @@ impl Bad {
     /// Returns the share in `all`, or zero if that is no trouble.
     fn share_in(self, all: f32) -> f32 {
         let share = self.count / (all.max(self.count) + ASSUMED_GOOD);
-        let is_trouble =
-            self.count >= LEAST_COUNT && share >= LEAST_SHARE && self.seconds_ago <= HALF_LIFE;
+        let is_enough = self.count >= LEAST_COUNT || 2.0 * self.count > all;
+        let is_trouble = is_enough && share >= LEAST_SHARE && self.seconds_ago <= HALF_LIFE;
         if is_trouble { share } else { 0.0 }
     }
 }
 
-/// The fading counts of each [`Kind`]. Of the work of the loop, `late` counts the scans that found any.
+/// The fading counts of each [`Kind`]. Of the [`UNCOUNTED`] ones, `late` counts the scans that found any.
 #[derive(Default)]
 pub(super) struct Suffering {
     all: [f32; KINDS],
@@ -79,7 +82,8 @@ impl Suffering {
             }
             let all = client.map_or(commits.saturating_add(failed), |client| arrivals[client]);
             self.all[kind] = self.all[kind] * step.factor + all as f32;
-            self.late[kind].add(if client.is_some() { late } else { late.min(1) }, step);
+            let is_uncounted = UNCOUNTED.iter().any(|uncounted| *uncounted as usize == kind);
+            self.late[kind].add(if is_uncounted { late.min(1) } else { late }, step);
             self.failed[kind].add(failed, step);
         }
     }
@@ -107,7 +111,11 @@ impl Suffering {
             (Condition::Failing, Subject::Clients, of_clients(&self.failed)),
             (Condition::Failing, own, share(&self.failed, Kind::Write)),
             (Condition::Late, Subject::Clients, of_clients(&self.late)),
-            (Condition::Late, own, of_scans(Kind::Write).max(of_scans(Kind::Commit))),
+            (
+                Condition::Late,
+                own,
+                share(&self.late, Kind::Write).max(share(&self.late, Kind::Commit)),
+            ),
             (Condition::LogSlow, own, of_scans(Kind::Append)),
             (Condition::ApplySlow, own, of_scans(Kind::Apply)),
             (Condition::FollowerSlow, own, of_scans(Kind::RoundTrip)),

@@ -2,7 +2,7 @@
 
 use tachometer_support::rows::{STATES, TROUBLES};
 
-/// The [`TROUBLES`], followed by the [`STATES`].
+/// The [`TROUBLES`], followed by the [`STATES`], and one without a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Condition {
     NoQuorum,
@@ -26,6 +26,9 @@ pub(super) enum Condition {
     Idle,
     Stopped,
     Promoted,
+
+    /// The replica has [lacked service](Conditions::lacks_service) for longer than an election takes.
+    Unserved,
 }
 
 const _: () = assert!(Condition::Leading as usize == TROUBLES.len());

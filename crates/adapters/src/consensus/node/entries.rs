@@ -236,7 +236,7 @@ impl Node {
             return;
         }
         let (recorder, mut part_end, mut part) = (&timeline.recorder, 0, Timing::default());
-        let mut recording = recorder.record();
+        let mut recording = recorder.record(&timeline.sampling);
         while let Some(Proposal { indexes, arrived, at, log }) = proposals.front_mut()
             && indexes.start < applied_end
         {

@@ -197,8 +197,7 @@ impl Timeline {
 
     /// Counts the stages of the slowest write since the last call.
     pub fn publish_slowest(&self) {
-        let slowest_ns = self.recorder.publish_slowest(|| self.series());
-        self.sampling.note(Kind::Write, slowest_ns, 1);
+        self.recorder.publish_slowest(|| self.series());
     }
 
     /// Counts the `commands` of writes that have failed.

@@ -27,7 +27,8 @@ impl Timeline {
             return self.on_sampled_write(index, proposed, arrived, parts, commands);
         }
         let (recorder, timing) = (&self.recorder, self.time_write(index, proposed, arrived, now()));
-        let (mut recording, mut earliest, mut timed) = (recorder.record(), arrived, 0_u64);
+        let (mut recording, mut earliest, mut timed) =
+            (recorder.record(&self.sampling), arrived, 0_u64);
         for (arrived, commands) in parts {
             timed = timed.saturating_add(commands);
             earliest = earliest.min(arrived);
@@ -73,7 +74,7 @@ impl Timeline {
     fn record_sampled_part(&self, arrived: Instant, timing: &Timing, commands: u64, now: Instant) {
         let timing = self.recorder.since(arrived, *timing);
         if timing.must_record(&self.sampling, commands, now) {
-            self.recorder.record().add(&timing, commands);
+            self.recorder.record(&self.sampling).add(&timing, commands);
         }
     }
 

@@ -1,5 +1,6 @@
 //! Groups that share their series: their rows, their promotion and their end.
 
+mod pages;
 mod totals;
 
 use std::collections::BTreeSet;
@@ -19,6 +20,8 @@ struct Leader {
     writes: Writes,
     requests: Requests,
     index: u64,
+    /// How long each write has waited when it arrives.
+    wait: Duration,
 }
 
 impl Leader {
@@ -28,7 +31,14 @@ impl Leader {
         node.set_members(&[&[1, 2, 3]], &[]);
         node.set_role(1, Role::Leader);
         node.committed(0);
-        Leader { writes: probe.writes(), requests: probe.requests(), probe, node, index: 0 }
+        Leader {
+            writes: probe.writes(),
+            requests: probe.requests(),
+            probe,
+            node,
+            index: 0,
+            wait: Duration::ZERO,
+        }
     }
 
     /// Sends a request to both followers, of which those that are `up` answer.
@@ -47,7 +57,7 @@ impl Leader {
     }
 
     fn write(&mut self, reply: Reply) {
-        let (request, write) = (self.requests.start_write(), self.writes.start());
+        let (request, write) = (self.requests.start_write(), self.writes.start().waited(self.wait));
         self.index += 1;
         self.node.append_began(self.index..self.index + 1, 10);
         self.node.append_ended();
@@ -139,7 +149,9 @@ fn one_stuck_group_is_promoted_during_a_fault_of_all_and_no_series_is_left() {
 #[test]
 fn quiet_groups_lose_and_regain_their_quorum_and_their_loop() {
     Host::with(20, |host| {
-        host.run(10, |_, leader| leader.beat(&[]));
+        host.run(4, |_, leader| leader.beat(&[]));
+        assert_eq!(host.count(["no_quorum", "unlisted"]), [20, 0]);
+        host.run(6, |_, leader| leader.beat(&[]));
         assert_eq!(host.count(["no_quorum", "serving", "promoted", "unlisted"]), [20, 0, 3, 17]);
         host.run(1, |_, leader| leader.beat(&[2, 3]));
         assert_eq!(host.count(["troubled", "serving"]), [0, 20]);
@@ -177,6 +189,32 @@ fn many_mild_cases_do_not_hide_a_bad_one() {
         let bad = (0..200).find(|number: &usize| !promoted.contains(&number.to_string())).unwrap();
         host.run(8, |number, leader| turn(leader, if number == bad { 3 } else { 50 }));
         assert!(host.promoted().contains(&bad.to_string()));
+    });
+}
+
+#[test]
+fn groups_with_a_late_write_in_each_second_do_not_hide_one_with_only_those() {
+    Host::with(4, |host| {
+        let turn = |leader: &mut Leader, is_late: bool| {
+            leader.node.tick();
+            leader.wait = Duration::from_secs(is_late.into());
+            leader.write(Reply::Served);
+        };
+        host.run(60, |number, leader| turn(leader, number > 0 && leader.index.is_multiple_of(5)));
+        assert_eq!(Vec::from_iter(host.promoted()), ["1", "2", "3"]);
+        host.run(10, |number, leader| turn(leader, number == 0 || leader.index.is_multiple_of(5)));
+        assert!(host.promoted().contains("0"));
+    });
+}
+
+#[test]
+fn a_node_has_stopped_once_all_of_its_groups_have() {
+    Host::with(2, |host| {
+        let mut probes = Vec::new();
+        for expected in [1.0, 0.0] {
+            probes.extend(host.leaders.pop().map(|leader| leader.probe));
+            assert_eq!(host.engine.refresh().gauge("raft_running").unwrap(), expected);
+        }
     });
 }
 

@@ -162,7 +162,7 @@ pub(crate) fn rules(scraper: Scraper) -> String {
     // Bystanders count only while their group is being formed, or if its voters were never scraped.
     let uncounted = format!("{bystanders} and on ({group}) {VOTER} == 1");
     let counted = format!("{exporting} unless {BYSTANDER}");
-    let stopped = "raft_running == 0 and raft_member";
+    let stopped = "raft_running == 0 and (raft_member or raft_groups_shares)";
     let running = format!("({counted} unless ({stopped}))");
     let started = format!("({counted} unless ({stopped} unless raft_current_term > 0))");
     // Three dead targets that share a label without a role are taken for a cluster.

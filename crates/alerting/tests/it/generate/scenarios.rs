@@ -163,10 +163,10 @@ scenarios! {
     // In the second case, the groups of `a` are removed before it leaves.
     "RaftGroupsDown": {"raft_groups_expected{instance=\"a\",member=\"1\"}" "5x20 stale"} {"raft_groups_shares{instance=\"a\"}" "5x20 stale"}
         {"raft_groups_shares{instance=\"b\"}" "7x200"} {"raft_groups{instance=\"b\",condition=\"leading\"}" "7x200"}
-        {"raft_groups_fewest_voters{instance=\"b\"}" "1x200"}
+        {"raft_groups_fewest_voters{instance=\"a\"}" "1x20 stale"}
         / {"raft_groups_expected{instance=\"a\",member=\"1\"}" "5x20 0 stale"} {"raft_groups_shares{instance=\"a\"}" "5x20 0 stale"}
         {"raft_groups_shares{instance=\"b\"}" "7x200"} {"raft_groups{instance=\"b\",condition=\"leading\"}" "7x200"}
-        {"raft_groups_fewest_voters{instance=\"b\"}" "1x200"};
+        {"raft_groups_fewest_voters{instance=\"a\"}" "1x20 stale"};
 
     "HotStuffBlockTimeHigh": {"hotstuff_blocks_committed_total" "0+1x200"} / {"hotstuff_blocks_committed_total" "0+10x200"};
     "HotStuffDataStale": {"hotstuff_committed_height" "0+1x100"} / {"hotstuff_committed_height" "0+1x200"};
