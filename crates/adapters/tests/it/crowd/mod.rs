@@ -136,6 +136,16 @@ fn the_sentence_counts_many_groups_and_names_one() {
 }
 
 #[test]
+fn a_fault_of_one_group_does_not_get_the_extent_of_another_on_its_node() {
+    run_isolated(|| {
+        let plan = Plan { end: 40, ..Plan::new(16, Some(Mute), Some(Stuck)) };
+        let (told, _) = run(&plan, true);
+        let sentence = told.sentences["1 state_machine"].first().unwrap();
+        assert!(sentence.ends_with(&format!("the group {}.", plan.victim())), "{sentence}");
+    });
+}
+
+#[test]
 fn groups_are_counted_although_all_of_their_replicas_are_dead() {
     run_isolated(|| {
         let (told, _) = run(&Plan { end: 40, ..Plan::new(0, Some(ThreeDead), None) }, true);

@@ -159,8 +159,8 @@ pub(crate) struct Case<'a> {
     origin: Option<&'a Replica>,
     symptom: Symptom<'a>,
     pub finding: Finding,
-    /// Whether the symptom may have outlasted its cause.
-    lingers: bool,
+    /// Whether its own group shows that fault, rather than another of the same node, or one that has passed.
+    is_affected: bool,
 }
 
 impl<'a> Case<'a> {
@@ -171,8 +171,15 @@ impl<'a> Case<'a> {
         own: &Finding,
         shown: &Finding,
     ) -> Self {
-        let lingers = own.node.is_none() && own.strength == Strength::Undecided;
-        Case { origin, symptom, finding: shown.clone(), lingers }
+        let lingers = own.node.is_none()
+            && own.strength == Strength::Undecided
+            && shown.strength != Strength::Undecided;
+        Case {
+            origin,
+            symptom,
+            finding: shown.clone(),
+            is_affected: own.cause == shown.cause && !lingers,
+        }
     }
 }
 
@@ -199,14 +206,13 @@ pub(crate) fn complete(
 
     let fault_of = |case: &Case<'_>| (case.finding.subject(), case.finding.cause);
     let mut by_fault: HashMap<_, Vec<_>> = HashMap::new();
-    for case in cases.iter().filter(|it| !it.lingers || it.finding.strength == Strength::Undecided)
-    {
+    for case in &*cases {
         by_fault.entry(fault_of(case)).or_default().push(case);
     }
     let extents: HashMap<_, _> =
         by_fault.into_iter().map(|(fault, cases)| (fault, extent(evidence, &cases))).collect();
     for case in cases {
-        case.finding.extent = extents.get(&fault_of(case)).cloned().flatten();
+        case.finding.extent = extents[&fault_of(case)].clone();
     }
 }
 
@@ -265,7 +271,8 @@ fn by_examples<'a>(
 /// Returns the groups that the common finding of `cases` affects.
 fn extent(evidence: &Evidence, cases: &[&Case<'_>]) -> Option<Extent> {
     let finding = &cases.first()?.finding;
-    let names = BTreeSet::from_iter(cases.iter().filter_map(|it| it.origin?.promoted.as_ref()));
+    let cases = cases.iter().filter(|case| case.is_affected);
+    let names = BTreeSet::from_iter(cases.clone().filter_map(|it| it.origin?.promoted.as_ref()));
     let mut counted = finding.node.as_ref().map_or(0.0, |it| groups_of(evidence, finding, it));
     if finding.node.is_none() && names.len() >= EXAMPLES {
         for case in cases {
