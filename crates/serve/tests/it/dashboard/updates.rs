@@ -118,16 +118,14 @@ fn each_snapshot_produces_an_update_with_current_values() {
 fn values_that_were_read_before_the_rules_ran_are_read_again() {
     let fixture = Fixture::new();
     fixture.step(1.0);
-    let listener = fixture.listener();
+    // The listener's engine is one snapshot ahead of the rules.
+    let ahead = Fixture::new();
+    ahead.step(1.0);
+    ahead.step(9.0);
+    let listener = fixture.builder().bind(&ahead.engine, "127.0.0.1:0").unwrap();
     let update = || Viewer::open(listener.local_addr(), "query=ALERTS").unwrap().next_update();
-    std::thread::scope(|scope| {
-        // The rules cannot run while they are being read.
-        fixture.manager.read(|_| {
-            scope.spawn(|| fixture.step(9.0));
-            wait_until("the snapshot", || update()["time"] == json!(START + 2));
-            assert_eq!(update()["values"][0]["result"], json!([]));
-        });
-    });
+    assert_eq!(update()["values"][0]["result"], json!([]));
+    fixture.step(9.0);
     assert_eq!(update()["values"][0]["result"][0]["metric"]["alertname"], "High");
 }
 
