@@ -86,6 +86,9 @@ impl Handles {
 pub fn built_in_rules() -> anyhow::Result<Vec<tachometer::rules::RuleFile>> {
     let mut bundles = catalogue::declarations();
     bundles.retain(|bundle| ["hotstuff_", "raft_"].contains(&bundle.prefix()));
+    // A replica has no Raft groups, so these rules would only report missing metrics.
+    let counts = catalogue::raft::RaftGroupsMetrics::declaration();
+    bundles.retain(|bundle| bundle.title() != counts.title());
     Ok(vec![tachometer::rules::RuleFile::of_bundles("hotstuff.yml", &bundles)?])
 }
 
