@@ -115,6 +115,7 @@ impl Target {
 
     fn start(registry: &Registry, id: u64, shares_series: bool) -> Target {
         let scope = registry.scope([("instance", format!("n{id}"))]).unwrap();
+        scope.gauge("process_start_time_seconds", "Start.").unwrap().set(1.0);
         let groups = shares_series.then(|| Groups::register(&scope).unwrap());
         Target { up: Target::scrape(&scope, true), scope, groups }
     }

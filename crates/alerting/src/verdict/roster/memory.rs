@@ -162,7 +162,10 @@ pub(crate) fn rules(scraper: Scraper) -> String {
     // Bystanders count only while their group is being formed, or if its voters were never scraped.
     let uncounted = format!("{bystanders} and on ({group}) {VOTER} == 1");
     let counted = format!("{exporting} unless {BYSTANDER}");
-    let stopped = "raft_running == 0 and (raft_member or raft_groups_shares)";
+    // A node that shares its series and votes in no group does not make up for the others.
+    let stopped = format!(
+        "(raft_running == 0 and raft_member or raft_groups_shares == 0 and on ({group}) raft_running == 0)"
+    );
     let running = format!("({counted} unless ({stopped}))");
     let started = format!("({counted} unless ({stopped} unless raft_current_term > 0))");
     // Three dead targets that share a label without a role are taken for a cluster.

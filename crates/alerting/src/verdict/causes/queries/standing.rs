@@ -5,6 +5,7 @@ use crate::verdict::Run;
 use crate::verdict::causes::evidence::{Evidence, Replica, SILENCE, label};
 use crate::verdict::roster::id_of;
 use tachometer_catalogue::raft::NodeState;
+use tachometer_catalogue::served::PROMOTED_REPLICAS;
 use tachometer_query::{Labels, QueryError};
 use tachometer_support::thresholds::ERROR_SHARE;
 
@@ -20,8 +21,12 @@ impl Evidence {
         read("time() - timestamp(raft_node_info)", |replica, _, value| replica.sample_age = value)?;
         read("raft_running == 0", |replica, _, _| replica.is_stopped = true)?;
         read("resets(raft_running[1m]) > 0", |replica, _, value| replica.stops = value)?;
+        // The series of a promoted group begin with its trouble.
         read(
-            "raft_running == 1 unless raft_running offset 10s == 1 and on (instance, job) process_start_time_seconds offset 10s",
+            &format!(
+                "raft_running == 1 unless raft_running offset 10s == 1 \
+                 and on (instance, job) process_start_time_seconds offset 10s unless {PROMOTED_REPLICAS}"
+            ),
             |replica, _, _| replica.has_started_late = true,
         )?;
         read("raft_member == 0", |replica, _, _| replica.is_outsider = true)?;
