@@ -236,7 +236,7 @@ fn racing_threads_leave_all_stages_of_the_slowest_write() {
                 std::thread::scope(|scope| {
                     (0..4).for_each(|stage| drop(scope.spawn(move || record(stage))))
                 });
-                recorder.publish_slowest();
+                leader.timeline.publish_slowest();
             }
             // Each thread had the slowest write, of 2,000 ticks, in a quarter of the rounds.
             let snapshot = leader.engine.refresh();

@@ -139,7 +139,7 @@ impl Timeline {
     /// Lists a write that has failed or was cancelled, with the stage that it had reached. It is taken
     /// to be in the first append after its arrival, unless that was applied without it.
     #[cold]
-    fn list_failure(&self, proposed: Option<Moment>, arrived: Instant, now: Instant) {
+    pub(super) fn list_failure(&self, proposed: Option<Moment>, arrived: Instant, now: Instant) {
         if (now - arrived).ns() < MIN_LISTED_FAILURE_NS {
             return;
         }
