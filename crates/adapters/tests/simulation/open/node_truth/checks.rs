@@ -195,7 +195,9 @@ impl NodeTruth {
         let unflushed = self.writes.entries.values().rev().take_while(|it| it.durable.is_none());
         let age = unflushed.last().map_or(Duration::ZERO, |oldest| check.now - oldest.appended);
         let age = age.min(log_write).as_secs_f64();
-        check.within("unflushed_age_seconds", "", if is_known { age } else { 0.0 }, age);
+        // This has the same append times as a follower's lag, which may be too low by an eighth.
+        let low = if is_known { age * 7.0 / 8.0 } else { 0.0 };
+        check.within("unflushed_age_seconds", "", low, age);
         (log_write.max(apply), if is_known { apply } else { log_write.max(apply) })
     }
 
