@@ -19,9 +19,13 @@ pub struct Monitor {
     is_eager: bool,
 }
 
-/// Returns the declarations of the Raft bundles.
+/// Returns the declarations of the bundles of one Raft group. `tests/it/crowd` has the counts of many.
 pub fn bundles() -> Vec<Bundle> {
-    catalogue::declarations().into_iter().filter(|bundle| bundle.prefix() == "raft_").collect()
+    vec![
+        catalogue::raft::RaftMetrics::declaration(),
+        catalogue::raft::RaftOperationMetrics::declaration(),
+        catalogue::raft::RaftConditionMetrics::declaration(),
+    ]
 }
 
 impl Monitor {
