@@ -10,5 +10,6 @@ pub mod labels;
 pub mod limits;
 pub mod rows;
 pub mod sync;
+pub mod sort;
 pub mod thresholds;
 pub mod worker;
