@@ -18,6 +18,7 @@ use tachometer_serve::{ListenerBuilder, configure};
 use tachometer_support::limits::{
     DEFAULT_QUERY_BYTES, DEFAULT_QUERY_SAMPLES, DEFAULT_QUERY_TIME_LIMIT,
 };
+use tachometer_support::rows::{OTHER_GROUPS, is_group_name};
 
 /// The process-wide sections that are not fields of [`Config`].
 #[derive(Clone, Debug, PartialEq)]
@@ -115,8 +116,10 @@ impl SharedConfig {
     }
 
     pub(super) fn check_groups(&self) -> Result<(), KeyError> {
-        if self.pinned_groups.iter().any(|name| name.is_empty() || name == "(other)") {
-            let reason = r#"no group is called "" or "(other)"; expected names like "orders/7""#;
+        if !self.pinned_groups.iter().all(|name| is_group_name(name)) {
+            let reason = format!(
+                r#"no group is called "" or "{OTHER_GROUPS}"; expected names like "orders/7""#
+            );
             return Err(KeyError::at(&["groups", "pinned"], reason));
         }
         Ok(())

@@ -15,8 +15,6 @@ use tachometer_support::sync::ForkLock;
 pub const DEFAULT_WORST_HOLD: Duration = Duration::from_secs(5 * 60);
 /// The default for [`Worst::handover`].
 pub const DEFAULT_WORST_HANDOVER: Duration = Duration::from_secs(30);
-/// The label value that stands for all groups in the remainder, as in `group="(other)"`.
-pub(crate) const OTHER_GROUPS: &str = "(other)";
 /// The label that only the series of the remainder have.
 pub(crate) const REMAINDER_LABEL: &str = "remainder";
 

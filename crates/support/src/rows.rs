@@ -4,6 +4,12 @@ use crate::sync::Mutex;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+/// The label value that stands for all groups in a remainder, as in `group="(other)"`.
+pub const OTHER_GROUPS: &str = "(other)";
+
+/// A node promotes this many replicas with the same trouble, so fewer are all that it has.
+pub const EXAMPLES: usize = 3;
+
 /// The states in which a healthy group can be counted and found.
 pub const STATES: [&str; 5] = ["leading", "serving", "idle", "stopped", "promoted"];
 
@@ -25,6 +31,11 @@ pub const TROUBLES: [&str; 15] = [
     "follower_behind",
     "flapping",
 ];
+
+/// Returns `true` if a group may be called `name`.
+pub fn is_group_name(name: &str) -> bool {
+    !name.is_empty() && name != OTHER_GROUPS
+}
 
 /// One replica of a group, as it was at the last snapshot.
 #[derive(Clone, Debug, Default)]

@@ -9,11 +9,12 @@ use super::members::{has_any_label, is_sample_of_distribution, is_summary_sum, m
 use crate::aggregate::handle::EngineHandle;
 use crate::registry::combinations::SharedCombinations;
 use crate::registry::settings::matches_pattern;
-use crate::worst::{OTHER_GROUPS, REMAINDER_LABEL, Worst};
+use crate::worst::{REMAINDER_LABEL, Worst};
 use crate::{Definition, Kind};
 use std::sync::Arc;
 use tachometer_model::definition::is_cumulative;
 use tachometer_model::layout::{FamilyLayout, Labels, Layout};
+use tachometer_support::rows::OTHER_GROUPS;
 
 /// A label's name and value.
 type Label = (String, String);

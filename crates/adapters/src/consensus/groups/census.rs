@@ -5,9 +5,7 @@ use super::trouble::{Class, Conditions, NodeNumber};
 use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::sync::Arc;
-
-/// The number of examples of each class.
-const EXAMPLES: usize = 3;
+use tachometer_support::rows::EXAMPLES;
 
 /// Numbers the nodes, so that a scan compares no names.
 #[derive(Default)]

@@ -22,12 +22,11 @@ use std::sync::Arc;
 use table::Table;
 use tachometer_engine::adapter::{attached, carrying};
 use tachometer_engine::{Error, Registry};
+use tachometer_support::rows::{OTHER_GROUPS, is_group_name};
 use tachometer_support::sync::Mutex;
 
 /// The label with the name of a group.
 const LABEL: &str = "group";
-/// Its value in the shared series, as in the remainder of `Worst`.
-const OTHERS: &str = "(other)";
 
 /// The Raft groups of one node, if it has more than a few dozen.
 ///
@@ -97,8 +96,8 @@ impl Groups {
 }
 
 fn scope_of(registry: &Registry, group: &str) -> Result<Registry, Error> {
-    if group.is_empty() || group == OTHERS {
-        let reason = format!("a group needs a name other than \"\" and {OTHERS:?}");
+    if !is_group_name(group) {
+        let reason = format!("a group needs a name other than \"\" and {OTHER_GROUPS:?}");
         return Err(Error::InvalidName { name: group.to_owned(), reason });
     }
     registry.scope([(LABEL, group)])

@@ -1,8 +1,8 @@
 //! The series that a node's groups share, and the gauges that count them.
 
+use super::LABEL;
 use super::census::{Census, NodeCounts};
 use super::trouble::{self, Condition, Conditions};
-use super::{LABEL, OTHERS};
 use crate::consensus::series::Series;
 use std::sync::Arc;
 use tachometer_catalogue::raft::{
@@ -10,6 +10,7 @@ use tachometer_catalogue::raft::{
 };
 use tachometer_engine::adapter::giving_way;
 use tachometer_engine::{Error, Gauge, Kind, Registry, WeakRegistry};
+use tachometer_support::rows::OTHER_GROUPS;
 use tachometer_support::sync::Mutex;
 
 /// The gauges that also make sense for many groups. Rules would draw wrong conclusions from any combination of
@@ -47,7 +48,7 @@ struct NodeGauges {
 
 impl Remainder {
     pub fn register(registry: &Registry) -> Result<Remainder, Error> {
-        let scope = registry.scope([(LABEL, OTHERS), ("remainder", "true")])?;
+        let scope = registry.scope([(LABEL, OTHER_GROUPS), ("remainder", "true")])?;
         let bundles = [
             RaftMetrics::declaration(),
             RaftOperationMetrics::declaration(),

@@ -14,9 +14,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt;
 use tachometer_catalogue::served::{PROMOTED_REPLICAS, unserved_groups};
 use tachometer_query::{Labels, QueryError};
-
-/// A node promotes this many replicas with the same trouble, so fewer are all that it has.
-const EXAMPLES: usize = 3;
+use tachometer_support::rows::EXAMPLES;
 
 /// The conditions in which a replica may not respond, whatever its link to this leader does.
 const SILENCING: [&str; 7] =
