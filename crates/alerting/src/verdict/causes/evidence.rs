@@ -65,7 +65,7 @@ pub(crate) struct Replica {
     /// The changes of leader in the last minute, and whether there was one in the last seconds.
     pub leader_changes: f64,
     pub has_new_leader: bool,
-    /// The highest share of appends that it lost in the last minute to a follower that was briefly silent.
+    /// The highest share of appends that it lost in the last minute to one follower.
     pub lost_appends: f64,
     /// The elections that it has begun in the last minute.
     pub elections: f64,
@@ -127,6 +127,8 @@ pub(crate) struct Operations {
     pub steady_median: f64,
     /// The longest one, however rare such operations are, if it alone makes a write slow.
     pub longest: f64,
+    /// Whether a pause of the process may account for the long ones.
+    pub is_interrupted: bool,
     /// The share of the time that they fill. An operation's whole time counts when it ends, so this
     /// says nothing about the load after a [stall](Replica::stall).
     pub share: f64,
@@ -233,6 +235,8 @@ pub(crate) struct Process {
     pub cpu_wait: f64,
     pub throttled: f64,
     pub cpu_wait_in_minute: f64,
+    /// The most seconds for which it may have been paused in the last minute, also before its first sample.
+    pub most_paused: f64,
 }
 
 #[derive(Debug)]

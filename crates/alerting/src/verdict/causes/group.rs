@@ -11,7 +11,7 @@ use super::finding::Finding;
 use super::finding::Strength::{Recovered, Slow};
 use super::node::{of_process, of_replica};
 use std::collections::BTreeMap;
-use tachometer_support::thresholds::LEADER_CHANGES;
+use tachometer_support::thresholds::{LEADER_CHANGES, PAUSED_SHARE};
 
 /// The most changes of leader that one stop of a node explains.
 const CHANGES_PER_STOP: f64 = 2.0;
@@ -133,6 +133,12 @@ impl<'a> GroupFindings<'a> {
         }
         let voters: Vec<_> =
             self.replicas.values().filter(|replica| !replica.is_outsider).collect();
+        // Pauses that move with the lead are spread over the nodes, so that none need stand out.
+        let processes = voters.iter().filter_map(|voter| self.evidence.process_of(voter));
+        let paused: f64 = processes.map(|process| process.paused_in_minute).sum();
+        if paused > PAUSED_SHARE {
+            return None;
+        }
         // One node that is cut off holds elections on its own.
         let of_majority = |count: &dyn Fn(&Replica) -> f64| {
             let mut counts: Vec<_> = voters.iter().map(|replica| count(replica)).collect();

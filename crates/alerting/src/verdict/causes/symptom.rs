@@ -141,8 +141,8 @@ impl GroupFindings<'_> {
     /// of its own storage.
     fn occasionally_slow(&self, replica: &Replica, stage: &str) -> Option<Finding> {
         let fault = match stage {
-            "log_write" => NodeFault::WritesWaitForLog,
-            "apply" => NodeFault::WritesWaitForApply,
+            "log_write" if !replica.appends.is_interrupted => NodeFault::WritesWaitForLog,
+            "apply" if !replica.applies.is_interrupted => NodeFault::WritesWaitForApply,
             _ => return None,
         };
         Some(Node::of(self.evidence, replica).finding(fault))
@@ -178,7 +178,7 @@ impl GroupFindings<'_> {
         // A leader that is blocked in an append or a turn cannot commit or answer earlier writes either.
         let are_followers_fast =
             leader.followers.values().all(|it| it.quorum_wait < SLIGHT_QUORUM_WAIT);
-        if leader.appends.longest > 0.0 && are_followers_fast {
+        if leader.appends.longest > 0.0 && !leader.appends.is_interrupted && are_followers_fast {
             let fault = NodeFault::SomeSlowAppends(leader.appends.longest);
             return Node::of(self.evidence, leader).finding(fault);
         }

@@ -104,6 +104,7 @@ impl Evidence {
         self.read_storage(run)?;
         self.read_chains(run)?;
         self.read_requests(run)?;
+        self.discount_pauses();
         self.read_followers(run)?;
         self.read_counts(run)
     }

@@ -135,6 +135,9 @@ impl Evidence {
         read(&format!("{since_gap} > 0 or rate({paused}[1m])"), |process, value| {
             process.paused_in_minute = value
         })?;
+        read(&format!("60 * {since_gap} >= 0 or {paused}"), |process, value| {
+            process.most_paused = value
+        })?;
         read(&rate("process_cpu_seconds_total"), |process, value| process.cpu = value)?;
         read(&rate("process_cpu_wait_seconds_total"), |process, value| process.cpu_wait = value)?;
         read("rate(process_cpu_wait_seconds_total[1m])", |process, value| {

@@ -9,8 +9,6 @@ use tachometer_catalogue::served::PROMOTED_REPLICAS;
 use tachometer_query::{Labels, QueryError};
 use tachometer_support::thresholds::ERROR_SHARE;
 
-/// The seconds without a response after which a follower was briefly silent.
-const BRIEF_SILENCE: f64 = 0.5;
 /// The seconds between two turns of a loop that are negligible.
 const USUAL_LOOP_SILENCE: f64 = 1.0;
 
@@ -57,13 +55,7 @@ impl Evidence {
         read(&growth("raft_elections_total", "1m"), |replica, _, value| {
             replica.elections += value
         })?;
-        let was_silent =
-            format!("max_over_time(raft_follower_silence_seconds[1m]) > {BRIEF_SILENCE}");
-        let lost = format!(
-            r#"{} > {ERROR_SHARE} and ignoring (follower) label_replace({}, "peer", "$1", "follower", "(.*)")"#,
-            error_share("=\"append_entries\"", "rate", "1m"),
-            was_silent,
-        );
+        let lost = format!("{} > {ERROR_SHARE}", error_share("=\"append_entries\"", "rate", "1m"));
         read(&lost, |replica, _, share| replica.lost_appends = replica.lost_appends.max(share))?;
         let votes = rate("raft_rpc_requests_total{rpc=\"vote\", result=\"ok\"}");
         read(&format!("{votes} > 0"), |replica, labels, _| {

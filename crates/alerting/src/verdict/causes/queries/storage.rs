@@ -5,6 +5,9 @@ use crate::verdict::Run;
 use crate::verdict::causes::evidence::{Evidence, Operations, Replica, TIME_TO_SHOW, label};
 use tachometer_query::{Labels, QueryError};
 
+/// The most by which a bucket's bound exceeds a duration in it.
+const BUCKET_RATIO: f64 = 2.5;
+
 impl Evidence {
     pub(super) fn read_storage(&mut self, run: Run<'_>) -> Result<(), QueryError> {
         let limits = self.limits;
@@ -66,5 +69,27 @@ impl Evidence {
             read(&slow, &|replica, _, value| of(replica).slow = value)?;
         }
         Ok(())
+    }
+
+    /// Drops the rare long operations that a pause of their process may have interrupted. Such an
+    /// operation can end a sample after its pause was counted, and then outlasts it in every window.
+    pub(super) fn discount_pauses(&mut self) {
+        for index in 0..self.replicas.len() {
+            let Some(process) = self.process_of(&self.replicas[index]) else { continue };
+            if process.most_paused <= TIME_TO_SHOW {
+                continue;
+            }
+            let explained = BUCKET_RATIO * process.most_paused;
+            let replica = &mut self.replicas[index];
+            for (limit, operations) in [
+                (self.limits.append, &mut replica.appends),
+                (self.limits.apply, &mut replica.applies),
+            ] {
+                if operations.steady_median <= limit && operations.longest <= explained {
+                    operations.slow = 0.0;
+                    operations.is_interrupted = true;
+                }
+            }
+        }
     }
 }
