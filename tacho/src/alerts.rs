@@ -5,9 +5,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tachometer::catalogue::raft::{
-    RaftConditionMetrics, RaftGroupsMetrics, RaftMetrics, RaftOperationMetrics,
-};
+use tachometer::catalogue::raft::RaftGroupsMetrics;
+use tachometer::catalogue::served::raft_group_bundles;
 use tachometer::config::{Config, RulesConfig, Span};
 use tachometer::rules::{Alert, AlertState, Evaluation, RuleFile, RuleObserver, Rules, Transition};
 use tachometer_alerting::rules::status::Diagnosis;
@@ -22,12 +21,7 @@ const MAX_EVENTS: usize = 1_000;
 
 /// Returns the built-in Raft rules.
 pub fn built_in_rules() -> anyhow::Result<Vec<RuleFile>> {
-    let bundles = [
-        RaftMetrics::declaration(),
-        RaftOperationMetrics::declaration(),
-        RaftConditionMetrics::declaration(),
-    ];
-    Ok(vec![RuleFile::of_bundles("raft.yml", &bundles)?])
+    Ok(vec![RuleFile::of_bundles("raft.yml", &raft_group_bundles())?])
 }
 
 /// Returns the built-in rules for Raft groups that share their series.

@@ -38,12 +38,8 @@ use tachometer_engine::declare::Bundle;
 /// ```
 #[inline]
 pub fn declarations() -> Vec<Bundle> {
-    let mut all = vec![
-        raft::RaftMetrics::declaration(),
-        raft::RaftOperationMetrics::declaration(),
-        raft::RaftConditionMetrics::declaration(),
-        raft::RaftGroupsMetrics::declaration(),
-    ];
+    let mut all = raft::counts::raft_group_bundles();
+    all.push(raft::RaftGroupsMetrics::declaration());
     all.extend(hotstuff2::HotStuffMetrics::declarations());
     all.extend([
         hotstuff2::ParticipationMetrics::declaration(),

@@ -10,7 +10,7 @@ use tachometer_support::labels::{PROCESS_LABELS, REPLICA_LABELS};
 use tachometer_support::thresholds::FAILED_SHARE;
 
 pub use crate::raft::clients::{LATE_REQUESTS, portable_late_requests};
-pub use crate::raft::counts::{PROMOTED_REPLICAS, unserved_groups};
+pub use crate::raft::counts::{PROMOTED_REPLICAS, raft_group_bundles, unserved_groups};
 
 /// The share of the last 15 s that pages. Clients that wait send little, so an outage can be a small share
 /// of a minute that began with full traffic.

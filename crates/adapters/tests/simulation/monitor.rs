@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use tachometer::declare::Bundle;
+pub use tachometer::catalogue::served::raft_group_bundles as bundles;
 use tachometer::query::Labels;
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
-use tachometer::{Clock as _, Engine, History, ManualClock, Registry, Snapshot, catalogue};
+use tachometer::{Clock as _, Engine, History, ManualClock, Registry, Snapshot};
 use tachometer_alerting::rules::status::evaluate_bound;
 use test_support::manual_engine_with_clock;
 
@@ -17,15 +17,6 @@ pub struct Monitor {
     rules: Rules,
     /// Whether every operand is evaluated, as in Prometheus. An application's rules skip some, and are faster.
     is_eager: bool,
-}
-
-/// Returns the declarations of the bundles of one Raft group. `tests/it/crowd` has the counts of many.
-pub fn bundles() -> Vec<Bundle> {
-    vec![
-        catalogue::raft::RaftMetrics::declaration(),
-        catalogue::raft::RaftOperationMetrics::declaration(),
-        catalogue::raft::RaftConditionMetrics::declaration(),
-    ]
 }
 
 impl Monitor {

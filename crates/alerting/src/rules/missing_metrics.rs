@@ -10,7 +10,7 @@ use super::engine::Rules;
 use super::evaluate::{ALERTS, ALERTS_FOR_STATE, duration_to_ms};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, LazyLock};
-use tachometer_catalogue::raft::{RaftConditionMetrics, RaftMetrics, RaftOperationMetrics};
+use tachometer_catalogue::served::raft_group_bundles;
 use tachometer_engine::WeakRegistry;
 use tachometer_engine::naming::registered_names;
 use tachometer_query::spelling::nearest;
@@ -78,11 +78,7 @@ fn missing_metrics<'a>(node: &'a Node, exists: &mut dyn FnMut(&str) -> bool) -> 
 /// Whether a Raft group has the metric `name` once it is promoted.
 fn comes_with_promotion(name: &str) -> bool {
     static NAMES: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
-        let bundles = [
-            RaftMetrics::declaration(),
-            RaftOperationMetrics::declaration(),
-            RaftConditionMetrics::declaration(),
-        ];
+        let bundles = raft_group_bundles();
         let series = bundles.iter().flat_map(|bundle| bundle.series());
         series.map(|series| series.full_name().to_owned()).collect()
     });

@@ -5,7 +5,7 @@
 //! node that is not visible can only raise it. Each rule begins with a count, and is skipped without one.
 
 use crate::served::node_labels;
-use tachometer_engine::declare::Series;
+use tachometer_engine::declare::{Bundle, Series};
 
 /// For each node, its groups that no visible leader serves.
 const UNSERVED: &str = "raft:groups_unserved:count";
@@ -86,6 +86,16 @@ impl RecordsCounts for Series {
             .step(FEWEST_VOTERS, fewest_voters)
             .step(GONE, gone)
     }
+}
+
+/// Returns the declarations of the bundles of a Raft group that has series of its own.
+#[inline]
+pub fn raft_group_bundles() -> Vec<Bundle> {
+    vec![
+        super::RaftMetrics::declaration(),
+        super::RaftOperationMetrics::declaration(),
+        super::RaftConditionMetrics::declaration(),
+    ]
 }
 
 /// Returns the promoted replicas, with the labels of their own series. A node can also have plain probes, about

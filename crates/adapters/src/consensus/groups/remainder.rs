@@ -5,9 +5,8 @@ use super::census::{Census, NodeCounts};
 use super::trouble::{self, Condition, Conditions};
 use crate::consensus::series::Series;
 use std::sync::Arc;
-use tachometer_catalogue::raft::{
-    NodeState, RaftConditionMetrics, RaftGroupsMetrics, RaftMetrics, RaftOperationMetrics,
-};
+use tachometer_catalogue::raft::{NodeState, RaftGroupsMetrics};
+use tachometer_catalogue::served::raft_group_bundles;
 use tachometer_engine::adapter::giving_way;
 use tachometer_engine::{Error, Gauge, Kind, Registry, WeakRegistry};
 use tachometer_support::rows::OTHER_GROUPS;
@@ -49,11 +48,7 @@ struct NodeGauges {
 impl Remainder {
     pub fn register(registry: &Registry) -> Result<Remainder, Error> {
         let scope = registry.scope([(LABEL, OTHER_GROUPS), ("remainder", "true")])?;
-        let bundles = [
-            RaftMetrics::declaration(),
-            RaftOperationMetrics::declaration(),
-            RaftConditionMetrics::declaration(),
-        ];
+        let bundles = raft_group_bundles();
         let mut hidden = vec![SERVING_TIME];
         for series in bundles.iter().flat_map(|bundle| bundle.series()) {
             if series.kind() == Kind::Gauge {
