@@ -268,7 +268,8 @@ impl Probe {
     /// # Errors
     /// See [`RaftMetrics::register`].
     pub fn register(registry: &Registry) -> Result<Probe, Error> {
-        let replica = Replica::register(registry, READY)?;
+        let is_polled = false;
+        let replica = Replica::register(registry, READY, is_polled)?;
         let shared = Arc::new(Shared { replica, state: Mutex::default() });
         let collect = |shared: &Shared| {
             shared.collect();

@@ -8,7 +8,7 @@ use super::home::Home;
 use super::link::Link;
 use super::member::{Member, Membership, Peer};
 use super::members::{Members, Roles};
-use super::operations::{NodeOperations, READY};
+use super::operations::NodeOperations;
 use super::series::Series;
 use super::summary::{Ages, Clients, Service};
 use super::timeline::Timeline;
@@ -104,10 +104,14 @@ impl<Id> Replica<Id> {
 }
 
 impl<Id: Clone + Ord + ToString> Replica<Id> {
-    /// `operation` is the kind of operation that only this kind of node has.
-    pub fn register(registry: &Registry, operation: &'static str) -> Result<Self, Error> {
-        // Only a `Node` has turns, and tells the probe of each change.
-        let (home, timeline) = Home::register(registry, operation != READY)?;
+    /// `operation` is the kind of operation that only this kind of node has. `is_polled` says that the node
+    /// does not tell the probe of each change.
+    pub fn register(
+        registry: &Registry,
+        operation: &'static str,
+        is_polled: bool,
+    ) -> Result<Self, Error> {
+        let (home, timeline) = Home::register(registry, is_polled)?;
         let operations = NodeOperations::register(&home, &timeline, operation);
         let condition = Condition::new(&home);
         Ok(Replica {

@@ -86,7 +86,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         has_proposal_times: bool,
         flush_blocks_node: bool,
     ) -> Result<Self, Error> {
-        let replica = Replica::register(registry, SNAPSHOT_BUILD)?;
+        let is_polled = true;
+        let replica = Replica::register(registry, SNAPSHOT_BUILD, is_polled)?;
         replica.identify(&node);
         let (home, timeline) = (&replica.home, replica.timeline.clone());
         let log_writes = replica.operations.tracker(LOG_WRITE).clone();

@@ -21,7 +21,7 @@ struct Leader {
 fn with_leader(test: fn(&Leader)) {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_000)));
     let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
-    let replica = Replica::register(&registry, READY).unwrap();
+    let replica = Replica::register(&registry, READY, false).unwrap();
     let (timeline, log, latencies) =
         (replica.timeline.clone(), RefCell::default(), RefCell::default());
     timeline.prepare_to_lead();
