@@ -64,8 +64,15 @@ function describe(element, cause) {
   }
 }
 
+/** The badge with the number of a cause's groups. `hasRows` says that groups share their series, so that only a few have alerts. */
+function affected({ groups, alerts }, hasRows) {
+  // The server counts a remainder as one group, but it may stand for those that have since been promoted.
+  const count = hasRows && alerts.some(({ labels }) => labels.remainder) ? groups - 1 : groups;
+  return count > 1 ? make("span", { class: "badge affected" }, `${hasRows ? "at least " : ""}${counted(count, "group")}`) : null;
+}
+
 /** A cause: the node at fault, the groups that it affects, what is wrong, and what to check next. */
-function row(cause, now) {
+function row(cause, now, hasRows) {
   const { groups, state, diagnosis, alerts: [{ labels }] } = cause;
   const node = cause.node && causeName(cause.node);
   const severity = cause.severity ?? "";
@@ -76,7 +83,7 @@ function row(cause, now) {
     make("p", { class: "line" },
       make("span", { class: `badge ${tone}` }, badge),
       node ? make("strong", { class: "node" }, node) : null,
-      groups > 1 ? make("span", { class: "badge affected" }, counted(groups, "group")) : null,
+      affected(cause, hasRows),
       diagnosis?.text ? null : make(node ? "span" : "strong", { class: "lead" }),
       groups === 1 && labels.group ? make("span", { class: "quiet" }, `in ${labels.group}`) : null,
       make("span", { class: "when", title: isResolved ? "" : `for ${lasting(now - since)}` },
@@ -136,7 +143,7 @@ function heading(active, pending, group, elsewhere) {
 }
 
 /** Shows the causes of a tick, the most important first. `group` is the filter with which the tick was requested. */
-export function showAlerts({ alerts, causes, notes = [] }, group, now) {
+export function showAlerts({ alerts, causes, notes = [] }, group, now, hasRows = false) {
   if (group !== shownGroup) forget();
   shownGroup = group;
   // A cause that lists no alerts affects only other groups.
@@ -155,7 +162,7 @@ export function showAlerts({ alerts, causes, notes = [] }, group, now) {
   const outline = items.map(({ node, groups, rules, since, diagnosis, alerts: [first] }) => {
     return [node, groups, rules, since, Boolean(diagnosis?.text), node ?? labelsOf(first)];
   });
-  const signature = JSON.stringify([title, group, labelName("replica"), outline, gone.map((one) => one.resolvedAt), notes]);
+  const signature = JSON.stringify([title, group, hasRows, labelName("replica"), outline, gone.map((one) => one.resolvedAt), notes]);
   if (signature === shown) {
     const elements = byId("alerts").querySelectorAll(".alert");
     items.forEach((cause, index) => describe(elements[index], cause));
@@ -164,7 +171,7 @@ export function showAlerts({ alerts, causes, notes = [] }, group, now) {
   shown = signature;
   const keyOf = ({ dataset }) => dataset.node ?? dataset.alert;
   const unfolded = new Set([...byId("alerts").querySelectorAll(".alert > details[open]")].map((one) => keyOf(one.parentElement)));
-  const rows = [...items, ...gone].map((cause) => row(cause, now));
+  const rows = [...items, ...gone].map((cause) => row(cause, now, hasRows));
   for (const one of rows) if (unfolded.has(keyOf(one))) one.querySelector("details")?.setAttribute("open", "");
   if (all.length > items.length) rows.splice(items.length, 0, make("li", { class: "quiet" }, `${all.length - items.length} more not shown`));
   const scrollTop = byId("alerts").querySelector(".alerts")?.scrollTop ?? 0;

@@ -54,6 +54,8 @@ let isGap = false;
 let trouble = null;
 /** Whose page it is. */
 let whose = "tachometer";
+/** Whether any Raft groups share their series. */
+let hasRows = false;
 /** Shows the latest alerts that are known. */
 let showLatestAlerts = () => {};
 
@@ -182,7 +184,7 @@ function onTick(tick, parameters) {
   showState();
   // A backend that does not answer is not one without alerts.
   if (tick.causes) {
-    showLatestAlerts = () => showAlerts(tick, parameters.get("group"), tick.now ?? tick.time);
+    showLatestAlerts = () => showAlerts(tick, parameters.get("group"), tick.now ?? tick.time, hasRows);
     showLatestAlerts();
   }
   if (before !== null && before.run !== tick.run) {
@@ -326,6 +328,7 @@ async function build({ hasRoles = false } = {}) {
     const all = groups(known);
     watchLayout(all, 2000);
     chooseNodeWord(panelsOf(all.filter(describesService)));
+    hasRows = sharesSeries(known);
     showLatestAlerts();
     showFilters();
     for (const element of [...panels.keys()]) remove(element);
@@ -333,7 +336,6 @@ async function build({ hasRoles = false } = {}) {
     byId("panels").replaceChildren(...layOut(all, place, soon));
     const prefix = all.find(({ raftPrefix }) => typeof raftPrefix === "string")?.raftPrefix;
     nodeTable = prefix === undefined ? null : new NodeTable(prefix, () => { refit(); watchLayout(all, 2000); });
-    const hasRows = sharesSeries(known);
     groupTable.element.hidden = !hasRows;
     const totals = nodeTable ? [throughput(prefix, hasRows)].filter(hasData(known.names)).map(place) : [];
     const states = panelsOf(all).find(({ metric }) => metric === VALIDATOR_STATE && known.names.includes(metric))?.states;

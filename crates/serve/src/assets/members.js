@@ -60,7 +60,7 @@ export function factsQuery(prefix, hasMedian) {
       + `(${prefix}node_state == 0 and ignoring (${node}) ${prefix}current_leader < 0))`,
     // A remainder names the nodes of its groups, but not their roles.
     listed: `count by (${process}, ${node}) (${prefix}node_state{remainder!=""})`,
-    rows: `sum by (${process}, condition) (${prefix}groups{remainder!="",condition=~"all|loop_stalled|stopped"})`,
+    rows: `sum by (${process}, condition) (${prefix}groups{remainder!="",condition=~"all|loop_stalled"})`,
     // An export of only the worst groups has the roles of those groups, but counts the leaders of all.
     leads: `sum by (${process}, ${node}) (${prefix}leader_partitions)`,
     leading: `count by (${process}) (${leading})`,
@@ -152,7 +152,7 @@ export function membersOf(result) {
     const stalled = rows("loop_stalled") || highest(own("stalled"));
     if (stalled) state = { ...state, tone: "warning", note: `stuck in ${stalled.toLocaleString("en")} of its groups` };
     if (stalled && stalled === (rows("all") ?? highest(own("groups")))) state = { state: "stuck", tone: "critical" };
-    if (running.value === 0 || (rows("stopped") && rows("stopped") === rows("all"))) state = { state: "stopped", tone: "critical" };
+    if (running.value === 0) state = { state: "stopped", tone: "critical" };
     if (highest(own("failed"))) state = { state: "failed", tone: "critical" };
     return {
       cluster: clusterOf(running), id, instance: running.labels.instance ?? "", ...state,
