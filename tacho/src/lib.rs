@@ -30,6 +30,7 @@ pub mod monitor;
 pub mod open;
 mod output;
 pub mod overhead;
+mod promotions;
 pub mod query;
 pub mod report;
 pub mod run;

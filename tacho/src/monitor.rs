@@ -11,6 +11,7 @@ use tachometer::{Listener, Registry, Snapshot};
 
 use crate::alerts::Alerts;
 use crate::listen::{self, Listen};
+use crate::promotions::Promotions;
 use crate::report::{self, RowSpec};
 use crate::settings::{self, RuleLoader};
 use crate::summary::{Distribution, Fact};
@@ -26,6 +27,7 @@ pub struct Monitor {
     /// `None` if the dashboard is not served.
     dashboard_location: Option<String>,
     started_at: Instant,
+    promotions: Option<Arc<Promotions>>,
 }
 
 /// The results of a run, from the engine's last snapshot.
@@ -73,7 +75,20 @@ impl Monitor {
         let metrics_location = location("/metrics");
         let has_dashboard = settings.page && (history.enabled || history.backend.is_some());
         let dashboard_location = if has_dashboard { location("/") } else { None };
-        Ok(Self { inner, alerts, metrics_location, dashboard_location, started_at: Instant::now() })
+        Ok(Self {
+            inner,
+            alerts,
+            metrics_location,
+            dashboard_location,
+            started_at: Instant::now(),
+            promotions: None,
+        })
+    }
+
+    /// Makes the summary of `rows` include the promotions of Raft groups that end before the run does.
+    pub(crate) fn following_promotions(mut self, rows: &[RowSpec]) -> Self {
+        self.promotions = Some(Promotions::follow(self.inner.engine(), rows));
+        self
     }
 
     /// Returns the registry for the nodes' metrics.
@@ -123,7 +138,8 @@ impl Monitor {
         if let Some(pusher) = inner.pusher() {
             facts.extend(report::push_facts(&pusher.stop()));
         }
-        Measurements { distributions: report::distributions(&last_snapshot, rows), engine: facts }
+        let distributions = report::distributions(&last_snapshot, rows, self.promotions.as_deref());
+        Measurements { distributions, engine: facts }
     }
 }
 

@@ -7,9 +7,10 @@ use tachometer::notify::HandlerStatus;
 use tachometer::push::Flush;
 use tachometer::rules::RuleManager;
 use tachometer::testing::ProcessMemory;
-use tachometer::{History, Snapshot, Unit, Value};
+use tachometer::{HistogramSnapshot, History, Snapshot, Unit, Value};
 
 use crate::monitor::EngineUsage;
+use crate::promotions::Promotions;
 use crate::summary::{Distribution, Fact};
 use crate::text::{format_duration, format_integer, format_mebibytes};
 
@@ -18,10 +19,20 @@ use crate::text::{format_duration, format_integer, format_mebibytes};
 pub type RowSpec = (&'static str, &'static str, &'static [(&'static str, &'static str)]);
 
 /// Returns the non-empty distributions of a run, merged across replicas.
-pub fn distributions(snapshot: &Snapshot, rows: &[RowSpec]) -> Vec<Distribution> {
-    rows.iter()
-        .filter_map(|(title, name, labels)| distribution(snapshot, title, name, labels))
-        .collect()
+pub(crate) fn distributions(
+    snapshot: &Snapshot,
+    rows: &[RowSpec],
+    promotions: Option<&Promotions>,
+) -> Vec<Distribution> {
+    let mut all = Vec::new();
+    for row @ (title, name, labels) in rows {
+        let mut total = snapshot.histogram_with(name, labels).ok();
+        if let Some(promotions) = promotions {
+            promotions.add_ended(row, &mut total);
+        }
+        all.extend(total.and_then(|total| summarize(title, &total)));
+    }
+    all
 }
 
 /// Returns one distribution, or `None` if it has no values.
@@ -32,6 +43,10 @@ pub fn distribution(
     labels: &[(&str, &str)],
 ) -> Option<Distribution> {
     let histogram = snapshot.histogram_with(name, labels).ok()?;
+    summarize(title, &histogram)
+}
+
+fn summarize(title: &str, histogram: &HistogramSnapshot) -> Option<Distribution> {
     let quantile = |q| histogram.quantile(q);
     Some(Distribution {
         name: title.to_owned(),

@@ -49,7 +49,8 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     let monitor = if has_metrics {
         let listen = flags.listen.clone();
         let built_in_rules = args.setup().descriptor.built_in_rules;
-        Some(Monitor::start_configured(&config, &shared, listen, rules, built_in_rules)?)
+        let monitor = Monitor::start_configured(&config, &shared, listen, rules, built_in_rules)?;
+        Some(monitor.following_promotions(S::DESCRIPTOR.summary_rows))
     } else {
         None
     };
