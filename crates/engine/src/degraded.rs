@@ -12,13 +12,14 @@
 use crate::limits::{DEFAULT_INTERVAL, DEGRADATION_QUIET, DEGRADATION_RELAPSE};
 use crate::logging::{Level, log_message};
 use crate::registry::attached::attached;
+use crate::sorted_map::SortedMap;
 use crate::time::engine_clock::{Clock as _, EngineClock, Moment};
 use crate::{LabelEnum as _, Registry};
-use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::locks;
+use tachometer_support::sort;
 use tachometer_support::sync::Mutex;
 
 crate::labels! {
@@ -85,7 +86,7 @@ pub(crate) struct Conditions {
 
 #[derive(Debug, Default)]
 struct State {
-    entries: BTreeMap<u64, Entry>,
+    entries: SortedMap<u64, Entry>,
     next_id: u64,
 }
 
@@ -229,7 +230,7 @@ impl Conditions {
             active.collect()
         });
         problems.extend(self.registry.iter().flat_map(|registry| registry.current()));
-        problems.sort_by_key(|problem| problem.since.unix);
+        sort::sort_by_key(&mut problems, |problem| problem.since.unix);
         problems
     }
 }

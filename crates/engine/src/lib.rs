@@ -44,6 +44,7 @@ pub mod resources;
 pub mod runtime;
 mod setters;
 mod sketch;
+mod sorted_map;
 pub mod standalone;
 mod summary;
 mod sums;

@@ -21,6 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::prefetch;
 use tachometer_kernel::time::Instant;
+use tachometer_support::sort;
 use tachometer_support::worker::{Mailbox, Worker};
 
 /// [`CALLBACK_TIMEOUT`] is split into this many short waits. If the whole process is suspended,
@@ -247,9 +248,8 @@ impl Callbacks {
             return self.condition.clear();
         }
         let names = self.blocked.iter().map(|(callback, _)| callback.name());
-        let names: BTreeSet<_> = names
-            .map(|name| name.unwrap_or("a built-in collector or a `before_snapshots` callback"))
-            .collect();
+        let unnamed = "a built-in collector or a `before_snapshots` callback";
+        let names: BTreeSet<_> = sort::inserted(names.map(|name| name.unwrap_or(unnamed)));
         let limit_note = if self.blocked.len() >= MAX_BLOCKED_CALLBACKS {
             "; too many are blocked to call any other callback"
         } else {

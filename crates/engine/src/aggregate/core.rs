@@ -22,11 +22,11 @@ use crate::limits::CLOCK_PATIENCE;
 use crate::logging::{Level, log_message};
 use crate::peaks::HistogramPeaks;
 use crate::registry::Registry;
+use crate::sorted_map::SortedMap;
 use crate::time::clock;
 use crate::time::engine_clock::{Clock, EngineClock, ManualClock, Moment};
 use crate::worst::{ActiveAlerts, Worst};
 use crate::{Error, Gauge, Snapshot};
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -85,7 +85,7 @@ struct State {
     /// The process's CPU time that has already been added to the self-monitoring metrics.
     recorded_cpu_time: [Duration; WORK_KINDS],
     /// The gauge of each thread that made the last cut time out, by thread name.
-    stragglers: BTreeMap<String, Gauge>,
+    stragglers: SortedMap<String, Gauge>,
     losses: Losses,
 }
 
@@ -170,7 +170,7 @@ impl Core {
                 jumps,
                 jump_logged_at: None,
                 recorded_cpu_time,
-                stragglers: BTreeMap::new(),
+                stragglers: SortedMap::new(),
                 losses: Losses::new(&conditions),
             }),
             conditions,

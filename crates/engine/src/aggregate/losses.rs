@@ -4,8 +4,8 @@
 use crate::budget::cpu;
 use crate::degraded::{Condition, Conditions, Part};
 use crate::logging::Level;
+use crate::sorted_map::SortedMap;
 use crate::{Snapshot, Value};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::{Statistic, statistic};
@@ -74,7 +74,7 @@ impl Losses {
                 // Families may have filled up before the engine started.
                 pending_searches: 1,
                 last_search: None,
-                counts: BTreeMap::new(),
+                counts: SortedMap::new(),
                 condition: condition("new label values no longer overflow their family"),
             },
         }
@@ -157,7 +157,7 @@ struct FullFamilies {
     /// When the last search ran, on the engine's monotonic clock.
     last_search: Option<Duration>,
     /// The sum over the overflow series of each family at the last search.
-    counts: BTreeMap<String, u64>,
+    counts: SortedMap<String, u64>,
     condition: Condition,
 }
 
@@ -192,7 +192,7 @@ impl FullFamilies {
                 // counter instead. Any overflow in the process then counts as a change.
                 _ => self.overflows.last_value,
             };
-            let sum = self.counts.entry(definition.name.clone()).or_default();
+            let sum = self.counts.get_or_default(definition.name.clone());
             *sum = sum.wrapping_add(count);
         }
 

@@ -11,12 +11,12 @@ use crate::declaration::{Bundle, Label};
 use crate::degraded::{Degradation, Part};
 use crate::limits::{STRAGGLER_SERIES, STRAGGLER_SERIES_IDLE};
 use crate::registry::{Registry, is_registered};
+use crate::sorted_map::SortedMap;
 use crate::time::clock;
 use crate::{
     BundleField, Counter, EnumFamily, Error, Family, Gauge, Histogram, Kind, LabelEnum as _,
     MetricBuilder, Snapshot, Straggler, Unit,
 };
-use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer_kernel::Statistic::{
     DroppedExemplars, LostRecords, OverflowRecords, OverflowSeries,
@@ -170,7 +170,7 @@ impl SelfMetrics {
         &self,
         snapshot: &Snapshot,
         waited: Duration,
-        gauges: &mut BTreeMap<String, Gauge>,
+        gauges: &mut SortedMap<String, Gauge>,
     ) {
         let last_gauges = std::mem::take(gauges);
         for gauge in last_gauges.values() {

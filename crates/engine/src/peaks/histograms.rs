@@ -10,8 +10,8 @@ use crate::recent::RecentMax;
 use crate::registry::RegistryInner;
 use crate::registry::maxima::maximum_of;
 use crate::registry::settings::matches_pattern;
+use crate::sorted_map::SortedMap;
 use crate::{HistogramSnapshot, Registry};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::cut::Cutter;
@@ -35,8 +35,8 @@ pub(crate) struct HistogramPeaks {
     /// Whether the name patterns have been checked. The check runs once, after the first window,
     /// and warns about each pattern that matches no histogram.
     has_checked_patterns: bool,
-    /// Keyed by the histogram's name, then by its labels.
-    peaks: BTreeMap<String, BTreeMap<Labels, SeriesPeak>>,
+    /// Keyed by the histogram's name. Each list is sorted by labels, like the layout.
+    peaks: SortedMap<String, Vec<(Labels, SeriesPeak)>>,
 }
 
 /// The recent maximum of one histogram series.
@@ -181,7 +181,7 @@ impl HistogramPeaks {
             }
         }
 
-        for peak in self.peaks.values_mut().flat_map(BTreeMap::values_mut) {
+        for (_, peak) in self.peaks.values_mut().flatten() {
             let latest_max = peak.latest_max(columns);
             peak.max.advance(now, self.settings.window, latest_max);
             if let Some(index) = peak.gauge_index {
@@ -200,10 +200,13 @@ impl HistogramPeaks {
             }
             let gauge = maximum_of(name);
             let gauges = columns.layout.family(&gauge.name).filter(|all| *all.definition == gauge);
-            let mut old_peaks = old_peaks.remove(name).unwrap_or_default();
+            let mut old_peaks = old_peaks.remove(name).unwrap_or_default().into_iter().peekable();
             let track = |series: &SeriesLayout| {
                 let identity = series.identity();
-                let (max, last) = match old_peaks.remove(&series.labels) {
+                // Skip the series that were removed.
+                while old_peaks.next_if(|(labels, _)| *labels < series.labels).is_some() {}
+                let old = old_peaks.next_if(|(labels, _)| *labels == series.labels);
+                let (max, last) = match old.map(|(_, peak)| peak) {
                     Some(old) if old.identity == identity => (old.max, old.last),
                     // A series that replaces another keeps its window.
                     old => {
@@ -224,6 +227,6 @@ impl HistogramPeaks {
     /// Frees the windows, and ends any conflict.
     pub(crate) fn stop(&mut self) {
         self.conflict = None;
-        self.peaks.clear();
+        self.peaks = SortedMap::new();
     }
 }

@@ -4,7 +4,7 @@
 //! [`IgnoredSetters`], and makes the handle's next use take the slow path, which logs the warning.
 
 use crate::logging::{Level, log_message};
-use std::collections::BTreeSet;
+use crate::sorted_map::SortedMap;
 use std::panic::Location;
 use std::sync::Mutex;
 use tachometer_kernel::sync::reentrancy::lock;
@@ -50,9 +50,9 @@ impl IgnoredSetters {
 
     /// Logs a warning, once for each call site and metric.
     pub(crate) fn warn(self, metric: &str) {
-        static LOGGED: Mutex<BTreeSet<(&Location<'_>, String)>> = Mutex::new(BTreeSet::new());
+        static LOGGED: Mutex<SortedMap<(&Location<'_>, String), ()>> = Mutex::new(SortedMap::new());
         let Some(call) = self.last_call else { return };
-        let is_new = lock(&LOGGED).insert((call, metric.to_owned()));
+        let is_new = lock(&LOGGED).insert((call, metric.to_owned()), ()).is_none();
         if is_new {
             let called = (0..).zip(NAMES).filter(|(bit, _)| self.setters >> bit & 1 == 1);
             let called: Vec<_> = called.map(|(_, name)| format!("`{name}`")).collect();

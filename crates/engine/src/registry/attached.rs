@@ -33,14 +33,26 @@ pub fn attached<T: Any + Send + Sync>(
     make: impl FnOnce() -> T,
 ) -> Arc<T> {
     let key = (TypeId::of::<T>(), key.to_owned());
+    let value = find_or_attach(registry, key, Box::new(|| Arc::new(make())));
+    value.downcast().expect("the key includes the type")
+}
+
+type Value = Arc<dyn Any + Send + Sync>;
+
+/// The part of [`attached`] that is compiled only once.
+fn find_or_attach(
+    registry: &Registry,
+    key: (TypeId, String),
+    make: Box<dyn FnOnce() -> Value + '_>,
+) -> Value {
     let search =
         |attached: &AttachedValues| attached.binary_search_by(|(existing, _)| existing.cmp(&key));
     let existing = registry.inner.with_tables(|tables| {
         let attached = &registry.contents(&mut tables.scopes).attached;
         search(attached).ok().map(|index| attached[index].1.clone())
     });
-    let value = existing.unwrap_or_else(|| {
-        let new_value = Arc::new(make());
+    existing.unwrap_or_else(|| {
+        let new_value = make();
         registry.inner.with_tables(|tables| {
             let attached = &mut registry.contents(&mut tables.scopes).attached;
             let index = search(attached).unwrap_or_else(|index| {
@@ -49,6 +61,5 @@ pub fn attached<T: Any + Send + Sync>(
             });
             attached[index].1.clone()
         })
-    });
-    value.downcast().expect("the key includes the type")
+    })
 }

@@ -5,7 +5,7 @@
 //! whole units, and one for durations in billionths of the unit.
 
 use super::RegistryInner;
-use super::scan::{CHUNK_LEN, Cursor, Progress, entries_after};
+use super::scan::{CHUNK_LEN, Cursor, Progress};
 use crate::logging::{Level, log_message};
 use crate::{Definition, Unit};
 use std::sync::Arc;
@@ -19,20 +19,20 @@ impl RegistryInner {
     /// Called for each snapshot, once the updates of all threads have been collected. `has_values`
     /// returns whether a slot is non-empty.
     pub(crate) fn find_first_durations(&self, has_values: impl Fn(usize) -> bool) {
-        let mut resume_after: Option<String> = None;
+        let mut resume_at: Option<String> = None;
         loop {
             // Scan in chunks, so that the lock is held only briefly.
             let tables = self.lock();
-            let chunk =
-                entries_after(&tables.paired_histograms, resume_after.as_deref()).take(CHUNK_LEN);
+            let rest = tables.paired_histograms.starting_at(resume_at.as_deref().unwrap_or(""));
             let mut without_durations = Vec::new();
-            resume_after = None;
-            for (index, (name, paired_definition)) in chunk.enumerate() {
+            resume_at = None;
+            for (index, (name, paired_definition)) in rest.enumerate() {
+                if index == CHUNK_LEN {
+                    resume_at = Some(name.clone());
+                    break;
+                }
                 if paired_definition.is_none() {
                     without_durations.push(tables.families[name].definition.clone());
-                }
-                if index + 1 == CHUNK_LEN {
-                    resume_after = Some(name.clone());
                 }
             }
             drop(tables);
@@ -40,7 +40,7 @@ impl RegistryInner {
             for definition in &without_durations {
                 self.switch_unit_if_has_durations(definition, &has_values);
             }
-            if resume_after.is_none() {
+            if resume_at.is_none() {
                 return;
             }
         }

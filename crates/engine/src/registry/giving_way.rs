@@ -9,8 +9,9 @@ use super::registration::Flag;
 use super::unregister::RemovedItems;
 use super::{MetricFamily, Registry, Tables};
 use crate::logging::{Level, log_message};
+use crate::sorted_map::SortedMap;
 use crate::{Definition, Error};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::sync::Arc;
 use tachometer_model::definition::DefinitionExt as _;
@@ -30,7 +31,7 @@ pub fn giving_way(registry: &Registry) -> Registry {
 pub(super) struct GivingWay {
     /// The definitions by each name that they use. An entry counts only while its family has that
     /// very allocation, because another family may take the name of one that was unregistered.
-    metrics: BTreeMap<String, Arc<Definition>>,
+    metrics: SortedMap<String, Arc<Definition>>,
     /// The names of the metrics that were left out.
     left_out: BTreeSet<String>,
 }
@@ -97,7 +98,9 @@ impl Tables {
             gives_way && self.families.get(&definition.name).is_none_or(|other| other.is_imported);
         let shared = self.family_unchecked(definition).definition.clone();
         if gives_way {
-            self.giving_way.metrics.extend(names_of(definition).map(|name| (name, shared.clone())));
+            for name in names_of(definition) {
+                self.giving_way.metrics.insert(name, shared.clone());
+            }
         }
         shared
     }

@@ -1,8 +1,8 @@
 //! Callbacks that the application adds to a registry.
 
 use crate::Definition;
+use crate::sorted_map::SortedMap;
 use std::any::Any;
-use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use tachometer_model::layout::{GaugeCallback, Labels};
 
@@ -35,7 +35,7 @@ crate::debug! { Callback {} CollectorHook {} }
 /// of copying each hook. A chunk is copied only if it changes during that snapshot.
 #[derive(Debug, Default)]
 pub(super) struct Hooks {
-    chunks: BTreeMap<u64, Arc<Vec<CollectorHook>>>,
+    chunks: SortedMap<u64, Arc<Vec<CollectorHook>>>,
     next_id: u64,
 }
 
@@ -44,7 +44,7 @@ impl Hooks {
     pub(super) fn push(&mut self, create: impl FnOnce(u64) -> CollectorHook) -> u64 {
         let id = self.next_id;
         self.next_id += 1;
-        Arc::make_mut(self.chunks.entry(id / IDS_PER_CHUNK).or_default()).push(create(id));
+        Arc::make_mut(self.chunks.get_or_default(id / IDS_PER_CHUNK)).push(create(id));
         id
     }
 
@@ -64,11 +64,12 @@ impl Hooks {
     /// Returns the current hooks. The result must be dropped outside the registry's locks.
     pub(super) fn share(&self) -> SharedHooks {
         let mut end = 0;
-        let with_end = |chunk: &Arc<Vec<CollectorHook>>| {
+        let mut chunks = Vec::with_capacity(self.chunks.len());
+        for chunk in self.chunks.values() {
             end += chunk.len();
-            (end, chunk.clone())
-        };
-        SharedHooks(self.chunks.values().map(with_end).collect())
+            chunks.push((end, chunk.clone()));
+        }
+        SharedHooks(chunks)
     }
 }
 

@@ -21,7 +21,8 @@ use super::resume_state::{is_below_baseline, was_reset};
 use super::scan::CHUNK_LEN;
 use super::{Registration, RegistryInner, Tables};
 use crate::Kind;
-use std::collections::{BTreeMap, BTreeSet};
+use crate::sorted_map::SortedMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -110,7 +111,7 @@ impl RegistryInner {
             }
         };
         let changed = family.series.iter().filter(|series| is_widened || has_decreased(series));
-        let changed: BTreeMap<_, _> =
+        let changed: HashMap<_, _> =
             changed.map(|series| (series.registration_id, series)).collect();
         if changed.is_empty() {
             return;
@@ -134,7 +135,7 @@ impl RegistryInner {
     /// Only the oldest `ended_count` ended registrations are considered. The caller holds the
     /// cutter's lock.
     pub(crate) fn keep_final_values(&self, ended_count: usize, columns: &Columns) {
-        let (mut resumable, mut names) = (BTreeMap::new(), BTreeSet::new());
+        let (mut resumable, mut names) = (SortedMap::new(), BTreeSet::new());
         for start in (0..ended_count).step_by(CHUNK_LEN) {
             let tables = self.lock();
             let ended = tables.ended.range(start..ended_count.min(start + CHUNK_LEN));

@@ -6,7 +6,7 @@
 
 use super::borrowed_slots::{BorrowedSlots, StandaloneSeries};
 use super::registration::Registration;
-use std::collections::BTreeMap;
+use crate::sorted_map::SortedMap;
 use std::sync::{Arc, Weak};
 use tachometer_model::external::Baseline;
 use tachometer_model::layout::{Labels, Predecessor, Start};
@@ -18,7 +18,7 @@ pub(super) struct ResumeState {
     /// the last snapshot.
     pub(super) discontinuities: u64,
     /// The series that were unregistered and still exist, each with its final state.
-    unregistered: BTreeMap<UnregisteredKey, (Weak<dyn StandaloneSeries>, Predecessor)>,
+    unregistered: SortedMap<UnregisteredKey, (Weak<dyn StandaloneSeries>, Predecessor)>,
     /// When `unregistered` reaches this size, the entries of dropped series are removed.
     prune_at_len: usize,
     /// The registrations that were given a baseline since the last snapshot.

@@ -88,7 +88,7 @@ impl RegistryInner {
         while start < end {
             let mut tables = self.lock();
             let entries = &mut list(&mut tables).entries;
-            let mut rest = entries.range(start..end);
+            let mut rest = entries.starting_at(&start).take_while(|(key, _)| **key < end).fuse();
             for (key, entry) in rest.by_ref().take(CHUNK_LEN) {
                 match copy(*key, entry) {
                     Some(copy) => copies.push(copy),
@@ -96,6 +96,7 @@ impl RegistryInner {
                 }
             }
             start = rest.next().map_or(end, |(key, _)| *key);
+            drop(rest);
             for key in keys_to_remove.drain(..) {
                 entries.remove(&key);
             }

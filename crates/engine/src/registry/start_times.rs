@@ -7,8 +7,8 @@
 use super::notes::Notes;
 use super::{Registration, Registry, RegistryInner, SlotGuard};
 use crate::record::builder::register_slot;
+use crate::sorted_map::SortedMap;
 use crate::{Counter, Error, Kind, MetricBuilder};
-use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tachometer_kernel::cut::Cutter;
@@ -69,7 +69,7 @@ struct ExpectedTotal {
 }
 
 /// The identity and start of each series of one registration that has copied a total, by slot.
-pub(super) type CopiedStarts = BTreeMap<usize, Predecessor>;
+pub(super) type CopiedStarts = SortedMap<usize, Predecessor>;
 
 /// The counters of a registry that copy a total.
 #[derive(Debug, Default)]

@@ -21,6 +21,7 @@ use super::series::Series;
 use super::series_labels::SeriesLabels;
 use super::settings::{RegistrySettings, Settings};
 use super::slowest::SlowestTables;
+use crate::sorted_map::SortedMap;
 use once_cell::race::OnceBox;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -71,7 +72,7 @@ pub(crate) struct Tables {
     /// The histograms whose series have a [pair of slots](tachometer_model::durations), by name.
     /// The value is `None` until the histogram has recorded a duration, and is then the definition
     /// that snapshots use.
-    pub(super) paired_histograms: BTreeMap<String, Option<Arc<Definition>>>,
+    pub(super) paired_histograms: SortedMap<String, Option<Arc<Definition>>>,
     /// The registrations of each scope.
     pub(super) scopes: Scopes,
     /// The registrations that have [ended](super::unregister) and are still exported, oldest first.
@@ -97,7 +98,7 @@ pub(crate) struct Tables {
     pub(super) last_layout_id: u64,
     /// The values from which the quantiles of ended summaries were computed, by the ID of each
     /// quantile's registration.
-    pub(super) final_quantiles: BTreeMap<u64, crate::sketch::FinalQuantile>,
+    pub(super) final_quantiles: SortedMap<u64, crate::sketch::FinalQuantile>,
     /// The names of the histograms that have [gauges for their maxima](super::maxima).
     pub(super) histograms_with_maxima: BTreeSet<String>,
     /// See [`request_scrape_times`](super::external::request_scrape_times).

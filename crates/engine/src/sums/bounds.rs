@@ -4,7 +4,7 @@
 use super::rules::Rule;
 use super::tracker::EndedMetric;
 use crate::logging::{Level, log_message};
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use tachometer_model::layout::{FamilyLayout, Labels, SeriesLayout};
 
 const BOUND: &str = "le";
@@ -66,7 +66,7 @@ impl SharedBounds {
         let live = BoundsByHistogram::new(family, rule);
         let labels: HashMap<_, _> =
             family.series.iter().map(|series| (series.value_index, &series.labels)).collect();
-        let mut shared = BTreeMap::<Labels, Option<Bounds>>::new();
+        let mut shared = HashMap::<Labels, Option<Bounds>>::new();
         let mut restricted = HashSet::new();
         for (sum, parts) in &*sums {
             let Some((histogram, _)) = split_bound(&sum.labels) else { continue };

@@ -17,8 +17,8 @@
 //!   sample already includes the value, and do not count the value as an increase.
 
 use super::amount::{Amount, can_add};
+use crate::sorted_map::SortedMap;
 use crate::{Definition, Exemplar, Kind, Moment};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_model::layout::{Identity, Labels};
@@ -67,9 +67,9 @@ pub(super) struct Breakdown {
     /// The start time of the remainder.
     pub(super) created: Duration,
     pub(super) remainder: Amount,
-    pub(super) shares: BTreeMap<Labels, GroupShare>,
+    pub(super) shares: SortedMap<Labels, GroupShare>,
     /// The monotonic removal time of each share that was removed within the last handover time.
-    removed_at: BTreeMap<Labels, Duration>,
+    removed_at: SortedMap<Labels, Duration>,
     pub(super) former_groups: FormerGroups,
 }
 
@@ -81,8 +81,8 @@ impl Breakdown {
             total: zero.clone(),
             created,
             remainder: zero.clone(),
-            shares: BTreeMap::new(),
-            removed_at: BTreeMap::new(),
+            shares: SortedMap::new(),
+            removed_at: SortedMap::new(),
             former_groups: FormerGroups { amount: zero, changed_at: created, label_number: 0 },
         }
     }
@@ -113,7 +113,7 @@ impl Breakdown {
     pub(super) fn update(
         &mut self,
         total: Amount,
-        mut readings: BTreeMap<Labels, Reading>,
+        mut readings: SortedMap<Labels, Reading>,
         now: Moment,
         handover: Duration,
     ) {
@@ -159,7 +159,7 @@ impl Breakdown {
         // The readings that are left have no share yet. Start one for each, unless a share with the
         // same labels was removed too recently.
         readings.retain(|labels, _| !removed_at.contains_key(labels));
-        for (labels, reading) in readings {
+        while let Some((labels, reading)) = readings.pop_first() {
             let exported = Amount::zero(definition);
             let share =
                 GroupShare { exported, selected_at: now, last: Some(reading), frozen_at: None };

@@ -23,6 +23,7 @@ use tachometer_model::layout::{FamilyLayout, Labels, Layout, SeriesLayout, Serie
 use tachometer_model::snapshot::columns::HistogramRow;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 use tachometer_model::snapshot::{Columns, SnapshotExt as _};
+use tachometer_support::sort;
 
 /// A float sum that falls by less than this fraction has only been rounded differently.
 const MAX_ROUNDING_ERROR: f64 = 1e-9;
@@ -91,7 +92,7 @@ impl Plan {
             })
             .collect();
         let mut families: Vec<_> = source.families.iter().chain(&ended_families).collect();
-        families.sort_by_key(|family| &family.definition.name);
+        sort::sort_by_key(&mut families, |family| &family.definition.name);
 
         for family in families {
             let mut definition = family.definition.clone();
@@ -312,7 +313,7 @@ fn group_parts<'a>(
 ) -> Vec<(SeriesLayout, Vec<usize>)> {
     // The oldest part of each sum stands for it.
     let mut sums = BTreeMap::new();
-    for (labels, sum) in ended.into_iter().flat_map(|ended| &ended.sums) {
+    for (labels, sum) in ended.into_iter().flat_map(|ended| ended.sums.iter()) {
         sums.insert(labels.iter().collect::<Vec<_>>(), (sum.series.clone(), Vec::new()));
     }
     for recorded in live {

@@ -19,9 +19,10 @@ use crate::aggregate::subscribe::Subscriber;
 use crate::degraded::{Condition, Part};
 use crate::limits::MAX_ENDED_SUMS;
 use crate::logging::Level;
+use crate::sorted_map::SortedMap;
 use crate::{Definition, Kind};
 use std::cell::RefCell;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_model::layout::{Baseline, FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
 use tachometer_model::snapshot::outgoing::RemovedSeries;
@@ -33,7 +34,7 @@ use tachometer_support::sync::Mutex;
 pub(super) struct EndedMetric {
     pub(super) definition: Arc<Definition>,
     pub(super) bounds: Box<[u64]>,
-    pub(super) sums: BTreeMap<Labels, EndedSum>,
+    pub(super) sums: SortedMap<Labels, EndedSum>,
 }
 
 /// The ended series and the baselines that belong to one sum.
@@ -62,7 +63,7 @@ impl EndedMetric {
     /// Returns the sum that `series` belongs to.
     fn sum_of(&mut self, series: &SeriesLayout, rule: &Rule<'_>) -> &mut EndedSum {
         let labels: Labels = rule.sum_labels(&series.labels).into_iter().cloned().collect();
-        self.sums.entry(labels).or_insert_with(|| {
+        self.sums.get_or_insert_with(labels, || {
             let total = Amount::zero(&self.definition);
             EndedSum { series: series.clone(), baseline: total.clone(), total, bounds: None }
         })
@@ -106,7 +107,7 @@ impl EndedMetric {
 #[derive(Clone, Debug)]
 pub struct SumState {
     pub(super) latest: Arc<Snapshot>,
-    pub(super) ended: Arc<BTreeMap<String, EndedMetric>>,
+    pub(super) ended: Arc<SortedMap<String, EndedMetric>>,
     /// When `ended` has more sums than this limit, the sums without a live series are dropped.
     limit: usize,
 }
@@ -130,7 +131,7 @@ impl SumState {
         if is_new {
             let (definition, bounds) = (definition.clone(), bounds.clone());
             let name = definition.name.clone();
-            all.insert(name, EndedMetric { definition, bounds, sums: BTreeMap::new() });
+            all.insert(name, EndedMetric { definition, bounds, sums: SortedMap::new() });
         }
         all.get_mut(&definition.name).expect("the entry exists, or was just inserted")
     }
@@ -339,7 +340,7 @@ impl SumTracker {
     /// Drops the sums without a live series once there are too many sums. This bounds memory use if
     /// the labels that remain in a sum keep getting new values.
     fn enforce_limit(&self, state: &mut SumState) {
-        let count = |metrics: &BTreeMap<_, EndedMetric>| {
+        let count = |metrics: &SortedMap<_, EndedMetric>| {
             metrics.values().map(|ended| ended.sums.len()).sum::<usize>()
         };
         let count_before = count(&state.ended);

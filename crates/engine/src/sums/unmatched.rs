@@ -9,6 +9,7 @@ use crate::logging::{Level, log_message};
 use std::collections::{BTreeSet, HashSet};
 use std::time::Duration;
 use tachometer_model::snapshot::SnapshotExt as _;
+use tachometer_support::sort;
 
 /// How long a selector may match nothing. Many series are registered shortly after the start.
 const GRACE: Duration = Duration::from_secs(30);
@@ -33,7 +34,7 @@ impl Unmatched {
         let mut selectors = Vec::new();
         for (setting, list) in [("keep", &filter.keep), ("drop", &filter.drop)] {
             for selector in list {
-                let labels = BTreeSet::from_iter(selector.optional_labels());
+                let labels: BTreeSet<_> = sort::inserted(selector.optional_labels());
                 let labels = labels.into_iter().map(|label| Some(label.to_owned()));
                 let labels = [None].into_iter().chain(labels);
                 selectors.extend(labels.map(|label| (selector.clone(), setting, label)));
