@@ -19,6 +19,7 @@ use tachometer_engine::columns::{
     FamilyLayout, Layout, SeriesLayout, SnapshotExt as _, is_histogram,
 };
 use tachometer_engine::{Definition, Exemplar, Kind, Snapshot, Unit};
+use tachometer_support::sort;
 
 /// Encodes snapshots in the OpenMetrics 1.0 text format.
 ///
@@ -292,9 +293,9 @@ fn in_output_order(family: &FamilyLayout) -> Vec<&SeriesLayout> {
     let mut series: Vec<&SeriesLayout> = family.series.iter().collect();
     if family.definition.kind == Kind::StateSet {
         let state_label = &family.definition.name;
-        series.sort_by_cached_key(|series| {
-            let other_labels = series.labels.iter().filter(|(name, _)| name != state_label);
-            other_labels.cloned().collect::<Vec<_>>()
+        let is_other = |(name, _): &&(String, String)| name != state_label;
+        sort::sort_by(&mut series, |a, b| {
+            a.labels.iter().filter(is_other).cmp(b.labels.iter().filter(is_other))
         });
     }
     series

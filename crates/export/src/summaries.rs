@@ -13,6 +13,7 @@ use tachometer_engine::columns::{
 };
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, Kind, Snapshot, Unit};
+use tachometer_support::sort;
 
 const QUANTILE: &str = "quantile";
 
@@ -155,7 +156,7 @@ fn group_points(
         points[index].quantiles.push((quantile, Scalar::new(quantiles, series)));
     }
     for point in &mut points {
-        point.quantiles.sort_by(|a, b| a.0.total_cmp(&b.0));
+        sort::sort_by(&mut point.quantiles, |a, b| a.0.total_cmp(&b.0));
     }
     Some(points)
 }

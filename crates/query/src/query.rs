@@ -18,6 +18,7 @@ use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 use tachometer_support::limits::MAX_QUERY_STEPS;
+use tachometer_support::sort;
 
 /// A parsed PromQL query.
 ///
@@ -263,7 +264,7 @@ impl Query {
                 vector.into_iter().map(|series| series.into_range(&steps)).collect()
             }
         };
-        ranges.sort_by(|a, b| a.labels.cmp(&b.labels));
+        sort::sort_by(&mut ranges, |a, b| a.labels.cmp(&b.labels));
         Ok(Answer::Matrix(ranges))
     }
 }
@@ -289,7 +290,7 @@ fn raw_samples(evaluator: &mut Evaluator<'_>, node: &Node) -> Result<Vec<SampleR
         floats.retain(|(_, value)| !is_stale(*value));
         Ok(SampleRange { labels: series.labels().clone(), floats, histograms })
     })?;
-    ranges.sort_by(|a, b| a.labels.cmp(&b.labels));
+    sort::sort_by(&mut ranges, |a, b| a.labels.cmp(&b.labels));
     Ok(ranges)
 }
 

@@ -13,6 +13,7 @@ use super::source::{Content, Series, is_stale};
 use super::value::{Histograms, Point, Points, Sample, StepSeries, Steps};
 use std::cmp::Ordering;
 use std::sync::Arc;
+use tachometer_support::sort;
 
 /// The part of each sample that an instant selector returns.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -109,7 +110,7 @@ impl Evaluator<'_> {
                 {
                     // Only the times matter, so read each histogram's count as a float.
                     series.counts(from_ms, last_ms, &mut floats);
-                    floats.sort_by_key(|(time, _)| *time);
+                    sort::sort_by_key(&mut floats, |(time, _)| *time);
                 } else {
                     series.histograms(from_ms, last_ms, &mut histograms);
                 }
@@ -265,7 +266,7 @@ impl Evaluator<'_> {
 /// Sorts series by labels, so that results do not depend on the source's order.
 pub(crate) fn sort_by_labels<T>(items: &mut [T], labels: impl Fn(&T) -> &Labels) {
     if !items.is_sorted_by(|a, b| labels(a) <= labels(b)) {
-        items.sort_by(|a, b| labels(a).cmp(labels(b)));
+        sort::sort_by(items, |a, b| labels(a).cmp(labels(b)));
     }
 }
 

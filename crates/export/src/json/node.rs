@@ -188,10 +188,11 @@ impl Node<'_> {
         if object.count() > MAX_JSON_MEMBERS {
             return Err(self.error(format!("the value has more than {MAX_JSON_MEMBERS} members")));
         }
-        let entry = |(name, value): (&str, Json<'_>)| {
-            Ok((name.to_owned(), read(self.child(PathSegment::Field(name), value))?))
-        };
-        object.members().map(entry).collect()
+        let mut entries = BTreeMap::new();
+        for (name, value) in object.members() {
+            entries.insert(name.to_owned(), read(self.child(PathSegment::Field(name), value))?);
+        }
+        Ok(entries)
     }
 
     /// Returns the members of an object whose values are strings, sorted by name.

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tachometer_records::{Checksum, StopReason};
 use tachometer_support::limits::{MAX_HISTORY_DAMAGE, MAX_HISTORY_RECORD_BYTES};
+use tachometer_support::sort;
 
 /// The outcome of loading a directory.
 #[derive(Debug, Default)]
@@ -117,7 +118,7 @@ pub(super) fn replay<'a>(
     segments: &mut [SegmentReader<impl Read>],
     proceed: &mut dyn FnMut(u64) -> bool,
 ) -> Option<Replay<'a>> {
-    segments.sort_by_key(|segment| {
+    sort::sort_by_key(segments, |segment| {
         (Reverse(segment.tier(store).unwrap_or(usize::MAX)), segment.header.number)
     });
 

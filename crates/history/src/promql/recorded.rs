@@ -9,7 +9,7 @@
 
 use crate::store::Store;
 use crate::store::series::Key;
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::Arc;
 use tachometer_engine::naming::{check_metric_name, checked_labels};
 use tachometer_engine::{Buckets, Definition, Kind, Moment, Precision, Unit};
@@ -24,7 +24,7 @@ pub(crate) struct Recorder {
     /// The labels of each recording. Their position is the recording's number.
     labels: LabelMap<()>,
     /// The definition of each metric name.
-    definitions: BTreeMap<String, Arc<Definition>>,
+    definitions: HashMap<String, Arc<Definition>>,
 }
 
 impl Recorder {

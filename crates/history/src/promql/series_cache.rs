@@ -91,7 +91,7 @@ impl CachedMetric {
             entries.shrink_to_fit();
         }
 
-        added.sort_by(|a, b| a.labels.cmp(&b.labels));
+        sort_entries(&mut added);
         // If the existing entries are uniform, the first of them can represent them all.
         let compared = Vec::from_iter(entries.first().into_iter().chain(&added));
         self.is_uniform &= is_uniform(&compared);
@@ -177,7 +177,7 @@ impl SeriesCache {
             let shared = metric.and_then(|metric| metric.find(&labels)).cloned();
             found.push((series, shared.unwrap_or(labels)));
         }
-        found.sort_by(|a, b| a.1.cmp(&b.1));
+        sort_found(&mut found);
         found
     }
 
@@ -241,7 +241,7 @@ impl SeriesCache {
 
         let mut entries: Vec<CachedSeries> =
             all.iter().map(|series| self.interner.entry(series)).collect();
-        entries.sort_by(|a, b| a.labels.cmp(&b.labels));
+        sort_entries(&mut entries);
         // Measure the size again. The estimate includes labels with empty values, which the entries
         // leave out.
         let bytes =
@@ -284,6 +284,14 @@ impl SeriesCache {
     }
 }
 
+fn sort_entries(entries: &mut [CachedSeries]) {
+    entries.sort_by(|a, b| a.labels.cmp(&b.labels));
+}
+
+fn sort_found(found: &mut [(&Series, Labels)]) {
+    found.sort_by(|a, b| a.1.cmp(&b.1));
+}
+
 /// Like [`SeriesCache::with_labels`], but builds the labels in the memory of the request.
 pub(super) fn with_new_labels<'a>(
     all: impl Iterator<Item = &'a Series>,
@@ -296,7 +304,7 @@ pub(super) fn with_new_labels<'a>(
         charge(entry.bytes() + interner.bytes - bytes_before)?;
         found.push((series, entry.labels));
     }
-    found.sort_by(|a, b| a.1.cmp(&b.1));
+    sort_found(&mut found);
     Ok(found)
 }
 

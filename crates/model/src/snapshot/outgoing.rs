@@ -21,6 +21,7 @@ use crate::layout::{ConstantLabels, FamilyLayout, Labels, Layout, SeriesLayout, 
 use crate::{Definition, Kind, Precision, Unit};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use tachometer_support::sort;
 
 /// The final values of removed series, by name and labels. If several counters or histograms had
 /// the same labels one after another, their values are summed. For gauges, the last value is kept.
@@ -240,7 +241,7 @@ impl FamilyDraft {
         for (member, labels) in series.iter_mut().zip(labels) {
             member.labels = labels;
         }
-        series.sort_by(|a, b| a.labels.cmp(&b.labels));
+        sort::sort_by(&mut series, |a, b| a.labels.cmp(&b.labels));
         FamilyLayout { definition, bounds, series: series.into() }
     }
 }

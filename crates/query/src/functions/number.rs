@@ -105,11 +105,12 @@ pub(crate) fn quantile(q: f64, values: &mut [f64]) -> f64 {
 /// Sorts values in ascending order, with NaNs of either sign first.
 pub fn sort(values: &mut [f64]) {
     // Values that compare equal have the same bits, so the sort need not be stable.
-    if values.iter().any(|value| value.is_nan()) {
-        values.sort_unstable_by(|a, b| b.is_nan().cmp(&a.is_nan()).then(a.total_cmp(b)));
-    } else {
-        values.sort_unstable_by(f64::total_cmp);
-    }
+    values.sort_unstable_by(f64::total_cmp);
+    // That order has the negative NaNs first and the positive NaNs last.
+    let leading_nans = values.iter().take_while(|value| value.is_nan()).count();
+    let rest = &mut values[leading_nans..];
+    let trailing_nans = rest.iter().rev().take_while(|value| value.is_nan()).count();
+    rest.rotate_right(trailing_nans);
 }
 
 /// Like [`quantile`], but for values that are already sorted.
