@@ -8,12 +8,14 @@ use super::rollup::RuleSummary;
 use super::{METRICS, OTHER};
 use crate::rules::status::{Diagnosis, RowAlert, rows};
 use crate::rules::{Alert, AlertState, Group, Rule, Rules};
+use crate::vec_map::VecMap;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 use tachometer_engine::limits::MAX_LABELS;
 use tachometer_query::syntax::Inspect;
 use tachometer_support::limits::{MAX_HEALTH_COMPONENTS, MAX_HEALTH_ISSUES, MAX_HEALTH_NAME_BYTES};
+use tachometer_support::sort;
 
 /// The time at which each failing rule began to fail, in Unix milliseconds. The key is the rule's
 /// file name, its group name, and its index in the group.
@@ -66,7 +68,7 @@ struct Candidates<'a> {
 struct Components<'a, 'b> {
     /// The components that appear in every report.
     declared_components: &'a BTreeSet<String>,
-    by_name: BTreeMap<&'b str, Candidates<'b>>,
+    by_name: VecMap<&'b str, Candidates<'b>>,
     /// The number of components in `by_name` that are neither declared nor `other`.
     undeclared_count: usize,
 }
@@ -83,11 +85,11 @@ impl<'b> Components<'_, 'b> {
             // One place within the limit is reserved for `other`.
             let count = self.declared_components.len() + self.undeclared_count + 1;
             if count >= MAX_HEALTH_COMPONENTS || name.len() > MAX_HEALTH_NAME_BYTES {
-                return (self.by_name.entry(OTHER).or_default(), false);
+                return (self.by_name.get_or_default(OTHER), false);
             }
             self.undeclared_count += 1;
         }
-        (self.by_name.entry(name).or_default(), true)
+        (self.by_name.get_or_default(name), true)
     }
 }
 
@@ -105,7 +107,7 @@ pub(super) fn summarize(
     let counts = &mut summary.counts;
     counts.evaluated_at_ms = now_ms;
     let mut components =
-        Components { declared_components, by_name: BTreeMap::new(), undeclared_count: 0 };
+        Components { declared_components, by_name: VecMap::new(), undeclared_count: 0 };
     let mut still_failing = FailingSince::new();
     // The worst alert of each diagnosis that names a component, separately for pending alerts.
     let mut diagnosed: BTreeMap<_, Candidate<'_>> = BTreeMap::new();
@@ -269,7 +271,7 @@ fn worst_issues(mut candidates: Vec<Candidate<'_>>) -> (Vec<Issue>, usize) {
         candidates.select_nth_unstable_by_key(MAX_HEALTH_ISSUES, Candidate::order);
         candidates.truncate(MAX_HEALTH_ISSUES);
     }
-    candidates.sort_unstable_by_key(Candidate::order);
+    sort::sort_by_key(&mut candidates, Candidate::order);
     (candidates.iter().map(build_issue).collect(), omitted)
 }
 
@@ -301,11 +303,12 @@ fn build_issue(candidate: &Candidate<'_>) -> Issue {
         annotation("summary").or_else(|| annotation("description")).unwrap_or(rule.name());
     let is_user_label = |name: &str| !["alertname", "component", "severity"].contains(&name);
     let labels = alert.labels.iter().filter(|(name, _)| is_user_label(name)).take(MAX_LABELS);
+    let labels = labels.map(|(name, value)| (truncate_text(name), truncate_text(value)));
     let threshold = rule.query().threshold();
     Issue {
         value: Some(alert.value),
         threshold: threshold.map(|(operator, value)| Threshold { operator, value }),
-        labels: labels.map(|(name, value)| (truncate_text(name), truncate_text(value))).collect(),
+        labels: sort::inserted(labels),
         rule: Some(issue_rule),
         ..Issue::new(description, candidate.state, candidate.since_ms)
     }

@@ -5,7 +5,7 @@ use super::metrics::HealthMetrics;
 use super::report::HealthState;
 use super::rollup::RollUp;
 use super::{Health, METRICS, OTHER, Shared};
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::adapter::add_weak_collector;
@@ -15,6 +15,7 @@ use tachometer_net::caller::Caller;
 use tachometer_support::limits::{
     MAX_HEALTH_CHECKS, MAX_HEALTH_COMPONENTS, MAX_HEALTH_NAME_BYTES, MIN_HEALTH_INTERVAL,
 };
+use tachometer_support::sort;
 use tachometer_support::sync::Mutex;
 
 /// A builder for a [`Health`].
@@ -32,7 +33,7 @@ pub struct HealthBuilder {
 impl HealthBuilder {
     pub(super) fn new() -> HealthBuilder {
         HealthBuilder {
-            components: BTreeSet::from([METRICS.to_owned()]),
+            components: sort::inserted([METRICS.to_owned()]),
             checks: Vec::new(),
             check_fns: Vec::new(),
             rules_every: None,
@@ -162,7 +163,7 @@ impl HealthBuilder {
             }
         }
 
-        let mut used_names = BTreeSet::new();
+        let mut used_names = HashSet::new();
         for check in &self.checks {
             let (component, name) = (&check.component, &check.report.name);
             if !used_names.insert((component, name)) {

@@ -3,7 +3,7 @@
 
 use super::check::Check;
 use super::rollup::PreparedReport;
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::runtime::{in_scope, register_self_metrics};
 use tachometer_engine::{
@@ -58,7 +58,7 @@ pub(super) struct HealthMetrics {
     report: ReportMetrics,
     /// The state gauge of each component in the last report. Holding a gauge keeps its series
     /// alive, so the series of a component that has disappeared expires some time later.
-    states: Mutex<BTreeMap<String, Gauge>>,
+    states: Mutex<HashMap<String, Gauge>>,
 }
 
 impl HealthMetrics {

@@ -11,11 +11,12 @@ use super::report::{
     ComponentReport, DegradationReport, DiagnosisReport, HealthState, Issue, RulesReport,
 };
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_engine::diagnostics::Degradation;
 use tachometer_support::limits::MAX_HEALTH_ISSUES;
+use tachometer_support::sort;
 
 /// Rules whose evaluation has taken longer are stuck, rather than behind.
 const LONGEST_EVALUATION: Duration = Duration::from_secs(60);
@@ -35,7 +36,7 @@ pub(super) struct RollUp {
     pub(super) evaluating_since: Option<Duration>,
     /// The state of each component and the time at which that state began, in Unix milliseconds.
     /// The entry with the empty name holds the overall status.
-    state_since: BTreeMap<String, (HealthState, i64)>,
+    state_since: HashMap<String, (HealthState, i64)>,
     /// The last report. It is dropped when the results of rules or checks change.
     cached_report: Option<Arc<PreparedReport>>,
 }
@@ -211,23 +212,25 @@ impl RollUp {
         engine: &EngineState,
         changed_at_ms: i64,
     ) -> PreparedReport {
-        let mut by_name: BTreeMap<&str, ComponentReport> = BTreeMap::new();
+        let mut components = Vec::new();
         let from_rules = self.rule_summary.iter().flat_map(|summary| &summary.components);
-        by_name.extend(from_rules.map(|component| (&*component.name, component.clone())));
+        for component in from_rules {
+            *get_or_insert(&mut components, &component.name) = component.clone();
+        }
         for name in self.declared_components.iter() {
-            get_or_insert(&mut by_name, name);
+            get_or_insert(&mut components, name);
         }
 
         let mut readiness =
             self.rule_summary.as_ref().map(|summary| summary.worst_alert).unwrap_or_default();
         for check in &self.checks {
             readiness = readiness.max(check.report.state.unwrap_or_default());
-            let component = get_or_insert(&mut by_name, &check.component);
+            let component = get_or_insert(&mut components, &check.component);
             component.checks.push(check.report.clone());
             component.issues.extend(check.issue());
         }
 
-        let issues = &mut get_or_insert(&mut by_name, METRICS).issues;
+        let issues = &mut get_or_insert(&mut components, METRICS).issues;
         if let Some(what) = engine.stale_reason() {
             readiness = HealthState::Failing;
             issues.push(Issue::new(
@@ -258,7 +261,6 @@ impl RollUp {
             issues.push(Issue::new(&what, HealthState::Failing, counts.evaluated_at_ms));
         }
 
-        let mut components: Vec<_> = by_name.into_values().collect();
         let mut status = HealthState::Healthy;
         for component in &mut components {
             finalize(component);
@@ -318,13 +320,15 @@ impl RollUp {
 }
 
 /// Returns the component `name`. If it is missing, it is inserted with `no_data` set.
-fn get_or_insert<'a, 'b>(
-    by_name: &'a mut BTreeMap<&'b str, ComponentReport>,
-    name: &'b str,
-) -> &'a mut ComponentReport {
+fn get_or_insert<'a>(by_name: &'a mut Vec<ComponentReport>, name: &str) -> &'a mut ComponentReport {
     let unknown_component =
         || ComponentReport { name: name.to_owned(), no_data: true, ..ComponentReport::default() };
-    by_name.entry(name).or_insert_with(unknown_component)
+    let found = by_name.binary_search_by(|component| component.name.as_str().cmp(name));
+    let index = found.unwrap_or_else(|index| {
+        by_name.insert(index, unknown_component());
+        index
+    });
+    &mut by_name[index]
 }
 
 /// Updates a component's state, and sorts and truncates its issues. Call this once the component
@@ -334,7 +338,7 @@ fn finalize(component: &mut ComponentReport) {
     let worst = issues.iter().map(|issue| issue.state).max().unwrap_or_default();
     component.state = component.state.max(worst);
     // The sort is stable, so ties stay in rule order.
-    issues.sort_by_key(|issue| (Reverse(issue.state), issue.since_ms));
+    sort::sort_by_key(issues, |issue| (Reverse(issue.state), issue.since_ms));
     component.issues_left_out += issues.len().saturating_sub(MAX_HEALTH_ISSUES);
     issues.truncate(MAX_HEALTH_ISSUES);
 }

@@ -9,9 +9,9 @@ use super::metrics::HealthMetrics;
 use super::report::{HealthReport, HealthState, RulesReport};
 use super::rollup::{PreparedReport, RollUp};
 use super::{METRICS, OTHER};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use tachometer_engine::runtime::{EngineHandle, EngineStatus};
+use tachometer_support::sort;
 use tachometer_support::sync::Mutex;
 
 pub(super) struct Shared {
@@ -48,7 +48,7 @@ impl Shared {
     fn prepare(&self, engine: &EngineState, changed_at_ms: i64) -> Arc<PreparedReport> {
         if self.engine.is_inherited() {
             // In a forked child, the `rollup` lock may never be released, so use a new `RollUp`.
-            let declared_components = BTreeSet::from([METRICS.to_owned()]);
+            let declared_components = sort::inserted([METRICS.to_owned()]);
             return RollUp::new(declared_components, Vec::new(), None)
                 .prepare(engine, changed_at_ms);
         }

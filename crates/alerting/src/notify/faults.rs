@@ -17,15 +17,17 @@ use super::notification::{Headline, ReportedAlert};
 use crate::rules::incidents::GroupName;
 use crate::rules::status::Diagnosis;
 use crate::rules::{Alert, Rules};
+use crate::vec_map::VecMap;
 use episode::{Episode, LAPSE_MS, Situation};
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_catalogue::meaning::is_about_safety;
 use tachometer_query::Labels;
 use tachometer_support::limits::MAX_WEBHOOK_ALERTS;
+use tachometer_support::sort;
 
 /// The changes that are due, by the group in which they are sent.
-pub(super) type Changes = BTreeMap<GroupName, Vec<ReportedAlert>>;
+pub(super) type Changes = VecMap<GroupName, Vec<ReportedAlert>>;
 
 /// The situation of each cluster that has a firing alert.
 type Situations<'a> = HashMap<&'a Labels, Situation<'a>>;
@@ -93,7 +95,7 @@ impl Faults {
         for (labels, held) in &self.held {
             let is_due = is_full || dropped.contains(labels) || self.is_due(now_ms, held, &urgent);
             if is_due && !held.change.is_silenced {
-                due.entry(group_of(&held.change)).or_default();
+                due.get_or_default(group_of(&held.change));
             }
         }
 
@@ -115,11 +117,11 @@ impl Faults {
                 if change.is_firing() {
                     self.held.remove(labels);
                 }
-                due.entry(group_of(&change)).or_default().push(change);
+                due.get_or_default(group_of(&change)).push(change);
                 continue;
             }
             if change.is_firing() && labels.get("alertname").is_some_and(is_about_safety) {
-                due.entry(group_of(&change)).or_default();
+                due.get_or_default(group_of(&change));
             }
             let since_ms = self.held.get(labels).map_or(now_ms, |held| held.since_ms);
             self.held.insert(labels.clone(), Held { change, since_ms });
@@ -207,7 +209,7 @@ impl Faults {
     pub(super) fn flush(&mut self) -> Changes {
         let mut due = Changes::new();
         for held in self.held.values().filter(|held| !held.change.is_silenced) {
-            due.entry(group_of(&held.change)).or_default();
+            due.get_or_default(group_of(&held.change));
         }
         self.release(&mut due);
         due
@@ -238,11 +240,13 @@ impl Faults {
     ) -> Vec<Headline> {
         let mut texts = HashSet::new();
         let mut of_alerts = |alerts: &[ReportedAlert]| {
-            let faults: BTreeSet<_> = alerts.iter().filter_map(|one| one.fault.as_ref()).collect();
+            let mut faults: Vec<_> = alerts.iter().filter_map(|one| one.fault.as_ref()).collect();
+            sort::sort(&mut faults);
+            faults.dedup();
             let found = faults.into_iter().filter_map(|fault| self.headlines.get(fault));
             let mut found: Vec<_> =
                 found.filter(|one| texts.insert(one.text.clone())).cloned().collect();
-            found.sort_by_key(|headline| (!headline.is_news, headline.rank));
+            sort::sort_by_key(&mut found, |headline| (!headline.is_news, headline.rank));
             found
         };
         [of_alerts(changed), of_alerts(still_firing)].concat()

@@ -7,8 +7,8 @@ use super::notification::{
     GroupChange, GroupMessage, Notification, ReportedAlert, starts_ms, with_external_labels,
 };
 use super::settings::DeliverySettings;
+use crate::vec_map::VecMap;
 use serde::Serialize;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use tachometer_net::client::Client;
 use tachometer_net::delivery::Outcome;
@@ -215,11 +215,14 @@ fn summary(message: &GroupMessage, alerts: &[WebhookAlert<'_>]) -> String {
     // escaping makes each line five times as long (`&` becomes `&amp;`).
     const MAX_LINES: usize = 20;
     const MAX_LINE_BYTES: usize = 380;
-    let (mut explained, mut others) = (BTreeMap::new(), Vec::new());
+    let (mut explained, mut others) = (VecMap::<_, (_, usize)>::new(), Vec::new());
     for (reported, alert) in message.alerts().zip(alerts) {
         if let Some(fault) = &reported.fault {
             let key = (alert.status, reported.rank(), fault, alert.labels.get("alertname"));
-            explained.entry(key).and_modify(|(_, more)| *more += 1).or_insert((alert, 0));
+            match explained.get_mut(&key) {
+                Some((_, more)) => *more += 1,
+                None => explained.insert(key, (alert, 0)),
+            }
         } else {
             others.push((alert, 0));
         }

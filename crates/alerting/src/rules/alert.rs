@@ -20,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
 use tachometer_query::{InstantSample, Labels};
 use tachometer_support::limits::{MAX_RULE_ALERTS, RESOLVED_RETENTION};
+use tachometer_support::sort;
 
 /// The state of an alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -200,7 +201,7 @@ pub(crate) fn advance(
         }
     }
     let mut new = Vec::from_iter(results);
-    new.sort_unstable_by(|a, b| a.0.cmp(&b.0));
+    sort::sort_by(&mut new, |a, b| a.0.cmp(&b.0));
     let omitted = new.len().saturating_sub(room);
     for (position, (labels, sample)) in new.into_iter().enumerate() {
         // A resolved alert starts again as a new one.
@@ -210,7 +211,7 @@ pub(crate) fn advance(
             update(alerts.entry(labels).or_insert(alert), sample);
         }
     }
-    changes[ended_count..].sort_by(|a, b| a.1.labels.cmp(&b.1.labels));
+    sort::sort_by(&mut changes[ended_count..], |a, b| a.1.labels.cmp(&b.1.labels));
     prune_resolved(alerts);
     (changes, omitted)
 }
@@ -223,4 +224,9 @@ fn prune_resolved(alerts: &mut BTreeMap<Labels, Alert>) {
         let (_, cutoff_ms, _) = resolved_times.select_nth_unstable(cutoff_index);
         alerts.retain(|_, alert| alert.resolved_at_ms.is_none_or(|time_ms| time_ms > *cutoff_ms));
     }
+}
+
+/// The rank of an alert's severity, where 0 is `page`, 1 is `critical`, and higher is less severe.
+pub(super) fn severity_rank(labels: &Labels) -> usize {
+    crate::severity::rank(labels.get("severity").unwrap_or_default())
 }

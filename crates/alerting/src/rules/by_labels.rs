@@ -24,10 +24,13 @@
 //! These rules apply within each consensus group. The results are then merged across groups, so
 //! that a node has one cause however many groups it belongs to.
 
+use super::alert::severity_rank;
 use crate::rules::AlertState;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{HashMap, HashSet};
+use std::hash::Hash;
 use tachometer_query::Labels;
 use tachometer_support::labels::{CLUSTER_LABELS, GROUP_LABELS};
+use tachometer_support::sort;
 
 /// A group of alerts with a common cause.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,7 +61,7 @@ impl Cause {
     pub fn group_count(&self, alerts: &[&Labels]) -> usize {
         let members = self.alerts.iter().filter_map(|index| alerts.get(*index));
         let groups = members.map(|labels| GROUP_LABELS.map(|name| labels.get(name)));
-        groups.filter(|group| group.iter().any(Option::is_some)).collect::<BTreeSet<_>>().len()
+        groups.filter(|group| group.iter().any(Option::is_some)).collect::<HashSet<_>>().len()
     }
 }
 
@@ -78,7 +81,7 @@ const SHARED_COMPONENTS: [&str; 2] = ["consensus", "network"];
 type Cluster<'a> = ([&'a str; CLUSTER_LABELS.len()], &'a str);
 
 /// A consensus group.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 struct Group<'a> {
     cluster: Cluster<'a>,
     label_values: [&'a str; GROUP_LABELS.len()],
@@ -157,7 +160,7 @@ fn process_of(labels: &Labels) -> Option<&str> {
 
 /// Returns the processes that the fleet monitor cannot reach. Of its firing alerts, only
 /// `FleetTargetDown` and those of severity `critical` or higher count.
-fn unreachable_processes<'a>(reports: &[Report<'a>]) -> BTreeSet<&'a str> {
+fn unreachable_processes<'a>(reports: &[Report<'a>]) -> HashSet<&'a str> {
     let is_unreachable = |report: &&Report<'_>| {
         report.is_firing
             && report.labels.get("component") == Some("fleet")
@@ -166,10 +169,9 @@ fn unreachable_processes<'a>(reports: &[Report<'a>]) -> BTreeSet<&'a str> {
     reports.iter().filter(is_unreachable).filter_map(Report::affected_process).collect()
 }
 
-/// Whether several processes use the same node name, so that only the process distinguishes those
-/// nodes.
+/// Whether several processes use the same node name, so that only the process tells them apart.
 fn has_ambiguous_node_names(alerts: &[(&Labels, AlertState)]) -> bool {
-    let mut processes = BTreeMap::new();
+    let mut processes = HashMap::new();
     alerts.iter().any(|&(labels, state)| {
         let report = Report::new(labels, state, /* by_instance */ false);
         let Some((member, instance)) = report.reporter.zip(process_of(labels)) else {
@@ -184,14 +186,14 @@ fn has_ambiguous_node_names(alerts: &[(&Labels, AlertState)]) -> bool {
 fn accusations<'a>(
     reports: &[Report<'a>],
     accuser: impl Fn(&Report<'a>) -> Option<Member<'a>>,
-) -> BTreeSet<(Member<'a>, Member<'a>)> {
+) -> HashSet<(Member<'a>, Member<'a>)> {
     let pairs = reports.iter().filter_map(|report| accuser(report).zip(report.accused));
     pairs.filter(|(reporter, accused)| reporter != accused).collect()
 }
 
 /// The number of times that each item occurs.
-fn count_each<T: Ord>(items: impl Iterator<Item = T>) -> BTreeMap<T, usize> {
-    let mut counts = BTreeMap::new();
+fn count_each<T: Eq + Hash>(items: impl Iterator<Item = T>) -> HashMap<T, usize> {
+    let mut counts = HashMap::new();
     for item in items {
         *counts.entry(item).or_default() += 1;
     }
@@ -209,7 +211,7 @@ fn count_each<T: Ord>(items: impl Iterator<Item = T>) -> BTreeMap<T, usize> {
 fn isolated_nodes<'a>(
     reports: &[Report<'a>],
     is_down: impl Fn(Member<'a>) -> bool,
-) -> BTreeSet<Node<'a>> {
+) -> HashSet<Node<'a>> {
     let pairs = accusations(reports, |report| Some(report.origin));
     let accuser_counts = count_each(pairs.iter().map(|(_, accused)| *accused));
     let unconfirmed =
@@ -231,21 +233,21 @@ fn isolated_nodes<'a>(
 /// The accused nodes, and the nodes at fault (the culprits) in each group.
 struct Accusations<'a, 'b> {
     /// The number of accusations in which each node takes part.
-    involvement: &'b BTreeMap<Member<'a>, usize>,
-    isolated: &'b BTreeSet<Node<'a>>,
-    accused: BTreeSet<Member<'a>>,
-    culprits: BTreeMap<Group<'a>, BTreeSet<Member<'a>>>,
+    involvement: &'b HashMap<Member<'a>, usize>,
+    isolated: &'b HashSet<Node<'a>>,
+    accused: HashSet<Member<'a>>,
+    culprits: HashMap<Group<'a>, HashSet<Member<'a>>>,
 }
 
 impl<'a, 'b> Accusations<'a, 'b> {
     fn new(
         reports: impl Iterator<Item = &'b Report<'a>> + Clone,
-        involvement: &'b BTreeMap<Member<'a>, usize>,
-        isolated: &'b BTreeSet<Node<'a>>,
+        involvement: &'b HashMap<Member<'a>, usize>,
+        isolated: &'b HashSet<Node<'a>>,
     ) -> Self {
         let by_others = reports.clone().filter(|report| report.reporter != report.accused);
         let accused = by_others.filter_map(|report| report.accused).collect();
-        let mut result = Accusations { involvement, isolated, accused, culprits: BTreeMap::new() };
+        let mut result = Accusations { involvement, isolated, accused, culprits: HashMap::new() };
         for report in reports {
             if let Some(member) = result.culprit(report) {
                 result.culprits.entry(report.group).or_default().insert(member);
@@ -271,8 +273,7 @@ impl<'a, 'b> Accusations<'a, 'b> {
     }
 
     fn is_culprit(&self, member: Member<'a>) -> bool {
-        let (group, _) = member;
-        self.culprits.get(&group).is_some_and(|culprits| culprits.contains(&member))
+        self.culprits.get(&member.0).is_some_and(|culprits| culprits.contains(&member))
     }
 
     /// The node to which an alert is attributed.
@@ -284,7 +285,7 @@ impl<'a, 'b> Accusations<'a, 'b> {
             return report.reporter;
         }
         let culprits = self.culprits.get(&report.group)?;
-        if culprits.len() == 1 { culprits.first().copied() } else { None }
+        if culprits.len() == 1 { culprits.iter().next().copied() } else { None }
     }
 }
 
@@ -358,9 +359,9 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
             .map(|member| (report.group_and_name(), member))
     });
     let reporter_counts =
-        count_each(self_reports.collect::<BTreeSet<_>>().into_iter().map(|(kind, _)| kind));
+        count_each(self_reports.collect::<HashSet<_>>().into_iter().map(|(kind, _)| kind));
     // For each process that has whole-process alerts, whether any of those alerts is firing.
-    let mut is_firing_by_process: BTreeMap<&str, bool> = BTreeMap::new();
+    let mut is_firing_by_process: HashMap<&str, bool> = HashMap::new();
     for report in &reports {
         if let Some(process) = report.affected_process() {
             *is_firing_by_process.entry(process).or_default() |= report.is_firing;
@@ -411,19 +412,19 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
         causes[position].alerts.push(index);
     }
 
+    // Within a severity, alerts about the whole process come first, then accusations of the
+    // blamed node, then the blamed node's own alerts, then all remaining alerts.
+    let order = Vec::from_iter(reports.iter().zip(&blamed).map(|(report, &member)| {
+        let rank = match (report.affected_process(), report.accused) {
+            (Some(_), ..) => 0,
+            (_, Some(accused)) if Some(accused) == member => 1,
+            (_, None) if Some(report.origin) == member => 2,
+            _ => 3,
+        };
+        (!report.is_firing, severity_rank(report.labels), rank)
+    }));
     for cause in &mut causes {
-        // Within a severity, alerts about the whole process come first, then accusations of the
-        // blamed node, then the blamed node's own alerts, then all remaining alerts.
-        cause.alerts.sort_by_cached_key(|index| {
-            let (report, member) = (&reports[*index], blamed[*index]);
-            let rank = match (report.affected_process(), report.accused) {
-                (Some(_), ..) => 0,
-                (_, Some(accused)) if Some(accused) == member => 1,
-                (_, None) if Some(report.origin) == member => 2,
-                _ => 3,
-            };
-            (!report.is_firing, severity_rank(report.labels), rank)
-        });
+        sort::sort_by_key(&mut cause.alerts, |index| order[*index]);
     }
     causes
 }
@@ -450,7 +451,7 @@ struct NodeDirectory<'a> {
     /// The label by which the nodes of a cluster identify themselves.
     node_label_by_cluster: HashMap<Cluster<'a>, &'static str>,
     /// The origins of alerts without a node label.
-    unlabelled: BTreeSet<Node<'a>>,
+    unlabelled: HashSet<Node<'a>>,
 }
 
 impl<'a> NodeDirectory<'a> {
@@ -495,9 +496,4 @@ impl<'a> NodeDirectory<'a> {
             CauseKey::Symptom(..) | CauseKey::Other(_) => None,
         }
     }
-}
-
-/// The rank of an alert's severity, where 0 is `page`, 1 is `critical`, and higher is less severe.
-pub(super) fn severity_rank(labels: &Labels) -> usize {
-    crate::severity::rank(labels.get("severity").unwrap_or_default())
 }

@@ -6,13 +6,14 @@ use super::file::Rule;
 use super::max_age::max_age_ms;
 use super::presence::reads_any;
 use super::replace::rules_of;
-use std::collections::{BTreeMap, HashSet};
+use crate::vec_map::VecMap;
+use std::collections::HashSet;
 use std::time::Duration;
 use tachometer_query::{Labels, Query};
 use tachometer_support::limits::RULE_OUTAGE_TOLERANCE;
 
 /// The output of recording rules, by the number of milliseconds until it is complete.
-type Delays = BTreeMap<i64, HashSet<Labels>>;
+type Delays = VecMap<i64, HashSet<Labels>>;
 
 /// Returns the time until all inputs of `rule` are complete, or `None` if it reads none of `delays`.
 fn input_delay_ms(rule: &Rule, delays: &Delays) -> Option<i64> {
@@ -74,7 +75,8 @@ impl Rules {
         }
 
         // The changed rules have run once this evaluation is over.
-        let mut delays = Delays::from([(1, changed.clone())]);
+        let mut delays = Delays::new();
+        delays.insert(1, changed.clone());
         while !pending.is_empty() {
             let outputs = pending.iter().map(|(.., rule)| rule.common_labels()).collect();
             let mut ready = Vec::from_iter(
@@ -92,7 +94,7 @@ impl Rules {
                     .saturating_add(own_ms)
                     .saturating_add(fill_ms(&rule.query))
                     .min(duration_to_ms(RULE_OUTAGE_TOLERANCE));
-                delays.entry(delay_ms).or_default().insert(rule.common_labels());
+                delays.get_or_default(delay_ms).insert(rule.common_labels());
             }
         }
         delays

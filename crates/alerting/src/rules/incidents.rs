@@ -9,10 +9,11 @@
 )]
 
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer_query::Labels;
+use tachometer_support::sort;
 use tachometer_support::sync::Mutex;
 
 /// The file and the name of a rule group.
@@ -91,7 +92,7 @@ pub(crate) struct Leftover {
 pub(crate) struct Ledger {
     pub(crate) leftovers: Mutex<Vec<Leftover>>,
     /// The latest incident of each tracked alert.
-    pub(crate) incidents: Mutex<BTreeMap<Labels, Arc<Incident>>>,
+    pub(crate) incidents: Mutex<HashMap<Labels, Arc<Incident>>>,
     has_changed: Arc<AtomicBool>,
 }
 
@@ -154,8 +155,8 @@ impl Ledgers {
     }
 
     /// Returns the labels of the incidents that are not over.
-    pub(crate) fn open(&self) -> BTreeSet<Labels> {
-        let mut open = BTreeSet::new();
+    pub(crate) fn open(&self) -> HashSet<Labels> {
+        let mut open = HashSet::new();
         for ledger in self.ledgers.lock().iter() {
             let incidents = ledger.incidents.lock();
             let incidents = incidents.iter().filter(|(_, one)| !one.read(|one| one.is_over));
@@ -171,6 +172,7 @@ impl Ledgers {
         };
         let save_all = |ledger: &Arc<Ledger>| {
             let mut saved: Vec<_> = ledger.incidents.lock().values().map(save).collect();
+            sort::sort_by(&mut saved, |a, b| a.identity.labels.cmp(&b.identity.labels));
             let leftovers = ledger.leftovers.lock();
             let leftovers = leftovers.iter().rev().map(|leftover| save(&leftover.incident));
             saved.extend(leftovers.filter(|saved| !saved.progress.open_at.is_empty()));

@@ -19,7 +19,7 @@ impl OwnSeries<()> {
 impl<T: Copy + Ord> OwnSeries<T> {
     /// Adds a series. `names` are those of the alerts' labels.
     pub(super) fn add(&mut self, series: &Labels, names: &BTreeSet<&str>, value: T) {
-        let labels = SharedLabel::subset(series, |name| names.contains(name));
+        let labels = with_names(series, names);
         let has_names =
             |first: &Labels| first.iter().map(|it| it.0).eq(labels.iter().map(|it| it.0));
         let position = self.0.iter().position(|(first, _)| has_names(first)).unwrap_or_else(|| {
@@ -32,9 +32,8 @@ impl<T: Copy + Ord> OwnSeries<T> {
 
     /// Returns the greatest value among the series of `alert`.
     pub(super) fn of(&self, alert: &Labels) -> Option<T> {
-        let values = self.0.iter().filter_map(|(first, values)| {
-            values.get(&SharedLabel::subset(alert, |name| first.get(name).is_some()))
-        });
+        let values =
+            self.0.iter().filter_map(|(first, values)| values.get(&with_names_of(alert, first)));
         values.max().copied()
     }
 
@@ -45,4 +44,13 @@ impl<T: Copy + Ord> OwnSeries<T> {
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
+}
+
+// These are outside the generic type, so that they are compiled once.
+fn with_names(labels: &Labels, names: &BTreeSet<&str>) -> Labels {
+    SharedLabel::subset(labels, |name| names.contains(name))
+}
+
+fn with_names_of(labels: &Labels, other: &Labels) -> Labels {
+    SharedLabel::subset(labels, |name| other.get(name).is_some())
 }

@@ -162,6 +162,10 @@ impl Rules {
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     pub fn replace(&mut self, files: impl IntoIterator<Item = RuleFile>) {
+        self.replace_files(files.into_iter().collect());
+    }
+
+    fn replace_files(&mut self, files: Vec<RuleFile>) {
         let unchanged = self.iter().filter(|(_, rule, state)| !rule.is_alert && !state.is_changed);
         let known = unchanged.map(|(_, rule, _)| recording_key(rule)).collect();
         let new_groups = GroupState::from_files(files, &self.settings, &self.roles);

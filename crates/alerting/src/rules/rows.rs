@@ -1,11 +1,12 @@
 //! Groups alerts into the rows that an operator reads: one for each diagnosis, and one for each
 //! [cause](crate::rules::causes_by_state) of the alerts that have no diagnosis.
 
-use super::by_labels::severity_rank;
+use super::alert::severity_rank;
 use crate::rules::{AlertState, Cause, causes_by_state};
 use crate::verdict::causes::Diagnosis;
 use std::collections::HashMap;
 use tachometer_query::Labels;
+use tachometer_support::sort;
 
 /// A pending or firing alert.
 #[derive(Clone, Copy, Debug)]
@@ -44,7 +45,7 @@ pub fn rows<'a>(alerts: &[RowAlert<'a>]) -> Vec<(Cause, Option<Diagnosis<'a>>)> 
         rows[position].0.alerts.push(index);
     }
     for (cause, _) in &mut rows {
-        cause.alerts.sort_by_key(urgency);
+        sort::sort_by_key(&mut cause.alerts, urgency);
     }
 
     let states = undiagnosed.iter().map(|index| (alerts[*index].labels, alerts[*index].state));
@@ -54,7 +55,7 @@ pub fn rows<'a>(alerts: &[RowAlert<'a>]) -> Vec<(Cause, Option<Diagnosis<'a>>)> 
         }
         rows.push((cause, None));
     }
-    rows.sort_by_key(|(cause, diagnosis)| {
+    sort::sort_by_key(&mut rows, |(cause, diagnosis)| {
         let is_undecided = diagnosis.is_none_or(|diagnosis| diagnosis.cause == "unknown");
         (urgency(&cause.alerts[0]), cause.node.is_none(), is_undecided)
     });

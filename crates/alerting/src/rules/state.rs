@@ -7,10 +7,12 @@ use super::evaluate::duration_to_ms;
 use super::handover::alert_rules_by_name;
 use super::orphans::{Origin, Orphan, Orphans, may_select, shared_label_count};
 use super::silence::Silence;
+use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use tachometer_query::{Labels, MatchOp, Matcher};
 use tachometer_support::limits::{HISTORY_GAP, RULE_OUTAGE_TOLERANCE};
+use tachometer_support::sort;
 
 /// The alerts and silences at one point in time. Created by [`Rules::state`] and consumed by
 /// [`Rules::restore`].
@@ -68,7 +70,7 @@ pub struct Restored {
 }
 
 fn to_map(labels: &Labels) -> BTreeMap<String, String> {
-    labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+    sort::inserted(labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())))
 }
 
 /// Adjusts an alert for a gap of `elapsed_ms` without evaluations, for example while the process
@@ -146,7 +148,7 @@ impl Rules {
         let downtime_ms = now_ms.saturating_sub(state.saved_at_ms);
         let tolerance_ms = duration_to_ms(RULE_OUTAGE_TOLERANCE);
         let saved_count = state.alerts.len();
-        let mut by_origin = BTreeMap::<Origin, BTreeMap<Labels, Alert>>::new();
+        let mut alerts = Vec::new();
         for saved in state.alerts.into_iter().filter(|_| downtime_ms <= tolerance_ms) {
             let mut alert = Alert {
                 labels: Labels::new(saved.labels),
@@ -160,9 +162,14 @@ impl Rules {
             };
             adjust_for_gap(&mut alert, downtime_ms);
             let SavedAlert { file, group, index, rule, expr, .. } = saved;
-            let alerts = by_origin.entry(Origin { file, group, index, rule, expr }).or_default();
-            alerts.insert(alert.labels.clone(), alert);
+            alerts.push((Origin { file, group, index, rule, expr }, alert));
             restored.alerts += 1;
+        }
+        // In this order, the map only grows at its end.
+        sort::sort_by(&mut alerts, |a, b| a.0.cmp(&b.0));
+        let mut by_origin = VecMap::<Origin, BTreeMap<Labels, Alert>>::new();
+        for (origin, alert) in alerts {
+            by_origin.get_or_default(origin).insert(alert.labels.clone(), alert);
         }
         let restored_ms = Some(now_ms);
         let wait_until_ms = Some(now_ms.saturating_add(tolerance_ms));

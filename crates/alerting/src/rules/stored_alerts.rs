@@ -10,7 +10,7 @@ use super::file::Group;
 use super::template::Template;
 use super::text_budget::TextAllowance;
 use super::{Alert, AlertState, Rule, RuleFile};
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_query::{
     Answer, InstantSample, Labels, METRIC_NAME, MatchOp, Matcher, Query, QueryError, Sample,
@@ -116,7 +116,7 @@ pub fn file_of_stored_alerts(
 ) -> RuleFile {
     let all_rules = definitions.iter().flat_map(RuleFile::groups).flat_map(Group::rules);
     // A name is removed from this set once a rule matches, so later rules of that name are skipped.
-    let mut names: BTreeSet<&str> = alerts.iter().map(StoredAlert::name).collect();
+    let mut names: HashSet<&str> = alerts.iter().map(StoredAlert::name).collect();
     let rules = all_rules.filter(|rule| rule.is_alert && names.remove(rule.name())).map(|rule| {
         let rule_alerts = alerts.iter().filter(|alert| alert.name() == rule.name);
         Rule { stored: Some(rule_alerts.cloned().collect::<Arc<[_]>>()), ..rule.clone() }

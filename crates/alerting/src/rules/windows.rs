@@ -27,6 +27,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashSet};
 use tachometer_query::{Answer, Content, Labels, Matcher, Series, Settings, Source, is_stale};
 use tachometer_support::limits::RULE_OUTAGE_TOLERANCE;
+use tachometer_support::sort;
 
 /// A window that is longer than [`RULE_OUTAGE_TOLERANCE`] may lack this fraction of its samples.
 /// Otherwise, a short restart each day would keep a window of a day from ever being full.
@@ -92,7 +93,9 @@ impl WindowCheck<'_> {
         // Each window reads all series of a metric. The longest is the last to fill, so it usually
         // leaves no alert for the others.
         let mut all = Vec::from_iter(&windows.all);
-        all.sort_by_key(|(window, _)| (Reverse(window.length_ms(interval_ms)), metric_of(window)));
+        sort::sort_by_key(&mut all, |(window, _)| {
+            (Reverse(window.length_ms(interval_ms)), metric_of(window))
+        });
         let mut found = HashSet::new();
         for (window, hides_alerts) in all {
             // As in a query, the buckets of a native histogram add nothing to it.
@@ -232,7 +235,7 @@ impl WindowCheck<'_> {
             let mut samples = Vec::new();
             series.floats(from_ms, self.end_ms, &mut samples);
             let ends = samples.iter().filter(|(_, value)| is_stale(*value));
-            let ages: BTreeSet<_> =
+            let ages: Vec<_> =
                 ends.map(|(time_ms, _)| (self.end_ms - time_ms) / length_ms).collect();
             ages.contains(&0) && !(ages.contains(&1) && ages.contains(&2))
         });
@@ -301,5 +304,5 @@ fn label_names<'a>(
     alerts: impl Iterator<Item = &'a Labels>,
 ) -> BTreeSet<&'a str> {
     let names = alerts.flat_map(|labels| labels.iter().map(|(name, _)| name));
-    names.filter(|name| !windows.rewritten.contains(*name)).collect()
+    sort::inserted(names.filter(|name| !windows.rewritten.contains(*name)))
 }

@@ -13,12 +13,13 @@ use super::{Samples, unchecked};
 use crate::binding::{BindingBudget, BindingSlot};
 use crate::verdict::roster::Roster;
 use crate::verdict::roster::relays::{RELAYS, Relays};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::sync::Arc;
 use tachometer_query::bound::{Bind, Inputs, Laziness, Outcome, Selection, SeriesKey, any_of};
 use tachometer_query::{
     Answer, Labels, Matcher, Query, QueryError, Settings, Source, forward_source,
 };
+use tachometer_support::sort;
 use tachometer_support::thresholds::{EXPECTED_LATENCY_SERIES, Latencies};
 
 /// A group stays selected for this many milliseconds after its last alert, so that an alert that
@@ -88,7 +89,7 @@ pub(crate) struct Reader {
     identities: SeriesKey,
     /// The values of the [dividing label](Roster::dividing_label) in recent alerts, and when each
     /// was last seen.
-    alerting: BTreeMap<String, i64>,
+    alerting: HashMap<String, i64>,
     /// The queries about processes, and about the identities of all replicas.
     of_all: Queries,
     /// The queries about the groups that have alerts.
@@ -209,10 +210,10 @@ impl Reader {
 
     /// Reads the evidence for the alerts with these labels, or for all groups if there are none.
     /// The roster must be up to date. `are_examples` is set if the alerts stand for many others.
-    pub(crate) fn read<'a>(
+    pub(crate) fn read(
         &mut self,
         reading: &mut Reading<'_>,
-        alerts: impl Iterator<Item = &'a Labels>,
+        alerts: &[&Labels],
         are_examples: bool,
         expected_latency: Option<f64>,
     ) -> Result<Evidence, QueryError> {
@@ -245,7 +246,7 @@ impl Reader {
                 || reading.source.evaluates()
                 || self.roster.has_remainder();
             if !needs_all && !self.alerting.is_empty() && 2 * self.alerting.len() <= *value_count {
-                selected = Some(any_of(name, self.alerting.keys().cloned().collect()));
+                selected = Some(any_of(name, sort::inserted(self.alerting.keys().cloned())));
             }
         }
         self.of_alerting.restrict(selected);

@@ -17,6 +17,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 use tachometer_query::{QueryError, Settings, Source};
+use tachometer_support::sort;
 
 /// Samples that are older, in seconds, say nothing about the present, even if a relay repeats them.
 const OLDEST_SAMPLE: f64 = 120.0;
@@ -85,7 +86,7 @@ pub fn survey(
     let mut reader = Reader::with_recorded_roles(&reading, label_roles)?;
     let latency = expected_latency.map(|latency| latency.as_secs_f64());
     reader.read_roster(&mut reading)?;
-    let evidence = &reader.read(&mut reading, std::iter::empty(), false, latency)?;
+    let evidence = &reader.read(&mut reading, &[], false, latency)?;
 
     let (mut findings, mut doubts) = (Vec::new(), BTreeSet::new());
     let (roster, run) = (&*evidence.roster, &mut |text: &str| reading.run(text));
@@ -147,7 +148,7 @@ pub fn survey(
     doubts.extend(late.clone());
     let unchecked = unchecked::all(roster, evidence.limits.request, late, run)?;
 
-    let shown = merge(evidence, findings.iter().map(|(finding, _)| finding));
+    let shown = merge(evidence, &mut findings.iter().map(|(finding, _)| finding));
     let mut cases = Vec::new();
     for (finding, group) in &findings {
         let origin = group.and_then(|group| evidence.members(group).next());
@@ -163,7 +164,7 @@ pub fn survey(
         cases.iter().zip(&findings).map(|(case, (_, group))| (&case.finding, *group)).collect();
     let mut seen = HashSet::new();
     rows.retain(|(finding, _)| seen.insert(finding.subject()));
-    rows.sort_by_key(|(finding, _)| Reverse(finding.strength));
+    sort::sort_by_key(&mut rows, |(finding, _)| Reverse(finding.strength));
     let (replicas, groups) = evidence.census();
     Ok(Survey {
         replicas,

@@ -5,7 +5,7 @@ use super::harm::Harm;
 use crate::notify::notification::ReportedAlert;
 use crate::rules::incidents::GroupName;
 use crate::rules::status::Diagnosis;
-use std::collections::BTreeMap;
+use crate::vec_map::VecMap;
 use std::sync::Arc;
 
 /// How long an announced fault or severity stands without an alert that confirms it.
@@ -28,7 +28,7 @@ const NO_RANK: usize = usize::MAX;
 pub(super) struct Situation<'a> {
     pub(super) worst: Option<&'a ReportedAlert>,
     /// The worst alert of each fault that shows now.
-    pub(super) leads: BTreeMap<&'a Arc<Fault>, &'a ReportedAlert>,
+    pub(super) leads: VecMap<&'a Arc<Fault>, &'a ReportedAlert>,
     pages: Vec<&'a ReportedAlert>,
 }
 
@@ -75,9 +75,9 @@ pub(super) struct Episode {
     pub(super) text: Option<String>,
     severity: Announcement,
     /// None of these is vague.
-    faults: BTreeMap<Arc<Fault>, Announcement>,
+    faults: VecMap<Arc<Fault>, Announcement>,
     /// When each fault that is not yet announced was first diagnosed.
-    unsettled: BTreeMap<Arc<Fault>, i64>,
+    unsettled: VecMap<Arc<Fault>, i64>,
     harm: Harm,
     /// Whether that has grown since the latest message.
     has_more_harm: bool,
@@ -94,8 +94,8 @@ impl Episode {
             group,
             text: None,
             severity,
-            faults: BTreeMap::new(),
-            unsettled: BTreeMap::new(),
+            faults: VecMap::new(),
+            unsettled: VecMap::new(),
             harm: Harm::default(),
             has_more_harm: false,
             announced_ms: now_ms,
@@ -129,7 +129,7 @@ impl Episode {
         let mut news = Vec::new();
         for (&fault, lead) in &situation.leads {
             if self.is_news(fault) {
-                let since_ms = *self.unsettled.entry(fault.clone()).or_insert(now_ms);
+                let since_ms = *self.unsettled.get_or_insert_with(fault.clone(), || now_ms);
                 if (fault.has_cause() && !may_wait) || now_ms.abs_diff(since_ms) >= SETTLE_MS {
                     news.push(*lead);
                 }

@@ -8,6 +8,7 @@ use regex::RegexBuilder;
 use std::cmp::Ordering;
 use tachometer_query::{Labels, Sample, duration};
 use tachometer_support::limits::MAX_TEMPLATE_BYTES;
+use tachometer_support::sort;
 
 /// A function that templates can call.
 #[derive(Clone, Debug)]
@@ -98,12 +99,12 @@ pub(crate) fn call(
         "value" => Ok(sample(&args[0])?.1.into()),
         "sortByLabel" => {
             let label_name = text(0)?;
-            let mut items = list(&args[1])?.to_vec();
-            items.sort_by_cached_key(|item| match item {
-                Value::Sample(labels, _) => labels.get(label_name).unwrap_or_default().to_owned(),
-                _ => String::new(),
-            });
-            Ok(Value::List(items.into()))
+            let mut items = Vec::from_iter(list(&args[1])?.iter().map(|item| match item {
+                Value::Sample(labels, _) => (labels.get(label_name).unwrap_or_default(), item),
+                _ => ("", item),
+            }));
+            sort::sort_by_key(&mut items, |(key, _)| *key);
+            Ok(Value::List(items.into_iter().map(|(_, item)| item.clone()).collect()))
         }
         "args" => {
             let named = args.iter().enumerate().map(|(i, arg)| (format!("arg{i}"), arg.clone()));

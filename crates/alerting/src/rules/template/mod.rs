@@ -16,7 +16,7 @@ mod time;
 mod tree;
 mod value;
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 use tachometer_query::{InstantSample, Labels, Sample, SharedLabel};
 use tachometer_support::input::text::truncate;
@@ -29,7 +29,7 @@ pub(crate) struct Template {
     text: Arc<str>,
     items: Arc<[Item]>,
     /// The templates declared with `define` and `block`.
-    definitions: Arc<BTreeMap<String, Vec<Item>>>,
+    definitions: Arc<HashMap<String, Vec<Item>>>,
     /// See [`Template::constant`].
     constant: OnceLock<SharedLabel>,
 }

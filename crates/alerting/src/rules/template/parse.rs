@@ -3,7 +3,7 @@
 use super::functions;
 use super::tree::{Arg, ArgKind, Command, Item, Pipeline};
 use super::value::Value;
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::mem;
 use tachometer_query::literal::unquote;
 use tachometer_support::limits::MAX_TEMPLATE_DEPTH;
@@ -19,7 +19,7 @@ enum Terminator {
 }
 
 /// The templates declared with `define` and `block`, by name.
-type Definitions = BTreeMap<String, Vec<Item>>;
+type Definitions = HashMap<String, Vec<Item>>;
 
 pub(crate) fn parse(text: &str) -> Result<(Vec<Item>, Definitions), String> {
     // Variable names omit the `$`, so the empty name is `$` itself.

@@ -1,7 +1,7 @@
 //! Values of template expressions.
 
 use super::time;
-use std::collections::BTreeMap;
+use crate::vec_map::VecMap;
 use std::fmt::Display;
 use std::sync::Arc;
 use tachometer_query::number::general;
@@ -23,7 +23,7 @@ pub(crate) enum Value {
     /// Labels by name.
     Map(Labels),
     /// The result of the `args` function.
-    Args(BTreeMap<String, Value>),
+    Args(VecMap<String, Value>),
     /// The result of a query. Copies share the items.
     List(Arc<[Value]>),
     Histogram(Arc<Distribution>),
@@ -93,7 +93,7 @@ impl Value {
 
     /// Estimates the memory that a copy of the value needs.
     pub(crate) fn copied_bytes(&self) -> usize {
-        // A map allocates room for about ten entries at once.
+        // A small map counts as ten entries, which covers its allocations.
         const ENTRY_BYTES: usize = 128;
         match self {
             Value::Text(text) => text.len(),

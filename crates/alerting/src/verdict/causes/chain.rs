@@ -10,11 +10,12 @@ use super::finding::Strength::{Gone, Recovered, Slow, Stuck};
 use super::finding::{Finding, Node, duration};
 use super::node;
 use super::sight::Sight;
+use crate::vec_map::VecMap;
 use fault::{Fault, Halt, Reason, Symptom};
-use std::collections::BTreeMap;
 use tachometer_catalogue::hotstuff2::{Conduct, limits};
 use tachometer_catalogue::meaning::Topic;
 use tachometer_query::Labels;
+use tachometer_support::sort;
 
 /// The chain halts without this share of the power. It allows for the rounding of a sum.
 const THIRD: f64 = 1.0 / 3.0 - 1e-9;
@@ -25,9 +26,9 @@ pub(crate) struct ChainFindings<'a> {
     observers: Vec<(&'a Replica, &'a Sight)>,
     /// Those of them that are not held up. The others may not have read what was sent to them.
     witnesses: Vec<(&'a Replica, &'a Sight)>,
-    faults: BTreeMap<&'a str, Fault>,
+    faults: VecMap<&'a str, Fault>,
     /// The same faults in words, once all are weighed.
-    faulty: BTreeMap<&'a str, Finding>,
+    faulty: VecMap<&'a str, Finding>,
     pub halt: Option<Finding>,
     slow_network: Option<Finding>,
     violation: Option<Finding>,
@@ -47,7 +48,7 @@ impl<'a> ChainFindings<'a> {
         let runs = |(it, _): &(&Replica, _)| !it.is_stopped && !evidence.is_lost(it);
         let mut observers: Vec<_> = visible.clone().filter(runs).collect();
         let heard = |sight: &Sight| sight.heard_power.unwrap_or(THIRD);
-        observers.sort_by(|a, b| heard(b.1).total_cmp(&heard(a.1)));
+        sort::sort_by(&mut observers, |a, b| heard(b.1).total_cmp(&heard(a.1)));
 
         let violation = visible.clone().find_map(|(it, sight)| {
             let (id, kind) = (&it.id, sight.violation.as_ref()?);
@@ -65,8 +66,8 @@ impl<'a> ChainFindings<'a> {
             evidence,
             observers,
             witnesses: Vec::new(),
-            faults: BTreeMap::new(),
-            faulty: BTreeMap::new(),
+            faults: VecMap::new(),
+            faulty: VecMap::new(),
             halt: None,
             slow_network,
             violation,

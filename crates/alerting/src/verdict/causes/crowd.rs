@@ -8,13 +8,15 @@ use super::cause::{DISK, NETWORK, STATE_MACHINE, STUCK_LOOP, UNKNOWN};
 use super::evidence::{Evidence, Follower, Replica, label};
 use super::finding::{Finding, Node, Strength, Subject};
 use super::symptom::Symptom;
+use crate::vec_map::VecMap;
 use crate::verdict::Run;
 use crate::verdict::roster::id_of;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap};
 use std::fmt;
 use tachometer_catalogue::served::{PROMOTED_REPLICAS, unserved_groups};
 use tachometer_query::{Labels, QueryError};
 use tachometer_support::rows::EXAMPLES;
+use tachometer_support::sort;
 
 /// The conditions in which a replica may not respond, whatever its link to this leader does.
 const SILENCING: [&str; 7] =
@@ -25,11 +27,11 @@ const SLOWING: [&str; 4] = ["log_slow", "apply_slow", "log_stalled", "apply_stal
 /// The counts of a node's groups. One that is 0 may be missing.
 #[derive(Debug, Default)]
 pub(crate) struct Counts {
-    by_condition: BTreeMap<String, f64>,
+    by_condition: VecMap<String, f64>,
     /// The groups that it serves, by member.
-    served: BTreeMap<String, f64>,
+    served: VecMap<String, f64>,
     /// The groups that it leads, by silent follower.
-    awaiting: BTreeMap<String, f64>,
+    awaiting: VecMap<String, f64>,
     /// Its groups that no visible leader serves.
     unserved: f64,
     shares: f64,
@@ -103,8 +105,8 @@ impl Evidence {
     }
 
     /// Returns the remainders of the known members of `group` that have not promoted it.
-    pub(super) fn stand_ins(&self, group: usize) -> BTreeMap<&str, &Replica> {
-        let mut stand_ins = BTreeMap::new();
+    pub(super) fn stand_ins(&self, group: usize) -> VecMap<&str, &Replica> {
+        let mut stand_ins = VecMap::new();
         for replica in self.members(group).filter(|replica| replica.promoted.is_some()) {
             for id in replica.members.iter().chain(replica.followers.keys()) {
                 if self.members(group).all(|member| member.id != *id)
@@ -270,7 +272,8 @@ fn by_examples<'a>(
 fn extent(evidence: &Evidence, cases: &[&Case<'_>]) -> Option<Extent> {
     let finding = &cases.first()?.finding;
     let cases = cases.iter().filter(|case| case.is_affected);
-    let names = BTreeSet::from_iter(cases.clone().filter_map(|it| it.origin?.promoted.as_ref()));
+    let names: BTreeSet<_> =
+        sort::inserted(cases.clone().filter_map(|it| it.origin?.promoted.as_deref()));
     let mut counted = finding.node.as_ref().map_or(0.0, |it| groups_of(evidence, finding, it));
     if finding.node.is_none() && names.len() >= EXAMPLES {
         for case in cases {
@@ -283,7 +286,7 @@ fn extent(evidence: &Evidence, cases: &[&Case<'_>]) -> Option<Extent> {
     if count == 0 {
         None
     } else if count == names.len() && count < EXAMPLES {
-        Some(Extent::Named(names.into_iter().cloned().collect()))
+        Some(Extent::Named(names.into_iter().map(str::to_owned).collect()))
     } else {
         Some(Extent::AtLeast(count))
     }

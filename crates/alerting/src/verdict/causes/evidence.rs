@@ -1,6 +1,7 @@
 //! What the visible replicas and processes say about themselves and about each other.
 //! [`queries`](super::queries) fills it in. Durations are in seconds.
 
+use crate::vec_map::VecMap;
 use crate::verdict::Samples;
 use crate::verdict::pace::Pace;
 use crate::verdict::roster::relays::Relays;
@@ -76,7 +77,7 @@ pub(crate) struct Replica {
     /// A learner has no election timeout, so it follows a dead leader until there is another.
     pub is_learner: bool,
     /// The age of the oldest operation in progress, by kind.
-    pub stalled: BTreeMap<String, f64>,
+    pub stalled: VecMap<String, f64>,
     /// For how long its loop has not run, although it should have.
     pub loop_stalled: f64,
     /// For how long its loop has not run, if it says.
@@ -100,7 +101,7 @@ pub(crate) struct Replica {
     /// The snapshots that it has failed to send in the last minute.
     pub failed_snapshots: f64,
     /// The followers by ID. Empty unless the replica is a leader.
-    pub followers: BTreeMap<String, Follower>,
+    pub followers: VecMap<String, Follower>,
     /// Whether its round trips have been slow ever since it started.
     pub has_only_slow_links: bool,
     pub commits_per_second: f64,
@@ -114,7 +115,7 @@ pub(crate) struct Replica {
     /// The requests per second that pile up, if that is several times as many as it has lately served.
     pub surge: f64,
     /// The recent time of the slowest writes, by stage.
-    pub slow_stages: BTreeMap<String, f64>,
+    pub slow_stages: VecMap<String, f64>,
 }
 
 /// The recent appends or applies of a replica.
@@ -167,7 +168,7 @@ pub(crate) struct Requests {
     pub median: f64,
     pub error_share: f64,
     /// The time per second of all successful requests, by stage.
-    pub stages: BTreeMap<String, f64>,
+    pub stages: VecMap<String, f64>,
 }
 
 /// A leader's view of one follower.
@@ -206,7 +207,7 @@ pub(crate) struct Process {
     pub instance: String,
     /// If it cannot be scraped, the values of [`Roster::group_labels`] in the groups that it had, as
     /// far as they are known.
-    pub groups: BTreeSet<Vec<String>>,
+    pub groups: HashSet<Vec<String>>,
     /// Whether it had a remainder, and so any group.
     pub had_remainder: bool,
     /// If it cannot be scraped, a rank that is higher the more recently it could.
@@ -251,7 +252,7 @@ pub(crate) struct Evidence {
     /// The processes of Raft nodes by their instance and cluster.
     pub processes: BTreeMap<(String, Vec<String>), Process>,
     /// A fleet's targets that cannot be scraped and have no known Raft ID.
-    pub unidentified: BTreeMap<String, ScrapeFailure>,
+    pub unidentified: VecMap<String, ScrapeFailure>,
     pub roster: Arc<Roster>,
     pub relays: Relays,
     /// The index of each replica, by the values of [`Roster::replica_labels`]. The first replica of

@@ -179,9 +179,9 @@ impl Finding {
 
 /// Returns the finding to show for each subject: the strongest one, or one for the whole cluster if all
 /// of its nodes have the same.
-pub(crate) fn merge<'a>(
+pub(crate) fn merge(
     evidence: &Evidence,
-    findings: impl Iterator<Item = &'a Finding>,
+    findings: &mut dyn Iterator<Item = &Finding>,
 ) -> HashMap<Subject, Finding> {
     let mut shown: HashMap<Subject, Finding> = HashMap::new();
     for finding in findings {

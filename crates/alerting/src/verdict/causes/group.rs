@@ -10,7 +10,8 @@ use super::fault::{Elections, GroupFault};
 use super::finding::Finding;
 use super::finding::Strength::{Recovered, Slow};
 use super::node::{of_process, of_replica};
-use std::collections::BTreeMap;
+use crate::vec_map::VecMap;
+use tachometer_support::sort;
 use tachometer_support::thresholds::{LEADER_CHANGES, PAUSED_SHARE};
 
 /// The most changes of leader that one stop of a node explains.
@@ -19,13 +20,13 @@ const CHANGES_PER_STOP: f64 = 2.0;
 /// The findings about one group.
 pub(crate) struct GroupFindings<'a> {
     pub evidence: &'a Evidence,
-    pub replicas: BTreeMap<&'a str, &'a Replica>,
+    pub replicas: VecMap<&'a str, &'a Replica>,
     /// The remainders of the members that have not promoted this group.
-    pub stand_ins: BTreeMap<&'a str, &'a Replica>,
+    pub stand_ins: VecMap<&'a str, &'a Replica>,
     /// The leader that serves the group.
     pub serving: Option<&'a Replica>,
     /// The findings by the ID of the faulty node.
-    pub faulty: BTreeMap<&'a str, Finding>,
+    pub faulty: VecMap<&'a str, Finding>,
     /// A problem that cannot be attributed to one node.
     pub unattributed: Option<Finding>,
     /// Whether that problem is the amount of work, which makes every stage of a request look slow.
@@ -35,10 +36,10 @@ pub(crate) struct GroupFindings<'a> {
 impl<'a> GroupFindings<'a> {
     pub fn new(evidence: &'a Evidence, group: usize) -> Self {
         let members = evidence.members(group);
-        let replicas: BTreeMap<_, _> =
+        let replicas: VecMap<_, _> =
             members.clone().map(|replica| (&*replica.id, replica)).collect();
         let stand_ins = evidence.stand_ins(group);
-        let mut faulty: BTreeMap<&str, Finding> =
+        let mut faulty: VecMap<&str, Finding> =
             (members.clone().chain(stand_ins.values().copied()))
                 .filter_map(|replica| Some((&*replica.id, of_replica(evidence, replica)?)))
                 .collect();
@@ -49,7 +50,7 @@ impl<'a> GroupFindings<'a> {
         let mut lost: Vec<_> =
             processes.filter(|it| it.is_absent() || it.keeps_restarting()).collect();
         // A retired target may have had the same ID. The last one is kept.
-        lost.sort_by_key(|process| (process.failure.is_some(), process.recency));
+        sort::sort_by_key(&mut lost, |process| (process.failure.is_some(), process.recency));
         for process in lost {
             let is_known = |(peer, id): &(&Replica, &str)| {
                 let is_followed = process.keeps_restarting() && peer.follows(id);
@@ -142,7 +143,7 @@ impl<'a> GroupFindings<'a> {
         // One node that is cut off holds elections on its own.
         let of_majority = |count: &dyn Fn(&Replica) -> f64| {
             let mut counts: Vec<_> = voters.iter().map(|replica| count(replica)).collect();
-            counts.sort_by(f64::total_cmp);
+            sort::sort_by(&mut counts, f64::total_cmp);
             counts.get(counts.len().saturating_sub(1) / 2).copied().unwrap_or_default()
         };
         let changes = of_majority(&|it| if it.has_new_leader { it.leader_changes } else { 0.0 });

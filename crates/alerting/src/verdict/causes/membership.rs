@@ -5,6 +5,7 @@ use super::fault::{GroupFault, NodeFault};
 use super::finding::{Finding, Node, Strength};
 use super::group::GroupFindings;
 use std::collections::BTreeSet;
+use tachometer_support::sort;
 
 impl GroupFindings<'_> {
     /// Explains a lost quorum by the targets that have been down ever since a fleet started.
@@ -15,7 +16,7 @@ impl GroupFindings<'_> {
                 && self.faulty.get(id).is_none_or(|it| it.strength == Strength::Undecided)
         };
         let members = origin.members.iter().chain(origin.followers.keys()).map(String::as_str);
-        let unseen: BTreeSet<_> = members.filter(is_unseen).collect();
+        let unseen: BTreeSet<_> = sort::inserted(members.filter(is_unseen));
         let targets = &self.evidence.unidentified;
         if self.serving.is_some() || unseen.is_empty() || targets.is_empty() {
             return None;

@@ -37,13 +37,14 @@ pub(crate) mod write;
 
 use super::reader::{Reader, Reading};
 use super::roster;
+use crate::vec_map::VecMap;
 use cause::{DISK, FaultCause, STATE_MACHINE, UNKNOWN};
 use chain::ChainFindings;
 use evidence::{Evidence, Process};
 use finding::{Finding, Node, Strength, Subject};
 use group::GroupFindings;
 use std::cell::LazyCell;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use symptom::Symptom;
 use tachometer_catalogue::meaning::{Topic, topic};
 use tachometer_query::{Labels, QueryError, SharedLabel};
@@ -166,7 +167,7 @@ pub(super) fn annotate(
         let is_example = |index: &usize| places.as_ref().is_none_or(|all| all[*index].is_example);
         let examples =
             Vec::from_iter((0..labels.len()).filter(is_example).map(|index| labels[index]));
-        let evidence = reader.read(reading, examples.iter().copied(), places.is_some(), None)?;
+        let evidence = reader.read(reading, &examples, places.is_some(), None)?;
         Ok((diagnose(&evidence, &examples), places.unwrap_or_default()))
     });
     let (findings, places) = read.inspect_err(|error| {
@@ -264,7 +265,8 @@ impl Explanation {
 /// same node get the same finding, even if they come from different groups, unless it has two
 /// faults of its storage.
 fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding> {
-    let (mut groups, mut chains) = (BTreeMap::new(), BTreeMap::new());
+    let mut groups = Vec::from_iter(evidence.groups.iter().map(|_| None));
+    let mut chains = VecMap::new();
     let mut explained = Vec::new();
     for &alert in alerts {
         let process = LazyCell::new(|| process_for(evidence, alert));
@@ -274,14 +276,12 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
         let finding = match evidence.replica_of(alert).filter(|_| is_of_replica) {
             _ if topic_of(alert) == Some(Topic::Canary) => canary::explain(evidence, alert),
             Some(replica) if replica.chain.is_some() => chains
-                .entry(replica.group)
-                .or_insert_with(|| ChainFindings::new(evidence, replica.group))
+                .get_or_insert_with(replica.group, || ChainFindings::new(evidence, replica.group))
                 .as_ref()
                 .and_then(|chain| chain.explain(alert, replica)),
             Some(_) if topic_of(alert).is_some_and(Topic::is_of_chain) => None,
-            Some(replica) => groups
-                .entry(replica.group)
-                .or_insert_with(|| GroupFindings::new(evidence, replica.group))
+            Some(replica) => groups[replica.group]
+                .get_or_insert_with(|| Box::new(GroupFindings::new(evidence, replica.group)))
                 .explain(Symptom::of(alert), replica),
             None => process.and_then(|it| node::of_process(evidence, it, None)),
         };
@@ -289,14 +289,14 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
     }
     // The nodes that have no alert of their own show whether a problem is one of all nodes.
     let others =
-        evidence.replicas.iter().filter(|it| it.chain.is_none() && !groups.contains_key(&it.group));
+        evidence.replicas.iter().filter(|it| it.chain.is_none() && groups[it.group].is_none());
     let mut own: Vec<_> = others.filter_map(|it| node::of_replica(evidence, it)).collect();
     let without_node = evidence.processes.values().filter(|it| it.lacks_node);
     own.extend(without_node.filter_map(|it| node::of_process(evidence, it, None)));
-    let of_groups = groups.values().flat_map(|group| group.faulty.values());
+    let of_groups = groups.iter().flatten().flat_map(|group| group.faulty.values());
     let of_groups = of_groups.chain(chains.values().flatten().flat_map(ChainFindings::all));
-    let all = of_groups.chain(explained.iter().map(|(_, finding)| finding)).chain(&own);
-    let shown = finding::merge(evidence, all);
+    let mut all = of_groups.chain(explained.iter().map(|(_, finding)| finding)).chain(&own);
+    let shown = finding::merge(evidence, &mut all);
     let mut second = HashMap::new();
     let merged = explained.iter().map(|(alert, finding)| {
         // An alert about a peer can outlast the evidence in its own group, but not that in others.
@@ -310,9 +310,14 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
         if merged.cause != finding.cause && is_of_storage(merged) && is_of_storage(finding) {
             merged = *second.entry(finding.subject()).or_insert(finding);
         }
-        crowd::Case::new(evidence.replica_of(alert), Symptom::of(alert), finding, merged)
+        (*alert, finding, merged)
     });
-    let mut cases = Vec::from_iter(merged);
+    if !evidence.roster.has_remainder() {
+        return merged.map(|(alert, _, merged)| (alert.clone(), merged.clone())).collect();
+    }
+    let mut cases = Vec::from_iter(merged.map(|(alert, own, merged)| {
+        crowd::Case::new(evidence.replica_of(alert), Symptom::of(alert), own, merged)
+    }));
     crowd::complete(evidence, &shown, &mut cases);
     let alerts = explained.iter().map(|(alert, _)| Labels::clone(alert));
     alerts.zip(cases.into_iter().map(|case| case.finding)).collect()

@@ -3,8 +3,8 @@
 use super::evidence::{Evidence, Replica, label};
 use super::finding::{duration, percent};
 use super::queries::{beyond, quantile_in, recent};
+use crate::vec_map::VecMap;
 use crate::verdict::Run;
-use std::collections::BTreeMap;
 use tachometer_catalogue::hotstuff2::{Conduct, limits};
 use tachometer_query::{Labels, QueryError};
 
@@ -28,11 +28,11 @@ pub(crate) struct Sight {
     pub spare_power: Option<f64>,
     /// The power that it has heard from in a view that has just failed.
     pub heard_power: Option<f64>,
-    pub powers: BTreeMap<String, f64>,
+    pub powers: VecMap<String, f64>,
     /// The validators that miss their duties.
-    pub absent: BTreeMap<String, Conduct>,
+    pub absent: VecMap<String, Conduct>,
     /// A kind of recent misbehaviour, by validator.
-    pub misbehaviors: BTreeMap<String, String>,
+    pub misbehaviors: VecMap<String, String>,
     /// The kind of a safety violation since it started.
     pub violation: Option<String>,
     /// The typical round trip to its nearest peer, if even that is slow.
@@ -134,7 +134,7 @@ fn excuse_storage(replica: &mut Replica, timeout: f64) {
             operations.slow = 0.0;
         }
         if replica.stalled.get(name).is_some_and(|age| *age <= limit) {
-            replica.stalled.remove(name);
+            replica.stalled.retain(|other, _| other != name);
         }
     }
 }

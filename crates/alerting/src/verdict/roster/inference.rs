@@ -6,10 +6,12 @@
 use super::roles::{Roles, USUAL_NODE_LABELS};
 use super::{id_of, is_identity};
 use crate::label_role::is_plain_label;
+use crate::vec_map::VecMap;
 use crate::verdict::{Run, Samples};
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use tachometer_query::{Labels, QueryError};
 use tachometer_support::labels::GROUP_LABELS;
+use tachometer_support::sort;
 
 /// The most missing members that are looked for. Each search reads all replicas.
 const MAX_SEARCHES: usize = 32;
@@ -59,7 +61,7 @@ impl<'a> Inference<'a> {
     /// Returns the labels that may be given a role, and in which the replicas differ.
     fn varying(&self) -> BTreeSet<&'a str> {
         let others = self.replicas.iter().flat_map(|it| differences(self.replicas[0], it));
-        others.filter(|name| self.given.leaves_open(name)).collect()
+        sort::inserted(others.filter(|name| self.given.leaves_open(name)))
     }
 
     /// Whether memberships beyond those in `states` can change the result.
@@ -73,11 +75,11 @@ impl<'a> Inference<'a> {
     /// Whether the memberships in the `place`s of a group share no ID, or `None` if no group has
     /// memberships in two.
     fn are_disjoint(roles: &Roles, place: &str, states: &Samples) -> Option<bool> {
-        let mut groups: HashMap<Key<'_>, HashMap<_, BTreeSet<_>>> = HashMap::new();
+        let mut groups: HashMap<Key<'_>, VecMap<_, BTreeSet<_>>> = HashMap::new();
         for (mut labels, ids) in members(states).into_iter().filter(|(_, ids)| ids.len() > 1) {
             let place = labels.iter().copied().find(|(name, _)| *name == place);
             labels.retain(|(name, _)| !roles.is_node(name));
-            groups.entry(labels).or_default().entry(place).or_default().extend(ids);
+            groups.entry(labels).or_default().get_or_default(place).extend(ids);
         }
         let spread = groups.values().filter(|places| places.len() > 1);
         spread
@@ -115,7 +117,7 @@ impl<'a> Inference<'a> {
             }
         }
         let kept = earlier.node.iter().map(String::as_str);
-        let kept = kept.filter(|name| roles.leaves_open(name)).collect();
+        let kept = sort::inserted(kept.filter(|name| roles.leaves_open(name)));
         // They may also be wrong, if only some of the replicas were visible then.
         let starts = [self.joined(&roles, &kept), Some(roles)].into_iter().flatten();
         let completed = starts.map(|roles| self.completed(roles, states));
@@ -186,21 +188,21 @@ impl<'a> Inference<'a> {
             let ids = members.get(&replica_key(replica)).into_iter().flatten();
             ids.filter(move |id| lacks(replica, id)).map(move |id| (replica, *id))
         });
-        let mut found = BTreeSet::new();
+        let mut found = VecMap::new();
         for (replica, id) in missing.take(MAX_SEARCHES) {
             let own_id = id_of(replica);
             for &other in self.replicas.iter().filter(|it| id_of(it) == id && lacks(it, own_id)) {
                 let names: BTreeSet<_> =
-                    differences(replica, other).filter(|it| !roles.is_node(it)).collect();
+                    sort::inserted(differences(replica, other).filter(|it| !roles.is_node(it)));
                 // The membership of a dead replica is not known.
                 let agrees =
                     members.get(&replica_key(other)).is_none_or(|ids| ids.contains(own_id));
                 if agrees && names.iter().all(|name| roles.leaves_open(name)) {
-                    found.insert((names.len(), names));
+                    found.insert((names.len(), names), ());
                 }
             }
         }
-        found.into_iter().map(|(_, names)| names).collect()
+        found.into_iter().map(|((_, names), ())| names).collect()
     }
 }
 
@@ -224,7 +226,7 @@ fn differences<'a>(a: &'a Labels, b: &'a Labels) -> impl Iterator<Item = &'a str
 
 /// Whether `name` is a label of scraped processes, rather than of the groups in them.
 fn is_of_process(replicas: &[&Labels], name: &str) -> bool {
-    let mut values = BTreeMap::new();
+    let mut values = HashMap::new();
     !GROUP_LABELS.contains(&name)
         && replicas.iter().all(|labels| {
             let process = ["instance", "exported_instance", "job"].map(|name| labels.get(name));

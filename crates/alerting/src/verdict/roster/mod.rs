@@ -14,6 +14,7 @@ use roles::Roles;
 use std::collections::{BTreeSet, HashSet};
 use tachometer_query::{Labels, METRIC_NAME, QueryError};
 use tachometer_support::labels::{GROUP_LABELS, REPLICA_LABELS};
+use tachometer_support::sort;
 
 #[derive(Debug, Default)]
 pub(crate) struct Roster {
@@ -157,7 +158,7 @@ impl Roster {
             processes: processes.cloned().collect(),
             clusters: identities.iter().map(|labels| values(labels, &cluster_labels)).collect(),
             dividing_label: candidates.map(with_count).max_by_key(|(_, count)| *count),
-            replica_labels: replica_labels.into_iter().map(str::to_owned).collect(),
+            replica_labels: sort::inserted(replica_labels.into_iter().map(str::to_owned)),
             group_labels: group_labels.into_iter().map(str::to_owned).collect(),
             shared_processes,
             identities,

@@ -7,6 +7,7 @@ use crate::verdict::roster::Roster;
 use crate::verdict::served::expecting;
 use tachometer_catalogue::served::{PROMOTED_REPLICAS, unserved_groups};
 use tachometer_query::QueryError;
+use tachometer_support::sort;
 use tachometer_support::thresholds::DEFAULT_LATENCY;
 
 /// The mapping of another system has one of these for each metric that a node lacks. The label `series`
@@ -62,7 +63,7 @@ pub(crate) fn missing(least: u8, run: Run<'_>) -> Result<Vec<String>, QueryError
         let noun = if *count == 1.0 { "node" } else { "nodes" };
         format!("{series} is missing for {count} {noun}, so {check} would not show. Let the scraper keep it.")
     }));
-    sentences.sort();
+    sort::sort(&mut sentences);
     Ok(sentences)
 }
 
