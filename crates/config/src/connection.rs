@@ -11,7 +11,7 @@ use super::{Secret, TargetUrl};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use tachometer_net::secret;
-use tachometer_net::settings::{HasSettings, Scheme};
+use tachometer_net::settings::{HasSettings, Scheme, Settings};
 
 /// The values of one table's connection keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -107,7 +107,11 @@ impl ConnectionKeys {
         inputs: Inputs,
         path: &[&str],
     ) -> Result<B, KeyError> {
-        let http = builder.http_mut();
+        self.apply_to(builder.http_mut(), inputs, path)?;
+        Ok(builder)
+    }
+
+    fn apply_to(self, http: &mut Settings, inputs: Inputs, path: &[&str]) -> Result<(), KeyError> {
         let invalid = |key, reason| KeyError::in_table(path, &key_in(path, key), reason);
         let credential =
             |key, secret: &Secret| secret.credential(inputs).map_err(|reason| invalid(key, reason));
@@ -138,7 +142,7 @@ impl ConnectionKeys {
             let url = if proxy == Secret::text("") { Ok(String::new()) } else { proxy.reveal() };
             http.proxy = Some(secret::Secret::new(url.map_err(|reason| invalid("proxy", reason))?));
         }
-        Ok(builder)
+        Ok(())
     }
 }
 

@@ -1,5 +1,6 @@
 //! Configuration errors. They give the key, the line and the expected value, but never a secret.
 
+use super::document::TomlError;
 use super::schema::Setting as _;
 use super::{EXAMPLE, Schema};
 use std::fmt;
@@ -96,13 +97,13 @@ impl ConfigError {
 
     /// Converts an error from parsing `text`. The TOML parser's message quotes only the invalid
     /// value, which is redacted if it may be a secret.
-    pub(super) fn from_toml_error(text: &str, error: &toml::de::Error) -> Self {
-        let place = error.span().map(|span| line_and_column(text, span.start));
-        let path = error.span().and_then(|span| path_at(text, &span));
+    pub(super) fn from_toml_error(text: &str, error: &TomlError) -> Self {
+        let place = error.span.as_ref().map(|span| line_and_column(text, span.start));
+        let path = error.span.as_ref().and_then(|span| path_at(text, span));
         let line = place.and_then(|(line, _)| text.lines().nth(line - 1)).unwrap_or_default();
         let (key, message) = match &path {
-            Some(path) => (path.last().map(String::as_str), redact_value(path, error.message())),
-            None => (key_of(line), error.message().trim_end().to_owned()),
+            Some(path) => (path.last().map(String::as_str), redact_value(path, &error.message)),
+            None => (key_of(line), error.message.trim_end().to_owned()),
         };
         let mut reason = match key {
             Some(key) if !message.contains(&format!("`{key}`")) => format!("`{key}`: {message}"),

@@ -2,6 +2,7 @@
 
 use super::schema::Shape;
 use std::path::{Component, Path, PathBuf};
+use tachometer_support::sort::sort;
 use toml::de::{DeTable, DeValue};
 
 fn is_pattern(part: &str) -> bool {
@@ -30,7 +31,7 @@ pub(super) fn matching_files(path: &Path) -> Vec<PathBuf> {
         };
     }
     paths.retain(|path| path.exists());
-    paths.sort();
+    sort(&mut paths);
     paths
 }
 

@@ -76,6 +76,7 @@ mod canary;
 mod check;
 mod connection;
 mod describe;
+mod document;
 mod engine;
 mod error;
 mod files;

@@ -1,18 +1,17 @@
 //! Reads a configuration from text or a file, and from the environment.
 
 use super::check::Inputs;
+use super::document::{TomlError, to_schema, unplaced};
 use super::files::resolve_paths;
-use super::overrides::{apply_variables, attribute_error, overriding_variables};
+use super::overrides::{Variable, apply_variables, attribute_error, overriding_variables};
 use super::schema::Setting as _;
 use super::shared::discard_shared;
 use super::{BackendFlags, Config, ConfigError, Schema, SharedConfig};
-use serde::Deserialize as _;
 use std::ffi::OsString;
 use std::path::Path;
 use tachometer_support::input::{read_at_most, text::decoded};
 use tachometer_support::limits::MAX_CONFIG_BYTES;
-use toml::Spanned;
-use toml::de::{DeTable, DeValue, Deserializer};
+use toml::de::{DeTable, DeValue};
 
 /// A configuration that has been read and checked.
 struct LoadedConfig {
@@ -43,8 +42,7 @@ impl Config {
     /// Returns an error, with the line number, if `text` is not valid TOML or has an unknown key or
     /// an invalid value.
     pub fn parse_all(text: &str) -> Result<(Config, SharedConfig), ConfigError> {
-        parse(text, None, None, None, std::iter::empty())
-            .map(|loaded| (loaded.config, loaded.shared))
+        parse(text, None, None, None, &[]).map(|loaded| (loaded.config, loaded.shared))
     }
 
     /// Loads the configuration file at `path` and applies overrides from the environment.
@@ -132,7 +130,7 @@ impl Config {
     ) -> Result<(Config, Vec<String>), ConfigError> {
         let environment = environment.into_iter().map(|(key, value)| (key.into(), value.into()));
         let LoadedConfig { config, shared, variables } =
-            parse(text, None, None, None, environment)?;
+            parse(text, None, None, None, &overriding_variables(environment))?;
         Ok((discard_shared((config, shared)), variables))
     }
 }
@@ -145,17 +143,17 @@ impl BackendFlags {
 
     /// Returns the defaults with these values, whatever the environment says.
     pub fn alone(&self) -> Result<Config, ConfigError> {
-        parse("", None, None, Some(self), std::iter::empty()).map(|loaded| loaded.config)
+        parse("", None, None, Some(self), &[]).map(|loaded| loaded.config)
     }
 }
 
 /// Gives `[history]` the key `backend` if it lacks it, because the other keys of a backend need it.
 fn add_backend(document: &mut DeTable<'_>, url: &str) {
-    let empty = Spanned::new(0..0, DeValue::Table(DeTable::new()));
-    let section = document.entry(Spanned::new(0..0, "history".into())).or_insert(empty);
+    let empty = unplaced(DeValue::Table(DeTable::new()));
+    let section = document.entry(unplaced("history".into())).or_insert(empty);
     if let DeValue::Table(section) = section.get_mut() {
-        let url = Spanned::new(0..0, DeValue::String(url.to_owned().into()));
-        section.entry(Spanned::new(0..0, "backend".into())).or_insert(url);
+        let url = unplaced(DeValue::String(url.to_owned().into()));
+        section.entry(unplaced("backend".into())).or_insert(url);
     }
 }
 
@@ -170,8 +168,9 @@ fn load(
 ) -> Result<LoadedConfig, ConfigError> {
     let in_file = |error| ConfigError { file: path.map(Path::to_owned), ..error };
     let text = path.map(read).transpose().map_err(in_file)?.unwrap_or_default();
+    let variables = overriding_variables(std::env::vars_os());
     // An error without a position comes from an environment variable, not from the file.
-    let loaded = parse(&text, path.and_then(Path::parent), address, flags, std::env::vars_os())
+    let loaded = parse(&text, path.and_then(Path::parent), address, flags, &variables)
         .map_err(|error| if error.place.is_some() { in_file(error) } else { error })?;
     if inputs == Inputs::Read {
         let result = loaded.config.check_startup_requirements(&loaded.shared);
@@ -180,47 +179,32 @@ fn load(
     Ok(loaded)
 }
 
-/// Parses `text` and applies the overrides in `environment`. A relative path in `text` is resolved
+/// Parses `text` and applies the overrides in `variables`. A relative path in `text` is resolved
 /// against `directory` if the file exists there. `address` replaces the listener's default address.
 fn parse(
     text: &str,
     directory: Option<&Path>,
     address: Option<&str>,
     flags: Option<&BackendFlags>,
-    environment: impl Iterator<Item = (OsString, OsString)>,
+    variables: &[Variable],
 ) -> Result<LoadedConfig, ConfigError> {
-    let to_config_error = |error: toml::de::Error| ConfigError::from_toml_error(text, &error);
-    let deserialize =
-        |document| Schema::deserialize(Deserializer::from(document)).map_err(to_config_error);
+    let to_config_error = |error: Box<TomlError>| ConfigError::from_toml_error(text, &error);
 
     // Deserialize the unchanged document first, so that errors quote values as they were written.
-    let mut document = DeTable::parse(text).map_err(to_config_error)?;
+    let mut document =
+        DeTable::parse(text).map_err(|error| to_config_error(error.into()))?.into_inner();
     if let Some(url) = flags.and_then(|flags| flags.url.as_ref().or(flags.default_url.as_ref())) {
-        add_backend(document.get_mut(), url);
+        add_backend(&mut document, url);
     }
-    let mut schema = deserialize(document.clone())?;
+    to_schema(&document).map_err(to_config_error)?;
     if let Some(directory) = directory {
-        resolve_paths(directory, Schema::SHAPE, document.get_mut());
-        schema = deserialize(document.clone())?;
+        resolve_paths(directory, Schema::SHAPE, &mut document);
     }
+    let overrides = apply_variables(&mut document, variables)?;
+    let listener = document.get("listener");
+    let has_address = listener.is_some_and(|section| section.get_ref().get("address").is_some());
 
-    let listener = document.get_ref().get("listener");
-    let mut has_address =
-        listener.is_some_and(|section| section.get_ref().get("address").is_some());
-
-    // Overrides are applied to a `toml::Table`, which cannot hold integers above `i64::MAX`. So
-    // build the table only if there is an override.
-    let variables = overriding_variables(environment);
-    let mut overrides = Vec::new();
-    if !variables.is_empty() {
-        let mut table =
-            toml::Table::deserialize(Deserializer::from(document)).map_err(to_config_error)?;
-        overrides = apply_variables(&mut table, variables)?;
-        has_address = table.get("listener").is_some_and(|section| section.get("address").is_some());
-        schema = Schema::deserialize(table).map_err(to_config_error)?;
-    }
-
-    let (mut config, shared) = schema.split();
+    let (mut config, shared) = to_schema(&document).map_err(to_config_error)?.split();
     if let Some(flags) = flags {
         flags.clone().apply(&mut config.history);
     }

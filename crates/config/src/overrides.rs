@@ -4,18 +4,27 @@
 //! split into valid keys is considered, and [`best_split`] chooses among them. For example,
 //! `TACHOMETER_ENGINE_OWN_METRICS` is split into `engine` and `own_metrics`.
 
+use super::document::{TomlError, to_schema, unplaced};
 use super::error::{KeyError, redact_value};
 use super::schema::{Setting as _, Shape};
 use super::{ConfigError, Schema};
-use serde::Deserialize as _;
 use std::ffi::OsString;
-use toml::{Table, Value};
+use tachometer_support::sort::{sort, sort_by};
+use toml::de::{DeArray, DeTable, DeValue};
 
 const PREFIX: &str = "TACHOMETER_";
 
 /// Variables that start with [`PREFIX`] but are not configuration overrides.
 const IGNORED_VARIABLES: [&str; 3] =
     ["TACHOMETER_INSTANCE", "TACHOMETER_STRESS_SECONDS", "TACHOMETER_NO_SKIP"];
+
+/// An environment variable that overrides a key.
+pub(super) struct Variable {
+    name: String,
+    value: OsString,
+    /// The line `value = …`. The document borrows from it, if it is valid TOML.
+    assignment: String,
+}
 
 /// An environment variable that was applied, and the path of the key that it set.
 #[derive(Debug)]
@@ -24,11 +33,11 @@ pub(super) struct Override {
     path: Vec<String>,
 }
 
-/// Returns the names and values of the variables in `environment` that override a key. They are
-/// sorted by name, so that a section is set before the keys in it.
+/// Returns the variables in `environment` that override a key. They are sorted by name, so that a
+/// section is set before the keys in it.
 pub(super) fn overriding_variables(
     environment: impl Iterator<Item = (OsString, OsString)>,
-) -> Vec<(String, OsString)> {
+) -> Vec<Variable> {
     let mut variables = Vec::new();
     for (name, value) in environment {
         let Ok(name) = name.into_string() else { continue };
@@ -37,25 +46,23 @@ pub(super) fn overriding_variables(
             && !IGNORED_VARIABLES.contains(&name.as_str())
             && !value.to_str().is_some_and(|value| is_service_variable(&name, value));
         if is_setting && !value.is_empty() {
-            variables.push((name, value));
+            let assignment = format!("value = {}", value.display());
+            variables.push(Variable { name, value, assignment });
         }
     }
-    variables.sort();
+    sort_by(&mut variables, |a, b| (&a.name, &a.value).cmp(&(&b.name, &b.value)));
     variables
 }
 
 /// Sets the key of `table` that each of `variables` refers to.
-pub(super) fn apply_variables(
-    table: &mut Table,
-    variables: Vec<(String, OsString)>,
+pub(super) fn apply_variables<'a>(
+    table: &mut DeTable<'a>,
+    variables: &'a [Variable],
 ) -> Result<Vec<Override>, ConfigError> {
     let mut overrides = Vec::new();
-    for (name, value) in variables {
-        let Ok(value) = value.into_string() else {
-            return Err(ConfigError::new(format!("the variable {name} is not valid UTF-8")));
-        };
-        let path = apply_variable(table, &name, &value)?;
-        overrides.push(Override { name, path });
+    for variable in variables {
+        let path = apply_variable(table, variable)?;
+        overrides.push(Override { name: variable.name.clone(), path });
     }
     Ok(overrides)
 }
@@ -71,7 +78,7 @@ pub fn service_variables() -> Vec<String> {
         .filter(|(name, value)| name.starts_with(PREFIX) && is_service_variable(name, value))
         .map(|(name, _)| name)
         .collect();
-    names.sort();
+    sort(&mut names);
     names
 }
 
@@ -99,9 +106,16 @@ pub(super) fn attribute_error(error: KeyError, overrides: &[Override], text: &st
     ConfigError::new(format!("the variable {}: {}", variable.name, error.reason))
 }
 
-/// Sets the key that the variable `name` refers to, and returns the key's path. The value's type is
+/// Sets the key that `variable` refers to, and returns the key's path. The value's type is
 /// checked immediately, so that an error can name the variable.
-fn apply_variable(table: &mut Table, name: &str, value: &str) -> Result<Vec<String>, ConfigError> {
+fn apply_variable<'a>(
+    table: &mut DeTable<'a>,
+    variable: &'a Variable,
+) -> Result<Vec<String>, ConfigError> {
+    let name = &variable.name;
+    let Some(value) = variable.value.to_str() else {
+        return Err(ConfigError::new(format!("the variable {name} is not valid UTF-8")));
+    };
     let rest = name[PREFIX.len()..].to_lowercase();
     let Some(path) = key_path(&rest, table) else {
         return Err(ConfigError::new(format!(
@@ -109,9 +123,8 @@ fn apply_variable(table: &mut Table, name: &str, value: &str) -> Result<Vec<Stri
              {PREFIX}ENGINE_INTERVAL"
         )));
     };
-    let literal = toml::from_str::<Table>(&format!("value = {value}"));
-    let literal = literal.ok().and_then(|mut table| table.remove("value"));
-    let text = Value::String(value.to_owned());
+    let literal = parse_literal(&variable.assignment);
+    let text = DeValue::String(value.into());
 
     // Try the value as a TOML literal first, and then as a plain string.
     let mut first_error = None;
@@ -124,9 +137,10 @@ fn apply_variable(table: &mut Table, name: &str, value: &str) -> Result<Vec<Stri
         let brackets: &[char] = if is_selector { &['['] } else { &['[', '{'] };
         let may_be_list_item = candidate.is_str() && !value.trim_start().starts_with(brackets);
         if may_be_list_item
-            && result.as_ref().is_err_and(|error| error.message().contains("expected a sequence"))
+            && result.as_ref().is_err_and(|error| error.message.contains("expected a sequence"))
         {
-            result = with_value(table, &path, Value::Array(vec![candidate]));
+            let list = DeArray::from_iter([unplaced(candidate)]);
+            result = with_value(table, &path, DeValue::Array(list));
         }
         match result {
             Ok(new_table) => {
@@ -137,25 +151,48 @@ fn apply_variable(table: &mut Table, name: &str, value: &str) -> Result<Vec<Stri
         };
     }
 
-    let error = first_error.map(|error| redact_value(&path, error.message())).unwrap_or_default();
+    let error = first_error.map(|error| redact_value(&path, &error.message)).unwrap_or_default();
     let (key, section) = path.split_last().expect("a key path is not empty");
     let section = section.join(".");
     Err(ConfigError::new(format!("the variable {name} (`{key}` in [{section}]): {error}")))
 }
 
-/// Returns a copy of `table` with `value` at `path`, or an error if the copy does not match the
-/// schema, for example because `value` has the wrong type.
-fn with_value(table: &Table, path: &[String], value: Value) -> Result<Table, toml::de::Error> {
-    let mut new_table = table.clone();
-    insert(&mut new_table, path, value);
-    Schema::deserialize(new_table.clone()).map(|_| new_table)
+fn parse_literal(assignment: &str) -> Option<DeValue<'_>> {
+    let table = DeTable::parse(assignment).ok()?;
+    let mut value = table.get_ref().get("value")?.get_ref().clone();
+    quote_dates(&mut value);
+    Some(value)
 }
 
-fn insert(table: &mut Table, path: &[String], value: Value) {
+/// Replaces dates and times, which no key accepts, with strings.
+fn quote_dates(value: &mut DeValue<'_>) {
+    match value {
+        DeValue::Datetime(date) => *value = DeValue::String(date.to_string().into()),
+        DeValue::Array(items) => items.iter_mut().for_each(|item| quote_dates(item.get_mut())),
+        DeValue::Table(table) => table.iter_mut().for_each(|(_, item)| quote_dates(item.get_mut())),
+        _ => {}
+    }
+}
+
+/// Returns a copy of `table` with `value` at `path`, or an error if the copy does not match the
+/// schema, for example because `value` has the wrong type.
+fn with_value<'a>(
+    table: &DeTable<'a>,
+    path: &[String],
+    value: DeValue<'a>,
+) -> Result<DeTable<'a>, Box<TomlError>> {
+    let mut new_table = table.clone();
+    insert(&mut new_table, path, value);
+    to_schema(&new_table).map(|_| new_table)
+}
+
+fn insert<'a>(table: &mut DeTable<'a>, path: &[String], value: DeValue<'a>) {
     let Some((key, rest)) = path.split_first() else { return };
+    let key = unplaced(key.clone().into());
+    let empty = unplaced(DeValue::Table(DeTable::new()));
     if rest.is_empty() {
-        table.insert(key.clone(), value);
-    } else if let Value::Table(inner) = table.entry(key).or_insert_with(|| Table::new().into()) {
+        table.insert(key, unplaced(value));
+    } else if let DeValue::Table(inner) = table.entry(key).or_insert(empty).get_mut() {
         insert(inner, rest, value);
     }
 }
@@ -163,7 +200,7 @@ fn insert(table: &mut Table, path: &[String], value: Value) {
 /// Returns the key path that `name` refers to. `name` is a variable's name in lowercase, without
 /// the prefix. If it matches no key, it is split at the first `_`, so that deserializing the
 /// configuration fails with an error that lists the valid keys.
-fn key_path(name: &str, table: &Table) -> Option<Vec<String>> {
+fn key_path(name: &str, table: &DeTable<'_>) -> Option<Vec<String>> {
     if !name.is_empty()
         && let Some(split) = best_split(name, Schema::SHAPE, Some(table))
     {
@@ -185,7 +222,7 @@ struct Split {
 /// Splits `name` into a path of keys inside a value of the given `shape`. `table` is that value in
 /// the current configuration, if it is present. Returns the split with the most
 /// [`existing_names`](Split::existing_names) and, among those, the most keys.
-fn best_split(name: &str, shape: Shape, table: Option<&Table>) -> Option<Split> {
+fn best_split(name: &str, shape: Shape, table: Option<&DeTable<'_>>) -> Option<Split> {
     if name.is_empty() {
         return Some(Split::default());
     }
@@ -194,7 +231,7 @@ fn best_split(name: &str, shape: Shape, table: Option<&Table>) -> Option<Split> 
     // Adds the best split that starts with `key`. `rest` is the part of `name` after `key`, or
     // `None` if `name` does not start with `key`.
     let mut try_key = |key: &str, rest: Option<&str>, shape: Shape, is_existing: bool| {
-        let table = table.and_then(|table| table.get(key)?.as_table());
+        let table = table.and_then(|table| table.get(key)?.get_ref().as_table());
         if let Some(mut split) = rest.and_then(|rest| best_split(rest, shape, table)) {
             split.path.insert(0, key.to_owned());
             split.existing_names += usize::from(is_existing);
@@ -206,7 +243,8 @@ fn best_split(name: &str, shape: Shape, table: Option<&Table>) -> Option<Split> 
         try_key(key.name, strip_key(name, key.name), key.shape, false);
     }
     if let Shape::Map(&values) = shape {
-        for key in table.into_iter().flat_map(Table::keys) {
+        for key in table.into_iter().flat_map(DeTable::keys) {
+            let key = key.get_ref();
             // Spell the key as it would appear in a variable's name.
             let spelling = key.to_lowercase().replace(|c: char| !c.is_ascii_alphanumeric(), "_");
             try_key(key, strip_key(name, &spelling), values, true);

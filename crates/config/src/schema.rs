@@ -178,6 +178,8 @@ macro_rules! settings {
             }
 
             impl Table for $name {
+                // Few tables need this, and an inline function is compiled only if it is called.
+                #[inline]
                 fn non_default_keys(&self) -> Vec<&'static str> {
                     let default = $name::default();
                     let mut keys = Vec::new();

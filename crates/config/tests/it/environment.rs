@@ -148,3 +148,10 @@ fn a_variable_whose_name_is_only_the_prefix_is_ignored() {
     let (config, names) = Config::parse_with("", [("TACHOMETER_", "1")]).unwrap();
     assert_eq!((config, names), (Config::default(), Vec::new()));
 }
+
+#[test]
+fn a_value_that_looks_like_a_date_is_a_string() {
+    let environment = [("TACHOMETER_ENGINE_LABELS", "{ built = 2027-01-02 }")];
+    let (config, _) = Config::parse_with("", environment).unwrap();
+    assert_eq!(config.engine.labels["built"], "2027-01-02");
+}
