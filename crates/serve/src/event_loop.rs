@@ -20,7 +20,7 @@ use crate::scrape::ScrapeKey;
 use crate::service::Service;
 use crate::transport::{Encryption, Socket, Stream, aborted};
 use mio::{Events, Poll, Token, Waker};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::io::{self, ErrorKind};
 use std::mem;
 use std::sync::Arc;
@@ -32,6 +32,7 @@ use tachometer_support::limits::{
     HTTP_ACCEPT_PAUSE, HTTP_IDLE_TIMEOUT, HTTP_LIVE_TIME_LIMIT, HTTP_QUERY_GRACE,
     MAX_HTTP_LIVE_STREAMS, MAX_HTTP_PAGES, MAX_HTTP_QUERIES, MAX_HTTP_REFUSALS,
 };
+use tachometer_support::sort::sort;
 use tachometer_support::worker::Mailbox;
 
 /// Other threads wake the event loop with this token when it must stop, or when the results of
@@ -225,7 +226,7 @@ impl EventLoop {
             };
 
             if must_evict {
-                let oldest = excess_ids.pop_first().and_then(|id| self.connections.remove(&id));
+                let oldest = self.connections.remove(&excess_ids.remove(0));
                 if oldest.is_some_and(|oldest| oldest.is_awaiting_request()) {
                     self.service.metrics.record_refused();
                 }
@@ -234,7 +235,7 @@ impl EventLoop {
             let mut connection = Connection::new(stream, now, self.service.clone());
             if is_excess {
                 connection.is_excess = true;
-                excess_ids.insert(id);
+                excess_ids.push(id);
             }
 
             self.next_token += 1;
@@ -392,11 +393,12 @@ impl EventLoop {
     /// in flight at once.
     fn evict_oldest_scrapes(&mut self, additional: usize) {
         let connections = self.connections.values();
-        let mut in_flight: BTreeSet<u64> =
+        let mut in_flight: Vec<u64> =
             connections.filter_map(|connection| connection.outbox.scrape_in_flight()).collect();
-        while in_flight.len() + additional > MAX_HTTP_PAGES
-            && let Some(oldest) = in_flight.pop_first()
-        {
+        sort(&mut in_flight);
+        in_flight.dedup();
+        let excess = (in_flight.len() + additional).saturating_sub(MAX_HTTP_PAGES);
+        for oldest in in_flight.into_iter().take(excess) {
             for id in self.ids_where(|reader| reader.outbox.scrape_in_flight() == Some(oldest)) {
                 self.connections.remove(&id);
                 self.service.metrics.record_closed(CloseReason::Scrapes);
@@ -409,9 +411,11 @@ impl EventLoop {
     }
 
     /// Returns the IDs of the connections that meet `condition`, oldest first.
-    fn ids_where(&self, condition: impl Fn(&Connection) -> bool) -> BTreeSet<usize> {
+    fn ids_where(&self, condition: impl Fn(&Connection) -> bool) -> Vec<usize> {
         let matching = self.connections.iter().filter(|(_, connection)| condition(connection));
-        matching.map(|(id, _)| *id).collect()
+        let mut ids: Vec<usize> = matching.map(|(id, _)| *id).collect();
+        ids.sort_unstable();
+        ids
     }
 
     /// Applies `action` to a connection if it still exists, and handles the resulting progress.

@@ -42,11 +42,17 @@ impl Json {
     /// Adds a field to the object that is being written.
     pub(super) fn field(&mut self, name: &str, value: impl Value) {
         if !value.is_omitted() {
-            self.separate();
-            name.write(self);
-            self.text.push(':');
+            self.begin_field(name);
             value.write(self);
         }
+    }
+
+    // Keep one copy, instead of one for each field.
+    #[inline(never)]
+    fn begin_field(&mut self, name: &str) {
+        self.separate();
+        name.write(self);
+        self.text.push(':');
     }
 
     /// Writes a comma, unless a list or object was just opened. Checking the last character is

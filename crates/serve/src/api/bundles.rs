@@ -21,7 +21,7 @@
 
 use super::Api;
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 use tachometer_engine::Kind;
 use tachometer_engine::declare::{
     Alert, Bound, Bundle, Panel, PanelKind, PanelUnit, Series, WINDOW,
@@ -35,7 +35,7 @@ impl Api {
     pub(super) fn bundles(&self) -> Value {
         let registered = self.engine.registry().map(|registry| registry.bundles());
         let bundles = registered.iter().flatten().chain(&self.bundles);
-        let mut seen_keys = BTreeSet::new();
+        let mut seen_keys = HashSet::new();
         let distinct =
             bundles.filter(|bundle| seen_keys.insert((bundle.name(), bundle.prefix().to_owned())));
         let bounds = |alert: &str, declared: Bound| {

@@ -20,6 +20,7 @@ use tachometer_alerting::rules::status::{Diagnosis, RowAlert, rows};
 use tachometer_alerting::rules::{AlertState, Cause};
 use tachometer_query::Labels;
 use tachometer_query::calendar::{parse_rfc3339, rfc3339};
+use tachometer_support::sort::sort_by;
 
 /// A pending or firing alert.
 pub(super) struct AlertEntry<'a> {
@@ -106,7 +107,7 @@ fn group_by_rule<'a>(cause: &Cause, entries: &[AlertEntry<'a>]) -> Vec<RuleAlert
     }
     let is_pending = |index: &usize| entries[*index].state != AlertState::Firing;
     for rule in &mut rules {
-        rule.alerts.sort_by(|a, b| {
+        sort_by(&mut rule.alerts, |a, b| {
             let by_badness = entries[*b].badness.total_cmp(&entries[*a].badness);
             is_pending(a).cmp(&is_pending(b)).then(by_badness)
         });

@@ -86,9 +86,11 @@ pub(super) fn columns(result: &Answer) -> Result<Columns, QueryError> {
     }
 
     // Do not count a histogram twice if it is present in both native and classic form.
-    classic.retain(|(time, _), _| !columns.contains_key(time));
+    let native_times: Vec<i64> = columns.keys().copied().collect();
     for ((time, _), bounds) in classic {
-        columns.entry(time).or_default().add(&from_cumulative(bounds));
+        if native_times.binary_search(&time).is_err() {
+            columns.entry(time).or_default().add(&from_cumulative(bounds));
+        }
     }
     Ok(columns)
 }

@@ -5,7 +5,7 @@ use super::forward::RULES_PARAMETERS;
 use super::{ActiveAlerts, AlertFilter, ApiError, Form, JsonResult, RulesProvider};
 use crate::backend::{Backend, BackendError};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_engine::declare::Bound;
@@ -13,6 +13,7 @@ use tachometer_engine::runtime::spawn_thread;
 use tachometer_query::current::warn;
 use tachometer_query::noted;
 use tachometer_support::limits::HTTP_LIVE_BACKEND_GAP;
+use tachometer_support::sort::sort;
 use tachometer_support::sync::{Condvar, Mutex};
 
 /// The parameter that selects a page of rule groups, and the field that has its next value.
@@ -97,9 +98,11 @@ impl MergedRules {
         let key = |alert: &Value| {
             let labels = alert["labels"].as_object().into_iter().flatten();
             let labels = labels.map(|(name, value)| (name.clone(), value.to_string()));
-            labels.collect::<BTreeMap<_, _>>()
+            let mut labels: Vec<_> = labels.collect();
+            sort(&mut labels);
+            labels
         };
-        let positions: BTreeMap<_, _> = alerts.iter().map(key).zip(0_usize..).collect();
+        let positions: HashMap<_, _> = alerts.iter().map(key).zip(0_usize..).collect();
         for alert in remote.into_iter().filter(|alert| alert["labels"].is_object()) {
             match positions.get(&key(&alert)).map(|position| &mut alerts[*position]) {
                 Some(local) if alert["state"] == "firing" => local["state"] = json!("firing"),

@@ -15,9 +15,17 @@ use tachometer_support::limits::MAX_HTTP_ANSWER_BYTES;
 /// The text may use only half of the available memory, because a growing buffer can use twice its
 /// length.
 pub(super) fn to_json(value: impl Value) -> JsonResult {
-    let available_bytes = current::request().map_or(usize::MAX, |request| request.bytes_left());
-    let mut out = Json::new(MAX_HTTP_ANSWER_BYTES.min(available_bytes / 2));
+    let mut out = response_buffer();
     value.write(&mut out);
+    finish_response(out)
+}
+
+fn response_buffer() -> Json {
+    let available_bytes = current::request().map_or(usize::MAX, |request| request.bytes_left());
+    Json::new(MAX_HTTP_ANSWER_BYTES.min(available_bytes / 2))
+}
+
+fn finish_response(out: Json) -> JsonResult {
     let Json { text, is_truncated, .. } = out;
     // Either limit can truncate the text. If the memory limit did, twice the length is more than
     // the available memory, so `charge` returns that limit's error. If `charge` succeeds for

@@ -5,6 +5,7 @@ use super::parameters::limit;
 use super::serialize::to_json;
 use super::{Api, Form, JsonResult, PROMETHEUS_VERSION, SET_ENTRY_BYTES};
 use crate::json::{self, Value, list, object};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use tachometer_engine::resources::MemoryUsage;
 use tachometer_net::identity::hostname;
@@ -79,17 +80,17 @@ impl Api {
 
         // Count `pairs` towards the memory limit, in place of the memory that `select` counted.
         request.set_bytes_since(bytes_before, pairs.len() * SET_ENTRY_BYTES)?;
-        let mut series_by_metric = Vec::new();
-        let mut series_by_pair = Vec::new();
-        let mut values_by_label = BTreeMap::new();
-        let mut bytes_by_label = BTreeMap::new();
+        let mut series_by_metric = Counts::new();
+        let mut series_by_pair = Counts::new();
+        let mut values_by_label = Counts::new();
+        let mut bytes_by_label = Counts::new();
         for (&(name, value), &count) in &pairs {
             if name == METRIC_NAME {
-                series_by_metric.push((value, count));
+                series_by_metric.push((value.into(), count));
             }
-            series_by_pair.push((format!("{name}={value}"), count));
-            *values_by_label.entry(name).or_default() += 1;
-            *bytes_by_label.entry(name).or_default() += value.len();
+            series_by_pair.push((format!("{name}={value}").into(), count));
+            add_count(&mut values_by_label, name, 1);
+            add_count(&mut bytes_by_label, name, value.len());
         }
 
         let (series_count, pair_count) = (series.len(), pairs.len());
@@ -109,15 +110,25 @@ impl Api {
     }
 }
 
+/// Names, each with a count.
+type Counts<'a> = Vec<(Cow<'a, str>, usize)>;
+
+/// Adds `amount` to the count of `name`. The calls for one name must be consecutive.
+fn add_count<'a>(counts: &mut Counts<'a>, name: &'a str, amount: usize) {
+    match counts.last_mut() {
+        Some((last, count)) if last == name => *count += amount,
+        _ => counts.push((name.into(), amount)),
+    }
+}
+
 /// Lists the `limit` names with the highest counts.
-fn top<N: Ord + Value>(counts: impl IntoIterator<Item = (N, usize)>, limit: usize) -> impl Value {
-    let mut counts = Vec::from_iter(counts);
+fn top(mut counts: Counts<'_>, limit: usize) -> impl Value {
     counts.sort_by(|a, b| b.1.cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
     list(
         counts
             .into_iter()
             .take(limit)
-            .map(|(name, count)| object! { "name": name, "value": count }),
+            .map(|(name, count)| object! { "name": &*name, "value": count }),
     )
 }
 

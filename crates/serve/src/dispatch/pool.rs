@@ -10,8 +10,9 @@
 
 use super::{ApiCall, ApiError, Dispatcher, Queue};
 use crate::reply::Reply;
-use crossbeam_channel::{Receiver, Sender, unbounded};
+use crossbeam_channel::{Sender, unbounded};
 use mio::Waker;
+use std::collections::VecDeque;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Weak};
@@ -21,6 +22,7 @@ use tachometer_engine::runtime::spawn_thread;
 use tachometer_support::limits::{
     HTTP_BACKEND_THREADS, HTTP_LIVE_GAP, HTTP_LIVE_TIME_LIMIT, HTTP_QUERY_THREADS,
 };
+use tachometer_support::sync::Mutex;
 
 /// A call that has been submitted to the pool.
 pub(crate) struct Job {
@@ -30,14 +32,16 @@ pub(crate) struct Job {
     pub(crate) cancel_token: Weak<()>,
 }
 
-/// A sender for each [`Queue`], and the channel on which all threads return their results.
+/// Jobs and their replies. The reply is `None` for a dashboard update that must be retried on the
+/// query threads.
+type FinishedJobs = VecDeque<(Job, Option<Reply>)>;
+
+/// A sender for each [`Queue`], and the list in which all threads return their results.
 pub(crate) struct Pool {
     queries: Sender<Job>,
     status: Sender<Job>,
     dashboard: Sender<Job>,
-    /// Finished jobs. The reply is `None` for a dashboard update that must be retried on the
-    /// query threads.
-    finished_jobs: Receiver<(Job, Option<Reply>)>,
+    finished_jobs: Arc<Mutex<FinishedJobs>>,
 }
 
 impl Pool {
@@ -47,18 +51,18 @@ impl Pool {
         has_dashboard: bool,
         waker: &Arc<Waker>,
     ) -> io::Result<Pool> {
-        let (results, finished_jobs) = unbounded();
+        let finished_jobs = Arc::new(Mutex::new(FinishedJobs::new()));
         // If spawning fails, dropping the senders stops the threads that already started.
         let start_queue = |name: &str, threads: usize| {
             let (sender, jobs) = unbounded::<Job>();
             for _ in 0..threads {
                 let (dispatcher, jobs) = (dispatcher.clone(), jobs.clone());
-                let (results, waker) = (results.clone(), waker.clone());
+                let (results, waker) = (finished_jobs.clone(), waker.clone());
                 spawn_thread(name, move || {
                     for mut job in jobs.iter().filter(|job| job.cancel_token.strong_count() > 0) {
                         let reply = job.run(&dispatcher);
-                        // Sending and waking fail only if the listener has stopped.
-                        let _ = results.send((job, reply));
+                        results.lock().push_back((job, reply));
+                        // Waking fails only if the listener has stopped.
                         let _ = waker.wake();
                     }
                 })?;
@@ -97,7 +101,8 @@ impl Pool {
     /// dashboard's thread are resubmitted to the query threads instead.
     pub(crate) fn next_finished(&self) -> Option<(Job, Reply)> {
         loop {
-            match self.finished_jobs.try_recv().ok()? {
+            let finished = self.finished_jobs.lock().pop_front()?;
+            match finished {
                 (job, Some(reply)) => return Some((job, reply)),
                 (job, None) => self.submit(job),
             }
