@@ -25,6 +25,12 @@ pub fn value<T>(value: &T) {
     slice(std::slice::from_ref(value));
 }
 
+/// Prefetches the line after the one in which `items` end, for a caller that keeps appending.
+#[inline]
+pub(crate) fn beyond<T>(items: &[T]) {
+    prefetch_line(items.as_ptr_range().end.cast::<u8>().wrapping_add(LINE_BYTES));
+}
+
 /// Prefetches the value in an `Arc`, and the two reference counts that precede it in memory.
 #[inline]
 pub fn shared<T: ?Sized>(value: &Arc<T>) {

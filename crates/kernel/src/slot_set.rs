@@ -1,10 +1,14 @@
 //! Sets of scalar slots. A *scalar slot* is the index of a counter or a gauge.
 
 use crate::limits::MAX_SCALARS;
+use crate::storage::layout::SLOTS_PER_LINE;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The gauges whose values a forked child keeps.
 pub(crate) static INHERITED_GAUGES: SlotSet = SlotSet::new();
+
+/// The sums and buckets of float histograms. They can fill most lines, which then have no gauge.
+pub(crate) static HISTOGRAM_CELLS: SlotSet = SlotSet::new();
 
 /// A bit set with one bit for each scalar slot.
 ///
@@ -24,6 +28,15 @@ impl SlotSet {
         self.0
             .get(slot / 64)
             .is_some_and(|word| word.load(Ordering::Relaxed) >> (slot % 64) & 1 == 1)
+    }
+
+    /// Whether the set has all slots of the line that begins at the slot `first`.
+    #[inline]
+    pub(crate) fn contains_line(&self, first: usize) -> bool {
+        const LINE: u64 = (1 << SLOTS_PER_LINE) - 1;
+        self.0
+            .get(first / 64)
+            .is_some_and(|word| word.load(Ordering::Relaxed) >> (first % 64) & LINE == LINE)
     }
 
     /// Adds or removes a slot. No series may be using the slot.

@@ -17,6 +17,7 @@ use crate::histogram::Shape;
 use crate::limits::MANY_HISTOGRAMS;
 use crate::record::prepare_thread;
 use crate::shared::Shared;
+use crate::slot_set::HISTOGRAM_CELLS;
 use crate::storage::layout::{SLOTS_PER_PAGE, SlotCounts, cell_offset};
 use std::collections::BTreeMap;
 use std::sync::Weak;
@@ -135,10 +136,25 @@ impl Slots {
         }
     }
 
+    /// Prepares the calling thread to change the gauge in `slot`, also during a cut.
+    pub fn prepare_gauge(&self, slot: usize) {
+        let Some(shared) = domain().shared() else { return };
+        shared.gauges.prefault(8 * slot..8 * (slot + 1));
+        shared.prefault_saves(slot..slot + 1);
+        // A gauge has only a mark in a thread's buffers.
+        if let Some(shard) = prepare_thread()
+            && slot < shard.arena.committed_scalars()
+        {
+            for buffer in shard.arena.buffers {
+                scalars::prefault_marks(buffer, slot..slot + 1);
+            }
+        }
+    }
+
     /// Allocates `len` neighbouring counters, the first of which is a [float
     /// cell](Slots::try_allocate_counters).
     pub fn allocate_float(&mut self, len: usize) -> Result<SlotRange, AllocError> {
-        self.allocate(Class::Scalar, len).inspect(|range| floats::set(range.slot, true))
+        self.allocate(Class::Scalar, len).inspect(|range| classify(*range, true))
     }
 
     /// Allocates `len` neighbouring counters for a caller that has a fallback if the allocation
@@ -160,7 +176,7 @@ impl Slots {
         } else {
             self.take_free(Class::Scalar, len)?
         };
-        floats::set(range.slot, has_float);
+        classify(range, has_float);
         Some(range)
     }
 
@@ -317,5 +333,15 @@ impl Slots {
     pub(crate) fn recycle(&mut self, range: SlotRange) {
         self.last_partition = None;
         self.free.entry((range.class, range.len)).or_default().push(range.slot);
+    }
+}
+
+/// Tells the cut how to read a range of counters that has just been allocated.
+fn classify(SlotRange { slot, len, .. }: SlotRange, has_float: bool) {
+    floats::set(slot, has_float);
+    if has_float && len > 1 {
+        for cell in slot..slot + len {
+            HISTOGRAM_CELLS.set(cell, true);
+        }
     }
 }

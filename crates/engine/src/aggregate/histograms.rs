@@ -96,6 +96,7 @@ pub(super) fn read(
         let last_version = columns.versions[index];
         match source {
             ValueSource::Histogram(slot) if cutter.version(*slot) != last_version => {
+                cutter.prefetch_histogram(*slot);
                 changed.push(ChangedRow { index, hdr_slot: *slot, first_cell: None, family });
             }
             // A float histogram. Its cells (the sum and the bucket counts) have no version, so
@@ -104,11 +105,17 @@ pub(super) fn read(
                 if let Some(upcoming) = columns.histograms.get(index + prefetch::BATCH) {
                     prefetch::shared(upcoming);
                 }
+                if let Some(Some(upcoming)) = sources.histograms.get(index + prefetch::BATCH)
+                    && let ValueSource::Buckets { slot, .. } = upcoming.source
+                {
+                    prefetch::slice(cells(cutter, family, slot));
+                }
                 let cells = cells(cutter, family, *slot);
                 if last_version == UNREAD
                     || float_histogram::has_changed(cells, &columns.histograms[index])
                 {
                     let hdr_slot = *hdr_slot as usize;
+                    cutter.prefetch_histogram(hdr_slot);
                     changed.push(ChangedRow { index, hdr_slot, first_cell: Some(*slot), family });
                 }
             }
@@ -160,8 +167,11 @@ fn read_changed(
     // Prefetch one level of pointers at a time, so that the cache misses of all rows overlap.
     for row in &*changed {
         prefetch::shared(&columns.histograms[row.index]);
-        if let Some(counts) = cutter.counts(row.hdr_slot) {
+        let Some(counts) = cutter.counts(row.hdr_slot) else { continue };
+        if increases.is_some() || row.first_cell.is_some() {
             counts.prefetch();
+        } else {
+            counts.prefetch_reference_counts();
         }
     }
     columns.spare_rows.prefetch(changed.len());

@@ -139,12 +139,13 @@ pub(crate) fn peek(
     while position < tail + bytes {
         let first = word(position);
         let slot = (first % LONG) as usize;
-        let (flow, len) = if first & LONG == 0 {
-            (each(slot, first >> SLOT_BITS, 1), 8)
+        let (value, n, len) = if first & LONG == 0 {
+            (first >> SLOT_BITS, 1, 8)
         } else {
-            (each(slot, word(position + 8), word(position + 16)), 24)
+            (word(position + 8), word(position + 16), 24)
         };
-        if flow.is_break() {
+        // With a single call, `each` is inlined.
+        if each(slot, value, n).is_break() {
             break;
         }
         position += len;

@@ -32,7 +32,7 @@ pub(crate) enum ReadMode {
 impl ReadMode {
     /// Reads the word at `offset` from `base`. Draining also sets the word to zero.
     #[inline(always)]
-    fn read(self, base: ArenaPtr, offset: usize) -> u64 {
+    pub(crate) fn read(self, base: ArenaPtr, offset: usize) -> u64 {
         if self == ReadMode::Drain { base.take(offset) } else { base.load(offset) }
     }
 }

@@ -27,6 +27,13 @@ pub(crate) fn add_in_one_instruction(buffer: ArenaPtr, slot: usize, n: u64) {
     set_mark(buffer, slot);
 }
 
+/// Prefetches what an addition to a shared buffer writes.
+#[inline(always)]
+pub(crate) fn prefetch_shared(buffer: ArenaPtr, slot: usize) {
+    buffer.prefetch_for_write::<0>(cell_offset(slot));
+    buffer.prefetch_for_write::<0>(mark_offset(slot));
+}
+
 /// Adds to a counter in a shared buffer.
 #[inline]
 pub(crate) fn add_shared(buffer: ArenaPtr, slot: usize, n: u64) {
@@ -91,14 +98,4 @@ pub(crate) fn for_each_marked(
             marks &= marks - 1;
         }
     }
-}
-
-/// The deltas of the line that begins at `first_slot`.
-#[inline]
-pub(crate) fn read_line(
-    buffer: ArenaPtr,
-    first_slot: usize,
-    read_mode: ReadMode,
-) -> [u64; SLOTS_PER_LINE] {
-    std::array::from_fn(|index| read_mode.read(buffer, cell_offset(first_slot + index)))
 }

@@ -7,6 +7,7 @@ use super::exemplars::{Exemplar, Exemplars};
 use crate::buffer::{Pool, ReadMode, buckets, exemplars, journal};
 use crate::domain::domain;
 use crate::histogram::{Counts, Extremes, SharedCounts};
+use crate::prefetch;
 use crate::storage::ArenaPtr;
 use crate::sync::weaken::{Site, is_weakened};
 use std::sync::Arc;
@@ -105,6 +106,7 @@ impl Histograms {
             }
             let bin = &mut self.bins[index];
             bin.push(value * HISTOGRAMS_PER_BIN as u64 + (slot % HISTOGRAMS_PER_BIN) as u64);
+            prefetch::beyond(bin);
             if bin.len() == MAX_BIN_VALUES {
                 self.flush_bin(index);
             }
@@ -218,6 +220,13 @@ impl Histograms {
 
     pub(super) fn counts(&self, slot: usize) -> Option<&SharedCounts> {
         self.by_slot.get(slot)?.counts.as_ref()
+    }
+
+    #[inline]
+    pub(super) fn prefetch(&self, slot: usize) {
+        if let Some(histogram) = self.by_slot.get(slot) {
+            prefetch::value(histogram);
+        }
     }
 
     #[inline]

@@ -10,7 +10,7 @@ use crate::domain::domain;
 use crate::floats;
 use crate::prefetch;
 use crate::shared::Shared;
-use crate::slot_set::INHERITED_GAUGES;
+use crate::slot_set::{HISTOGRAM_CELLS, INHERITED_GAUGES};
 use crate::slots::SINK;
 use crate::storage::ArenaPtr;
 use crate::storage::layout::{SLOTS_PER_LINE, cell_offset};
@@ -104,7 +104,7 @@ impl Scalars {
     }
 
     /// Adds the deltas of a buffer whose first `committed_slots` scalars are accessible. Calls
-    /// `on_marked` with the first slot of each line that changed.
+    /// `on_marked` with the first slot of each line that changed and may have a gauge.
     pub(super) fn read(
         &mut self,
         buffer: ArenaPtr,
@@ -118,14 +118,17 @@ impl Scalars {
         for (index, &first) in lines.iter().enumerate() {
             if let Some(&upcoming) = lines.get(index + prefetch::BATCH) {
                 prefetch::value(buffer.word(cell_offset(upcoming)));
+                prefetch::value(shared.total(upcoming));
                 prefetch::slice(self.values(upcoming..upcoming + SLOTS_PER_LINE));
             }
             self.grow_to_line(first);
-            if !self.is_marked[first / SLOTS_PER_LINE] {
-                self.is_marked[first / SLOTS_PER_LINE] = true;
-                self.marked.push(first as u32);
+            if !HISTOGRAM_CELLS.contains_line(first) {
+                if !self.is_marked[first / SLOTS_PER_LINE] {
+                    self.is_marked[first / SLOTS_PER_LINE] = true;
+                    self.marked.push(first as u32);
+                }
+                on_marked(first);
             }
-            on_marked(first);
             match read_mode {
                 ReadMode::Drain => self.drain_line(shared, buffer, first),
                 ReadMode::Peek => self.peek_line(buffer, first),
@@ -135,25 +138,31 @@ impl Scalars {
 
     /// Moves the deltas of the line that begins at the slot `first` from `buffer` to the totals.
     fn drain_line(&mut self, shared: &Shared, buffer: ArenaPtr, first: usize) {
-        let mut deltas = [0; SLOTS_PER_LINE];
+        // Which slots have a delta is unpredictable, so they are listed without a branch.
+        let mut changed = [0; SLOTS_PER_LINE];
+        let mut len = 0;
         move_line(shared, first, || {
-            deltas = scalars::read_line(buffer, first, ReadMode::Drain);
-            for (slot, delta) in (first..).zip(deltas).filter(|(_, delta)| *delta != 0) {
+            for slot in first..first + SLOTS_PER_LINE {
+                changed[len] = slot;
+                len += usize::from(buffer.load_exclusive(cell_offset(slot)) != 0);
+            }
+            for &slot in &changed[..len] {
                 // Nothing is provisional yet: a cut peeks only after its last drain.
-                self.values[slot] = add(slot, self.values[slot], delta);
+                self.values[slot] = add(slot, self.values[slot], buffer.take(cell_offset(slot)));
                 shared.total(slot).store(self.values[slot], Ordering::Relaxed);
             }
         });
         // Recording the changes allocates, and the allocator may read a counter. Such a read waits
         // for `move_line` to finish, so it would deadlock inside the closure above.
-        for (slot, _) in (first..).zip(deltas).filter(|(_, delta)| *delta != 0) {
+        for &slot in &changed[..len] {
             self.changes.push(slot);
         }
     }
 
     /// Adds the deltas of a line to the totals provisionally, and leaves them in `buffer`.
     fn peek_line(&mut self, buffer: ArenaPtr, first: usize) {
-        for (slot, delta) in (first..).zip(scalars::read_line(buffer, first, ReadMode::Peek)) {
+        for slot in first..first + SLOTS_PER_LINE {
+            let delta = buffer.load(cell_offset(slot));
             if delta != 0 && !(is_weakened(Site::PeekFloat) && floats::is_float(slot)) {
                 self.values[slot] = add(slot, self.values[slot], delta);
                 self.changes.push(slot);
@@ -232,6 +241,7 @@ impl Scalars {
     /// Resets a slot to zero, so that it can be reused.
     pub(super) fn reset(&mut self, shared: &Shared, slot: usize) {
         floats::set(slot, false);
+        HISTOGRAM_CELLS.set(slot, false);
         INHERITED_GAUGES.set(slot, false);
         if slot < self.values.len() {
             self.values[slot] = 0;

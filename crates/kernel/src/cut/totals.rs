@@ -42,6 +42,12 @@ impl Cutter {
         self.histograms.counts(slot)
     }
 
+    /// [Prefetches](crate::prefetch) what the methods for one histogram read first.
+    #[inline]
+    pub fn prefetch_histogram(&self, slot: usize) {
+        self.histograms.prefetch(slot);
+    }
+
     /// A number that rises whenever a histogram changes.
     #[inline]
     pub fn version(&self, slot: usize) -> u64 {

@@ -10,6 +10,8 @@ use std::sync::{Arc, OnceLock};
 
 /// The maximum number of values in a log.
 pub const LOG_VALUES: usize = 64;
+/// The number of values in the first log of a histogram whose values are rare.
+const SHORT_LOG_VALUES: usize = 16;
 /// The value of [`Inner::claimed`] while no handle may append.
 const CLOSED: usize = usize::MAX;
 /// The value of [`Inner::lineage`] before a log is opened, and after the buckets are modified.
@@ -42,7 +44,7 @@ struct Inner<Log: ?Sized = [AtomicU64]> {
     /// The number of log entries in use, or [`CLOSED`]. It is the first field so that it is
     /// adjacent to the `Arc`'s reference counts, which are accessed at the same time.
     claimed: AtomicUsize,
-    /// Identifies a *lineage*: a chain of logs, each of which begins where the previous one ends.
+    /// Identifies a *lineage*: a chain of logs, each of which extends or follows the previous one.
     /// So each handle of a lineage holds a prefix of the same sequence of values.
     lineage: u64,
     /// The number of log entries that may be used.
@@ -68,7 +70,11 @@ impl SharedCounts {
 
     /// Creates an empty histogram that is sized for batches of about `batch_len` values.
     pub(crate) fn for_batches_of(shape: Shape, batch_len: usize) -> Self {
-        SharedCounts::sized_for(Counts::new(shape), batch_len)
+        if batch_len <= SHORT_LOG_VALUES / 4 {
+            SharedCounts::with_log::<SHORT_LOG_VALUES>(Counts::new(shape))
+        } else {
+            SharedCounts::sized_for(Counts::new(shape), batch_len)
+        }
     }
 
     /// Wraps `counts`, and allocates a log only if two batches of `batch_len` values would fit.
@@ -142,13 +148,10 @@ impl SharedCounts {
         let Inner { lineage, counts, .. } = &*self.inner;
         let start = if Arc::ptr_eq(&self.inner, &earlier.inner) {
             earlier.len
+        } else if *lineage != NO_LINEAGE && *lineage == earlier.inner.lineage {
+            usize::try_from(earlier.count().checked_sub(counts.count())?).ok()?
         } else {
-            // The whole log is new if it began exactly where `earlier` ends.
-            let is_related = *lineage != NO_LINEAGE && *lineage == earlier.inner.lineage;
-            if !is_related || counts.count() != earlier.count() {
-                return None;
-            }
-            0
+            return None;
         };
         (start <= self.len).then(|| self.logged_from(start))
     }
@@ -216,12 +219,20 @@ impl SharedCounts {
         claimed.compare_exchange(self.len, end, Ordering::Relaxed, Ordering::Relaxed).is_ok()
     }
 
-    /// Merges the log into the buckets, and records `values` in a new log if they fit in one.
+    /// Lengthens a short log, or else merges the log into the buckets. Then records `values`, in the new
+    /// log if they fit.
     fn record_in_new_log(&mut self, values: &[u64]) {
         static NEXT_LINEAGE: AtomicU64 = AtomicU64::new(NO_LINEAGE + 1);
         // The new log continues the lineage only if this handle is the one that closes the old log.
         // Only one handle can do that, so a lineage never forks.
         let lineage = self.claim(CLOSED).then_some(self.inner.lineage);
+        let had_buckets = self.inner.counts.count() > 0;
+        let mut values = Cow::Borrowed(values);
+        if self.inner.log.len() == SHORT_LOG_VALUES && self.len > 0 {
+            values = self.logged_from(0).chain(values.iter().copied()).collect();
+            *self = SharedCounts::with_log::<LOG_VALUES>(self.inner.counts.clone());
+        }
+        let values = &*values;
         let inner = self.unshare(values.len());
         // `Counts` saturates its totals, but `count` and `sum` add the logged values without a
         // check. So open a log only if those additions cannot overflow.
@@ -232,7 +243,14 @@ impl SharedCounts {
         }
 
         let capacity = inner.log.len();
-        inner.limit = if lineage.is_some() { capacity } else { first_log_limit(values, capacity) };
+        inner.limit = if capacity == SHORT_LOG_VALUES || (lineage.is_some() && had_buckets) {
+            capacity
+        } else if inner.counts.count() == 0 {
+            // Buckets take several times the memory of a log, and a rare event may never need them.
+            staggered_limit(values, capacity / 2, capacity)
+        } else {
+            staggered_limit(values, 0, capacity)
+        };
         inner.lineage = lineage.unwrap_or_else(|| NEXT_LINEAGE.fetch_add(1, Ordering::Relaxed));
         *inner.claimed.get_mut() = 0;
         let is_appended = self.try_append(values);
@@ -263,6 +281,12 @@ impl SharedCounts {
         }
     }
 
+    /// [Prefetches](prefetch) what it takes to clone or drop this handle.
+    #[inline]
+    pub fn prefetch_reference_counts(&self) {
+        prefetch::reference_counts(&self.inner);
+    }
+
     /// [Prefetches](prefetch) the buckets, unless new values go to a log.
     #[inline]
     pub fn prefetch_buckets(&self) {
@@ -278,17 +302,18 @@ impl SharedCounts {
     }
 }
 
-/// Returns the number of entries that the first log of a lineage may use. The log has `len` entries
-/// and begins with `values`.
+/// Returns the number of entries, from `least` to `most`, that an early log of a lineage may use. The
+/// log begins with `values`.
 ///
 /// When a log fills up, the histogram's buckets are copied, which doubles their memory for one
 /// snapshot. The limit is a hash of the values, so that histograms with equal rates are not all
 /// copied in the same snapshot.
-fn first_log_limit(values: &[u64], len: usize) -> usize {
+fn staggered_limit(values: &[u64], least: usize, most: usize) -> usize {
     // Fibonacci hashing: the multiplier is 2⁶⁴ divided by the golden ratio.
     let mix = |hash: u64, value: &u64| (hash ^ value).wrapping_mul(0x9E37_79B9_7F4A_7C15);
     let hash = values.iter().fold(0, mix) >> 32;
-    values.len() + hash as usize % (len - values.len() + 1)
+    let least = least.max(values.len());
+    least + hash as usize % (most - least + 1)
 }
 
 /// Records each value of `log` in `counts`.
@@ -402,7 +427,9 @@ mod tests {
                 counts.record_all(&values);
                 if round > 0 {
                     assert!(counts.logged_since(&earlier).unwrap().eq(values));
-                    copies += usize::from(!Arc::ptr_eq(&counts.inner, &earlier.inner));
+                    let had_buckets = earlier.inner.counts.count() > 0;
+                    copies +=
+                        usize::from(had_buckets && !Arc::ptr_eq(&counts.inner, &earlier.inner));
                 }
             }
             max_copies = max_copies.max(copies);
@@ -410,6 +437,17 @@ mod tests {
         // A log holds six batches of ten values, so about a sixth of the 600 histograms should be
         // copied in each round.
         assert!((100..150).contains(&max_copies), "{max_copies}");
+    }
+
+    #[test]
+    fn a_histogram_with_few_values_has_no_buckets() {
+        for first in 0..200 {
+            let mut counts = SharedCounts::for_batches_of(Shape::DEFAULT, 1);
+            for value in first..first + LOG_VALUES as u64 / 2 {
+                counts.record_all(&[value]);
+            }
+            assert_eq!(counts.parts().0.heap_bytes(), 0, "from {first}");
+        }
     }
 
     #[test]

@@ -9,7 +9,7 @@ use crate::limits::MAX_HISTOGRAMS;
 use crate::storage::ArenaPtr;
 use crate::storage::arena::{Arena, Plan};
 use crate::storage::layout::{
-    DESCRIPTOR_BYTES, JOURNAL_BYTES, JOURNAL_HEAD, JOURNAL_TAIL, POOL_UNIT, SlotCounts,
+    DESCRIPTOR_BYTES, JOURNAL_BYTES, JOURNAL_HEAD, JOURNAL_TAIL, POOL_UNIT, SlotCounts, cell_offset,
 };
 
 /// A buffer with 256 scalars, 8 histograms and `bytes` of pool.
@@ -133,7 +133,8 @@ fn only_marked_lines_of_scalars_are_read() {
     let read = |read_mode| {
         let mut lines = Vec::new();
         scalars::for_each_marked(buffer, 256, read_mode, |first| {
-            lines.push((first, scalars::read_line(buffer, first, read_mode)));
+            let delta = |index| read_mode.read(buffer, cell_offset(first + index));
+            lines.push((first, std::array::from_fn::<_, 8, _>(delta)));
         });
         lines
     };

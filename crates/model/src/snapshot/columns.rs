@@ -216,7 +216,7 @@ impl Columns {
                 prefetch::reference_counts(&newer.histograms[index]);
             }
             for &index in batch {
-                self.histograms[index].counts().prefetch();
+                self.histograms[index].counts().prefetch_reference_counts();
             }
             for &index in batch {
                 let replaced = self.set(index, newer.histogram_row(index));

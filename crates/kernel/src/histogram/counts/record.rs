@@ -28,9 +28,31 @@ impl Counts {
             self.count += recorded as u64;
             self.sum = self.entries.iter().map(|entry| entry.sum).sum();
             let Some((&value, rest)) = values[recorded..].split_first() else { return };
-            // This value needs a new octave or wider counts, which `record_n` allocates.
+            // This value needs a new octave, or else wider counts, which `record_n` allocates.
+            self.insert_octaves_for(&values[recorded..]);
             self.record_n(value, 1);
             values = rest;
+        }
+    }
+
+    /// Inserts the missing octaves of `values` with one allocation. The caller must record them all.
+    fn insert_octaves_for(&mut self, values: &[u64]) {
+        let shape = self.shape;
+        let mut missing = 0_u64;
+        for &value in values {
+            missing |= 1 << shape.octave(value);
+        }
+        for entry in &self.entries {
+            missing &= !(1 << entry.octave);
+        }
+        let octaves = (0..u64::BITS as usize).filter(|octave| missing >> octave & 1 == 1);
+        let buckets = octaves.clone().map(|octave| shape.buckets(octave)).sum();
+        any_width!(CellVec, &mut self.cells, cells => cells.reserve_exact(buckets));
+        self.entries.reserve_exact(missing.count_ones() as usize);
+        for octave in octaves {
+            if let Err(position) = self.position(octave) {
+                self.insert_octave(position, octave);
+            }
         }
     }
 
