@@ -22,7 +22,8 @@ use std::ptr::NonNull;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use tachometer_kernel::record::{
-    Access, GaugeChange, Update, apply_shared, try_add, try_add_float, try_change_gauge,
+    Access, GaugeChange, SparseAccess, Update, apply_shared, try_add, try_add_float,
+    try_change_gauge,
 };
 
 /// To detect that an unsharded series is updated often, one in this many of its updates is sampled.
@@ -89,7 +90,7 @@ impl Handle {
 
     #[inline(never)]
     fn add_slowly(&self, n: u64) {
-        self.apply(|slot| once(Update::Add { slot, n }));
+        self.apply_one(move |slot| Update::Add { slot, n });
     }
 
     /// Adds to a counter of floats.
@@ -102,12 +103,40 @@ impl Handle {
 
     #[inline(never)]
     fn add_float_slowly(&self, value: f64) {
-        self.apply(|slot| once(Update::AddFloat { slot, value }));
+        self.apply_one(move |slot| Update::AddFloat { slot, value });
+    }
+
+    #[inline(always)]
+    fn apply_one(&self, update: impl Fn(u32) -> Update) {
+        if let Some((access, slot)) = self.enter_sparsely() {
+            access.apply(update(slot));
+        } else {
+            self.apply(move |slot| once(update(slot)));
+        }
+    }
+
+    /// Begins an update of an unsharded series, and returns its first slot. Returns `None` if the
+    /// update needs [`Handle::apply`].
+    #[inline(always)]
+    fn enter_sparsely(&self) -> Option<(SparseAccess, u32)> {
+        let slot = self.cached_route().checked_sub(UNSHARDED).filter(|slot| *slot != NO_SLOT)?;
+        let access = SparseAccess::try_enter()?;
+        access.prefetch(slot);
+        self.count_sparse_update(access.epoch());
+        Some((access, slot))
+    }
+
+    #[inline(always)]
+    fn count_sparse_update(&self, epoch: u64) {
+        if is_sampled() {
+            self.series.count_updates(epoch, SAMPLE_EVERY);
+            self.route.store(self.series.route(), Ordering::Release);
+        }
     }
 
     /// Atomically applies the `updates` for the series' first slot. This is slower than the fast
     /// paths, but handles every case.
-    #[inline(always)]
+    #[inline(never)]
     fn apply<I: Iterator<Item = Update>>(&self, updates: impl Fn(u32) -> I) {
         let route = self.cached_route();
         let slot = route & !UNSHARDED;
@@ -116,11 +145,7 @@ impl Handle {
         }
         if route & UNSHARDED != 0 {
             if let Some(epoch) = apply_shared(updates(slot)) {
-                if is_sampled() {
-                    self.series.count_updates(epoch, SAMPLE_EVERY);
-                    self.route.store(self.series.route(), Ordering::Release);
-                }
-                return;
+                return self.count_sparse_update(epoch);
             }
             // `apply_shared` fails if the thread is holding back a group of updates, which it will
             // write to its own shard. The series must therefore move to the shards.
@@ -267,10 +292,12 @@ impl HistogramHandle {
 
     #[inline(never)]
     fn observe_slowly(&self, hdr_slot: u32, value: f64) {
-        self.handle.apply(
-            #[inline(always)]
-            |slot| self.cells(slot, hdr_slot).updates(&self.bucketing().bounds, value, 1),
-        );
+        let bounds = &self.bucketing().bounds;
+        if let Some((access, slot)) = self.handle.enter_sparsely() {
+            self.cells(slot, hdr_slot).observe_sparsely(&access, bounds, value);
+        } else {
+            self.handle.apply(move |slot| self.cells(slot, hdr_slot).updates(bounds, value, 1));
+        }
     }
 
     /// Adds a value through a handle that is older than the series' HDR buckets, or whose series

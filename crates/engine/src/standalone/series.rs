@@ -41,6 +41,10 @@ const INITIALLY_SHARDED_SLOTS: usize = 1 << 14;
 /// A series whose slot is below this number needs few updates to move to the shards, as long as
 /// there are few threads. These slots take at most 1 MiB per thread, however many threads follow.
 const READILY_SHARDED_SLOTS: u32 = 1 << 16;
+/// The range of [`hot_updates`]. A series that needs the fewest is likely to move, so the thread that
+/// creates it is prepared for that.
+const FEWEST_HOT_UPDATES: u32 = 32;
+const MOST_HOT_UPDATES: u32 = 512;
 /// The flag in [`Series::route`] for a series that uses the shared storage. It makes the route
 /// exceed every valid slot, so the bounds check of each fast path rejects the series.
 pub(super) const UNSHARDED: u32 = 2 * MAX_SCALARS as u32;
@@ -158,10 +162,14 @@ impl Series {
         if let Some(range) = range {
             if value_type.is_gauge() {
                 keep_across_forks(range.slot);
+                slots.prepare_gauge(range.slot);
             } else if has_fast_path {
                 slots.prepare_for(range);
             } else {
                 slots.prepare_shared(range);
+                if hot_updates(range.slot as u32) == FEWEST_HOT_UPDATES {
+                    slots.prepare_for(range);
+                }
             }
         }
         drop(slots);
@@ -404,7 +412,11 @@ fn shared_key(hash: u64, values: &[Packed<'_>]) -> Arc<[Field]> {
 /// Returns the number of updates between two cuts after which the unsharded series in `slot` moves
 /// to the shards. The move is permanent, and the series may then take memory in every thread.
 fn hot_updates(slot: u32) -> u32 {
-    if slot < READILY_SHARDED_SLOTS { (8 * shard_count()).clamp(32, 512) as u32 } else { 512 }
+    if slot < READILY_SHARDED_SLOTS {
+        (8 * shard_count() as u32).clamp(FEWEST_HOT_UPDATES, MOST_HOT_UPDATES)
+    } else {
+        MOST_HOT_UPDATES
+    }
 }
 
 #[cold]

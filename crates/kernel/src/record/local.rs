@@ -113,6 +113,7 @@ impl ActiveBuffer {
 
 impl Local {
     /// The shard and the current buffer, if the thread has both.
+    #[inline]
     pub(super) fn active(&self) -> Option<ActiveBuffer> {
         let buffer = self.buffer.get();
         match self.ownership.get() {

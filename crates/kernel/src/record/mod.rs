@@ -32,7 +32,7 @@ pub use local::sampling_word;
 #[cfg(tachometer_loom)]
 pub use local::{ThreadState, is_staging};
 pub(crate) use prepare::prepare_thread;
-pub use sparse::apply_shared;
+pub use sparse::{SparseAccess, apply_shared};
 
 /// Proof that the thread is inside an update. Memory that the thread reads during the update stays
 /// valid, because a [cut](crate::cut) frees memory only after the updates in progress have ended.

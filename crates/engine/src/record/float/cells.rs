@@ -11,7 +11,9 @@ use super::bounds::Bounds;
 use crate::record::current_trace::TraceIds;
 use crate::registry::allocation::NO_HDR_SLOT;
 use std::iter::once;
-use tachometer_kernel::record::{TracedValue, Update, try_observe, try_observe_with_hdr};
+use tachometer_kernel::record::{
+    SparseAccess, TracedValue, Update, try_observe, try_observe_with_hdr,
+};
 
 /// Where a float histogram records.
 #[derive(Clone, Copy, Debug)]
@@ -36,6 +38,18 @@ impl BucketCells {
             Some(rounded) => try_observe_with_hdr(self.slot, offset, value, self.hdr_slot, rounded),
             None => try_observe(self.slot, offset, value),
         }
+    }
+
+    /// Records `value` in the cells that all threads share.
+    #[inline(always)]
+    pub(crate) fn observe_sparsely(self, access: &SparseAccess, bounds: &Bounds, value: f64) {
+        let bucket = self.slot + bounds.bucket(value) as u32 + 1;
+        access.prefetch(bucket);
+        if let Some(value) = self.to_hdr_value(value) {
+            access.apply(Update::Record { slot: self.hdr_slot, value, n: 1 });
+        }
+        access.apply(Update::AddFloat { slot: self.slot, value });
+        access.apply(Update::Add { slot: bucket, n: 1 });
     }
 
     /// The updates that add `value` `n` times.
