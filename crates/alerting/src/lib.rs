@@ -27,8 +27,6 @@ mod span;
 #[cfg(feature = "thresholds")]
 mod thresholds;
 #[cfg(feature = "rules")]
-mod vec_map;
-#[cfg(feature = "rules")]
 mod verdict;
 
 #[cfg(feature = "thresholds")]

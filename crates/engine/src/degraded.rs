@@ -12,7 +12,6 @@
 use crate::limits::{DEFAULT_INTERVAL, DEGRADATION_QUIET, DEGRADATION_RELAPSE};
 use crate::logging::{Level, log_message};
 use crate::registry::attached::attached;
-use crate::sorted_map::SortedMap;
 use crate::time::engine_clock::{Clock as _, EngineClock, Moment};
 use crate::{LabelEnum as _, Registry};
 use std::fmt::Display;
@@ -20,6 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::locks;
 use tachometer_support::sort;
+use tachometer_support::sorted_map::SortedMap;
 use tachometer_support::sync::Mutex;
 
 crate::labels! {

@@ -44,7 +44,6 @@ pub mod resources;
 pub mod runtime;
 mod setters;
 mod sketch;
-mod sorted_map;
 pub mod standalone;
 mod summary;
 mod sums;

@@ -18,16 +18,16 @@ pub fn sort_by_key<T, K: Ord>(items: &mut [T], key: impl Fn(&T) -> K) {
 
 /// Like [`slice::sort_by`].
 pub fn sort_by<T>(items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) {
+    if items.is_sorted_by(|a, b| compare(a, b).is_le()) {
+        return;
+    }
     let order = sorted_indices(items.len(), &|a, b| compare(&items[a], &items[b]));
     permute(order, &mut |a, b| items.swap(a, b));
 }
 
-/// Returns the indices below `len` in a stable order, or none if they are in order already.
+/// Returns the indices below `len` in a stable order.
 #[inline(never)]
 fn sorted_indices(len: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<usize> {
-    if (1..len).all(|index| compare(index - 1, index).is_le()) {
-        return Vec::new();
-    }
     let mut order = Vec::from_iter(0..len);
     order.sort_by(|a, b| compare(*a, *b));
     order

@@ -8,7 +8,6 @@ use super::rollup::RuleSummary;
 use super::{METRICS, OTHER};
 use crate::rules::status::{Diagnosis, RowAlert, rows};
 use crate::rules::{Alert, AlertState, Group, Rule, Rules};
-use crate::vec_map::VecMap;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
@@ -16,6 +15,7 @@ use tachometer_engine::limits::MAX_LABELS;
 use tachometer_query::syntax::Inspect;
 use tachometer_support::limits::{MAX_HEALTH_COMPONENTS, MAX_HEALTH_ISSUES, MAX_HEALTH_NAME_BYTES};
 use tachometer_support::sort;
+use tachometer_support::sorted_map::SortedMap;
 
 /// The time at which each failing rule began to fail, in Unix milliseconds. The key is the rule's
 /// file name, its group name, and its index in the group.
@@ -68,7 +68,7 @@ struct Candidates<'a> {
 struct Components<'a, 'b> {
     /// The components that appear in every report.
     declared_components: &'a BTreeSet<String>,
-    by_name: VecMap<&'b str, Candidates<'b>>,
+    by_name: SortedMap<&'b str, Candidates<'b>>,
     /// The number of components in `by_name` that are neither declared nor `other`.
     undeclared_count: usize,
 }
@@ -107,7 +107,7 @@ pub(super) fn summarize(
     let counts = &mut summary.counts;
     counts.evaluated_at_ms = now_ms;
     let mut components =
-        Components { declared_components, by_name: VecMap::new(), undeclared_count: 0 };
+        Components { declared_components, by_name: SortedMap::new(), undeclared_count: 0 };
     let mut still_failing = FailingSince::new();
     // The worst alert of each diagnosis that names a component, separately for pending alerts.
     let mut diagnosed: BTreeMap<_, Candidate<'_>> = BTreeMap::new();

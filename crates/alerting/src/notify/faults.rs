@@ -17,7 +17,6 @@ use super::notification::{Headline, ReportedAlert};
 use crate::rules::incidents::GroupName;
 use crate::rules::status::Diagnosis;
 use crate::rules::{Alert, Rules};
-use crate::vec_map::VecMap;
 use episode::{Episode, LAPSE_MS, Situation};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -25,9 +24,10 @@ use tachometer_catalogue::meaning::is_about_safety;
 use tachometer_query::Labels;
 use tachometer_support::limits::MAX_WEBHOOK_ALERTS;
 use tachometer_support::sort;
+use tachometer_support::sorted_map::SortedMap;
 
 /// The changes that are due, by the group in which they are sent.
-pub(super) type Changes = VecMap<GroupName, Vec<ReportedAlert>>;
+pub(super) type Changes = SortedMap<GroupName, Vec<ReportedAlert>>;
 
 /// The situation of each cluster that has a firing alert.
 type Situations<'a> = HashMap<&'a Labels, Situation<'a>>;

@@ -7,7 +7,6 @@ use super::notification::{
     GroupChange, GroupMessage, Notification, ReportedAlert, starts_ms, with_external_labels,
 };
 use super::settings::DeliverySettings;
-use crate::vec_map::VecMap;
 use serde::Serialize;
 use std::sync::Arc;
 use tachometer_net::client::Client;
@@ -17,6 +16,7 @@ use tachometer_query::Labels;
 use tachometer_query::calendar::rfc3339_millis;
 use tachometer_support::input::text::{fingerprint, truncate};
 use tachometer_support::limits::MAX_WEBHOOK_ALERTS;
+use tachometer_support::sorted_map::SortedMap;
 
 /// A handler that POSTs JSON in version 4 of Alertmanager's webhook format, so existing receivers
 /// work unchanged.
@@ -215,13 +215,13 @@ fn summary(message: &GroupMessage, alerts: &[WebhookAlert<'_>]) -> String {
     // escaping makes each line five times as long (`&` becomes `&amp;`).
     const MAX_LINES: usize = 20;
     const MAX_LINE_BYTES: usize = 380;
-    let (mut explained, mut others) = (VecMap::<_, (_, usize)>::new(), Vec::new());
+    let (mut explained, mut others) = (SortedMap::<_, (_, usize)>::new(), Vec::new());
     for (reported, alert) in message.alerts().zip(alerts) {
         if let Some(fault) = &reported.fault {
             let key = (alert.status, reported.rank(), fault, alert.labels.get("alertname"));
             match explained.get_mut(&key) {
                 Some((_, more)) => *more += 1,
-                None => explained.insert(key, (alert, 0)),
+                None => _ = explained.insert(key, (alert, 0)),
             }
         } else {
             others.push((alert, 0));

@@ -6,14 +6,14 @@ use super::file::Rule;
 use super::max_age::max_age_ms;
 use super::presence::reads_any;
 use super::replace::rules_of;
-use crate::vec_map::VecMap;
 use std::collections::HashSet;
 use std::time::Duration;
 use tachometer_query::{Labels, Query};
 use tachometer_support::limits::RULE_OUTAGE_TOLERANCE;
+use tachometer_support::sorted_map::SortedMap;
 
 /// The output of recording rules, by the number of milliseconds until it is complete.
-type Delays = VecMap<i64, HashSet<Labels>>;
+type Delays = SortedMap<i64, HashSet<Labels>>;
 
 /// Returns the time until all inputs of `rule` are complete, or `None` if it reads none of `delays`.
 fn input_delay_ms(rule: &Rule, delays: &Delays) -> Option<i64> {

@@ -6,7 +6,6 @@ mod selection;
 pub(crate) mod table;
 mod union;
 
-use crate::vec_map::VecMap;
 use std::borrow::Borrow;
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Deref;
@@ -17,7 +16,6 @@ use tachometer_query::{
     Answer, Distribution, Ends, InstantSample, Labels, METRIC_NAME, MatchOp, Matcher, Query,
     QueryError, Sample, Series, Settings, Source, Times, VisitBatch, is_stale,
 };
-use tachometer_support::sort;
 use tachometer_support::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 type Map<K, V> = HashMap<K, V, foldhash::fast::RandomState>;
@@ -137,9 +135,8 @@ where
         let mut merged = self.base.select(matchers, from_ms, to_ms)?;
         let recorded = self.recorded.borrow();
         let table = recorded.read();
-        let selected = table.select(matchers).map(|position| table.series.labels(position));
-        // Each series, and whether the base has it too.
-        let mut selected: VecMap<_, _> = selected.map(|labels| (labels, false)).collect();
+        let mut selected: BTreeSet<_> =
+            table.select(matchers).map(|position| table.series.labels(position)).collect();
         if selected.is_empty() {
             return Ok(merged);
         }
@@ -148,13 +145,11 @@ where
             Arc::new(OverlaySeries { recorded, labels: labels.clone(), base_series })
         };
         for series in &mut merged {
-            if let Some(is_in_base @ false) = selected.get_mut(series.labels()) {
-                *is_in_base = true;
+            if selected.remove(series.labels()) {
                 *series = with_recorded(series.labels(), Some(series.clone()));
             }
         }
-        let others = selected.into_iter().filter(|(_, is_in_base)| !is_in_base);
-        merged.extend(others.map(|(labels, _)| with_recorded(labels, None)));
+        merged.extend(selected.into_iter().map(|labels| with_recorded(labels, None)));
         Ok(merged)
     }
 
@@ -256,7 +251,7 @@ where
         let names = {
             let table = self.recorded.borrow().read();
             let selected = table.select(matchers).map(|position| table.series.labels(position));
-            let names: BTreeSet<_> = sort::inserted(selected.filter_map(Labels::metric));
+            let names: BTreeSet<_> = selected.filter_map(Labels::metric).collect();
             Vec::from_iter(names).join("|")
         };
         if names.is_empty() {

@@ -7,12 +7,12 @@ use super::evaluate::duration_to_ms;
 use super::handover::alert_rules_by_name;
 use super::orphans::{Origin, Orphan, Orphans, may_select, shared_label_count};
 use super::silence::Silence;
-use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use tachometer_query::{Labels, MatchOp, Matcher};
 use tachometer_support::limits::{HISTORY_GAP, RULE_OUTAGE_TOLERANCE};
 use tachometer_support::sort;
+use tachometer_support::sorted_map::SortedMap;
 
 /// The alerts and silences at one point in time. Created by [`Rules::state`] and consumed by
 /// [`Rules::restore`].
@@ -167,7 +167,7 @@ impl Rules {
         }
         // In this order, the map only grows at its end.
         sort::sort_by(&mut alerts, |a, b| a.0.cmp(&b.0));
-        let mut by_origin = VecMap::<Origin, BTreeMap<Labels, Alert>>::new();
+        let mut by_origin = SortedMap::<Origin, BTreeMap<Labels, Alert>>::new();
         for (origin, alert) in alerts {
             by_origin.get_or_default(origin).insert(alert.labels.clone(), alert);
         }

@@ -22,7 +22,6 @@ use crate::limits::CLOCK_PATIENCE;
 use crate::logging::{Level, log_message};
 use crate::peaks::HistogramPeaks;
 use crate::registry::Registry;
-use crate::sorted_map::SortedMap;
 use crate::time::clock;
 use crate::time::engine_clock::{Clock, EngineClock, ManualClock, Moment};
 use crate::worst::{ActiveAlerts, Worst};
@@ -36,6 +35,7 @@ use tachometer_kernel::time::Instant;
 use tachometer_kernel::{HAS_THREADS, locks};
 use tachometer_model::layout::Labels;
 use tachometer_model::snapshot::SnapshotExt as _;
+use tachometer_support::sorted_map::SortedMap;
 use tachometer_support::sync::{Mutex, MutexGuard};
 use tachometer_support::worker::Mailbox;
 

@@ -4,13 +4,13 @@
 use crate::budget::cpu;
 use crate::degraded::{Condition, Conditions, Part};
 use crate::logging::Level;
-use crate::sorted_map::SortedMap;
 use crate::{Snapshot, Value};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::{Statistic, statistic};
 use tachometer_model::snapshot::straggler::delay_message;
 use tachometer_model::snapshot::{REJECTED_RECORDS, SnapshotExt as _};
+use tachometer_support::sorted_map::SortedMap;
 
 /// The counter of updates that adapters could not record unchanged, with the labels `facade` and
 /// `reason`. `facade` names the adapter. Monitoring is degraded while the counter increases.

@@ -11,7 +11,6 @@ use crate::declaration::{Bundle, Label};
 use crate::degraded::{Degradation, Part};
 use crate::limits::{STRAGGLER_SERIES, STRAGGLER_SERIES_IDLE};
 use crate::registry::{Registry, is_registered};
-use crate::sorted_map::SortedMap;
 use crate::time::clock;
 use crate::{
     BundleField, Counter, EnumFamily, Error, Family, Gauge, Histogram, Kind, LabelEnum as _,
@@ -24,6 +23,7 @@ use tachometer_kernel::Statistic::{
 use tachometer_kernel::cut::Cut;
 use tachometer_kernel::sync::barrier;
 use tachometer_kernel::{Statistic, Usage};
+use tachometer_support::sorted_map::SortedMap;
 
 /// A metric whose presence shows that self-monitoring is enabled.
 const SNAPSHOTS_METRIC: &str = "tachometer_generations_total";

@@ -10,7 +10,6 @@ use crate::recent::RecentMax;
 use crate::registry::RegistryInner;
 use crate::registry::maxima::maximum_of;
 use crate::registry::settings::matches_pattern;
-use crate::sorted_map::SortedMap;
 use crate::{HistogramSnapshot, Registry};
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +18,7 @@ use tachometer_model::definition::is_histogram;
 use tachometer_model::layout::{Identity, Labels, SeriesLayout, ValueSource};
 use tachometer_model::snapshot::Columns;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
+use tachometer_support::sorted_map::SortedMap;
 
 /// The peak settings of an engine, and the windows of its histograms.
 #[derive(Debug, Default)]

@@ -4,10 +4,10 @@
 //! [`IgnoredSetters`], and makes the handle's next use take the slow path, which logs the warning.
 
 use crate::logging::{Level, log_message};
-use crate::sorted_map::SortedMap;
 use std::panic::Location;
 use std::sync::Mutex;
 use tachometer_kernel::sync::reentrancy::lock;
+use tachometer_support::sorted_map::SortedMap;
 
 /// A setter of a handle.
 #[derive(Clone, Copy, Debug)]

@@ -2,8 +2,8 @@
 
 use super::Registry;
 use crate::declaration::{Bundle, Combine};
-use crate::sorted_map::SortedMap;
 use std::sync::Arc;
+use tachometer_support::sorted_map::SortedMap;
 use tachometer_support::sync::ForkLock;
 
 /// The declared combination of each gauge that has one, by name.

@@ -9,13 +9,13 @@ use super::registration::Flag;
 use super::unregister::RemovedItems;
 use super::{MetricFamily, Registry, Tables};
 use crate::logging::{Level, log_message};
-use crate::sorted_map::SortedMap;
 use crate::{Definition, Error};
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::sync::Arc;
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::layout::Labels;
+use tachometer_support::sorted_map::SortedMap;
 
 /// Returns a view of `registry` whose metrics give way to the application's. Such a metric is left
 /// out, with one warning in the log, if the application uses its name before or afterwards, or if it

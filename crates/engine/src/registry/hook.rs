@@ -1,10 +1,10 @@
 //! Callbacks that the application adds to a registry.
 
 use crate::Definition;
-use crate::sorted_map::SortedMap;
 use std::any::Any;
 use std::sync::{Arc, Weak};
 use tachometer_model::layout::{GaugeCallback, Labels};
+use tachometer_support::sorted_map::SortedMap;
 
 /// The number of consecutive IDs whose hooks share a chunk.
 const IDS_PER_CHUNK: u64 = 128;

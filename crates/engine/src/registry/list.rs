@@ -1,7 +1,7 @@
 //! A list that can be read in chunks while it changes. A reader continues from the key at which it
 //! stopped, because insertions and removals do not change the keys of other values.
 
-use crate::sorted_map::SortedMap;
+use tachometer_support::sorted_map::SortedMap;
 
 /// Values in the order of their insertion, each under a key that is never reused.
 #[derive(Debug)]

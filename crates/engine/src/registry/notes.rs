@@ -1,8 +1,8 @@
 //! Data that only a few registrations have, and that is therefore stored outside of them.
 
 use super::Registration;
-use crate::sorted_map::SortedMap;
 use std::sync::{Arc, Weak};
+use tachometer_support::sorted_map::SortedMap;
 
 /// A value for each of some registrations, by serial number. It does not keep them alive.
 #[derive(Debug)]

@@ -21,7 +21,6 @@ use super::resume_state::{is_below_baseline, was_reset};
 use super::scan::CHUNK_LEN;
 use super::{Registration, RegistryInner, Tables};
 use crate::Kind;
-use crate::sorted_map::SortedMap;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -32,6 +31,7 @@ use tachometer_model::layout::{
     Baseline, FamilyLayout, Predecessor, SeriesLayout, Start, ValueSource, next_id,
 };
 use tachometer_model::snapshot::Columns;
+use tachometer_support::sorted_map::SortedMap;
 
 /// The number of times that a standalone counter in this process was reset, or was widened from an
 /// integer to a float. Relaxed: the count is accessed only under the cutter's lock.

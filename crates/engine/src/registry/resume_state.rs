@@ -6,10 +6,10 @@
 
 use super::borrowed_slots::{BorrowedSlots, StandaloneSeries};
 use super::registration::Registration;
-use crate::sorted_map::SortedMap;
 use std::sync::{Arc, Weak};
 use tachometer_model::external::Baseline;
 use tachometer_model::layout::{Labels, Predecessor, Start};
+use tachometer_support::sorted_map::SortedMap;
 
 /// The resumption state of one registry.
 #[derive(Debug, Default)]

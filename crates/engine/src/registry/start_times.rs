@@ -7,7 +7,6 @@
 use super::notes::Notes;
 use super::{Registration, Registry, RegistryInner, SlotGuard};
 use crate::record::builder::register_slot;
-use crate::sorted_map::SortedMap;
 use crate::{Counter, Error, Kind, MetricBuilder};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -15,6 +14,7 @@ use tachometer_kernel::cut::Cutter;
 use tachometer_model::layout::{
     Baseline, Labels, Predecessor, SeriesLayout, Start, ValueSource, next_id,
 };
+use tachometer_support::sorted_map::SortedMap;
 
 /// Returns whether `registry` has had a snapshot. If so, a new series starts at the last snapshot
 /// instead of with the first engine.

@@ -21,7 +21,6 @@ use super::series::Series;
 use super::series_labels::SeriesLabels;
 use super::settings::{RegistrySettings, Settings};
 use super::slowest::SlowestTables;
-use crate::sorted_map::SortedMap;
 use once_cell::race::OnceBox;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -34,6 +33,7 @@ use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::{Labels, ValueSource, next_id};
 use tachometer_model::snapshot::Snapshot;
 use tachometer_model::{Definition, Error, Kind};
+use tachometer_support::sorted_map::SortedMap;
 
 /// The state that all clones and scopes of a registry share.
 #[derive(Debug, Default)]

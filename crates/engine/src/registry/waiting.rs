@@ -6,8 +6,8 @@
 use super::registration::Registration;
 use super::series::Series;
 use super::series_labels::{Labelled as _, SeriesLabels};
-use crate::sorted_map::SortedMap;
 use tachometer_model::layout::Labels;
+use tachometer_support::sorted_map::SortedMap;
 
 /// The series that have the same labels, by their [serial number](Registration::serial_number).
 type Queue = SortedMap<u64, Series>;

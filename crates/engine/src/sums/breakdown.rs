@@ -17,11 +17,11 @@
 //!   sample already includes the value, and do not count the value as an increase.
 
 use super::amount::{Amount, can_add};
-use crate::sorted_map::SortedMap;
 use crate::{Definition, Exemplar, Kind, Moment};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_model::layout::{Identity, Labels};
+use tachometer_support::sorted_map::SortedMap;
 
 /// The current value of one exported series of a selected group.
 #[derive(Debug)]

@@ -24,7 +24,6 @@ use crate::declaration::Bundle;
 use crate::degraded::{Condition, Part};
 use crate::logging::{Level, log_message};
 use crate::recent::RecentMax;
-use crate::sorted_map::SortedMap;
 use crate::worst::{Urgency, Worst, declared_series};
 use crate::{Snapshot, Value};
 use std::cmp::Ordering;
@@ -35,6 +34,7 @@ use tachometer_model::definition::is_cumulative;
 use tachometer_model::layout::{FamilyLayout, Layout};
 use tachometer_model::snapshot::SnapshotExt as _;
 use tachometer_support::sort;
+use tachometer_support::sorted_map::SortedMap;
 
 /// The fraction by which a score must exceed another to be clearly worse.
 const MARGIN: f64 = 0.25;

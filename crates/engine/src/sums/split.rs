@@ -11,7 +11,6 @@ use super::ranking::Ranking;
 use super::rules::{Rule, Rules};
 use crate::aggregate::handle::EngineHandle;
 use crate::declaration::{Bundle, Combine};
-use crate::sorted_map::SortedMap;
 use crate::worst::{REMAINDER_LABEL, Worst, declared_series};
 use crate::{Definition, Exemplar, Snapshot};
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -26,6 +25,7 @@ use tachometer_model::layout::{
 use tachometer_model::snapshot::columns::HistogramRow;
 use tachometer_model::snapshot::{Columns, SnapshotExt as _};
 use tachometer_support::sort;
+use tachometer_support::sorted_map::SortedMap;
 
 /// The state that one reader keeps between exports: which groups are selected as the worst, and a
 /// [`Breakdown`] that divides each sum between those groups and the remainder.

@@ -19,14 +19,14 @@ use crate::aggregate::subscribe::Subscriber;
 use crate::degraded::{Condition, Part};
 use crate::limits::MAX_ENDED_SUMS;
 use crate::logging::Level;
-use crate::sorted_map::SortedMap;
 use crate::{Definition, Kind};
 use std::cell::RefCell;
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_model::layout::{Baseline, FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
 use tachometer_model::snapshot::outgoing::RemovedSeries;
 use tachometer_model::snapshot::{Columns, Snapshot, SnapshotExt as _};
+use tachometer_support::sorted_map::SortedMap;
 use tachometer_support::sync::Mutex;
 
 /// The final values of the ended series of one metric.
@@ -34,7 +34,7 @@ use tachometer_support::sync::Mutex;
 pub(super) struct EndedMetric {
     pub(super) definition: Arc<Definition>,
     pub(super) bounds: Box<[u64]>,
-    pub(super) sums: SortedMap<Labels, EndedSum>,
+    pub(super) sums: BTreeMap<Labels, EndedSum>,
 }
 
 /// The ended series and the baselines that belong to one sum.
@@ -63,7 +63,7 @@ impl EndedMetric {
     /// Returns the sum that `series` belongs to.
     fn sum_of(&mut self, series: &SeriesLayout, rule: &Rule<'_>) -> &mut EndedSum {
         let labels: Labels = rule.sum_labels(&series.labels).into_iter().cloned().collect();
-        self.sums.get_or_insert_with(labels, || {
+        self.sums.entry(labels).or_insert_with(|| {
             let total = Amount::zero(&self.definition);
             EndedSum { series: series.clone(), baseline: total.clone(), total, bounds: None }
         })
@@ -131,7 +131,7 @@ impl SumState {
         if is_new {
             let (definition, bounds) = (definition.clone(), bounds.clone());
             let name = definition.name.clone();
-            all.insert(name, EndedMetric { definition, bounds, sums: SortedMap::new() });
+            all.insert(name, EndedMetric { definition, bounds, sums: BTreeMap::new() });
         }
         all.get_mut(&definition.name).expect("the entry exists, or was just inserted")
     }

@@ -5,8 +5,8 @@ use super::harm::Harm;
 use crate::notify::notification::ReportedAlert;
 use crate::rules::incidents::GroupName;
 use crate::rules::status::Diagnosis;
-use crate::vec_map::VecMap;
 use std::sync::Arc;
+use tachometer_support::sorted_map::SortedMap;
 
 /// How long an announced fault or severity stands without an alert that confirms it.
 pub(super) const LAPSE_MS: u64 = 5 * 60_000;
@@ -28,7 +28,7 @@ const NO_RANK: usize = usize::MAX;
 pub(super) struct Situation<'a> {
     pub(super) worst: Option<&'a ReportedAlert>,
     /// The worst alert of each fault that shows now.
-    pub(super) leads: VecMap<&'a Arc<Fault>, &'a ReportedAlert>,
+    pub(super) leads: SortedMap<&'a Arc<Fault>, &'a ReportedAlert>,
     pages: Vec<&'a ReportedAlert>,
 }
 
@@ -75,9 +75,9 @@ pub(super) struct Episode {
     pub(super) text: Option<String>,
     severity: Announcement,
     /// None of these is vague.
-    faults: VecMap<Arc<Fault>, Announcement>,
+    faults: SortedMap<Arc<Fault>, Announcement>,
     /// When each fault that is not yet announced was first diagnosed.
-    unsettled: VecMap<Arc<Fault>, i64>,
+    unsettled: SortedMap<Arc<Fault>, i64>,
     harm: Harm,
     /// Whether that has grown since the latest message.
     has_more_harm: bool,
@@ -94,8 +94,8 @@ impl Episode {
             group,
             text: None,
             severity,
-            faults: VecMap::new(),
-            unsettled: VecMap::new(),
+            faults: SortedMap::new(),
+            unsettled: SortedMap::new(),
             harm: Harm::default(),
             has_more_harm: false,
             announced_ms: now_ms,

@@ -10,7 +10,6 @@ use crate::rules::file::Rule;
 use crate::rules::presence::may_match;
 use crate::rules::replace::rules_of;
 use crate::rules::rule_state::GroupState;
-use crate::vec_map::VecMap;
 use std::cmp::Reverse;
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -19,6 +18,7 @@ use std::sync::Arc;
 use tachometer_query::syntax::{Binary, Inspect, Node, Op, Selector, Type};
 use tachometer_query::{Labels, METRIC_NAME, Matcher, Query};
 use tachometer_support::sort;
+use tachometer_support::sorted_map::SortedMap;
 
 /// The number of windows that a selector takes over from recording rules. These are the longest
 /// ones, which are the last to fill.
@@ -82,7 +82,7 @@ pub(super) struct Branch {
 
 /// The longest window of each selector, by the address of the selector's matchers.
 #[derive(Clone, Default)]
-struct WindowSet(VecMap<usize, Window>);
+struct WindowSet(SortedMap<usize, Window>);
 
 impl WindowSet {
     fn add(&mut self, windows: impl IntoIterator<Item = Window>) {

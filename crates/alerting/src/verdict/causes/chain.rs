@@ -10,12 +10,12 @@ use super::finding::Strength::{Gone, Recovered, Slow, Stuck};
 use super::finding::{Finding, Node, duration};
 use super::node;
 use super::sight::Sight;
-use crate::vec_map::VecMap;
 use fault::{Fault, Halt, Reason, Symptom};
 use tachometer_catalogue::hotstuff2::{Conduct, limits};
 use tachometer_catalogue::meaning::Topic;
 use tachometer_query::Labels;
 use tachometer_support::sort;
+use tachometer_support::sorted_map::SortedMap;
 
 /// The chain halts without this share of the power. It allows for the rounding of a sum.
 const THIRD: f64 = 1.0 / 3.0 - 1e-9;
@@ -26,9 +26,9 @@ pub(crate) struct ChainFindings<'a> {
     observers: Vec<(&'a Replica, &'a Sight)>,
     /// Those of them that are not held up. The others may not have read what was sent to them.
     witnesses: Vec<(&'a Replica, &'a Sight)>,
-    faults: VecMap<&'a str, Fault>,
+    faults: SortedMap<&'a str, Fault>,
     /// The same faults in words, once all are weighed.
-    faulty: VecMap<&'a str, Finding>,
+    faulty: SortedMap<&'a str, Finding>,
     pub halt: Option<Finding>,
     slow_network: Option<Finding>,
     violation: Option<Finding>,
@@ -66,8 +66,8 @@ impl<'a> ChainFindings<'a> {
             evidence,
             observers,
             witnesses: Vec::new(),
-            faults: VecMap::new(),
-            faulty: VecMap::new(),
+            faults: SortedMap::new(),
+            faulty: SortedMap::new(),
             halt: None,
             slow_network,
             violation,

@@ -8,7 +8,6 @@ use super::cause::{DISK, NETWORK, STATE_MACHINE, STUCK_LOOP, UNKNOWN};
 use super::evidence::{Evidence, Follower, Replica, label};
 use super::finding::{Finding, Node, Strength, Subject};
 use super::symptom::Symptom;
-use crate::vec_map::VecMap;
 use crate::verdict::Run;
 use crate::verdict::roster::id_of;
 use std::collections::{BTreeSet, HashMap};
@@ -17,6 +16,7 @@ use tachometer_catalogue::served::{PROMOTED_REPLICAS, unserved_groups};
 use tachometer_query::{Labels, QueryError};
 use tachometer_support::rows::EXAMPLES;
 use tachometer_support::sort;
+use tachometer_support::sorted_map::SortedMap;
 
 /// The conditions in which a replica may not respond, whatever its link to this leader does.
 const SILENCING: [&str; 7] =
@@ -27,11 +27,11 @@ const SLOWING: [&str; 4] = ["log_slow", "apply_slow", "log_stalled", "apply_stal
 /// The counts of a node's groups. One that is 0 may be missing.
 #[derive(Debug, Default)]
 pub(crate) struct Counts {
-    by_condition: VecMap<String, f64>,
+    by_condition: SortedMap<String, f64>,
     /// The groups that it serves, by member.
-    served: VecMap<String, f64>,
+    served: SortedMap<String, f64>,
     /// The groups that it leads, by silent follower.
-    awaiting: VecMap<String, f64>,
+    awaiting: SortedMap<String, f64>,
     /// Its groups that no visible leader serves.
     unserved: f64,
     shares: f64,
@@ -105,8 +105,8 @@ impl Evidence {
     }
 
     /// Returns the remainders of the known members of `group` that have not promoted it.
-    pub(super) fn stand_ins(&self, group: usize) -> VecMap<&str, &Replica> {
-        let mut stand_ins = VecMap::new();
+    pub(super) fn stand_ins(&self, group: usize) -> SortedMap<&str, &Replica> {
+        let mut stand_ins = SortedMap::new();
         for replica in self.members(group).filter(|replica| replica.promoted.is_some()) {
             for id in replica.members.iter().chain(replica.followers.keys()) {
                 if self.members(group).all(|member| member.id != *id)

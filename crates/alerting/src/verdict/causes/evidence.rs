@@ -1,7 +1,6 @@
 //! What the visible replicas and processes say about themselves and about each other.
 //! [`queries`](super::queries) fills it in. Durations are in seconds.
 
-use crate::vec_map::VecMap;
 use crate::verdict::Samples;
 use crate::verdict::pace::Pace;
 use crate::verdict::roster::relays::Relays;
@@ -9,6 +8,7 @@ use crate::verdict::roster::{Roster, id_of, values};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_query::Labels;
+use tachometer_support::sorted_map::SortedMap;
 use tachometer_support::thresholds::{Latencies, PEER_RATIO};
 
 /// A follower that has not responded for this many seconds is silent, and so is a loop.
@@ -77,7 +77,7 @@ pub(crate) struct Replica {
     /// A learner has no election timeout, so it follows a dead leader until there is another.
     pub is_learner: bool,
     /// The age of the oldest operation in progress, by kind.
-    pub stalled: VecMap<String, f64>,
+    pub stalled: SortedMap<String, f64>,
     /// For how long its loop has not run, although it should have.
     pub loop_stalled: f64,
     /// For how long its loop has not run, if it says.
@@ -101,7 +101,7 @@ pub(crate) struct Replica {
     /// The snapshots that it has failed to send in the last minute.
     pub failed_snapshots: f64,
     /// The followers by ID. Empty unless the replica is a leader.
-    pub followers: VecMap<String, Follower>,
+    pub followers: SortedMap<String, Follower>,
     /// Whether its round trips have been slow ever since it started.
     pub has_only_slow_links: bool,
     pub commits_per_second: f64,
@@ -115,7 +115,7 @@ pub(crate) struct Replica {
     /// The requests per second that pile up, if that is several times as many as it has lately served.
     pub surge: f64,
     /// The recent time of the slowest writes, by stage.
-    pub slow_stages: VecMap<String, f64>,
+    pub slow_stages: SortedMap<String, f64>,
 }
 
 /// The recent appends or applies of a replica.
@@ -168,7 +168,7 @@ pub(crate) struct Requests {
     pub median: f64,
     pub error_share: f64,
     /// The time per second of all successful requests, by stage.
-    pub stages: VecMap<String, f64>,
+    pub stages: SortedMap<String, f64>,
 }
 
 /// A leader's view of one follower.
@@ -252,7 +252,7 @@ pub(crate) struct Evidence {
     /// The processes of Raft nodes by their instance and cluster.
     pub processes: BTreeMap<(String, Vec<String>), Process>,
     /// A fleet's targets that cannot be scraped and have no known Raft ID.
-    pub unidentified: VecMap<String, ScrapeFailure>,
+    pub unidentified: SortedMap<String, ScrapeFailure>,
     pub roster: Arc<Roster>,
     pub relays: Relays,
     /// The index of each replica, by the values of [`Roster::replica_labels`]. The first replica of

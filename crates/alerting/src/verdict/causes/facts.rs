@@ -2,8 +2,8 @@
 
 use super::evidence::{Evidence, Operations, Process, Replica, Work, dominant};
 use super::finding::{Finding, Node, duration, percent};
-use crate::vec_map::VecMap;
 use crate::verdict::pace::Pace;
+use tachometer_support::sorted_map::SortedMap;
 
 /// The most replicas whose measurements are listed for one finding.
 const MAX_REPLICAS: usize = 7;
@@ -38,7 +38,7 @@ fn fact(value: f64, text: impl Fn(f64) -> String) -> Option<String> {
 }
 
 /// Returns the stage in which requests spend most of their time, if they are `slow`.
-fn main_stage(requests: &str, slow: f64, stages: &VecMap<String, f64>) -> Option<String> {
+fn main_stage(requests: &str, slow: f64, stages: &SortedMap<String, f64>) -> Option<String> {
     let stage = dominant(stages.iter()).filter(|_| slow > 0.0)?;
     let share = percent(stages[stage] / stages.values().sum::<f64>());
     Some(format!("{requests} spend {share} in {stage}"))

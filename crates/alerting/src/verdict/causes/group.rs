@@ -10,8 +10,8 @@ use super::fault::{Elections, GroupFault};
 use super::finding::Finding;
 use super::finding::Strength::{Recovered, Slow};
 use super::node::{of_process, of_replica};
-use crate::vec_map::VecMap;
 use tachometer_support::sort;
+use tachometer_support::sorted_map::SortedMap;
 use tachometer_support::thresholds::{LEADER_CHANGES, PAUSED_SHARE};
 
 /// The most changes of leader that one stop of a node explains.
@@ -20,13 +20,13 @@ const CHANGES_PER_STOP: f64 = 2.0;
 /// The findings about one group.
 pub(crate) struct GroupFindings<'a> {
     pub evidence: &'a Evidence,
-    pub replicas: VecMap<&'a str, &'a Replica>,
+    pub replicas: SortedMap<&'a str, &'a Replica>,
     /// The remainders of the members that have not promoted this group.
-    pub stand_ins: VecMap<&'a str, &'a Replica>,
+    pub stand_ins: SortedMap<&'a str, &'a Replica>,
     /// The leader that serves the group.
     pub serving: Option<&'a Replica>,
     /// The findings by the ID of the faulty node.
-    pub faulty: VecMap<&'a str, Finding>,
+    pub faulty: SortedMap<&'a str, Finding>,
     /// A problem that cannot be attributed to one node.
     pub unattributed: Option<Finding>,
     /// Whether that problem is the amount of work, which makes every stage of a request look slow.
@@ -36,10 +36,10 @@ pub(crate) struct GroupFindings<'a> {
 impl<'a> GroupFindings<'a> {
     pub fn new(evidence: &'a Evidence, group: usize) -> Self {
         let members = evidence.members(group);
-        let replicas: VecMap<_, _> =
+        let replicas: SortedMap<_, _> =
             members.clone().map(|replica| (&*replica.id, replica)).collect();
         let stand_ins = evidence.stand_ins(group);
-        let mut faulty: VecMap<&str, Finding> =
+        let mut faulty: SortedMap<&str, Finding> =
             (members.clone().chain(stand_ins.values().copied()))
                 .filter_map(|replica| Some((&*replica.id, of_replica(evidence, replica)?)))
                 .collect();

@@ -37,7 +37,6 @@ pub(crate) mod write;
 
 use super::reader::{Reader, Reading};
 use super::roster;
-use crate::vec_map::VecMap;
 use cause::{DISK, FaultCause, STATE_MACHINE, UNKNOWN};
 use chain::ChainFindings;
 use evidence::{Evidence, Process};
@@ -48,6 +47,7 @@ use std::collections::HashMap;
 use symptom::Symptom;
 use tachometer_catalogue::meaning::{Topic, topic};
 use tachometer_query::{Labels, QueryError, SharedLabel};
+use tachometer_support::sorted_map::SortedMap;
 
 /// The annotations that hold a diagnosis: its sentence, its cause, the Raft ID and the process.
 const TEXT: &str = "diagnosis";
@@ -266,7 +266,7 @@ impl Explanation {
 /// faults of its storage.
 fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding> {
     let mut groups = Vec::from_iter(evidence.groups.iter().map(|_| None));
-    let mut chains = VecMap::new();
+    let mut chains = SortedMap::new();
     let mut explained = Vec::new();
     for &alert in alerts {
         let process = LazyCell::new(|| process_for(evidence, alert));

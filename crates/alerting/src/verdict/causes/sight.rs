@@ -3,10 +3,10 @@
 use super::evidence::{Evidence, Replica, label};
 use super::finding::{duration, percent};
 use super::queries::{beyond, quantile_in, recent};
-use crate::vec_map::VecMap;
 use crate::verdict::Run;
 use tachometer_catalogue::hotstuff2::{Conduct, limits};
 use tachometer_query::{Labels, QueryError};
+use tachometer_support::sorted_map::SortedMap;
 
 /// The share of its storage beyond which a node is running out of it.
 const FULL_SHARE: f64 = 0.85;
@@ -28,11 +28,11 @@ pub(crate) struct Sight {
     pub spare_power: Option<f64>,
     /// The power that it has heard from in a view that has just failed.
     pub heard_power: Option<f64>,
-    pub powers: VecMap<String, f64>,
+    pub powers: SortedMap<String, f64>,
     /// The validators that miss their duties.
-    pub absent: VecMap<String, Conduct>,
+    pub absent: SortedMap<String, Conduct>,
     /// A kind of recent misbehaviour, by validator.
-    pub misbehaviors: VecMap<String, String>,
+    pub misbehaviors: SortedMap<String, String>,
     /// The kind of a safety violation since it started.
     pub violation: Option<String>,
     /// The typical round trip to its nearest peer, if even that is slow.

@@ -6,12 +6,12 @@
 use super::roles::{Roles, USUAL_NODE_LABELS};
 use super::{id_of, is_identity};
 use crate::label_role::is_plain_label;
-use crate::vec_map::VecMap;
 use crate::verdict::{Run, Samples};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use tachometer_query::{Labels, QueryError};
 use tachometer_support::labels::GROUP_LABELS;
 use tachometer_support::sort;
+use tachometer_support::sorted_map::SortedMap;
 
 /// The most missing members that are looked for. Each search reads all replicas.
 const MAX_SEARCHES: usize = 32;
@@ -75,7 +75,7 @@ impl<'a> Inference<'a> {
     /// Whether the memberships in the `place`s of a group share no ID, or `None` if no group has
     /// memberships in two.
     fn are_disjoint(roles: &Roles, place: &str, states: &Samples) -> Option<bool> {
-        let mut groups: HashMap<Key<'_>, VecMap<_, BTreeSet<_>>> = HashMap::new();
+        let mut groups: HashMap<Key<'_>, SortedMap<_, BTreeSet<_>>> = HashMap::new();
         for (mut labels, ids) in members(states).into_iter().filter(|(_, ids)| ids.len() > 1) {
             let place = labels.iter().copied().find(|(name, _)| *name == place);
             labels.retain(|(name, _)| !roles.is_node(name));
@@ -188,7 +188,7 @@ impl<'a> Inference<'a> {
             let ids = members.get(&replica_key(replica)).into_iter().flatten();
             ids.filter(move |id| lacks(replica, id)).map(move |id| (replica, *id))
         });
-        let mut found = VecMap::new();
+        let mut found = SortedMap::new();
         for (replica, id) in missing.take(MAX_SEARCHES) {
             let own_id = id_of(replica);
             for &other in self.replicas.iter().filter(|it| id_of(it) == id && lacks(it, own_id)) {

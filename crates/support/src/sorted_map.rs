@@ -1,18 +1,19 @@
 //! An ordered map that adds little code to a program.
 //!
-//! A `BTreeMap` compiles to about 15 KB for each type of entry, and the engine has dozens of them.
+//! A `BTreeMap` compiles to about 15 KB for each type of entry, and a program would have dozens of them.
 //! This map keeps its entries in short sorted blocks, which takes a fraction of that code. With
 //! hundreds of keys it is up to half slower, so large maps on hot paths remain B-trees.
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;
+use std::{iter, ops, slice, vec};
 
 /// The number of entries at which a block is split.
 const MAX_ENTRIES: usize = if cfg!(test) { 4 } else { 64 };
 
 /// A map whose methods behave like those of a `BTreeMap`.
 #[derive(Clone, Debug)]
-pub(crate) struct SortedMap<K, V> {
+pub struct SortedMap<K, V> {
     /// In ascending order of their keys. No block is empty.
     blocks: Vec<Vec<(K, V)>>,
     len: usize,
@@ -21,47 +22,55 @@ pub(crate) struct SortedMap<K, V> {
 /// The index of a block, and an index in that block.
 type Position = (usize, usize);
 
+type Iter<'a, K, V> =
+    iter::Map<iter::Flatten<slice::Iter<'a, Vec<(K, V)>>>, fn(&(K, V)) -> (&K, &V)>;
+
 impl<K, V> Default for SortedMap<K, V> {
     fn default() -> Self {
         SortedMap::new()
     }
 }
 
+#[expect(missing_docs, reason = "see `BTreeMap`")]
 impl<K, V> SortedMap<K, V> {
-    pub(crate) const fn new() -> Self {
+    pub const fn new() -> Self {
         SortedMap { blocks: Vec::new(), len: 0 }
     }
 
-    pub(crate) fn len(&self) -> usize {
+    pub fn len(&self) -> usize {
         self.len
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
+    pub fn iter(&self) -> Iter<'_, K, V> {
         self.blocks.iter().flatten().map(|(key, value)| (key, value))
     }
 
-    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&K, &mut V)> {
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = (&K, &mut V)> {
         self.blocks.iter_mut().flatten().map(|(key, value)| (&*key, value))
     }
 
-    pub(crate) fn keys(&self) -> impl Iterator<Item = &K> {
-        self.iter().map(|(key, _)| key)
+    pub fn keys(&self) -> impl Iterator<Item = &K> + Clone {
+        self.blocks.iter().flatten().map(|(key, _)| key)
     }
 
-    pub(crate) fn values(&self) -> impl Iterator<Item = &V> {
-        self.iter().map(|(_, value)| value)
+    pub fn values(&self) -> impl DoubleEndedIterator<Item = &V> + Clone {
+        self.blocks.iter().flatten().map(|(_, value)| value)
     }
 
-    pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut V> {
+    pub fn values_mut(&mut self) -> impl Iterator<Item = &mut V> {
         self.iter_mut().map(|(_, value)| value)
     }
 
+    pub fn into_values(self) -> impl Iterator<Item = V> {
+        self.into_iter().map(|(_, value)| value)
+    }
+
     /// The entries whose keys are at least `first`.
-    pub(crate) fn starting_at<'a, Q: Ord + ?Sized>(
+    pub fn starting_at<'a, Q: Ord + ?Sized>(
         &'a self,
         first: &Q,
     ) -> impl DoubleEndedIterator<Item = (&'a K, &'a V)> + use<'a, K, V, Q>
@@ -74,14 +83,14 @@ impl<K, V> SortedMap<K, V> {
         head.iter().chain(blocks.flatten()).map(|(key, value)| (key, value))
     }
 
-    pub(crate) fn contains_key<Q: Ord + ?Sized>(&self, key: &Q) -> bool
+    pub fn contains_key<Q: Ord + ?Sized>(&self, key: &Q) -> bool
     where
         K: Borrow<Q>,
     {
         self.search(key).is_ok()
     }
 
-    pub(crate) fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
+    pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
     {
@@ -89,7 +98,7 @@ impl<K, V> SortedMap<K, V> {
         Some(&self.blocks[block][index].1)
     }
 
-    pub(crate) fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
+    pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
     {
@@ -97,7 +106,7 @@ impl<K, V> SortedMap<K, V> {
         Some(&mut self.blocks[block][index].1)
     }
 
-    pub(crate) fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<V>
+    pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
     {
@@ -105,11 +114,11 @@ impl<K, V> SortedMap<K, V> {
         Some(self.remove_at(position).1)
     }
 
-    pub(crate) fn pop_first(&mut self) -> Option<(K, V)> {
+    pub fn pop_first(&mut self) -> Option<(K, V)> {
         if self.is_empty() { None } else { Some(self.remove_at((0, 0))) }
     }
 
-    pub(crate) fn retain(&mut self, mut keep: impl FnMut(&K, &mut V) -> bool) {
+    pub fn retain(&mut self, mut keep: impl FnMut(&K, &mut V) -> bool) {
         self.blocks.retain_mut(|entries| {
             entries.retain_mut(|(key, value)| {
                 let is_kept = keep(key, value);
@@ -168,8 +177,9 @@ impl<K, V> SortedMap<K, V> {
     }
 }
 
+#[expect(missing_docs, reason = "see `BTreeMap`")]
 impl<K: Ord, V> SortedMap<K, V> {
-    pub(crate) fn insert(&mut self, key: K, value: V) -> Option<V> {
+    pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         match self.search(&key) {
             Ok((block, index)) => Some(std::mem::replace(&mut self.blocks[block][index].1, value)),
             Err(position) => {
@@ -179,14 +189,14 @@ impl<K: Ord, V> SortedMap<K, V> {
         }
     }
 
-    pub(crate) fn get_or_insert_with(&mut self, key: K, create: impl FnOnce() -> V) -> &mut V {
+    pub fn get_or_insert_with(&mut self, key: K, create: impl FnOnce() -> V) -> &mut V {
         match self.search(&key) {
             Ok((block, index)) => &mut self.blocks[block][index].1,
             Err(position) => self.insert_at(position, key, create()),
         }
     }
 
-    pub(crate) fn get_or_default(&mut self, key: K) -> &mut V
+    pub fn get_or_default(&mut self, key: K) -> &mut V
     where
         V: Default,
     {
@@ -194,7 +204,53 @@ impl<K: Ord, V> SortedMap<K, V> {
     }
 }
 
-/// Like [`slice::binary_search_by`], which avoids branches and is therefore slower for strings.
+impl<K: PartialEq, V: PartialEq> PartialEq for SortedMap<K, V> {
+    fn eq(&self, other: &Self) -> bool {
+        self.iter().eq(other)
+    }
+}
+
+impl<K: Borrow<Q>, Q: Ord + ?Sized, V> ops::Index<&Q> for SortedMap<K, V> {
+    type Output = V;
+
+    fn index(&self, key: &Q) -> &V {
+        self.get(key).expect("the map has the key")
+    }
+}
+
+impl<K: Ord, V> Extend<(K, V)> for SortedMap<K, V> {
+    fn extend<I: IntoIterator<Item = (K, V)>>(&mut self, entries: I) {
+        for (key, value) in entries {
+            self.insert(key, value);
+        }
+    }
+}
+
+impl<K: Ord, V> FromIterator<(K, V)> for SortedMap<K, V> {
+    fn from_iter<I: IntoIterator<Item = (K, V)>>(entries: I) -> Self {
+        crate::sort::inserted(entries)
+    }
+}
+
+impl<K, V> IntoIterator for SortedMap<K, V> {
+    type Item = (K, V);
+    type IntoIter = iter::Flatten<vec::IntoIter<Vec<(K, V)>>>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.blocks.into_iter().flatten()
+    }
+}
+
+impl<'a, K, V> IntoIterator for &'a SortedMap<K, V> {
+    type Item = (&'a K, &'a V);
+    type IntoIter = Iter<'a, K, V>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.iter()
+    }
+}
+
+/// Like `binary_search_by`, which avoids branches and is therefore slower for strings.
 fn bisect<T>(items: &[T], compare: impl Fn(&T) -> Ordering) -> Result<usize, usize> {
     let (mut start, mut end) = (0, items.len());
     while start < end {
