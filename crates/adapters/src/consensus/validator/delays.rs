@@ -15,21 +15,41 @@ pub(super) enum Operation {
     Execution,
 }
 
-#[derive(Default)]
 pub(super) struct Delays {
     /// The shortest timeout since the last commit. Timeouts that grow in a halt must not excuse its cause.
     timeout: Duration,
     has_view_since_commit: bool,
     /// When the oldest unfinished [`Operation`] of each kind began.
     began_at: [Option<Duration>; 2],
+    /// The time after which one is overdue.
+    limits: [Duration; 2],
     held_up_until: Duration,
+}
+
+/// Returns the limit of each [`Operation`].
+fn limits_for(timeout: Duration) -> [Duration; 2] {
+    let seconds = [limits::write(timeout.as_secs_f64()), limits::execution(timeout.as_secs_f64())];
+    seconds.map(|limit| Duration::try_from_secs_f64(limit).unwrap_or(Duration::MAX))
+}
+
+impl Default for Delays {
+    fn default() -> Delays {
+        Delays {
+            timeout: Duration::ZERO,
+            has_view_since_commit: false,
+            began_at: [None; 2],
+            limits: limits_for(Duration::ZERO),
+            held_up_until: Duration::ZERO,
+        }
+    }
 }
 
 impl Delays {
     /// Returns the timeout from which the limits now follow.
     pub fn on_view(&mut self, timeout: Duration) -> Duration {
-        if !self.has_view_since_commit || timeout < self.timeout {
+        if timeout < self.timeout || (timeout > self.timeout && !self.has_view_since_commit) {
             self.timeout = timeout;
+            self.limits = limits_for(timeout);
         }
         self.has_view_since_commit = true;
         self.timeout
@@ -43,6 +63,7 @@ impl Delays {
         self.began_at[operation as usize].get_or_insert(now);
     }
 
+    #[inline]
     pub fn end(&mut self, operation: Operation, now: Duration) {
         if self.is_overdue(operation, now) {
             let views = self.timeout.saturating_mul(VIEWS_TO_JUDGE);
@@ -57,12 +78,9 @@ impl Delays {
             || self.is_overdue(Operation::Execution, now)
     }
 
+    #[inline]
     fn is_overdue(&self, operation: Operation, now: Duration) -> bool {
         let Some(began_at) = self.began_at[operation as usize] else { return false };
-        let limit = match operation {
-            Operation::Write => limits::write(self.timeout.as_secs_f64()),
-            Operation::Execution => limits::execution(self.timeout.as_secs_f64()),
-        };
-        now.saturating_sub(began_at).as_secs_f64() > limit
+        now.saturating_sub(began_at) > self.limits[operation as usize]
     }
 }

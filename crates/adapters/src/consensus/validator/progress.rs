@@ -51,6 +51,8 @@ impl Shared {
 
 pub(super) struct Progress {
     shared: Arc<Shared>,
+    /// A copy, which spares each hook a cache miss.
+    started: Stamp,
     /// `None` while the chain is idle.
     deadline: Option<Duration>,
     /// When the current view began, and how long it may take.
@@ -80,6 +82,7 @@ impl Progress {
         let _ = add_weak_collector(registry, &shared, Shared::collect);
         let (deadline, allowance) = (Some(STARTUP), STARTUP);
         Progress {
+            started: shared.started,
             shared,
             deadline,
             view_began_at: Duration::ZERO,
@@ -93,7 +96,7 @@ impl Progress {
 
     /// Returns the time since the node started.
     pub fn now(&self) -> Duration {
-        Duration::from_nanos(self.shared.started.elapsed_ns())
+        Duration::from_nanos(self.started.elapsed_ns())
     }
 
     /// A node that has no view yet only replays its log or catches up.
