@@ -75,6 +75,9 @@ struct Args {
     /// application that passes its `Raft` to other crates, and make none of the probe's optional calls.
     #[arg(long)]
     plain_raft: bool,
+    /// Stop the monitor and switch the probe off, to measure what they cost.
+    #[arg(long)]
+    unmonitored: bool,
 }
 
 fn parse_peer(text: &str) -> Result<(u64, SocketAddr), Box<dyn Error + Send + Sync>> {
@@ -109,6 +112,12 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let values = machine.clone();
 
     let probe = Probe::<Types>::register(Registry::global(), id)?;
+    let (probe, _metrics) = if args.unmonitored {
+        drop((probe, _metrics));
+        (Probe::off(), None)
+    } else {
+        (probe, Some(_metrics))
+    };
     let probe = if args.sampled_timing { probe.sampled_timing() } else { probe };
     let (network, log) = (probe.network(network), probe.log(log));
     let raft = Raft::new(id, config, network, log, probe.state_machine(machine)).await?;
