@@ -105,10 +105,13 @@ impl Node {
             Node::Selector(_) | Node::Aggregate(_) => Type::Vector,
             Node::Matrix(..) | Node::Subquery(_) => Type::Matrix,
             Node::Paren(inner) | Node::Negate(inner) => inner.value_type(),
-            Node::Binary(binary) => match (binary.lhs.value_type(), binary.rhs.value_type()) {
-                (Type::Scalar, Type::Scalar) => Type::Scalar,
-                _ => Type::Vector,
-            },
+            // Each evaluation of each operator asks this, so it must not visit the whole tree.
+            Node::Binary(binary) => {
+                let is_scalar = !binary.op.is_set()
+                    && binary.lhs.value_type() == Type::Scalar
+                    && binary.rhs.value_type() == Type::Scalar;
+                if is_scalar { Type::Scalar } else { Type::Vector }
+            }
             Node::Call(_, function, _) => function.returns(),
         }
     }
