@@ -45,21 +45,23 @@ fn a_crash_loop_is_not_a_network_problem_and_one_restart_fires_nothing() {
 
 #[test]
 fn an_election_storm_blames_no_node_and_pages_if_clients_suffer() {
-    for (served_ms, pages) in [(700, true), (1_000, false)] {
+    // Links that keep dropping out between the samples leave only lost requests.
+    for (served_ms, pages, lossy_links, expected) in [
+        (700, true, 0, "- - elections"),
+        (1_000, false, 0, "- - elections"),
+        (700, true, 2, "- - unknown"),
+    ] {
         let fleet = Fleet::new(3);
         for _ in 0..40 {
             fleet.run(1, [true; 2], |nodes| {
                 nodes[0].condition.serving_time.add(served_ms * MS);
                 nodes.iter().for_each(|node| node.raft.leader_changes.add(3));
-                (0..2).for_each(|follower| lose_requests(&fleet, follower));
+                (0..lossy_links).for_each(|follower| lose_requests(&fleet, follower));
             });
-            assert!(
-                fleet.diagnoses().iter().all(|it| it == "- - elections"),
-                "{}",
-                fleet.sentences()
-            );
+            assert!(fleet.diagnoses().iter().all(|it| it == expected), "{}", fleet.sentences());
         }
-        assert_eq!(fleet.diagnoses(), ["- - elections"]);
+        assert_eq!(fleet.diagnoses(), [expected]);
+        assert!(fleet.sentences().starts_with("The group keeps holding elections"));
         assert_eq!(fleet.health.report().ok, !pages);
     }
 }

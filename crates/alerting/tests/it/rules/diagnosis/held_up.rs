@@ -118,3 +118,38 @@ fn a_busy_machine_is_not_blamed_while_the_disks_of_the_followers_are_unseen() {
     });
     assert_eq!(fleet.diagnoses(), ["- - unknown"]);
 }
+
+#[test]
+fn pauses_that_follow_the_lead_are_no_election_storm() {
+    for (paused_share, is_storm) in [(0.08, false), (0.0, true)] {
+        let fleet = Fleet::new(3);
+        let paused = of_processes(&fleet, "process_paused_seconds_total");
+        fleet.run(60, [true; 2], |nodes| {
+            paused.iter().for_each(|time| time.add(paused_share));
+            nodes.iter().for_each(|node| node.raft.leader_changes.inc());
+        });
+        assert!(!fleet.diagnoses().is_empty());
+        assert_eq!(fleet.diagnoses().contains(&"- - elections".to_owned()), is_storm);
+    }
+}
+
+#[test]
+fn an_apply_that_ends_a_sample_after_a_pause_is_not_slow() {
+    for (paused_seconds, is_blamed) in [(8.0, false), (0.0, true)] {
+        let fleet = Fleet::new(3);
+        let paused = of_processes(&fleet, "process_paused_seconds_total");
+        let run = |seconds| {
+            fleet.run(seconds, [true; 2], |nodes| {
+                nodes[0].raft.apply_duration.record(MS);
+                write(&nodes[0], &[(WriteStage::Waiting, 700)]);
+            })
+        };
+        run(70);
+        paused[0].add(paused_seconds);
+        run(5);
+        fleet.nodes[0].raft.apply_duration.record(8_000 * MS);
+        run(12);
+        let expected = if is_blamed { "1 n1 state_machine" } else { "1 n1 paused" };
+        assert_eq!(fleet.diagnoses(), [expected], "{}", fleet.sentences());
+    }
+}

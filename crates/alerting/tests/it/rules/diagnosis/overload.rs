@@ -92,8 +92,8 @@ fn an_overload_explains_the_elections_and_the_lost_requests_that_it_causes() {
     for (appends, changes, successes, expected) in [
         (900, 1, 0, "- - overload"),
         (900, 0, 0, "- - overload"),
-        (20, 1, 0, "- - elections"),
-        (900, 1, 50, "- - elections"),
+        (20, 1, 0, "- - unknown"),
+        (900, 1, 50, "- - unknown"),
     ] {
         let fleet = Fleet::new(3);
         fleet.run(18, [true; 2], |nodes| {

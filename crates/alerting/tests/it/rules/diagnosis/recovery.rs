@@ -204,7 +204,8 @@ fn an_election_storm_after_a_restart_is_one_row() {
     for alert in ["RaftRpcErrors", "RaftReadsSlow"] {
         assert!(fleet.firing().iter().any(|name| name == alert), "{alert}");
     }
-    assert_eq!(fleet.diagnoses(), ["- - elections"]);
+    assert_eq!(fleet.diagnoses(), ["- - unknown"]);
+    assert!(fleet.sentences().starts_with("The group keeps holding elections"));
 }
 
 #[test]
