@@ -2,21 +2,24 @@
 
 use std::time::Duration;
 use tachometer::{Engine, Histogram, ManualClock, Registry};
+use tachometer_engine::standalone::{Handle, SeriesMap, Type};
 use tachometer_kernel::locks;
 use test_support::loopback::wait_until;
 use test_support::process::resident_bytes;
 use test_support::{manual_engine_with_clock, run_isolated};
 
+/// Returns the page faults of the calling thread so far.
+fn faults() -> i64 {
+    // SAFETY: `rusage` consists of integers, and the call writes only to it.
+    unsafe {
+        let mut usage: libc::rusage = std::mem::zeroed();
+        assert_eq!(libc::getrusage(libc::RUSAGE_THREAD, &mut usage), 0);
+        usage.ru_minflt
+    }
+}
+
 /// Records `values` values, of which 512 fill a page, and returns the thread's page faults.
 fn faults_of_burst(histogram: &Histogram, values: u64) -> i64 {
-    let faults = || {
-        // SAFETY: `rusage` consists of integers, and the call writes only to it.
-        unsafe {
-            let mut usage: libc::rusage = std::mem::zeroed();
-            assert_eq!(libc::getrusage(libc::RUSAGE_THREAD, &mut usage), 0);
-            usage.ru_minflt
-        }
-    };
     let before = faults();
     (0..values).for_each(|_| histogram.record(1_000));
     faults() - before
@@ -58,5 +61,28 @@ fn a_thread_keeps_its_memory_for_seconds_of_idleness_but_not_for_minutes() {
         let kept = resident_bytes();
         pause(60);
         assert!(resident_bytes() + (256 << 10) < kept, "the journal took 468 KiB");
+    });
+}
+
+#[test]
+fn standalone_gauges_and_counters_that_become_busy_find_their_pages() {
+    run_isolated(|| {
+        let [counters, gauges] = [Type::Counter, Type::Gauge].map(|value_type| {
+            let map = SeriesMap::new(value_type, ());
+            Vec::from_iter(
+                (0..30_000).map(|id| Handle::from(map.get_or_create(&[&id.to_string()]))),
+            )
+        });
+        let update = |index: usize| {
+            (0..500).for_each(|_| counters[index].add(1));
+            gauges[index].set(1);
+        };
+        // These bring in the code.
+        update(0);
+        update(counters.len() - 1);
+        let before = faults();
+        (0..counters.len()).step_by(256).for_each(update);
+        let faults = faults() - before;
+        assert!(faults <= 5, "{faults} faults in 117 pages");
     });
 }

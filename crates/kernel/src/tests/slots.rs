@@ -53,6 +53,27 @@ fn a_retired_slot_is_zero_when_a_complete_cut_has_freed_it() {
 }
 
 #[test]
+fn gauges_are_read_beside_a_float_histogram_and_in_its_freed_slots() {
+    in_new_process(|| {
+        let before = new_scalar();
+        let cells = locks::setup().allocate_float(29).unwrap();
+        let after = new_scalar();
+        set_gauge(before, 1.0);
+        set_gauge(after, 2.0);
+        retire(cells);
+        assert!(locks::reclaim(Duration::ZERO));
+        assert_eq!([before, after].map(gauge_value), [1.0, 2.0]);
+
+        assert_eq!(allocate(Class::Scalar, cells.len) as usize, cells.slot);
+        for slot in before + 1..after {
+            set_gauge(slot, 3.0);
+            cut();
+            assert_eq!(gauge_value(slot), 3.0, "slot {slot}");
+        }
+    });
+}
+
+#[test]
 fn single_scalars_are_not_scattered_among_buckets() {
     in_new_process(|| {
         let allocate = |len| locks::setup().try_allocate_counters(len, false).unwrap().slot;
