@@ -159,7 +159,7 @@ impl Breakdown {
         // The readings that are left have no share yet. Start one for each, unless a share with the
         // same labels was removed too recently.
         readings.retain(|labels, _| !removed_at.contains_key(labels));
-        while let Some((labels, reading)) = readings.pop_first() {
+        for (labels, reading) in readings {
             let exported = Amount::zero(definition);
             let share =
                 GroupShare { exported, selected_at: now, last: Some(reading), frozen_at: None };
