@@ -209,10 +209,11 @@ impl<'a> GroupFindings<'a> {
         }
         let loop_silence =
             replica.and_then(|replica| replica.loop_silence).filter(|it| *it > SILENCE);
+        // In a group that starts as a whole, no follower has been missing.
+        let was_down = replica.is_some_and(|replica| self.has_just_started(replica, leader))
+            && !self.has_just_started(leader, leader);
         let fault = match (self.link_problem(leader, id), loop_silence, running) {
-            _ if replica.is_some_and(|replica| self.has_just_started(replica, leader)) => {
-                NodeFault::WasDown
-            }
+            _ if was_down => NodeFault::WasDown,
             (None, ..) if follower.needs_snapshot => NodeFault::NeedsSnapshot {
                 lag: follower.lag,
                 failed_transfers: leader.failed_snapshots,

@@ -153,3 +153,16 @@ fn an_apply_that_ends_a_sample_after_a_pause_is_not_slow() {
         assert_eq!(fleet.diagnoses(), [expected], "{}", fleet.sentences());
     }
 }
+
+#[test]
+fn a_follower_that_started_with_its_leader_was_not_down() {
+    for (leader_uptime, expected) in [(5.0, "3 n3 unknown"), (500.0, "3 n3 down")] {
+        let fleet = Fleet::new(3);
+        fleet.run(15, [true, false], |_| {});
+        let starts = of_processes(&fleet, "process_start_time_seconds");
+        starts[0].set(fleet.unix_seconds() - leader_uptime);
+        starts[2].set(fleet.unix_seconds() - 5.0);
+        fleet.run(2, [true, false], |_| {});
+        assert_eq!(fleet.diagnoses(), [expected], "{}", fleet.sentences());
+    }
+}
