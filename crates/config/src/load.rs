@@ -196,15 +196,18 @@ fn parse(
     if let Some(url) = flags.and_then(|flags| flags.url.as_ref().or(flags.default_url.as_ref())) {
         add_backend(&mut document, url);
     }
-    to_schema(&document).map_err(to_config_error)?;
+    let mut schema = to_schema(&document).map_err(to_config_error)?;
     if let Some(directory) = directory {
         resolve_paths(directory, Schema::SHAPE, &mut document);
     }
     let overrides = apply_variables(&mut document, variables)?;
+    if directory.is_some() || !overrides.is_empty() {
+        schema = to_schema(&document).map_err(to_config_error)?;
+    }
     let listener = document.get("listener");
     let has_address = listener.is_some_and(|section| section.get_ref().get("address").is_some());
 
-    let (mut config, shared) = to_schema(&document).map_err(to_config_error)?.split();
+    let (mut config, shared) = schema.split();
     if let Some(flags) = flags {
         flags.clone().apply(&mut config.history);
     }

@@ -10,6 +10,7 @@ use super::schema::{Setting as _, Shape};
 use super::{ConfigError, Schema};
 use std::ffi::OsString;
 use tachometer_support::sort::{sort, sort_by};
+use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue};
 
 const PREFIX: &str = "TACHOMETER_";
@@ -157,19 +158,35 @@ fn apply_variable<'a>(
     Err(ConfigError::new(format!("the variable {name} (`{key}` in [{section}]): {error}")))
 }
 
+/// Returns the TOML value of `assignment`, or `None` if the variable can only be meant as text.
 fn parse_literal(assignment: &str) -> Option<DeValue<'_>> {
-    let table = DeTable::parse(assignment).ok()?;
-    let mut value = table.get_ref().get("value")?.get_ref().clone();
-    quote_dates(&mut value);
-    Some(value)
+    let table = DeTable::parse(assignment).ok()?.into_inner();
+    let mut value = table.get("value")?.clone();
+    let is_text = match value.get_ref() {
+        DeValue::Datetime(_) => true,
+        // TOML would drop the end of `'a'#b`, and further lines that look like keys.
+        DeValue::String(_) => assignment[value.span().end..].starts_with('#') || table.len() > 1,
+        // The error for a number that overflows would not say what the key expects.
+        DeValue::Integer(number) => i64::from_str_radix(number.as_str(), number.radix()).is_err(),
+        DeValue::Float(number) => {
+            number.as_str().parse().is_ok_and(f64::is_infinite) && !number.as_str().ends_with("inf")
+        }
+        _ => false,
+    };
+    if is_text {
+        return None;
+    }
+    quote_dates(&mut value, assignment);
+    Some(value.into_inner())
 }
 
-/// Replaces dates and times, which no key accepts, with strings.
-fn quote_dates(value: &mut DeValue<'_>) {
-    match value {
-        DeValue::Datetime(date) => *value = DeValue::String(date.to_string().into()),
-        DeValue::Array(items) => items.iter_mut().for_each(|item| quote_dates(item.get_mut())),
-        DeValue::Table(table) => table.iter_mut().for_each(|(_, item)| quote_dates(item.get_mut())),
+/// Replaces dates and times, which no key accepts, with their text in `source`.
+fn quote_dates<'a>(value: &mut Spanned<DeValue<'a>>, source: &'a str) {
+    let span = value.span();
+    match value.get_mut() {
+        date @ DeValue::Datetime(_) => *date = DeValue::String(source[span].into()),
+        DeValue::Array(items) => items.iter_mut().for_each(|item| quote_dates(item, source)),
+        DeValue::Table(table) => table.iter_mut().for_each(|(_, item)| quote_dates(item, source)),
         _ => {}
     }
 }

@@ -36,6 +36,8 @@ fn an_invalid_variable_is_named_in_the_error() {
         ("TACHOMETER_ENGINE_INTERVALL", "1s", "unknown field `intervall`"),
         ("TACHOMETER_ENGINE_INTERVAL", "5", "5 has no unit"),
         ("TACHOMETER_ENGINE_OWN_METRICS", "perhaps", "expected a boolean"),
+        ("TACHOMETER_PROCESS_MAX_SHARDS", "1e999", "\"1e999\", expected a whole number"),
+        ("TACHOMETER_PROCESS_MAX_SHARDS", "99999999999999999999", "9\", expected a whole number"),
         ("TACHOMETER_MOTOR_SPEED", "1", "unknown field `motor`"),
         ("TACHOMETER_SPEED", "1", "does not name a configuration key"),
     ];
@@ -151,7 +153,39 @@ fn a_variable_whose_name_is_only_the_prefix_is_ignored() {
 
 #[test]
 fn a_value_that_looks_like_a_date_is_a_string() {
-    let environment = [("TACHOMETER_ENGINE_LABELS", "{ built = 2027-01-02 }")];
-    let (config, _) = Config::parse_with("", environment).unwrap();
-    assert_eq!(config.engine.labels["built"], "2027-01-02");
+    for date in ["2027-01-02", "1979-05-27 07:32:00", "1979-05-27t07:32:00.500z"] {
+        let environment = [
+            ("TACHOMETER_ENGINE_LABELS", format!("{{ built = {date} }}")),
+            ("TACHOMETER_RULES_FILES", format!("[{date} , 'b']")),
+        ];
+        let (config, _) = Config::parse_with("", environment).unwrap();
+        assert_eq!(config.engine.labels["built"], date);
+        assert_eq!(config.rules.files[0].to_str(), Some(date));
+    }
+}
+
+#[test]
+fn text_arrives_unchanged() {
+    let dates = ["1979-05-27 07:32:00", "07:32", "07:32:00.10", " 2027-01-02", "2027-01-02 #3"];
+    let numbers = ["1.10", "+1", "007", "0x1F", "1_000", "1e999", "nan", "99999999999999999999"];
+    let others = ["true", "1 # one", "'a'#b", "'a'\nb = 1", "'a' or 'b'", "a\\n", " a "];
+    for text in [&dates[..], &numbers, &others].concat() {
+        let keys = ["ENGINE_LABELS_NOTE", "LISTENER_USERS_ANN", "RULES_FILES"];
+        let environment = keys.map(|key| (format!("TACHOMETER_{key}"), text));
+        let (config, _) = Config::parse_with("", environment).unwrap();
+        assert_eq!(config.engine.labels["note"], text);
+        assert_eq!(config.listener.users["ann"].reveal().unwrap(), text);
+        assert_eq!(config.rules.files[0].to_str(), Some(text));
+    }
+}
+
+#[test]
+fn only_a_quoted_string_is_read_as_toml_for_a_text() {
+    for (value, text) in
+        [("'a'", "a"), ("\"a\" # note", "a"), ("[1,  2]", "[1,  2]"), ("{a=1}", "{a=1}")]
+    {
+        let (config, _) =
+            Config::parse_with("", [("TACHOMETER_ENGINE_LABELS_NOTE", value)]).unwrap();
+        assert_eq!(config.engine.labels["note"], text);
+    }
 }
