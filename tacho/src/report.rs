@@ -19,7 +19,12 @@ use crate::text::{format_duration, format_integer, format_mebibytes};
 pub type RowSpec = (&'static str, &'static str, &'static [(&'static str, &'static str)]);
 
 /// Returns the non-empty distributions of a run, merged across replicas.
-pub(crate) fn distributions(
+pub fn distributions(snapshot: &Snapshot, rows: &[RowSpec]) -> Vec<Distribution> {
+    distributions_with(snapshot, rows, None)
+}
+
+/// Like [`distributions`], including the `promotions` that have ended.
+pub(crate) fn distributions_with(
     snapshot: &Snapshot,
     rows: &[RowSpec],
     promotions: Option<&Promotions>,
@@ -68,6 +73,16 @@ pub fn p99(earlier: &Snapshot, later: &Snapshot, histogram: &str) -> Option<Dura
 
 /// Summarizes the engine's self-monitoring metrics.
 pub fn facts(snapshot: &Snapshot, usage: EngineUsage) -> Vec<Fact> {
+    facts_with(snapshot, usage, None)
+}
+
+/// Like [`facts`], including the `promotions` that have ended.
+pub(crate) fn facts_with(
+    snapshot: &Snapshot,
+    usage: EngineUsage,
+    promotions: Option<&Promotions>,
+) -> Vec<Fact> {
+    let values = count_histogram_values(snapshot) + promotions.map_or(0, Promotions::ended_values);
     let counter = |name: &str| format_integer(snapshot.counter(name).unwrap_or(0));
     let gauge = |name: &str| snapshot.gauge(name).unwrap_or(0.0) as u64;
     let p99 = |name: &str| {
@@ -77,7 +92,7 @@ pub fn facts(snapshot: &Snapshot, usage: EngineUsage) -> Vec<Fact> {
     };
     // "Cut" and "generation" both stand for a snapshot here; see `Fact::label`.
     let mut facts = vec![
-        ("values in histograms", format_integer(count_histogram_values(snapshot))),
+        ("values in histograms", format_integer(values)),
         ("series", format_integer(snapshot.len() as u64)),
         ("cuts", counter("tachometer_generations_total")),
         ("incomplete cuts", counter("tachometer_incomplete_cuts_total")),
@@ -140,7 +155,7 @@ fn format_deliveries(sent: u64, dropped: u64, waiting: usize) -> String {
     text
 }
 
-/// Counts the values in all histograms of the run.
+/// Counts the values in all histograms of `snapshot`.
 fn count_histogram_values(snapshot: &Snapshot) -> u64 {
     let count = |value| match value {
         Value::Histogram(histogram) => histogram.count(),
