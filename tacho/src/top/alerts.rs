@@ -157,6 +157,7 @@ fn merge_alerts(
         node,
         other_alerts: members.len() - 1,
         groups,
+        may_affect_more: false,
         has_pending: members.iter().any(|alert| !alert.is_firing()),
         summary: annotation("summary"),
         description: annotation("description"),

@@ -75,6 +75,11 @@ impl Bundle {
         ["process", "process_starvation"].contains(&&*self.id)
     }
 
+    /// Returns whether this is the bundle of Raft groups that share their series.
+    pub fn is_about_shared_series(&self) -> bool {
+        self.id == "raft_group_counts"
+    }
+
     pub fn panels(&self) -> impl Iterator<Item = &PanelSpec> {
         self.sections.iter().flat_map(|section| &section.panels)
     }
@@ -98,7 +103,7 @@ pub(super) fn overview<'a>(bundles: impl Iterator<Item = &'a Bundle>) -> Vec<&'a
         suffixes.any(|suffix| ["_stage_seconds", "_stage_seconds_total"].contains(&suffix))
     };
     let mut headlines: Vec<_> = panels().filter(|panel| panel.headline).collect();
-    if bundles.iter().any(|bundle| bundle.id == "raft_group_counts") {
+    if bundles.iter().any(|bundle| bundle.is_about_shared_series()) {
         headlines.splice(..0, panels().find(|panel| panel.metric == "raft_groups"));
         headlines.sort_by_key(|panel| ONLY_OF_PROMOTED.contains(&&*panel.metric));
     }

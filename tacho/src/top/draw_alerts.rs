@@ -89,7 +89,8 @@ fn summary(alert: &Alert) -> Vec<Span<'_>> {
         spans.push(Span::from(format!("{subject} ")).bold());
     }
     if alert.groups > 1 {
-        spans.push(Span::from(format!("({} groups) ", format_integer(alert.groups as u64))));
+        let bound = if alert.may_affect_more { "at least " } else { "" };
+        spans.push(Span::from(format!("({bound}{} groups) ", format_integer(alert.groups as u64))));
     }
     spans.push(Span::from(alert.summary.as_str()));
     if let Some(age) = alert.age {

@@ -126,8 +126,9 @@ impl Poller {
             Ok(alerts) => (alerts, None),
             Err(error) => (Vec::new(), Some(error.to_string())),
         };
-        for node in alerts.iter_mut().filter_map(|alert| alert.node.as_mut()) {
-            *node = self.names.cause(node);
+        for alert in &mut alerts {
+            alert.node = alert.node.as_deref().map(|node| self.names.cause(node));
+            alert.may_affect_more = self.all_bundles().any(Bundle::is_about_shared_series);
         }
         let view = View {
             url: self.url().to_owned(),

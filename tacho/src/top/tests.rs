@@ -61,6 +61,7 @@ fn view() -> View {
             node: Some("replica 2".into()),
             other_alerts: 2,
             groups: 1,
+            may_affect_more: false,
             has_pending: false,
             state: "firing".into(),
             severity: "warning".into(),

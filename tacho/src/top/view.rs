@@ -168,6 +168,8 @@ pub struct Alert {
     pub other_alerts: usize,
     /// The number of consensus groups that are affected.
     pub groups: usize,
+    /// Whether groups share their series, so that `groups` counts only the promoted ones.
+    pub may_affect_more: bool,
     /// Whether any of these alerts is pending.
     pub has_pending: bool,
     pub state: String,

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! The most important cause comes first. `diagnosis` is `null` unless the cause is about a Raft
-//! cluster. `groups` is the number of affected consensus groups.
+//! cluster. `groups` is the number of consensus groups that the alerts name.
 //! `alerts` holds positions in the update's
 //! list of alerts, rule by rule, with each rule's worst alert first. An [`AlertFilter`] can omit
 //! alerts from that list, but the other fields always describe all alerts of the cause.
@@ -20,6 +20,7 @@ use tachometer_alerting::rules::status::{Diagnosis, RowAlert, rows};
 use tachometer_alerting::rules::{AlertState, Cause};
 use tachometer_query::Labels;
 use tachometer_query::calendar::{parse_rfc3339, rfc3339};
+use tachometer_support::rows::OTHER_GROUPS;
 use tachometer_support::sort::sort_by;
 
 /// A pending or firing alert.
@@ -69,7 +70,7 @@ pub(super) fn summarize<V: Value>(
             listed_indices.extend(indices.take(alert_filter.max_per_rule));
         }
         let positions = start..listed_indices.len();
-        let groups = cause.group_count(&labels);
+        let groups = count_named_groups(&cause, &labels);
         // The alerts of a cause are ordered with the firing and most severe ones first.
         let worst = &entries[cause.alerts[0]];
         let same_state =
@@ -88,6 +89,13 @@ pub(super) fn summarize<V: Value>(
     });
     let causes = to_json(list(causes))?;
     Ok(ActiveAlerts { causes, alerts: to_json(list(listed_indices.into_iter().map(alert_json)))? })
+}
+
+/// A remainder does not count, because its alerts may stem from groups that have since been promoted.
+fn count_named_groups(cause: &Cause, labels: &[&Labels]) -> usize {
+    let mut named = cause.clone();
+    named.alerts.retain(|index| labels[*index].get("group") != Some(OTHER_GROUPS));
+    named.group_count(labels)
 }
 
 fn diagnosis_json(diagnosis: Diagnosis<'_>) -> impl Value {
@@ -160,7 +168,9 @@ mod tests {
             let (since, value) = ("2023-11-14T22:13:20Z", format!("{group}e+00"));
             json!({ "labels": labels, "state": "firing", "activeAt": since, "value": value })
         };
-        let text = JsonTree::from_iter((0..40).map(alert)).to_string();
+        let mut remainder = alert(0);
+        remainder["labels"]["group"] = json!(OTHER_GROUPS);
+        let text = JsonTree::from_iter((0..40).map(alert).chain([remainder])).to_string();
         let alert_filter = AlertFilter { max_per_rule: 1, group: None };
         let Some(Ok(active)) = summarize_json(&text, alert_filter) else { panic!("a summary") };
         let parse = |text: &str| serde_json::from_str::<JsonTree>(text).unwrap();

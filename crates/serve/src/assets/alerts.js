@@ -65,10 +65,8 @@ function describe(element, cause) {
 }
 
 /** The badge with the number of a cause's groups. `hasRows` says that groups share their series, so that only a few have alerts. */
-function affected({ groups, alerts }, hasRows) {
-  // The server counts a remainder as one group, but it may stand for those that have since been promoted.
-  const count = hasRows && alerts.some(({ labels }) => labels.remainder) ? groups - 1 : groups;
-  return count > 1 ? make("span", { class: "badge affected" }, `${hasRows ? "at least " : ""}${counted(count, "group")}`) : null;
+function affected({ groups }, hasRows) {
+  return groups > 1 ? make("span", { class: "badge affected" }, `${hasRows ? "at least " : ""}${counted(groups, "group")}`) : null;
 }
 
 /** A cause: the node at fault, the groups that it affects, what is wrong, and what to check next. */
@@ -76,6 +74,7 @@ function row(cause, now, hasRows) {
   const { groups, state, diagnosis, alerts: [{ labels }] } = cause;
   const node = cause.node && causeName(cause.node);
   const severity = cause.severity ?? "";
+  const isInOneGroup = groups === 1 && !cause.alerts.some((alert) => alert.labels.remainder);
   const isResolved = state === "resolved";
   const since = seconds(cause.since);
   const [badge, tone] = isResolved ? [state, "good"] : isFiring(cause) ? [severity || state, usualSeverity(severity)] : [state, state];
@@ -85,7 +84,7 @@ function row(cause, now, hasRows) {
       node ? make("strong", { class: "node" }, node) : null,
       affected(cause, hasRows),
       diagnosis?.text ? null : make(node ? "span" : "strong", { class: "lead" }),
-      groups === 1 && labels.group ? make("span", { class: "quiet" }, `in ${labels.group}`) : null,
+      isInOneGroup && labels.group ? make("span", { class: "quiet" }, `in ${labels.group}`) : null,
       make("span", { class: "when", title: isResolved ? "" : `for ${lasting(now - since)}` },
         isResolved ? `resolved at ${clock(cause.resolvedAt)}` : `${state} since ${moment(since)}`)),
     diagnosis?.text ? make("p", { class: "lead diagnosis" }) : null,

@@ -66,6 +66,22 @@ fn a_row_leads_with_its_diagnosis_and_an_operation_has_its_note() {
 }
 
 #[test]
+fn with_shared_series_the_number_of_groups_is_a_lower_bound() {
+    let url = server(|request| {
+        let mut body = response(request);
+        if request.contains("/bundles") {
+            body["data"] =
+                json!([{ "id": "raft_group_counts", "title": "Groups", "sections": [] }]);
+        } else if request.contains("/live") {
+            body["data"]["causes"][0]["groups"] = json!(3);
+        }
+        (200, body.to_string())
+    });
+    let (_, text, err) = output(tacho("top --once").arg(url));
+    assert!(text.contains("node 3 (at least 3 groups)"), "{text}{err}");
+}
+
+#[test]
 fn a_listener_sends_a_single_update_on_request() {
     let file = "groups: [{name: g, rules: [{alert: Always, expr: vector(1)}]}]";
     let rules = RuleFile::parse("rules.yml", file).expect("rules");
