@@ -113,6 +113,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
     let probe = Probe::<Types>::register(Registry::global(), id)?;
     let (probe, _metrics) = if args.unmonitored {
+        _metrics.stop();
         drop((probe, _metrics));
         (Probe::off(), None)
     } else {
