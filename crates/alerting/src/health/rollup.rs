@@ -17,6 +17,7 @@ use std::time::Duration;
 use tachometer_engine::diagnostics::Degradation;
 use tachometer_support::limits::MAX_HEALTH_ISSUES;
 use tachometer_support::sort;
+use tachometer_support::sorted_map::SortedMap;
 
 /// Rules whose evaluation has taken longer are stuck, rather than behind.
 const LONGEST_EVALUATION: Duration = Duration::from_secs(60);
@@ -212,25 +213,25 @@ impl RollUp {
         engine: &EngineState,
         changed_at_ms: i64,
     ) -> PreparedReport {
-        let mut components = Vec::new();
+        let mut by_name = SortedMap::new();
         let from_rules = self.rule_summary.iter().flat_map(|summary| &summary.components);
         for component in from_rules {
-            *get_or_insert(&mut components, &component.name) = component.clone();
+            by_name.insert(&*component.name, component.clone());
         }
         for name in self.declared_components.iter() {
-            get_or_insert(&mut components, name);
+            get_or_insert(&mut by_name, name);
         }
 
         let mut readiness =
             self.rule_summary.as_ref().map(|summary| summary.worst_alert).unwrap_or_default();
         for check in &self.checks {
             readiness = readiness.max(check.report.state.unwrap_or_default());
-            let component = get_or_insert(&mut components, &check.component);
+            let component = get_or_insert(&mut by_name, &check.component);
             component.checks.push(check.report.clone());
             component.issues.extend(check.issue());
         }
 
-        let issues = &mut get_or_insert(&mut components, METRICS).issues;
+        let issues = &mut get_or_insert(&mut by_name, METRICS).issues;
         if let Some(what) = engine.stale_reason() {
             readiness = HealthState::Failing;
             issues.push(Issue::new(
@@ -261,6 +262,7 @@ impl RollUp {
             issues.push(Issue::new(&what, HealthState::Failing, counts.evaluated_at_ms));
         }
 
+        let mut components: Vec<_> = by_name.into_values().collect();
         let mut status = HealthState::Healthy;
         for component in &mut components {
             finalize(component);
@@ -320,15 +322,13 @@ impl RollUp {
 }
 
 /// Returns the component `name`. If it is missing, it is inserted with `no_data` set.
-fn get_or_insert<'a>(by_name: &'a mut Vec<ComponentReport>, name: &str) -> &'a mut ComponentReport {
+fn get_or_insert<'a, 'b>(
+    by_name: &'a mut SortedMap<&'b str, ComponentReport>,
+    name: &'b str,
+) -> &'a mut ComponentReport {
     let unknown_component =
         || ComponentReport { name: name.to_owned(), no_data: true, ..ComponentReport::default() };
-    let found = by_name.binary_search_by(|component| component.name.as_str().cmp(name));
-    let index = found.unwrap_or_else(|index| {
-        by_name.insert(index, unknown_component());
-        index
-    });
-    &mut by_name[index]
+    by_name.get_or_insert_with(name, unknown_component)
 }
 
 /// Updates a component's state, and sorts and truncates its issues. Call this once the component

@@ -148,7 +148,7 @@ impl Rules {
         let downtime_ms = now_ms.saturating_sub(state.saved_at_ms);
         let tolerance_ms = duration_to_ms(RULE_OUTAGE_TOLERANCE);
         let saved_count = state.alerts.len();
-        let mut alerts = Vec::new();
+        let mut by_origin = SortedMap::<Origin, BTreeMap<Labels, Alert>>::new();
         for saved in state.alerts.into_iter().filter(|_| downtime_ms <= tolerance_ms) {
             let mut alert = Alert {
                 labels: Labels::new(saved.labels),
@@ -162,14 +162,9 @@ impl Rules {
             };
             adjust_for_gap(&mut alert, downtime_ms);
             let SavedAlert { file, group, index, rule, expr, .. } = saved;
-            alerts.push((Origin { file, group, index, rule, expr }, alert));
+            let alerts = by_origin.get_or_default(Origin { file, group, index, rule, expr });
+            alerts.insert(alert.labels.clone(), alert);
             restored.alerts += 1;
-        }
-        // In this order, the map only grows at its end.
-        sort::sort_by(&mut alerts, |a, b| a.0.cmp(&b.0));
-        let mut by_origin = SortedMap::<Origin, BTreeMap<Labels, Alert>>::new();
-        for (origin, alert) in alerts {
-            by_origin.get_or_default(origin).insert(alert.labels.clone(), alert);
         }
         let restored_ms = Some(now_ms);
         let wait_until_ms = Some(now_ms.saturating_add(tolerance_ms));

@@ -14,22 +14,22 @@ impl Api {
         if form.all("match[]").next().is_none() {
             return Err(ApiError::bad_data("no match[] parameter provided"));
         }
-        let (items, limit) = find_all(request, form, Labels::bytes, |matchers| {
+        let items = find_all(request, form, Labels::bytes, |matchers| {
             let series = self.source.select(matchers, from_ms, to_ms)?;
             Ok(series.iter().map(|series| series.labels().clone()).collect())
         })?;
-        to_json(list(items.iter().take(limit)))
+        to_json(list(&items))
     }
 
     /// Lists the values of `label`, or all label names if `label` is `None`.
     pub(super) fn labels(&self, request: &Request, label: Option<&str>, form: &Form) -> JsonResult {
         let label = label.map(decode_label_name).transpose()?;
         let (from_ms, to_ms) = time_range(form)?;
-        let (items, limit) = find_all(request, form, String::len, |matchers| match &label {
+        let items = find_all(request, form, String::len, |matchers| match &label {
             None => self.source.label_names(matchers, from_ms, to_ms),
             Some(name) => self.source.label_values(name, matchers, from_ms, to_ms),
         })?;
-        to_json(list(items.into_iter().take(limit)))
+        to_json(list(items))
     }
 
     pub(super) fn metadata(&self, form: &Form) -> JsonResult {
@@ -47,14 +47,14 @@ impl Api {
 }
 
 /// Calls `find` for each `match[]` selector, or once without matchers if there is no selector.
-/// Returns the distinct items in order, and how many of them to list. `heap_bytes` returns
+/// Returns the distinct items in order, truncated to the `limit` parameter. `heap_bytes` returns
 /// the heap memory of an item.
 fn find_all<T: Ord>(
     request: &Request,
     form: &Form,
     heap_bytes: fn(&T) -> usize,
     find: impl Fn(&[Matcher]) -> Result<Vec<T>, QueryError>,
-) -> Result<(BTreeSet<T>, usize), ApiError> {
+) -> Result<Vec<T>, ApiError> {
     let mut selectors = selectors(form)?;
     if selectors.is_empty() {
         selectors.push(Vec::new());
@@ -79,7 +79,7 @@ fn find_all<T: Ord>(
     }
 
     warn_if_truncated(items.len(), limit);
-    Ok((items, limit))
+    Ok(items.into_iter().take(limit).collect())
 }
 
 /// Decodes a label name from a URL path, including Prometheus's `U__http_2e_status` escaping.

@@ -12,6 +12,7 @@ use tachometer_net::identity::hostname;
 use tachometer_query::calendar::rfc3339;
 use tachometer_query::{METRIC_NAME, Request, duration};
 use tachometer_support::limits::HTTP_QUERY_THREADS;
+use tachometer_support::sorted_map::SortedMap;
 
 /// The default length of each cardinality list.
 const DEFAULT_LIMIT: usize = 10;
@@ -82,15 +83,15 @@ impl Api {
         request.set_bytes_since(bytes_before, pairs.len() * SET_ENTRY_BYTES)?;
         let mut series_by_metric = Counts::new();
         let mut series_by_pair = Counts::new();
-        let mut values_by_label = Counts::new();
-        let mut bytes_by_label = Counts::new();
+        let mut values_by_label = SortedMap::<Cow<'_, str>, usize>::new();
+        let mut bytes_by_label = SortedMap::<Cow<'_, str>, usize>::new();
         for (&(name, value), &count) in &pairs {
             if name == METRIC_NAME {
                 series_by_metric.push((value.into(), count));
             }
             series_by_pair.push((format!("{name}={value}").into(), count));
-            add_count(&mut values_by_label, name, 1);
-            add_count(&mut bytes_by_label, name, value.len());
+            *values_by_label.get_or_default(name.into()) += 1;
+            *bytes_by_label.get_or_default(name.into()) += value.len();
         }
 
         let (series_count, pair_count) = (series.len(), pairs.len());
@@ -103,8 +104,8 @@ impl Api {
                 "maxTime": to_ms,
             },
             "seriesCountByMetricName": top(series_by_metric, limit),
-            "labelValueCountByLabelName": top(values_by_label, limit),
-            "memoryInBytesByLabelName": top(bytes_by_label, limit),
+            "labelValueCountByLabelName": top(values_by_label.into_iter().collect(), limit),
+            "memoryInBytesByLabelName": top(bytes_by_label.into_iter().collect(), limit),
             "seriesCountByLabelValuePair": top(series_by_pair, limit),
         })
     }
@@ -112,14 +113,6 @@ impl Api {
 
 /// Names, each with a count.
 type Counts<'a> = Vec<(Cow<'a, str>, usize)>;
-
-/// Adds `amount` to the count of `name`. The calls for one name must be consecutive.
-fn add_count<'a>(counts: &mut Counts<'a>, name: &'a str, amount: usize) {
-    match counts.last_mut() {
-        Some((last, count)) if last == name => *count += amount,
-        _ => counts.push((name.into(), amount)),
-    }
-}
 
 /// Lists the `limit` names with the highest counts.
 fn top(mut counts: Counts<'_>, limit: usize) -> impl Value {

@@ -8,6 +8,7 @@ use std::fmt;
 use std::sync::Arc;
 use tachometer_engine::Error;
 use tachometer_support::limits::{MAX_HTTP_ANSWER_BYTES, MAX_HTTP_ENDPOINTS};
+use tachometer_support::sorted_map::SortedMap;
 
 /// A request to a custom endpoint. See
 /// [`ListenerBuilder::endpoint`](crate::ListenerBuilder::endpoint). Requires the `http` feature.
@@ -106,9 +107,9 @@ const RESERVED_PATHS: [&str; 6] =
 
 type Handler = dyn Fn(&EndpointRequest<'_>) -> Result<EndpointAnswer, EndpointError> + Send + Sync;
 
-/// The handlers that the application has registered, each with its path.
+/// The handlers that the application has registered, keyed by path.
 #[derive(Clone, Default)]
-pub(crate) struct CustomEndpoints(Arc<Vec<(String, Arc<Handler>)>>);
+pub(crate) struct CustomEndpoints(Arc<SortedMap<String, Arc<Handler>>>);
 
 impl CustomEndpoints {
     pub(crate) fn add(&mut self, path: String, handler: Arc<Handler>) -> Result<(), Error> {
@@ -136,7 +137,7 @@ impl CustomEndpoints {
                 advice: "combine several endpoints into one that takes a parameter",
             });
         }
-        Arc::make_mut(&mut self.0).push((path, handler));
+        Arc::make_mut(&mut self.0).insert(path, handler);
         Ok(())
     }
 
@@ -145,21 +146,17 @@ impl CustomEndpoints {
     }
 
     pub(crate) fn contains(&self, path: &str) -> bool {
-        self.handler(path).is_some()
-    }
-
-    fn handler(&self, path: &str) -> Option<&Handler> {
-        self.0.iter().find(|(known, _)| known == path).map(|(_, handler)| &**handler)
+        self.0.contains_key(path)
     }
 
     #[cfg(feature = "axum")]
     pub(crate) fn paths(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().map(|(path, _)| path.as_str())
+        self.0.keys().map(String::as_str)
     }
 
     /// Runs the handler for `path`, and converts its result into a response.
     pub(super) fn handle(&self, path: &str, form: &Form) -> Result<Reply, ApiError> {
-        let handler = self.handler(path);
+        let handler = self.0.get(path);
         let handler = handler.ok_or_else(|| ApiError::new("not_found", "no such endpoint"))?;
         let response = handler(&EndpointRequest { path, form })
             .map_err(|error| ApiError::new(error.kind_and_message().0, error))?;

@@ -134,7 +134,7 @@ fn excuse_storage(replica: &mut Replica, timeout: f64) {
             operations.slow = 0.0;
         }
         if replica.stalled.get(name).is_some_and(|age| *age <= limit) {
-            replica.stalled.retain(|other, _| other != name);
+            replica.stalled.remove(name);
         }
     }
 }
