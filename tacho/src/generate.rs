@@ -18,7 +18,7 @@ use tachometer_alerting::rules::built_in::{
 };
 use tachometer_alerting::rules::portable::make_portable;
 
-use crate::{access, alerts, output};
+use crate::{access, alerts, output, unheard};
 
 #[derive(Clone, Debug, Subcommand)]
 pub enum GenerateCommand {
@@ -164,6 +164,7 @@ fn rule_files(
     if bundles.iter().any(|bundle| bundle.id() == RaftMetrics::declaration().id()) {
         files.push(roster_rules(Scraper::Prometheus, interval));
     }
+    files.extend(unheard::rules(&bundles, interval));
     fix_roles(&mut files, &args.label_roles.iter().cloned().collect());
     if let Some(latency) = args.expected_latency {
         expect_latency(&mut files, latency);

@@ -44,4 +44,5 @@ pub mod terminal;
 pub mod text;
 mod time;
 pub mod top;
+mod unheard;
 mod usage;

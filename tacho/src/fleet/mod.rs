@@ -331,10 +331,11 @@ fn bundle_rules(
     // second, whatever the scrape interval.
     let (internal, scraped): (Vec<_>, Vec<_>) = (bundles.into_iter().map(Bundle::where_present))
         .partition(|bundle| bundle.id() == FleetMetrics::declaration().id());
+    let unheard = if has_backend { crate::unheard::rules(&scraped, interval) } else { None };
     let mut scraped = generate::rules(&scraped)?;
     if has_backend {
         make_portable(&mut scraped);
     }
     let scraped = scraped.into_iter().map(|file| file.sampled_every(interval));
-    Ok(scraped.chain(generate::rules(&internal)?).collect())
+    Ok(scraped.chain(unheard).chain(generate::rules(&internal)?).collect())
 }

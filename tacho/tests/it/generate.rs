@@ -45,8 +45,8 @@ fn the_requested_files_are_written() {
     assert!(succeeded, "{log}");
     assert_eq!(
         files(&out.join("rules")).len(),
-        8,
-        "six HotStuff bundles, the canary and the event store, without its control plane: {log}"
+        9,
+        "six HotStuff bundles, unheard.yml, the canary and the event store, without its control plane: {log}"
     );
     let rules = fs::read_to_string(out.join("rules/event_store.yml")).expect("the file is written");
     assert!(rules.contains("\n  interval: 10s\n"), "{rules}");

@@ -17,6 +17,7 @@ use tachometer_alerting::severity;
 static BUILT_IN: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
     let mut files = generate::rules(&catalogue::declarations()).expect("the rules are valid");
     files.push(roster_rules(Scraper::Prometheus, Duration::ZERO));
+    files.extend(crate::unheard::rules(&catalogue::declarations(), Duration::ZERO));
     let rules = files.iter().flat_map(RuleFile::groups).flat_map(Group::rules);
     rules.map(|rule| rule.name().to_owned()).collect()
 });

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tachometer::rules::AlertState;
-use tachometer::{Backend, Engine, Listener, Registry};
+use tachometer::{Backend, Engine, Listener, Registry, catalogue};
 use tachometer_alerting::rules::status::{Survey, cluster_labels, survey};
 use test_support::promql::memory::MemorySeries;
 
@@ -34,6 +34,15 @@ struct Watch {
 
 impl Watch {
     fn new(interval: usize, clusters: Vec<(&'static str, MemorySource, i64)>) -> Watch {
+        Watch::of("raft_", interval, clusters)
+    }
+
+    /// Has the rules of the bundles with this `prefix`.
+    fn of(
+        prefix: &str,
+        interval: usize,
+        clusters: Vec<(&'static str, MemorySource, i64)>,
+    ) -> Watch {
         let arrived = Arc::new(Arrived::default());
         let query = Settings { time_limit: PATIENCE, ..Settings::default() };
         let engine = Engine::builder().registry(&Registry::new()).start().unwrap();
@@ -42,7 +51,11 @@ impl Watch {
         let backend = Backend::builder(format!("http://{}", server.local_addr()));
         let mirror = Arc::new(Mirror::new(backend.time_limit(PATIENCE).build().unwrap()));
         let settings = RuleSettings { query, ..RuleSettings::default() };
-        let rules = Rules::new(built_in("raft_", interval), settings);
+        let mut bundles = catalogue::declarations();
+        bundles.retain(|bundle| bundle.prefix() == prefix);
+        let mut files = built_in(prefix, interval);
+        files.extend(crate::unheard::rules(&bundles, Duration::from_secs(interval as u64)));
+        let rules = Rules::new(files, settings);
         let source = Mapped::new(mirror.clone());
         Watch { clusters, arrived, mirror, source, rules, _server: (server, engine) }
     }
@@ -185,4 +198,47 @@ fn a_copy_that_is_fetched_in_slices_has_each_sample_once() {
     let answer = query.instant(&*watch.mirror, watch.refresh(1_000), &watch.rules.settings().query);
     assert!(watch.mirror.has_copy());
     assert!(matches!(answer, Ok(Answer::Scalar { value: 201.0, .. })), "{answer:?}");
+}
+
+#[test]
+fn healthy_nodes_that_push_page_within_a_minute_of_dying_but_not_for_a_delay() {
+    let mut watch = Watch::new(5, vec![("dies", pushed(0, 60), 0), ("late", pushed(0, 420), 30)]);
+    for second in (0..=420).step_by(10) {
+        let expected: &[&str] = if second < 110 { &[] } else { &["dies"] };
+        assert_eq!(watch.paging(second), expected, "at {second} s");
+    }
+}
+
+/// Adds a counter of errors that rises by `rate`, and is pushed every 5 s until second `last`.
+fn with_errors(source: MemorySource, name: &str, rate: i64, last: i64) -> MemorySource {
+    let samples = (0..=last).step_by(5).map(|at| (START_MS + at * 1_000, (rate * at) as f64));
+    let labels = [("__name__", name), ("instance", "n1"), ("canary", "a"), ("result", "error")];
+    source.with(&labels, &Vec::from_iter(samples))
+}
+
+#[test]
+fn a_failing_route_keeps_a_page_however_its_samples_arrive() {
+    let route =
+        |rate, last| with_errors(MemorySource::default(), "http_route_outcomes_total", rate, last);
+    let clusters = vec![
+        ("dies", route(9, 90), 0),
+        ("idle", route(0, 480), 5),
+        ("late", route(9, 480), 25),
+        // Its window has two samples only for a part of each interval.
+        ("marginal", route(9, 480), 13),
+    ];
+    let mut watch = Watch::of("http_", 5, clusters);
+    for second in (0..=210).step_by(7) {
+        let paging = watch.paging(second);
+        assert!(second < 75 || paging == ["dies", "late", "marginal"], "{second} s: {paging:?}");
+    }
+}
+
+#[test]
+fn a_late_canary_leaves_a_doubt() {
+    for (last, expected) in [(300, false), (275, true)] {
+        let source = with_errors(pushed(0, 300), "canary_requests_total", 0, last);
+        let found = Watch::new(5, vec![("a", source, 0)]).survey(300);
+        assert_eq!(found.doubts.concat().contains("samples of a canary"), expected, "{found:?}");
+    }
 }

@@ -114,7 +114,8 @@ fn a_lost_cluster_pages_until_it_returns() {
         .series("raft_commit_index{job='raft',instance='n1'}", "7x19")
         .fires("5m30s", CRITICAL, &["{job='raft'}"]);
     let pushed = Case::default().series("raft_commit_index{instance='n1'}", "7x19");
-    let pushed = pushed.fires("11m", CRITICAL, &["{}"]);
+    let pushed = pushed.fires("6m45s", CRITICAL, &["{bundle='raft'}"]);
+    let pushed = pushed.fires("11m", CRITICAL, &["{}", "{bundle='raft'}"]);
     check("", "", "15s", [lost(Down(80)), lost(Gone(80)), federated, pushed]);
 }
 
@@ -246,4 +247,35 @@ fn one_dead_validator_of_several_pages_for_as_long_as_it_is_a_target() {
     let (alert, dead) = ("alertname='HotStuffOwnValidatorFailing'", ["{job='bft',instance='b'}"]);
     let case = case.never_fires("5m", alert).fires("6m", alert, &dead).fires("19m", alert, &dead);
     check("--bundle hotstuff --bundle raft", "", "15s", [case.fires("21m", alert, &[])]);
+}
+
+#[test]
+#[ignore = "needs promtool"]
+fn a_service_that_falls_silent_pages_and_an_idle_or_stopped_one_does_not() {
+    let mut cases = Vec::new();
+    for (bundle, metric) in [
+        ("http", "http_route_outcomes_total"),
+        ("canary", "canary_requests_total"),
+        ("event_store", "allsource_http_requests_total"),
+        ("event_store_control_plane", "allsource_control_plane_http_requests_total"),
+    ] {
+        let node = |site, name| format!("{metric}{{canary='a',site='{site}',instance='{name}'}}");
+        let page = format!("{{bundle='{bundle}',site='dies'}}");
+        let warning = format!("{{bundle='{bundle}',site='shrinks',instance='b'}}");
+        let case = Case::default()
+            .series(&node("dies", "a"), "7x19 _x80 7x20")
+            .series(&node("idle", "a"), "7x120")
+            .series(&node("restarts", "a"), "7x19 _x3 0x100")
+            .series(&node("stops", "a"), "7x19 stale")
+            .series(&node("brief", "a"), "_ 7 stale")
+            .series(&node("shrinks", "a"), "7x120")
+            .series(&node("shrinks", "b"), "7x19")
+            .fires("6m45s", CRITICAL, &[&page])
+            .fires("6m45s", "site='shrinks'", &[&warning])
+            .fires("24m", CRITICAL, &[&page])
+            .fires("27m", CRITICAL, &[])
+            .never_fires("30m", "site=~'idle|restarts|stops|brief'");
+        cases.push(case);
+    }
+    check("--label-role site=cluster", "unheard", "15s", cases);
 }

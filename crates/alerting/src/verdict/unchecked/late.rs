@@ -26,3 +26,15 @@ pub(crate) fn sentence(ages: &Samples, pace: Pace) -> Option<String> {
          checked. Check that the nodes run, their clocks, and the delay of scrapes and remote writes."
     ))
 }
+
+/// Says so if the samples of a canary are late at this `pace`, because it would then seem to be served.
+pub(crate) fn of_canaries(pace: Pace, run: Run<'_>) -> Result<Option<String>, QueryError> {
+    let limit = LATE_INTERVALS * pace.interval.max(SHORTEST_INTERVAL);
+    let age = r#"time() - timestamp(canary_requests_total{canary!=""})"#;
+    if run(&format!("max({age}) >= {limit}"))?.is_empty() {
+        return Ok(None);
+    }
+    Ok(Some(format!(
+        "The newest samples of a canary are at least {limit} s old, so its requests are not checked."
+    )))
+}
