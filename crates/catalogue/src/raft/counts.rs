@@ -3,6 +3,10 @@
 //! A replica can have its series while its leader has none. But each leader counts the groups that it serves
 //! for each member, so the difference from that member's own count is the number of its unserved groups. A
 //! node that is not visible can only raise it. Each rule begins with a count, and is skipped without one.
+//!
+//! A group whose voters are all gone is in no count, and totals also change as groups are created and removed.
+//! But the voter that was seen last has listed the others, and none of them has been seen since. That is not so
+//! for nodes that are replaced in turn, that hand their groups over, or that share no group.
 
 use crate::served::node_labels;
 use tachometer_engine::declare::{Bundle, Series};
@@ -20,15 +24,19 @@ pub(super) const SERVED: &str = "raft:group_served:info";
 pub(super) const PARTIAL: &str = "raft:group_partly_promoted:info";
 /// The share of the last minute in which such a group was served, if it is low and its leader is the same.
 pub(super) const INTERRUPTED: &str = "raft:group_rarely_served:ratio1m";
-/// For each cluster: its groups, those of each member, and the voters of each member's smallest.
-const TOTAL: &str = "raft:groups_shares:sum";
-const OF_MEMBER: &str = "raft:groups_expected:max";
-const FEWEST_VOTERS: &str = "raft:groups_fewest_voters:min";
-/// The number of members that are gone, if they could have had all voters of a group.
-const GONE: &str = "raft:groups_members_gone:count";
+/// When each `member` was last seen to share a group with each `peer`, itself included.
+const LISTED: &str = "raft:groups_peer_listed:timestamp_seconds";
+/// When each member was last seen with a group.
+const SEEN: &str = "raft:groups_member_seen:timestamp_seconds";
+/// The voters of the smallest group in each member's last sample, or 0 if it voted in none.
+const FEWEST_VOTERS: &str = "raft:groups_fewest_voters:last";
+/// For each member that is gone, the peers in its last sample that have not been seen since.
+const GONE: &str = "raft:groups_peers_gone:count";
 
-/// For how long the groups of a node are missed. They may have been removed together with it.
-const MEMORY: &str = "1h";
+/// For how long a node is missed, because its groups may have been given up together with it.
+const MEMORY_SECONDS: u32 = 24 * 3_600;
+/// The rules remember the nodes across a restart of this length.
+const LONGEST_RESTART: &str = "1h";
 
 /// Stands among the bundles `beside` which another is declared, so that a prefix also renames these rules.
 pub(super) struct CountRules;
@@ -66,14 +74,21 @@ impl RecordsCounts for Series {
             "max without ({nodes}) ({PROMOTED} * rate(raft_serving_seconds_total[1m]) < 0.5 and raft_isr_size offset 1m > 0 \
              and changes(raft_current_term[1m]) == 0 and max_over_time(raft_serving[20s]) == 1)"
         );
-        let fewest_voters = format!(
-            "min without ({nodes}) (0 * raft_groups_expected + ignoring (member) group_left () raft_groups_fewest_voters > 0)"
+        // With `topk`, a node that has several IDs cannot fail the rule for all others.
+        let listed = format!(
+            "group without ({nodes}) ({} * ignoring (member, peer) group_left (member) \
+             topk without (member) (1, raft_groups_expected > 0)) * time() \
+             or last_over_time({LISTED}[{LONGEST_RESTART}]) > time() - {MEMORY_SECONDS}",
+            as_peer("raft_groups_served")
         );
-        // A node that has handed its groups over before it left is not missed.
-        let missed = format!("(last_over_time({OF_MEMBER}[{MEMORY}]) > 0 unless {OF_MEMBER})");
+        let fewest_voters = format!(
+            "max without ({nodes}) (0 * (raft_groups_expected > 0) + ignoring (member) group_left () raft_groups_fewest_voters > 0 \
+             or 0 * raft_groups_expected) or last_over_time({FEWEST_VOTERS}[{LONGEST_RESTART}]) and {SEEN}"
+        );
         let gone = format!(
-            "count without (member) {missed} \
-             >= min without (member) (last_over_time({FEWEST_VOTERS}[{MEMORY}]) and {missed})"
+            "count without (peer) (({SEEN} unless ignoring ({nodes}) raft_groups_expected) == ignoring (peer) group_right () {LISTED} \
+             unless {LISTED} < ignoring (member) group_left () {})",
+            as_peer(SEEN)
         );
         self.step(UNSERVED, unserved_groups(&nodes))
             .step(UNMISSED, unmissed)
@@ -81,11 +96,15 @@ impl RecordsCounts for Series {
             .step(SERVED, served)
             .step(PARTIAL, partial)
             .step(INTERRUPTED, interrupted)
-            .step(TOTAL, format!("sum without ({nodes}) (raft_groups_shares)"))
-            .step(OF_MEMBER, format!("max without ({nodes}) (raft_groups_expected)"))
+            .step(LISTED, listed)
+            .step(SEEN, format!("max without (peer) ({LISTED})"))
             .step(FEWEST_VOTERS, fewest_voters)
             .step(GONE, gone)
     }
+}
+
+fn as_peer(members: &str) -> String {
+    format!("label_replace({members}, \"peer\", \"$1\", \"member\", \"(.*)\")")
 }
 
 /// Returns the declarations of the bundles of a Raft group that has series of its own.
@@ -119,12 +138,12 @@ pub(super) fn unserved_beyond_examples() -> String {
     )
 }
 
-/// Returns the condition of `RaftGroupsDown`. Without the nodes that are [`GONE`], the same difference would
-/// come from removed groups, or from leaders that move between two scrapes.
+/// Returns the condition of `RaftGroupsDown`. A node that sees only itself cannot tell that its peers are gone,
+/// and `RaftClusterDown` pages if no node is left.
 pub(super) fn down_with_nodes() -> String {
     format!(
-        "round((max_over_time({TOTAL}[{MEMORY}]) and {GONE}) \
-         - sum without (condition, {}) (raft_groups{{condition=\"leading\"}})) > 0",
+        "max without (member) ({GONE} >= ({FEWEST_VOTERS} > 0)) and count without (member) ({SEEN}) > 1 \
+         and ignoring ({}) raft_groups_shares",
         node_labels()
     )
 }

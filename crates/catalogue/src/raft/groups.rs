@@ -38,10 +38,11 @@ bundle! {
                    .hold(Duration::from_secs(10))
                    .severity(Severity::Critical)
                    .component("consensus")
-                   .summary("Raft groups are down with their nodes")
-                   .description("{{ $value }} groups have no leader, and so many nodes are gone that some may have no replica \
-                                 left. This alert ends after an hour, even if they are still down.")
-                   .action("Check that the nodes are running, and that they can be scraped."));
+                   .summary("Raft groups may be down with their nodes")
+                   .description("So many nodes with common groups are gone ({{ $value }}) that a group may have no voter \
+                                 left. This alert ends after a day, even if they are still gone.")
+                   .action("Check that the nodes are running, and that they can be scraped. If they will not return, \
+                            restore any group that only they had, and silence this alert."));
         /// The fewest voters that any of those groups has; NaN if there is none.
         pub fewest_voters: Gauge = "groups_fewest_voters"
             => asks("How many dead nodes can take all replicas of a group?"), titled("Voters of the smallest group"), combined(Min);

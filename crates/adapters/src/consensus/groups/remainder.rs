@@ -41,7 +41,9 @@ pub(super) struct Remainder {
 #[derive(Default)]
 struct NodeGauges {
     of_member: Option<[Gauge; 2]>,
-    of_own: Option<[Gauge; 4]>,
+    of_own: Option<[Gauge; 3]>,
+    /// This one stays, so that the rules can tell a node that has given up its groups from one that is gone.
+    expected: Option<[Gauge; 1]>,
     awaiting: Option<[Gauge; 1]>,
 }
 
@@ -102,9 +104,10 @@ impl Remainder {
         self.of_node.raft.commit_index.set(census.commit_indexes);
 
         let mut nodes = self.nodes.lock();
-        nodes.resize_with(census.nodes.len(), NodeGauges::default);
-        for ((gauges, counts), name) in nodes.iter_mut().zip(&census.nodes).zip(names) {
-            self.publish_node(gauges, counts, [name]);
+        nodes.resize_with(names.len(), NodeGauges::default);
+        for (number, (gauges, name)) in nodes.iter_mut().zip(names).enumerate() {
+            let counts = census.nodes.get(number).copied().unwrap_or_default();
+            self.publish_node(gauges, &counts, [name]);
         }
     }
 
@@ -116,15 +119,14 @@ impl Remainder {
         set(&mut gauges.of_member, counts.own + counts.listed > 0, values, || {
             [&raft.node_state, &metrics.served].map(|family| family.member(name))
         });
-        let values = [1, counts.led, counts.followed, counts.expected].map(f64::from);
+        let values = [1, counts.led, counts.followed].map(f64::from);
         set(&mut gauges.of_own, counts.own > 0, values, || {
-            [
-                &condition.node_info,
-                &raft.leader_partitions,
-                &raft.follower_partitions,
-                &metrics.expected,
-            ]
-            .map(|family| family.member(name))
+            [&condition.node_info, &raft.leader_partitions, &raft.follower_partitions]
+                .map(|family| family.member(name))
+        });
+        let is_own = counts.own > 0 || gauges.expected.is_some();
+        set(&mut gauges.expected, is_own, [counts.expected.into()], || {
+            [metrics.expected.member(name)]
         });
         set(&mut gauges.awaiting, counts.listed > 0, [counts.awaiting.into()], || {
             [metrics.awaiting.member(name)]

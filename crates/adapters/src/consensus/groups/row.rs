@@ -71,6 +71,8 @@ pub(super) struct Row {
     progress: Option<u64>,
     known: Known,
     peers: Vec<PeerRow>,
+    /// The other members. A follower of openraft has a link only to its leader.
+    unlinked: Vec<NodeNumber>,
     suffering: Option<Box<Suffering>>,
     /// The number of recent changes of the leader, and the time of the last.
     changes: (u32, Instant),
@@ -100,6 +102,7 @@ impl Row {
             progress: None,
             known: Known::default(),
             peers: Vec::new(),
+            unlinked: Vec::new(),
             suffering: None,
             unserved_since: Instant::NEVER,
             changes: (0, Instant::ZERO),
@@ -248,6 +251,7 @@ impl Row {
         }
 
         self.peers.clear();
+        self.unlinked.clear();
         self.peers.reserve_exact(members.len().saturating_sub(1));
         for member in &members {
             let node = nodes.number(&member.name);
@@ -262,6 +266,8 @@ impl Row {
                     traffic: 0,
                     behind_since: peer.behind_since().map_or(Instant::NEVER, Instant::of),
                 });
+            } else if member.membership().is_listed() {
+                self.unlinked.push(node);
             }
         }
 
@@ -376,6 +382,9 @@ impl Row {
             counts.listed += 1;
             counts.served += served;
             counts.awaiting += u32::from(peer.is_silent);
+        }
+        for node in &self.unlinked {
+            census.node(*node).listed += 1;
         }
     }
 

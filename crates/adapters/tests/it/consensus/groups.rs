@@ -219,6 +219,17 @@ fn a_node_has_stopped_once_all_of_its_groups_have() {
 }
 
 #[test]
+fn a_node_that_has_given_up_its_groups_keeps_saying_so() {
+    Host::with(1, |host| {
+        host.engine.refresh();
+        host.leaders.clear();
+        host.run(5, |_, _| {});
+        let expected = host.engine.refresh().gauge_with("raft_groups_expected", &[("member", "1")]);
+        assert_eq!(expected.unwrap(), 0.0);
+    });
+}
+
+#[test]
 fn a_promoted_group_has_the_series_of_a_probe_by_itself() {
     Host::with(1, |host| {
         host.leaders.push(Leader::start(&host.registry.scope([("group", "alone")]).unwrap()));

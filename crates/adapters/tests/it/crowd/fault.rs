@@ -35,6 +35,8 @@ pub struct Faults {
     pub group_since: u64,
     /// Whether a leader stays in office without a quorum.
     pub keeps_stale_leaders: bool,
+    /// A bit for the ID of each node that an event has killed.
+    pub killed: u32,
 }
 
 impl Faults {
@@ -46,7 +48,7 @@ impl Faults {
         match self.node {
             Some(NodeFault::Dead) => id == 1,
             Some(NodeFault::ThreeDead) => id <= 3,
-            _ => false,
+            _ => self.killed >> id & 1 == 1,
         }
     }
 

@@ -108,6 +108,20 @@ impl Group {
         }
     }
 
+    /// Moves the replica `from`, if there is one, to the node `to` with its log and its role.
+    pub fn relocate(&mut self, from: u64, to: u64, scope: &Registry) {
+        self.hide(from);
+        let Some(replica) = self.replicas.iter_mut().find(|it| it.id == from) else { return };
+        let probe = Probe::register(scope).unwrap().always_ticks();
+        (replica.id, replica.node, replica.requests) = (to, probe.start(to), probe.requests());
+        replica.probe = probe;
+        replica.node.set_role(replica.term, replica.role);
+        let members = Vec::from_iter(self.replicas.iter().map(|it| it.id));
+        for replica in &mut self.replicas {
+            replica.node.set_members(&[&members], &[]);
+        }
+    }
+
     /// Returns the positions of the replicas whose loops run.
     fn running(&self, faults: &Faults) -> Vec<usize> {
         (0..3).filter(|at| !faults.is_dead(self.replicas[*at].id)).collect()

@@ -6,6 +6,7 @@
 mod counts;
 mod fault;
 mod group;
+mod loss;
 mod run;
 
 use fault::GroupFault::{self, Failing, Late, Leaderless, Stuck};
@@ -146,11 +147,11 @@ fn a_fault_of_one_group_does_not_get_the_extent_of_another_on_its_node() {
 }
 
 #[test]
-fn groups_are_counted_although_all_of_their_replicas_are_dead() {
+fn dead_nodes_and_the_unserved_groups_of_the_others_are_counted() {
     run_isolated(|| {
         let (told, _) = run(&Plan { end: 40, ..Plan::new(0, Some(ThreeDead), None) }, true);
         // Of the ten placements, one has no node left, and three have only node 4 or only node 5.
-        assert!(told.firing["RaftGroupsDown"].starts_with("21 groups"), "{told:?}");
+        assert!(told.firing["RaftGroupsDown"].contains("gone (3)"), "{told:?}");
         assert!(told.firing["RaftGroupsUnserved"].contains("serve 9 of"), "{told:?}");
     });
 }
@@ -164,7 +165,9 @@ fn promotions_leave_no_trace_in_the_verdict() {
             let (told, survey) = run(&plan, true);
             assert!(told.pages.is_empty() && told.firing.is_empty(), "{told:?}");
             assert!(survey.faults.is_empty() && survey.doubts.is_empty(), "{survey:?}");
-            assert_eq!((survey.replicas, survey.groups, survey.unchecked), (90, 30, vec![]));
+            assert_eq!((survey.replicas, survey.groups), (90, 30));
+            let [gap] = &survey.unchecked[..] else { panic!("{survey:?}") };
+            assert!(gap.contains("a split brain and lost commits"), "{gap}");
         }
     });
 }

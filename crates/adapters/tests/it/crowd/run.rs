@@ -1,4 +1,4 @@
-//! Runs five nodes under the shipped rules, and notes what an operator would be told.
+//! Runs a few nodes under the shipped rules, and notes what an operator would be told.
 
 use super::fault::{Faults, GroupFault, NodeFault};
 use super::group::Group;
@@ -19,8 +19,20 @@ const TICKS_PER_SECOND: u64 = 2;
 const NODE_FAULT: u64 = 20;
 const GROUP_FAULT: u64 = 25;
 
+#[derive(Clone, Copy, Debug)]
+pub enum Event {
+    Kill(u64),
+    /// A new group with these members.
+    Create([u64; 3]),
+    /// All replicas of the first node go to the second.
+    Move(u64, u64),
+}
+
 #[derive(Debug)]
 pub struct Plan {
+    pub nodes: u64,
+    /// Each with its second.
+    pub events: Vec<(u64, Event)>,
     pub faults: Faults,
     /// The second at which the node's fault ends, and the last one of the run.
     pub repair: u64,
@@ -47,8 +59,9 @@ impl Plan {
             victim: random.below(groups.len() as u64) as usize,
             group_since: GROUP_FAULT * TICKS_PER_SECOND,
             keeps_stale_leaders: seed % 2 == 1,
+            killed: 0,
         };
-        Plan { faults, repair: u64::MAX, end: 65, groups }
+        Plan { nodes: 5, events: Vec::new(), faults, repair: u64::MAX, end: 65, groups }
     }
 
     pub fn victim(&self) -> &str {
@@ -56,7 +69,14 @@ impl Plan {
     }
 
     fn faults_at(&self, second: u64) -> Faults {
+        let mut killed = 0;
+        for (_, event) in self.events.iter().filter(|(at, _)| *at <= second) {
+            if let Event::Kill(id) = event {
+                killed |= 1 << id;
+            }
+        }
         Faults {
+            killed,
             node: self.faults.node.filter(|_| (NODE_FAULT..self.repair).contains(&second)),
             group: self.faults.group.filter(|_| second >= GROUP_FAULT),
             ..self.faults
@@ -117,6 +137,7 @@ impl Target {
         let scope = registry.scope([("instance", format!("n{id}"))]).unwrap();
         scope.gauge("process_start_time_seconds", "Start.").unwrap().set(1.0);
         let groups = shares_series.then(|| Groups::register(&scope).unwrap());
+        groups.iter().for_each(|groups| groups.pin("pinned"));
         Target { up: Target::scrape(&scope, true), scope, groups }
     }
 
@@ -146,7 +167,8 @@ pub fn run(plan: &Plan, shares_series: bool) -> (Told, Survey) {
     let rules = rules.start(&engine, &history).unwrap();
 
     clock.drive_timers(|| {
-        let mut targets = [1, 2, 3, 4, 5].map(|id| Target::start(&registry, id, shares_series));
+        let mut targets =
+            Vec::from_iter((1..=plan.nodes).map(|id| Target::start(&registry, id, shares_series)));
         let mut groups = Vec::new();
         for (number, (name, members)) in plan.groups.iter().enumerate() {
             groups.push(Group::start(number, *members, |id| targets[id as usize - 1].group(name)));
@@ -155,9 +177,30 @@ pub fn run(plan: &Plan, shares_series: bool) -> (Told, Survey) {
         for second in 0..plan.end {
             let faults = plan.faults_at(second);
             for (id, target) in (1..).zip(&mut targets) {
-                if second == NODE_FAULT && faults.is_dead(id) {
+                if faults.is_dead(id) && !plan.faults_at(second - 1).is_dead(id) {
                     groups.iter().for_each(|group| group.hide(id));
                     target.die();
+                }
+            }
+            let scope = |id, name: &str| {
+                if faults.is_dead(id) {
+                    Registry::new()
+                } else {
+                    targets[id as usize - 1].group(name)
+                }
+            };
+            for (_, event) in plan.events.iter().filter(|(at, _)| *at == second) {
+                match *event {
+                    Event::Kill(_) => {}
+                    Event::Create(members) => {
+                        let name = format!("new/{}", groups.len());
+                        groups.push(Group::start(groups.len(), members, |id| scope(id, &name)));
+                    }
+                    Event::Move(from, to) => {
+                        for (group, (name, _)) in groups.iter_mut().zip(&plan.groups) {
+                            group.relocate(from, to, &scope(to, name));
+                        }
+                    }
                 }
             }
             for tick in second * TICKS_PER_SECOND..(second + 1) * TICKS_PER_SECOND {

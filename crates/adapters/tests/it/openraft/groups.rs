@@ -12,6 +12,8 @@ async fn a_group_shares_its_series_until_a_follower_stops() {
         name == "raft_entries_committed_total" && is_shared(labels) && value != "0"
     });
     assert!(has_shared_commits);
+    let pairs = || cluster.scrape().keys().filter(|it| it.0 == "raft_groups_served").count();
+    cluster.wait_until("each node lists all three", || (pairs() == 9).then_some(())).await;
 
     let follower = leader % 3 + 1;
     cluster.stop(follower).await;

@@ -138,6 +138,10 @@ fn of_remainders(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, QueryErro
             format!("{identities} unless ignoring (node, exported_node, condition) raft_groups"),
             "a node has no raft_groups, so only its promoted groups are checked. Exempt raft_groups* from filters.",
         ),
+        (
+            "raft_groups{condition=\"all\"} > ignoring (condition) raft_groups{condition=\"promoted\"}".to_owned(),
+            "a split brain and lost commits are not checked. Groups::pin gives a group the series for that.",
+        ),
     ];
     let mut sentences = Vec::new();
     for (query, gap) in gaps {

@@ -161,12 +161,14 @@ scenarios! {
         / {"raft_groups_expected{instance=\"a\",member=\"1\"}" "90x200"} {"raft_groups_served{instance=\"b\",member=\"1\"}" "90x200"}
         {"raft_groups{instance=\"a\",condition=\"unlisted\"}" "77x200"};
     // In the second case, the groups of `a` are removed before it leaves.
-    "RaftGroupsDown": {"raft_groups_expected{instance=\"a\",member=\"1\"}" "5x20 stale"} {"raft_groups_shares{instance=\"a\"}" "5x20 stale"}
-        {"raft_groups_shares{instance=\"b\"}" "7x200"} {"raft_groups{instance=\"b\",condition=\"leading\"}" "7x200"}
-        {"raft_groups_fewest_voters{instance=\"a\"}" "1x20 stale"}
-        / {"raft_groups_expected{instance=\"a\",member=\"1\"}" "5x20 0 stale"} {"raft_groups_shares{instance=\"a\"}" "5x20 0 stale"}
-        {"raft_groups_shares{instance=\"b\"}" "7x200"} {"raft_groups{instance=\"b\",condition=\"leading\"}" "7x200"}
-        {"raft_groups_fewest_voters{instance=\"a\"}" "1x20 stale"};
+    "RaftGroupsDown": {"raft_groups_expected{instance=\"a\",member=\"1\"}" "5x20 stale"} {"raft_groups_fewest_voters{instance=\"a\"}" "2x20 stale"}
+        {"raft_groups_served{instance=\"a\",member=\"1\"}" "5x20 stale"} {"raft_groups_served{instance=\"a\",member=\"2\"}" "5x20 stale"}
+        {"raft_groups_expected{instance=\"b\",member=\"2\"}" "5x10 stale"} {"raft_groups_served{instance=\"b\",member=\"2\"}" "0x10 stale"}
+        {"raft_groups_shares{instance=\"c\"}" "7+1x200"}
+        / {"raft_groups_expected{instance=\"a\",member=\"1\"}" "5x20 0 stale"} {"raft_groups_fewest_voters{instance=\"a\"}" "2x20 stale"}
+        {"raft_groups_served{instance=\"a\",member=\"1\"}" "5x20 stale"} {"raft_groups_served{instance=\"a\",member=\"2\"}" "5x20 stale"}
+        {"raft_groups_expected{instance=\"b\",member=\"2\"}" "5x10 stale"} {"raft_groups_served{instance=\"b\",member=\"2\"}" "0x10 stale"}
+        {"raft_groups_shares{instance=\"c\"}" "7+1x200"};
 
     "HotStuffBlockTimeHigh": {"hotstuff_blocks_committed_total" "0+1x200"} / {"hotstuff_blocks_committed_total" "0+10x200"};
     "HotStuffDataStale": {"hotstuff_committed_height" "0+1x100"} / {"hotstuff_committed_height" "0+1x200"};
