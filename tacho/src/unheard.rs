@@ -23,7 +23,7 @@ const SERVICES: [(&str, &[&str]); 5] = [
     ("event_store_control_plane", &["allsource_control_plane_http_requests_total"]),
 ];
 
-/// Is 2 for a node that is heard, 1 for one that is not, and 0 after a staleness marker. That 0 ends
+/// Is 2 for a node that is heard, 1 for one that is not, and 0 for one that has left. That 0 ends
 /// before the lookback of five minutes, so a node that falls silent never has it.
 const STATE: &str = "service:node_heard:state";
 /// The last time at which a service was seen to be unheard, or 0. It outlasts the series of the nodes.
@@ -67,20 +67,24 @@ pub(crate) fn rules(bundles: &[Bundle], interval: Duration) -> Option<RuleFile> 
 /// Returns the [`STATE`] of one bundle's nodes. It does not call `time`, so a cluster whose delay the
 /// [mirror](crate::mirror) makes up for is heard.
 fn node_states(id: &str, selectors: &[&str], cluster: &str) -> String {
-    let (mut heard, mut recent) = (Vec::new(), Vec::new());
+    let (mut heard, mut expected, mut recent) = (Vec::new(), Vec::new(), Vec::new());
     for selector in selectors {
+        let was_present = format!("present_over_time({selector}[4m])");
         heard.push(format!("count_over_time({selector}[15s]) > 1"));
-        recent.push(format!("present_over_time({selector}[4m])"));
+        expected.push((*selector).to_owned());
         // `raft_targets.yml` watches the Raft nodes that are scraped.
         if id == RAFT {
             heard.push(format!("{selector} and on (job, instance) up"));
+        } else {
+            expected.push(format!("{was_present} and on (job, instance) up == 0"));
         }
+        recent.push(was_present);
     }
     let nodes = format!("group by ({cluster}, instance)");
     format!(
         "2 * {nodes} ({}) or {nodes} ({}) or 0 * {nodes} ({})",
         heard.join(" or "),
-        selectors.join(" or "),
+        expected.join(" or "),
         recent.join(" or ")
     )
 }

@@ -276,6 +276,13 @@ fn a_service_that_falls_silent_pages_and_an_idle_or_stopped_one_does_not() {
             .fires("27m", CRITICAL, &[])
             .never_fires("30m", "site=~'idle|restarts|stops|brief'");
         cases.push(case);
+        let unreachable = Case::default()
+            .series(&node("dies", "a"), "7x19 stale _x79 7x20")
+            .series("up{site='dies',instance='a'}", "1x19 0x79 1x20")
+            .fires("6m45s", CRITICAL, &[&page])
+            .fires("24m", CRITICAL, &[&page])
+            .fires("27m", CRITICAL, &[]);
+        cases.push(unreachable);
     }
     check("--label-role site=cluster", "unheard", "15s", cases);
 }
