@@ -63,8 +63,11 @@ let showLatestAlerts = () => {};
 const now = () => last === null ? Date.now() / 1000 : Math.min(Date.now() / 1000 + offset, last.time + 2 * gap);
 /** Whether it is a history that was opened: its engine has no thread, and nobody moves its time. */
 const isPast = () => last?.health?.state === "by hand" && performance.now() - movedAt > 3000 * gap;
-/** The newest time that there are values of, and how far apart the values of a chart are at least. */
-const clockOf = () => ({ now: last === null ? Date.now() / 1000 : last.time, least: Math.max(spacing, gap) });
+/**
+ * The newest time that there are values of, how far apart the values of a chart are at least, and how far back a tick's values reach
+ * at least: two intervals, plus a margin for jitter. A page that polls gets no more than one tick a second.
+ */
+const clockOf = () => ({ now: last === null ? Date.now() / 1000 : last.time, least: Math.max(spacing, gap), reach: 2.5 * Math.max(spacing, 1) });
 
 // Panels in view are loaded, and told of ticks.
 const observer = new IntersectionObserver((entries) => {
@@ -134,7 +137,7 @@ function refit() {
   soon();
 }
 
-/** Reloads the panels that have missed ticks. Loads in progress continue, or a slow process would never get to finish one. */
+/** Reloads the panels after an outage. Loads in progress continue, or a slow process would never get to finish one. */
 function fillGap() {
   for (const panel of panels.values()) panel.isDue ||= !panel.isLoading && !panel.isLarge;
   soon();
@@ -168,7 +171,6 @@ let streamed = "";
 
 function onTick(tick, parameters) {
   const before = last;
-  const silence = (performance.now() - heardAt) / 1000;
   heardAt = performance.now();
   heardTime = Date.now() / 1000;
   if (before !== null && tick.time > before.time) movedAt = heardAt;
@@ -199,7 +201,7 @@ function onTick(tick, parameters) {
   trouble = tick.gap && answers.length > 0 && answers.every(({ error }) => error) ? answers[0].error : null;
   // What is drawn stays until there is something newer.
   if (trouble) { isGap = true; showState(); return; }
-  if (isGap || isSpacedAnew || silence > 2.5 * gap + 1) { isGap = false; fillGap(); }
+  if (isGap || isSpacedAnew) { isGap = false; fillGap(); }
   if (document.hidden) return;
   const isNew = tick.time !== before.time;
   const values = new Map(parameters.getAll("query").map((query, index) => [query, tick.values[index]]));

@@ -78,9 +78,10 @@ export class Frame {
     if (!Number.isNaN(value)) values[values.length - 1] = value;
   }
 
-  /** Continues with the values of a later frame, and keeps `span` seconds. */
-  append(later, span) {
+  /** Continues with the values that a later frame has `after` a time, and keeps `span` seconds. */
+  append(later, span, after = -Infinity) {
     later.times.forEach((time, at) => {
+      if (time <= after) return;
       this.advance(time, span);
       for (const { key, labels, target, values } of later.rows.values()) this.put(key, labels, target, values[at]);
     });

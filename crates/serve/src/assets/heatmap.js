@@ -22,9 +22,10 @@ export class Columns {
   /** Takes the answer for the last `RECENT` seconds. */
   setRecent(answer) { this.recent = answer?.columns?.find(({ count }) => count > 0)?.quantiles ?? null; }
 
-  fill({ resolution, columns }) {
+  /** Takes the answer for a range, and keeps the columns `after` a time. */
+  fill({ resolution, columns }, after = Infinity) {
     this.resolution = resolution;
-    this.all = columns;
+    this.all = [...columns, ...this.all.filter(({ time }) => time > after)];
   }
 
   /** Puts one column behind the others, for one tick. */

@@ -26,6 +26,8 @@ const LEGEND = 8;
 const LONG_NAME = 40;
 /** A panel that adds up many series keeps its points until they should be this many times further apart, or closer. */
 const STEP_TOLERANCE = 1.5;
+/** After filling a hole, a panel waits this many times as long as that took before it fills another, to spare a slow process. */
+const REFILL_PAUSE = 10;
 
 /**
  * What is looked at now: beginning, end, and how far the values are apart. Expressions leave `$window` to the listener, which knows what
@@ -153,7 +155,8 @@ export class Panel {
   }
 
   /** Queries the whole range. For an update, a panel that adds up many series queries only what is new. */
-  async load({ isUpdate = false } = {}) {
+  async load({ isUpdate = false, isRefill = false } = {}) {
+    const startedAt = performance.now();
     this.isDue = false;
     this.controller?.abort();
     const controller = this.controller = new AbortController();
@@ -186,14 +189,18 @@ export class Panel {
           if (values) frame.fill(keyOf(index, metric), metric, index, values);
         }
       });
+      // Dropping the ticks that came during a slow refill would leave the next hole.
+      const keepsTicks = isRefill && !isLarge && shown.isLive && shown.step === this.loaded.step;
+      if (keepsTicks) frame.append(this.frame, state.range, frame.times.at(-1));
+      if (!keepsTicks || Number(this.element.dataset.holeEnd) <= shown.to) delete this.element.dataset.holeEnd;
       this.frame = keepsLines ? this.frame.append(frame, state.range) : frame;
       this.asked = targets;
       this.total = total;
       if (isContinued) {
         this.columns?.append(new Frame(recent.start, recent.end, recent.step).times, map.data, state.range);
       } else {
-        this.columns = map && new Columns(shown.step);
-        this.columns?.fill(map.data);
+        if (!keepsTicks) this.columns = map && new Columns(shown.step);
+        this.columns?.fill(map.data, range.end);
       }
       this.columns?.setRecent(last.data);
       const remarks = this.spec.isQuiet ? null : notes([map, ...answers]);
@@ -202,6 +209,7 @@ export class Panel {
       if (remarks) this.notedAt = shown.to;
       this.loaded = shown;
       this.loadedAt = performance.now();
+      this.refillAt = isRefill ? this.loadedAt + Math.max(1000 * RELOAD, REFILL_PAUSE * (this.loadedAt - startedAt)) : 0;
       this.isCoarse = points !== undefined;
       this.error = null;
       this.draw(shown.isLive ? this.clockOf().now : shown.to);
@@ -247,6 +255,9 @@ export class Panel {
       if (!this.isLoading) this.load();
       return;
     }
+    // Missed ticks leave a hole if this one's values do not reach back to the last point.
+    if (time - this.frame.times.at(-1) > Math.max(this.loaded.step, this.clockOf().reach)) this.element.dataset.holeEnd = time;
+    if (this.element.dataset.holeEnd && !this.isLoading && performance.now() >= this.refillAt) this.load({ isRefill: true });
     const keep = state.range;
     this.frame.advance(time, keep);
     this.targets().forEach(({ text }, index) => {

@@ -1,15 +1,51 @@
 //! What the dashboard shows before the first click, and in which order.
 
-use serde_json::json;
+use serde_json::{Value, json};
 use tachometer::catalogue::raft::{RaftMetrics, RaftOperationMetrics, WriteStage};
 use tachometer::rules::RuleFile;
 use tachometer::{Registry, Unit};
 
-use crate::browser::driver::{Browser, LEFT};
+use crate::browser::driver::Browser;
 use crate::browser::pixels;
 use crate::common::broker::Process;
 
 const WRITES: &str = "[data-metric=raft_write_duration_seconds]";
+
+/// Drops the updates of the next nine snapshots. Then holds the heat map's next load until
+/// `release()`, and later ones for ever. `heard` is the seconds that the heat map's updates have
+/// advanced.
+const MISS_UPDATES: &str = "return import('./page/api.js').then(({ Live }) => {
+    const isOfWrites = (query) => query.includes('raft_write_duration_seconds');
+    const { hear } = Live.prototype;
+    let start;
+    Live.prototype.hear = function (text, parameters) {
+      const time = JSON.parse(text).data?.time;
+      start ??= time;
+      if (time > start && time < start + 10) return;
+      hear.call(this, text, parameters);
+      if (parameters.getAll('heatmap').some(isOfWrites)) window.heard = time - start;
+    };
+    const { fetch } = window;
+    const released = new Promise((done) => { window.release = done; });
+    window.fetch = async (url, options) => {
+      if (`${url}`.endsWith('/heatmap') && isOfWrites(options.body.get('query')) && options.body.get('end') > start) {
+        window.isHeld = true;
+        await (options.body.get('end') > start + 10 ? new Promise(() => {}) : released);
+      }
+      return fetch(url, options);
+    };
+})";
+
+/// Returns the p99 of the heat map's last `count` columns, in tenths of a second.
+fn last_columns(browser: &Browser, count: usize) -> Value {
+    browser.run(&format!(
+        "return ['End', ...Array({count} - 1).fill('ArrowLeft')].map((key) => {{
+           document.querySelector('{WRITES} .chart').dispatchEvent(new KeyboardEvent('keydown', {{ key }}));
+           const [, value, unit] = document.querySelector('{WRITES} .figure').textContent.split(' ');
+           return unit === 'ms' ? Math.round(value / 100) : unit;
+         }}).reverse()"
+    ))
+}
 
 fn start(registry: &Registry) -> Process {
     let has_health = true;
@@ -44,27 +80,36 @@ fn a_heat_map_of_recurring_stalls_is_wide_uncovered_and_has_their_p99() {
             ((value / expected_ms - 1.0).abs() < 0.02).then_some(())
         });
     };
+    let wait_for = |condition: &str| {
+        let script = format!("return {condition}");
+        browser.wait(condition, |browser| (browser.run(&script) == true).then_some(()));
+    };
     browser.go(&run(200, 300));
     wait_for_p99(300.0);
+    browser.run(MISS_UPDATES);
+    wait_for("window.heard === 0");
     run(10, 600);
     wait_for_p99(600.0);
     assert_eq!(browser.text(&format!("{WRITES} .at")).as_deref(), Some("Last 10 s"));
 
-    // The columns depend on which updates have arrived, so load all of them.
-    browser.go("about:blank");
-    browser.go(&run(0, 0));
-    wait_for_p99(600.0);
+    // One load fills the hole, although more updates arrive while it runs.
+    wait_for("window.isHeld");
+    for second in 11..=15 {
+        run(1, if second == 11 { 400 } else { 1 });
+        wait_for(&format!("window.heard === {second}"));
+    }
+    browser.run("release()");
+    wait_for(&format!("!document.querySelector('{WRITES}').dataset.holeEnd"));
     let width = browser.run(&format!("return document.querySelector('{WRITES} canvas').width"));
     let width = width.as_u64().expect("a number");
     assert!(width > 1440 / 2, "{width}");
-    // The marks are two pixels high. Lines between them would cross the chart 84 times.
+    // The marks are two pixels high. Lines between them would cross the chart 86 times.
     let covered = pixels(&browser, WRITES, "p99") + pixels(&browser, WRITES, "p999");
     assert!(covered > width / 2 && covered < 3 * width, "{covered} pixels, {width} wide");
 
-    // The cursor shows a single column.
-    browser.run(&format!("document.querySelector('{WRITES} .chart').focus()"));
-    browser.press(LEFT);
-    wait_for_p99(1.0);
+    // The cursor shows a single column, which covers the two seconds between three samples.
+    let expected = json!([6, 6, 0, 0, 0, 6, 6, 0, 0, 0, 4, 4, 0, 0, 0]);
+    browser.wait("every stall", |browser| (last_columns(browser, 15) == expected).then_some(()));
 
     // Nothing has recorded a follower's lag, so its panel is not among the first.
     assert_eq!(browser.count("[data-metric=raft_current_term]"), 1);
