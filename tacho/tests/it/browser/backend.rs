@@ -3,6 +3,7 @@
 
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 
@@ -71,7 +72,7 @@ fn request_count(prometheus: &Server, handler: &str) -> f64 {
 }
 
 /// Keeps in `calm` the times of the updates since the dashboard last had a reason to load a panel: a
-/// late or failed update, another scrape interval, or other panels.
+/// late, missed or failed update, another scrape interval, or other panels.
 const WATCH_UPDATES: &str = "
     const parse = JSON.parse;
     let before = null;
@@ -82,14 +83,20 @@ const WATCH_UPDATES: &str = "
       if (!tick?.heatmaps) return json;
       const panels = [...document.querySelectorAll('.panel')].filter((panel) => panel.checkVisibility());
       const now = performance.now() / 1000;
-      const isCalm = before !== null && now - before.now + before.tick.age < 2.5 * tick.gap
+      const hasFailed = [...tick.values, ...tick.heatmaps].some(({ error }) => error);
+      const isCalm = before?.isSettled && now - before.now + before.tick.age < 2.5 * tick.gap
         && tick.spacing === before.tick.spacing
-        && ![...tick.values, ...tick.heatmaps].some(({ error }) => error)
+        && !hasFailed && !before.hasFailed
         && panels.length === before.panels.length && panels.every((panel, at) => panel === before.panels[at])
         && !document.querySelector('.panel:not([aria-busy=false]), .panel .chart .error');
       if (!isCalm) calm.length = 0;
       else if (calm.at(-1) !== tick.time) calm.push(tick.time);
-      before = { tick, panels, now };
+      const update = before = { tick, panels, now, hasFailed };
+      // This runs once the dashboard has the update. Its timer for loads fires before this one.
+      queueMicrotask(() => {
+        if (document.querySelector('[data-hole-end]')) calm.length = 0;
+        setTimeout(() => { update.isSettled = true; }, 200);
+      });
       return json;
     };";
 
@@ -126,7 +133,8 @@ fn dashboard_works_with_a_prometheus_backend() {
     let folder = tempfile::tempdir().expect("a folder");
     let prometheus = prometheus();
     let cluster = cluster(folder.path(), &prometheus);
-    let browser = Browser::start(1440, 1200);
+    // A calm stretch takes 25 seconds, and any late update starts it again.
+    let browser = Browser::start(1440, 1200).with_timeout(Duration::from_secs(300));
     // The dashboard reloads its panels if the estimate of the scrape interval changes. That is the
     // median time between samples, so wait for enough of them to outweigh a failed scrape.
     browser.wait("ten scrapes", |_| {
@@ -175,17 +183,19 @@ fn dashboard_works_with_a_prometheus_backend() {
     // After a scrape that has timed out, Prometheus has no nodes until the next.
     browser.wait("three nodes", |browser| (browser.count("#nodes tbody tr") == 3).then_some(()));
 
-    // Stop the server between two updates. If only a part of one fails, those panels show their errors.
+    // If a load or only a part of an update fails, those panels show their errors. So pass on only
+    // the updates that fail entirely, and let the dashboard's timer for loads fire.
     browser.run(
-        "const parse = JSON.parse;
-         JSON.parse = (text) => {
-           const json = parse(text);
-           if (json.data?.values?.length) window.updatedAt = performance.now();
-           return json;
-         };",
+        "return import('./page/api.js').then(({ Live }) => {
+           const { hear } = Live.prototype;
+           Live.prototype.hear = function (text, parameters) {
+             const { values = [], heatmaps = [] } = JSON.parse(text).data ?? {};
+             if ([...values, ...heatmaps].every(({ error }) => error)) hear.call(this, text, parameters);
+           };
+           return new Promise((done) => setTimeout(done, 200));
+         })",
     );
-    let is_fresh = "return performance.now() - window.updatedAt < 1000 && !document.querySelector('[aria-busy=true]')";
-    browser.wait("an update", |browser| (browser.run(is_fresh) == true).then_some(()));
+    browser.wait("no loads", |browser| (browser.count("[aria-busy=true]") == 0).then_some(()));
     drop(prometheus);
     wait_for_state(&browser, "stale");
     browser.wait("a banner", |browser| {
