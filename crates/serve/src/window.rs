@@ -13,7 +13,8 @@ pub(crate) enum Chart {
     /// A line of rates. The window tolerates one missing or late sample, and leaves no gap between
     /// points.
     Line,
-    /// A heat map column, which should not overlap the previous one.
+    /// A heat map column. It begins with the previous column's last sample, so that no value falls
+    /// between the two, and overlaps it no more than necessary.
     Column,
 }
 
@@ -94,7 +95,7 @@ pub(crate) fn fit_window(
         // late or missing samples.
         let min_window = match chart {
             Chart::Line => (step + spacing).max(spacing * 4),
-            Chart::Column => step.max(spacing * 3),
+            Chart::Column => (step + spacing).max(spacing * 3),
         };
         if min_window <= window {
             break;

@@ -92,3 +92,33 @@ fn rates_with_an_automatic_window_have_a_value_at_every_step() {
     let body = String::from_utf8_lossy(invalid.body());
     assert!(invalid.status() == 400 && body.contains("1:28: parse error"), "{body}");
 }
+
+#[test]
+fn no_value_falls_between_the_columns_of_a_heat_map() {
+    for stall_at in 30..42 {
+        let registry = Registry::new();
+        let wait = registry.metric("wait", "A wait.").histogram().unwrap();
+        let clock = ManualClock::at(Duration::from_secs(START));
+        let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
+        let history = History::builder().start(&engine).unwrap();
+        wait.record(1);
+        for second in 0..60 {
+            if second == stall_at {
+                wait.record(1_000);
+            }
+            clock.advance(Duration::from_secs(1));
+            engine.refresh();
+        }
+        let settings = Settings { clock: Arc::new(clock), ..Settings::default() };
+        let builder = Listener::builder().query(Arc::new(history), settings);
+        let responder = builder.responder(&engine).unwrap();
+        for step in [2, 3, 12] {
+            let span = format!("start={}&end={}&step={step}", START + 24, START + 60);
+            let map =
+                data(&responder, &format!("heatmap?query=increase(wait%5B$window%5D)&{span}"));
+            let columns = map["columns"].as_array().unwrap();
+            let hits = columns.iter().filter(|column| column["count"].as_f64() > Some(0.0));
+            assert_eq!(hits.count(), 1, "at {stall_at} s, in steps of {step} s");
+        }
+    }
+}
