@@ -217,7 +217,7 @@ mod tests {
         let fit = |start_ms, step, chart| {
             fit_window(spacing_from, start_ms, seconds(step), chart).as_secs()
         };
-        // A line needs `max(step + spacing, 4 * spacing)`, and a column `max(step, 3 * spacing)`.
+        // Both need `step + spacing`, a line at least `4 * spacing`, and a column `3 * spacing`.
         assert_eq!(fit(60_000, 1, Chart::Line), 4);
         assert_eq!(fit(60_000, 12, Chart::Line), 13);
         assert_eq!(fit(60_000, 1, Chart::Column), 3);
@@ -225,6 +225,6 @@ mod tests {
         assert_eq!(fit(2_000, 1, Chart::Line), 60);
         assert_eq!(fit(-60_000, 12, Chart::Line), 60);
         assert_eq!(fit(-60_000, 288, Chart::Line), 303);
-        assert_eq!(fit(-60_000, 288, Chart::Column), 288);
+        assert_eq!(fit(-60_000, 288, Chart::Column), 303);
     }
 }
