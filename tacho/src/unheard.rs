@@ -41,19 +41,26 @@ pub(crate) fn rules(bundles: &[Bundle], interval: Duration) -> Option<RuleFile> 
     let cluster = Layout::default().clusters().join(", ");
     let mut series = Series::recorded("unheard", "");
     let mut states = Vec::new();
+    let mut exception = String::new();
     for (id, selectors) in SERVICES {
         if bundles.iter().any(|bundle| bundle.id() == id) {
             let name = format!("service:{id}_node_heard:state");
-            series = series.step(&name, node_states(id, selectors, &cluster));
+            series = series.step(&name, node_states(id, selectors, &cluster, &exception));
+            if id == RAFT {
+                // A lost Raft node is judged with its cluster, even if it alone had a route or a canary.
+                exception = format!(" unless {name} < 2");
+            }
             states.push(format!(r#"label_replace({name}, "bundle", "{id}", "", "")"#));
         }
     }
     if states.is_empty() {
         return None;
     }
-    // The range bridges a restart of the server.
+    // Targets that return have no series of a route until its first request. The range bridges a
+    // restart of the server.
     let unheard = format!(
         "time() * (max by ({cluster}, bundle) ({STATE}) == bool 1) \
+         or 0 * ({UNHEARD} > 0) and on ({cluster}) min by ({cluster}) (up) == 1 \
          or last_over_time({UNHEARD}[1h]) > time() - {MEMORY_SECONDS}"
     );
     series = series.step(STATE, states.join(" or ")).step(UNHEARD, unheard);
@@ -66,7 +73,7 @@ pub(crate) fn rules(bundles: &[Bundle], interval: Duration) -> Option<RuleFile> 
 
 /// Returns the [`STATE`] of one bundle's nodes. It does not call `time`, so a cluster whose delay the
 /// [mirror](crate::mirror) makes up for is heard.
-fn node_states(id: &str, selectors: &[&str], cluster: &str) -> String {
+fn node_states(id: &str, selectors: &[&str], cluster: &str, exception: &str) -> String {
     let (mut heard, mut expected, mut recent) = (Vec::new(), Vec::new(), Vec::new());
     for selector in selectors {
         let was_present = format!("present_over_time({selector}[4m])");
@@ -82,7 +89,7 @@ fn node_states(id: &str, selectors: &[&str], cluster: &str) -> String {
     }
     let nodes = format!("group by ({cluster}, instance)");
     format!(
-        "2 * {nodes} ({}) or {nodes} ({}) or 0 * {nodes} ({})",
+        "2 * {nodes} ({}) or {nodes} ({}){exception} or 0 * {nodes} ({})",
         heard.join(" or "),
         expected.join(" or "),
         recent.join(" or ")

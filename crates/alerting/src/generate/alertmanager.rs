@@ -8,7 +8,8 @@ use tachometer_catalogue::meaning::OUTAGES;
 use tachometer_support::labels::GROUP_LABELS;
 
 /// The alerts that a fault of a cluster may cause.
-const OF_CLUSTER: &str = "(Raft|HotStuff|Canary|FleetTarget|Process).*|FleetOutage";
+const OF_CLUSTER: &str =
+    "(Raft|HotStuff|Canary|FleetTarget|Process).*|FleetOutage|ServiceUnheard|ServiceDataStale";
 
 /// Data is lost or may have diverged, which must not wait behind another page.
 const DAMAGE: [&str; 4] =

@@ -283,6 +283,19 @@ fn a_service_that_falls_silent_pages_and_an_idle_or_stopped_one_does_not() {
             .fires("24m", CRITICAL, &[&page])
             .fires("27m", CRITICAL, &[]);
         cases.push(unreachable);
+        let returns_idle = Case::default()
+            .series(&node("dies", "a"), "7x19 stale")
+            .series("up{site='dies',instance='a'}", "1x19 0x39 1x20")
+            .fires("14m", CRITICAL, &[&page])
+            .fires("18m", CRITICAL, &[]);
+        cases.push(returns_idle);
+        let on_one_raft_node = Case::default()
+            .series(&node("raft", "a"), "7x19 stale")
+            .series("raft_commit_index{site='raft',instance='a'}", "7x19 stale")
+            .series("raft_commit_index{site='raft',instance='b'}", "7x60")
+            .series("up{site='raft',instance='a'}", "1x19 0x40")
+            .never_fires("15m", CRITICAL);
+        cases.push(on_one_raft_node);
     }
     check("--label-role site=cluster", "unheard", "15s", cases);
 }
