@@ -265,7 +265,10 @@ impl Evaluator<'_> {
 
 /// Sorts series by labels, so that results do not depend on the source's order.
 pub(crate) fn sort_by_labels<T>(items: &mut [T], labels: impl Fn(&T) -> &Labels) {
-    sort::sort_by(items, |a, b| labels(a).cmp(labels(b)));
+    // The shared sort would make a selector of many series a few percent slower.
+    if !items.is_sorted_by(|a, b| labels(a) <= labels(b)) {
+        items.sort_by(|a, b| labels(a).cmp(labels(b)));
+    }
 }
 
 /// Repeats the first of `points` at each of `count` steps, as an expression with `@` requires.
