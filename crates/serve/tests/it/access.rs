@@ -11,6 +11,7 @@ use tachometer::serve::{Address, Network};
 use tachometer::{Engine, Error, Listener, ListenerBuilder, ManualClock, Registry};
 use test_support::http::client::{Client, Response, get};
 use test_support::http::tools;
+use test_support::loopback::wait_until;
 
 fn engine() -> Engine {
     let registry = Registry::new();
@@ -112,7 +113,8 @@ fn allow_list_rejects_other_networks() {
         assert!(client.is_closed(), "expected a close without a response");
     }
     let closed = "tachometer_http_connections_closed_total{limit=\"network\"}";
-    assert_eq!(get(allowing, "/metrics").value(closed), Some("3"));
+    // The other listener's thread counts a connection after it has closed it.
+    wait_until("three rejections", || get(allowing, "/metrics").value(closed) == Some("3"));
 }
 
 #[test]
