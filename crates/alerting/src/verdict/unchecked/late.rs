@@ -8,14 +8,19 @@ use tachometer_query::QueryError;
 /// After so many scrape intervals without a sample, the shortest window has no rate.
 const LATE_INTERVALS: f64 = 3.0;
 
+/// Returns the age from which a sample is late at this scrape `interval`. Both are in seconds.
+fn age_limit(interval: f64) -> f64 {
+    LATE_INTERVALS * interval
+}
+
 /// Returns the age in seconds of the newest sample of each replica that is late at some pace.
 pub(crate) fn ages(run: Run<'_>) -> Result<Samples, QueryError> {
-    run(&format!("time() - timestamp(raft_commit_index) >= {}", LATE_INTERVALS * SHORTEST_INTERVAL))
+    run(&format!("time() - timestamp(raft_commit_index) >= {}", age_limit(SHORTEST_INTERVAL)))
 }
 
 /// Says so if some of the [`ages`] are late at this `pace`.
 pub(crate) fn sentence(ages: &Samples, pace: Pace) -> Option<String> {
-    let limit = LATE_INTERVALS * pace.interval;
+    let limit = age_limit(pace.interval);
     let count = ages.iter().filter(|(_, age)| *age >= limit).count();
     if count == 0 || pace.interval == 0.0 {
         return None;
@@ -29,7 +34,7 @@ pub(crate) fn sentence(ages: &Samples, pace: Pace) -> Option<String> {
 
 /// Says so if the samples of a canary are late at this `pace`, because it would then seem to be served.
 pub(crate) fn of_canaries(pace: Pace, run: Run<'_>) -> Result<Option<String>, QueryError> {
-    let limit = LATE_INTERVALS * pace.interval.max(SHORTEST_INTERVAL);
+    let limit = age_limit(pace.interval.max(SHORTEST_INTERVAL));
     let age = r#"time() - timestamp(canary_requests_total{canary!=""})"#;
     if run(&format!("max({age}) >= {limit}"))?.is_empty() {
         return Ok(None);
