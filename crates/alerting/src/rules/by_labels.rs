@@ -24,6 +24,8 @@
 //! These rules apply within each consensus group. The results are then merged across groups, so
 //! that a node has one cause however many groups it belongs to.
 
+mod cause;
+
 use super::alert::severity_rank;
 use crate::rules::AlertState;
 use std::collections::{HashMap, HashSet};
@@ -32,38 +34,7 @@ use tachometer_query::Labels;
 use tachometer_support::labels::{CLUSTER_LABELS, GROUP_LABELS};
 use tachometer_support::sort;
 
-/// A group of alerts with a common cause.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Cause {
-    /// The node responsible, such as `replica 2`. This is `None` if the alerts name no node, or
-    /// implicate several equally. A node that is isolated and has no label of its own is named
-    /// after its `instance`, or else `this node`.
-    pub node: Option<String>,
-    /// The indices of the alerts in the input. Firing alerts come first. Ties are ordered by
-    /// descending severity, and then by how directly the alert identifies the cause.
-    pub alerts: Vec<usize>,
-}
-
-impl Cause {
-    /// Returns the number of consensus groups that the cause affects, given the alerts from which
-    /// it was derived. Groups are identified by their `group`, `shard` and `partition` labels, and
-    /// alerts without any of these are not counted.
-    ///
-    /// ```
-    /// use tachometer::query::Labels;
-    /// use tachometer::rules::causes;
-    /// let silent = |group| Labels::new([("node", "1"), ("follower", "3"), ("group", group)]);
-    /// let alerts = [silent("orders/0"), silent("orders/1")];
-    /// let causes = causes(&alerts.each_ref());
-    /// assert_eq!(causes.len(), 1);
-    /// assert_eq!(causes[0].group_count(&alerts.each_ref()), 2);
-    /// ```
-    pub fn group_count(&self, alerts: &[&Labels]) -> usize {
-        let members = self.alerts.iter().filter_map(|index| alerts.get(*index));
-        let groups = members.map(|labels| GROUP_LABELS.map(|name| labels.get(name)));
-        groups.filter(|group| group.iter().any(Option::is_some)).collect::<HashSet<_>>().len()
-    }
-}
+pub use cause::Cause;
 
 /// Labels that name the peer an alert accuses.
 const ACCUSED_LABELS: [&str; 3] = ["peer", "follower", "validator"];

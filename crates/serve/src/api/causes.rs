@@ -20,7 +20,6 @@ use tachometer_alerting::rules::status::{Diagnosis, RowAlert, rows};
 use tachometer_alerting::rules::{AlertState, Cause};
 use tachometer_query::Labels;
 use tachometer_query::calendar::{parse_rfc3339, rfc3339};
-use tachometer_support::rows::OTHER_GROUPS;
 use tachometer_support::sort::sort_by;
 
 /// A pending or firing alert.
@@ -70,7 +69,7 @@ pub(super) fn summarize<V: Value>(
             listed_indices.extend(indices.take(alert_filter.max_per_rule));
         }
         let positions = start..listed_indices.len();
-        let groups = count_named_groups(&cause, &labels);
+        let groups = cause.group_count(&labels);
         // The alerts of a cause are ordered with the firing and most severe ones first.
         let worst = &entries[cause.alerts[0]];
         let same_state =
@@ -89,13 +88,6 @@ pub(super) fn summarize<V: Value>(
     });
     let causes = to_json(list(causes))?;
     Ok(ActiveAlerts { causes, alerts: to_json(list(listed_indices.into_iter().map(alert_json)))? })
-}
-
-/// A remainder does not count, because its alerts may stem from groups that have since been promoted.
-fn count_named_groups(cause: &Cause, labels: &[&Labels]) -> usize {
-    let mut named = cause.clone();
-    named.alerts.retain(|index| labels[*index].get("group") != Some(OTHER_GROUPS));
-    named.group_count(labels)
 }
 
 fn diagnosis_json(diagnosis: Diagnosis<'_>) -> impl Value {
@@ -160,6 +152,7 @@ pub(super) fn summarize_json(
 mod tests {
     use super::*;
     use serde_json::json;
+    use tachometer_support::rows::OTHER_GROUPS;
 
     #[test]
     fn alerts_in_prometheus_json_are_grouped_by_node() {

@@ -1,0 +1,45 @@
+//! The result of grouping alerts.
+
+use std::collections::HashSet;
+use tachometer_query::Labels;
+use tachometer_support::labels::GROUP_LABELS;
+use tachometer_support::rows::OTHER_GROUPS;
+
+/// A group of alerts with a common cause.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Cause {
+    /// The node responsible, such as `replica 2`. This is `None` if the alerts name no node, or
+    /// implicate several equally. A node that is isolated and has no label of its own is named
+    /// after its `instance`, or else `this node`.
+    pub node: Option<String>,
+    /// The indices of the alerts in the input. Firing alerts come first. Ties are ordered by
+    /// descending severity, and then by how directly the alert identifies the cause.
+    pub alerts: Vec<usize>,
+}
+
+impl Cause {
+    /// Returns the number of consensus groups that the cause affects, given the alerts from which
+    /// it was derived. Groups are identified by their `group`, `shard` and `partition` labels, and
+    /// alerts without any of these are not counted. Nor is the remainder, `group="(other)"`, because
+    /// its alerts may stem from groups that now have series of their own.
+    ///
+    /// ```
+    /// use tachometer::query::Labels;
+    /// use tachometer::rules::causes;
+    /// let silent = |group| Labels::new([("node", "1"), ("follower", "3"), ("group", group)]);
+    /// let alerts = [silent("orders/0"), silent("orders/1")];
+    /// let causes = causes(&alerts.each_ref());
+    /// assert_eq!(causes.len(), 1);
+    /// assert_eq!(causes[0].group_count(&alerts.each_ref()), 2);
+    /// ```
+    pub fn group_count(&self, alerts: &[&Labels]) -> usize {
+        let mut groups = HashSet::new();
+        for labels in self.alerts.iter().filter_map(|index| alerts.get(*index)) {
+            let group = GROUP_LABELS.map(|name| labels.get(name));
+            if group.iter().any(Option::is_some) && labels.get("group") != Some(OTHER_GROUPS) {
+                groups.insert(group);
+            }
+        }
+        groups.len()
+    }
+}
