@@ -6,6 +6,7 @@ use super::serialize::to_json;
 use super::{Api, Form, JsonResult, PROMETHEUS_VERSION, SET_ENTRY_BYTES};
 use crate::json::{self, Value, list, object};
 use std::borrow::Cow;
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use tachometer_engine::resources::MemoryUsage;
 use tachometer_net::identity::hostname;
@@ -81,8 +82,8 @@ impl Api {
 
         // Count `pairs` towards the memory limit, in place of the memory that `select` counted.
         request.set_bytes_since(bytes_before, pairs.len() * SET_ENTRY_BYTES)?;
-        let mut series_by_metric = Counts::new();
-        let mut series_by_pair = Counts::new();
+        let mut series_by_metric = Vec::<Count<'_>>::new();
+        let mut series_by_pair = Vec::<Count<'_>>::new();
         let mut values_by_label = SortedMap::<Cow<'_, str>, usize>::new();
         let mut bytes_by_label = SortedMap::<Cow<'_, str>, usize>::new();
         for (&(name, value), &count) in &pairs {
@@ -104,19 +105,25 @@ impl Api {
                 "maxTime": to_ms,
             },
             "seriesCountByMetricName": top(series_by_metric, limit),
-            "labelValueCountByLabelName": top(values_by_label.into_iter().collect(), limit),
-            "memoryInBytesByLabelName": top(bytes_by_label.into_iter().collect(), limit),
+            "labelValueCountByLabelName": top(values_by_label, limit),
+            "memoryInBytesByLabelName": top(bytes_by_label, limit),
             "seriesCountByLabelValuePair": top(series_by_pair, limit),
         })
     }
 }
 
-/// Names, each with a count.
-type Counts<'a> = Vec<(Cow<'a, str>, usize)>;
+/// A name and its count.
+type Count<'a> = (Cow<'a, str>, usize);
+
+/// A closure in [`top`] would compile the sort again for each type of iterator.
+fn highest_first<'a>(a: &Count<'a>, b: &Count<'a>) -> Ordering {
+    b.1.cmp(&a.1).then_with(|| a.0.cmp(&b.0))
+}
 
 /// Lists the `limit` names with the highest counts.
-fn top(mut counts: Counts<'_>, limit: usize) -> impl Value {
-    counts.sort_by(|a, b| b.1.cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
+fn top<'a>(counts: impl IntoIterator<Item = Count<'a>>, limit: usize) -> impl Value {
+    let mut counts: Vec<Count<'a>> = counts.into_iter().collect();
+    counts.sort_by(highest_first);
     list(
         counts
             .into_iter()
