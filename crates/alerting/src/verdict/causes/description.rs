@@ -1,4 +1,9 @@
 //! Keeps the stage that the description of slow writes names from pointing elsewhere than the diagnosis.
+//!
+//! This edits finished text, because the stage exists nowhere else. The released `declare::Alert::description`
+//! is a template, which must also work in Prometheus. It finds the stage with a query of its own, before the
+//! cause is known, and returns only text. A label with the stage would restart the alert whenever the stage
+//! changes, and a further annotation would appear in rule files and notifications.
 
 use super::cause::{DISK, FaultCause, NETWORK, STATE_MACHINE};
 
@@ -33,6 +38,13 @@ pub(super) fn reconciled(description: &str, cause: FaultCause) -> Option<String>
 mod tests {
     use super::super::cause::UNKNOWN;
     use super::*;
+    use tachometer_catalogue::raft::RaftMetrics;
+
+    #[test]
+    fn the_bundle_has_the_words_that_precede_the_stage() {
+        let bundle = RaftMetrics::declaration();
+        assert!(bundle.alerts().any(|alert| alert.description.contains(SLOWEST_STAGE)));
+    }
 
     #[test]
     fn the_stage_agrees_with_the_cause() {

@@ -85,6 +85,10 @@ impl Roles {
     }
 
     /// Applies the roles to a list in a built-in rule, if it has all default labels of nodes or of clusters.
+    ///
+    /// Only its contents show what a list is for. A bundle's rule arrives as the text of
+    /// `declare::Alert::expression`, which programs may pass to Prometheus, so it can hold no placeholder.
+    /// Nor can that released struct gain a field, because programs may construct it.
     pub fn apply(&self, grouping: &mut Grouping) {
         let default = Roles::default();
         match grouping {
