@@ -11,6 +11,7 @@ use tachometer::Backend;
 use tachometer::backend::{BackendError, parse_answer};
 use tachometer::query::{Answer, InstantSample, Sample, SampleRange};
 use tachometer_support::input::json::Document;
+use tachometer_support::rows::OTHER_GROUPS;
 
 use super::alerts::{Alerts, Update, group_by_cause};
 use super::bundles::{self, Bundle, PanelSpec};
@@ -423,13 +424,22 @@ fn prioritize_exceeded_thresholds(panel: &mut Panel) {
     panel.lines = lines;
 }
 
-/// The labels in which the series differ.
+/// Whether the label `remainder` says more about a series than `group="(other)"` does.
+fn needs_remainder_label(series: &SampleRange) -> bool {
+    let Some(remainder) = series.labels.get("remainder") else { return false };
+    remainder != "true" || series.labels.get("group") != Some(OTHER_GROUPS)
+}
+
+/// The labels that tell the series apart. The dashboard does the same in `format.js`.
 fn differing_labels(series: &[SampleRange]) -> BTreeSet<String> {
     let mut values = std::collections::BTreeMap::<&str, BTreeSet<&str>>::new();
     for range in series {
         for (name, value) in range.labels.iter() {
             values.entry(name).or_default().insert(value);
         }
+    }
+    if !series.iter().any(needs_remainder_label) {
+        values.remove("remainder");
     }
     let is_everywhere = |name: &str| series.iter().all(|range| range.labels.get(name).is_some());
     let differs =

@@ -81,6 +81,39 @@ fn with_shared_series_the_number_of_groups_is_a_lower_bound() {
     assert!(text.contains("node 3 (at least 3 groups)"), "{text}{err}");
 }
 
+/// Returns the screen for a panel with one group, and a remainder that has this value in its label.
+fn screen_with_remainder(remainder: &'static str) -> String {
+    let url = server(move |request| {
+        let mut body = response(request);
+        if request.contains("/bundles") {
+            let panel =
+                json!({ "headline": true, "targets": [{ "expression": "lag", "legend": "" }] });
+            let section = json!({ "title": "", "panels": [panel] });
+            body["data"] = json!([{ "id": "kv", "title": "Store", "sections": [section] }]);
+        } else if request.contains("/query_range") {
+            let values = json!([[1_700_000_010, "1"]]);
+            let result = json!([
+                { "metric": { "group": "a" }, "values": values },
+                { "metric": { "group": "(other)", "remainder": remainder }, "values": values },
+            ]);
+            body["status"] = json!("success");
+            body["data"] = json!({ "resultType": "matrix", "result": result });
+        }
+        (200, body.to_string())
+    });
+    let (output, text, err) = output(tacho("top --once").arg(url));
+    assert!(output.status.success(), "{err}");
+    text
+}
+
+#[test]
+fn a_legend_has_the_label_remainder_only_if_it_says_more_than_the_group() {
+    let text = screen_with_remainder("true");
+    assert!(text.contains("group=(other) ") && !text.contains("true"), "{text}");
+    let text = screen_with_remainder("until 17");
+    assert!(text.contains("until 17"), "{text}");
+}
+
 #[test]
 fn a_listener_sends_a_single_update_on_request() {
     let file = "groups: [{name: g, rules: [{alert: Always, expr: vector(1)}]}]";
