@@ -2,9 +2,9 @@
 //! Series appear and end, and a full history refuses them, evicts them and admits them again. The
 //! results must match those of the general evaluator, which has no such cache.
 
+use super::expressions::expression;
 use super::{
-    Fixture, GeneralSource, LastEvaluation, START_MS, compare, expression, is_identical,
-    with_bindings,
+    Fixture, GeneralSource, LastEvaluation, START_MS, compare, is_identical, with_bindings,
 };
 use std::cell::Cell;
 use std::collections::{BTreeMap, VecDeque};
