@@ -28,7 +28,7 @@ pub(super) const INTERRUPTED: &str = "raft:group_rarely_served:ratio1m";
 const LISTED: &str = "raft:groups_peer_listed:timestamp_seconds";
 /// When each member was last seen with a group.
 const SEEN: &str = "raft:groups_member_seen:timestamp_seconds";
-/// The voters of the smallest group in each member's last sample, or 0 if it voted in none.
+/// The voters of the smallest group in each member's last sample, or 0 if it voted in none. A stopped replica counts.
 const FEWEST_VOTERS: &str = "raft:groups_fewest_voters:last";
 /// For each member that is gone, the peers in its last sample that have not been seen since.
 const GONE: &str = "raft:groups_peers_gone:count";
@@ -82,7 +82,7 @@ impl RecordsCounts for Series {
             as_peer("raft_groups_served")
         );
         let fewest_voters = format!(
-            "max without ({nodes}) (0 * (raft_groups_expected > 0) + ignoring (member) group_left () raft_groups_fewest_voters > 0 \
+            "max without ({nodes}) (0 * raft_groups_expected + ignoring (member) group_left () raft_groups_fewest_voters > 0 \
              or 0 * raft_groups_expected) or last_over_time({FEWEST_VOTERS}[{LONGEST_RESTART}]) and {SEEN}"
         );
         let gone = format!(

@@ -43,7 +43,7 @@ bundle! {
                                  left. This alert ends after a day, even if they are still gone.")
                    .action("Check that the nodes are running, and that they can be scraped. If they will not return, \
                             restore any group that only they had, and silence this alert."));
-        /// The fewest voters that any of those groups has; NaN if there is none.
+        /// The fewest voters that any of those groups has, or any in which this node is a stopped voter; NaN if there is none.
         pub fewest_voters: Gauge = "groups_fewest_voters"
             => asks("How many dead nodes can take all replicas of a group?"), titled("Voters of the smallest group"), combined(Min);
         /// 1 for each group that is `promoted` to series of its own on this node.

@@ -53,6 +53,8 @@ pub(super) struct Census {
     pub nodes: Vec<NodeCounts>,
     /// The number of groups in which this node votes, by their number of voters.
     pub by_voters: Vec<u32>,
+    /// The voters of the smallest such group, even if its replica has stopped.
+    pub fewest_voters: Option<u32>,
     pub commit_indexes: f64,
     classes: Vec<(Class, Examples)>,
 }
@@ -83,6 +85,13 @@ impl Census {
     #[inline]
     pub fn with_voters(&mut self, voters: usize) -> &mut u32 {
         at(&mut self.by_voters, voters)
+    }
+
+    #[inline]
+    pub fn lower_fewest_voters(&mut self, voters: u32) {
+        if voters > 0 && self.fewest_voters.is_none_or(|fewest| voters < fewest) {
+            self.fewest_voters = Some(voters);
+        }
     }
 
     #[inline]
@@ -121,6 +130,9 @@ impl Census {
         }
         for (voters, count) in other.by_voters.iter().enumerate() {
             *self.with_voters(voters) += count;
+        }
+        if let Some(voters) = other.fewest_voters {
+            self.lower_fewest_voters(voters);
         }
         self.commit_indexes += other.commit_indexes;
         for (class, examples) in &other.classes {

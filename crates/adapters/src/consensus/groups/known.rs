@@ -24,6 +24,7 @@ pub(super) struct Known {
     pub former_leader: Option<NodeNumber>,
     pub is_last_leader: bool,
     pub needs_leader: bool,
+    pub is_stopped_member: bool,
     pub membership: Membership,
     pub voters: u32,
     pub leader_changes: u32,
@@ -57,13 +58,14 @@ impl Known {
         Known {
             conditions,
             is_settled: !has_work && !requests.are_waiting && !reads.are_waiting,
-            is_gone: summary.is_abandoned && !has_failed,
+            is_gone: summary.is_abandoned && !has_failed && !summary.is_member,
             node: summary.node.as_ref().map(|name| nodes.number(name)),
             former_leader: summary.former_leader.as_ref().map(|name| nodes.number(name)),
             is_last_leader: summary.last_leader == summary.node,
             needs_leader: summary.is_member
                 && (summary.is_running || has_failed)
                 && (summary.has_leader || !summary.is_idle),
+            is_stopped_member: summary.is_member && !summary.is_running,
             membership: Membership::default(),
             voters: summary.voters as u32,
             leader_changes: summary.leader_changes,

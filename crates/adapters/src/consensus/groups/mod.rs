@@ -73,8 +73,8 @@ impl Groups {
     /// Returns the scope in which to register the probe of the group `name`. That call reports an invalid name. A
     /// second probe of a group replaces the first.
     ///
-    /// The group ends when its probe or this scope is unregistered, or when the probe of a node that has not failed
-    /// is dropped. Anything else in this scope, including a probe in a nested scope, has series of its own.
+    /// The group ends when its probe or this scope is unregistered. A member that is only dropped stays, and counts
+    /// as stopped. Anything else in this scope, including a probe in a nested scope, has series of its own.
     pub fn group(&self, name: impl AsRef<str>) -> Registry {
         let name = name.as_ref();
         let (scope, error) = match scope_of(&self.registry, name) {

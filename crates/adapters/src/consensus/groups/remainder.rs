@@ -92,15 +92,13 @@ impl Remainder {
         self.of_node.raft.running.set((is_any(false) || !is_any(true)).into());
 
         let mut shares = 0.0;
-        let mut fewest_voters = f64::NAN;
         for (voters, groups) in census.by_voters.iter().enumerate() {
             if voters > 0 && *groups > 0 {
                 shares += f64::from(*groups) / voters as f64;
-                fewest_voters = fewest_voters.min(voters as f64);
             }
         }
         self.metrics.shares.set(shares);
-        self.metrics.fewest_voters.set(fewest_voters);
+        self.metrics.fewest_voters.set(census.fewest_voters.map_or(f64::NAN, f64::from));
         self.of_node.raft.commit_index.set(census.commit_indexes);
 
         let mut nodes = self.nodes.lock();

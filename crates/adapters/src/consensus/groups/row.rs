@@ -126,7 +126,7 @@ impl Row {
     }
 
     /// Brings the row and the group's counters up to date, and adds it to the census. Returns `false` instead if
-    /// the probe is gone.
+    /// the replica has left its group, and its probe is gone.
     #[inline]
     pub fn scan(&mut self, scan: &mut Scan<'_>) -> bool {
         let arrivals = self.symptoms.arrivals.each_ref().map(Tally::take);
@@ -237,8 +237,9 @@ impl Row {
     fn examine(&mut self, scan: &Scan<'_>) -> u64 {
         self.timeline.sampling.expect(&scan.limits);
         self.group.collect();
-        let summary = self.timeline.summarize(|summary| summary.clone());
+        // A node stops before its members are dropped, so these are complete if it still runs afterwards.
         let members = self.timeline.members();
+        let summary = self.timeline.summarize(|summary| summary.clone());
         let nodes = &mut *scan.nodes.lock();
         let before = std::mem::replace(&mut self.known, Known::new(&summary, nodes, scan.now));
         self.known.is_settled &= !self.group.is_polled && !self.timeline.sampling.is_skipping();
@@ -250,11 +251,20 @@ impl Row {
             }
         }
 
+        if self.known.is_stopped_member {
+            // The members end with the probe, but the group still depends on them.
+            self.known.membership = before.membership;
+            for peer in self.peers.iter().filter(|peer| peer.membership.is_listed()) {
+                self.unlinked.push(peer.node);
+            }
+        } else {
+            self.unlinked.clear();
+        }
         self.peers.clear();
-        self.unlinked.clear();
         self.peers.reserve_exact(members.len().saturating_sub(1));
         for member in &members {
             let node = nodes.number(&member.name);
+            self.unlinked.retain(|other| *other != node);
             if Some(node) == self.known.node {
                 self.known.membership = member.membership();
             } else if let Some(peer) = member.peer.get() {
@@ -376,6 +386,9 @@ impl Row {
         }
         if known.needs_leader && known.membership.is_voter() {
             *census.with_voters(known.voters as usize) += 1;
+        }
+        if (known.needs_leader || known.is_stopped_member) && known.membership.is_voter() {
+            census.lower_fewest_voters(known.voters);
         }
         for peer in self.peers.iter().filter(|peer| peer.membership.is_listed()) {
             let counts = census.node(peer.node);

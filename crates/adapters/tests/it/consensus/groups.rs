@@ -224,6 +224,9 @@ fn a_node_that_has_given_up_its_groups_keeps_saying_so() {
         host.engine.refresh();
         host.leaders.clear();
         host.run(5, |_, _| {});
+        assert_eq!(host.engine.refresh().gauge("raft_groups_fewest_voters").unwrap(), 3.0);
+        host.groups.group("0").unregister();
+        host.run(5, |_, _| {});
         let expected = host.engine.refresh().gauge_with("raft_groups_expected", &[("member", "1")]);
         assert_eq!(expected.unwrap(), 0.0);
     });
@@ -253,7 +256,7 @@ fn a_promoted_group_has_the_series_of_a_probe_by_itself() {
 }
 
 #[test]
-fn a_row_ends_with_its_probe_or_its_scope_unless_its_node_has_failed() {
+fn the_row_of_a_member_ends_only_when_it_is_unregistered() {
     Host::with(5, |host| {
         for name in ["0", "1", "2", "4"] {
             host.groups.pin(name);
@@ -271,8 +274,8 @@ fn a_row_ends_with_its_probe_or_its_scope_unless_its_node_has_failed() {
         });
         assert!(std::panic::catch_unwind(fail).is_err());
 
-        assert_eq!(host.count(["all", "failed", "serving"]), [2, 1, 1]);
-        assert_eq!(Vec::from_iter(host.promoted()), ["2", "3"]);
+        assert_eq!(host.count(["all", "failed", "serving"]), [3, 1, 1]);
+        assert_eq!(Vec::from_iter(host.promoted()), ["2", "3", "4"]);
         let snapshot = host.engine.refresh();
         let gauges = ["raft_failed", "raft_running", "raft_member"];
         let values = gauges.map(|name| snapshot.gauge_with(name, &[("group", "3")]).unwrap());

@@ -122,9 +122,14 @@ impl Group {
         }
     }
 
+    /// Stops all replicas without an error, and returns their probes.
+    pub fn stop(&mut self) -> Vec<Probe> {
+        self.replicas.drain(..).map(|replica| replica.probe).collect()
+    }
+
     /// Returns the positions of the replicas whose loops run.
     fn running(&self, faults: &Faults) -> Vec<usize> {
-        (0..3).filter(|at| !faults.is_dead(self.replicas[*at].id)).collect()
+        (0..self.replicas.len()).filter(|at| !faults.is_dead(self.replicas[*at].id)).collect()
     }
 
     fn reaches(&self, faults: &Faults, from: usize, to: usize) -> bool {

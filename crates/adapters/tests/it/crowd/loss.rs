@@ -1,6 +1,6 @@
 //! Nodes 1 to 3 leave, with or without all voters of a group.
 
-use super::run::Event::{self, Create, Kill, Move};
+use super::run::Event::{self, Abandon, Create, Kill, Move, Remove, Stop};
 use super::run::{Plan, Told, run};
 use tachometer::catalogue::raft::RaftGroupsMetrics;
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
@@ -38,6 +38,34 @@ fn a_group_is_lost_with_the_last_of_its_voters() {
     run_isolated(|| {
         let events = [(5, Kill(1)), (12, Kill(2)), (15, Create([4, 5, 6])), (20, Kill(3))];
         assert_paged(&told(&APART, &[&events]));
+    });
+}
+
+#[test]
+fn a_graceful_shutdown_is_no_removal() {
+    run_isolated(|| {
+        assert_paged(&told(&APART, &[&[(15, Stop(0))], &AT_ONCE]));
+        assert_paged(&told(&APART, &[&[(15, Abandon(0))], &AT_ONCE]));
+        // The groups that still run do not connect the three nodes.
+        let groups = [APART[0], ("b", [4, 5, 1]), ("c", [4, 5, 2]), ("d", [4, 5, 3])];
+        assert_paged(&told(&groups, &[&[(15, Abandon(0))], &AT_ONCE]));
+    });
+}
+
+#[test]
+fn nodes_that_unregister_their_groups_do_not_page() {
+    run_isolated(|| {
+        let told = told(&APART, &[&[(15, Remove(0))], &AT_ONCE]);
+        assert!(told.pages.is_empty(), "{told:?}");
+    });
+}
+
+#[test]
+fn a_stopped_group_on_live_nodes_is_listed_as_not_checked() {
+    run_isolated(|| {
+        let plan = Plan { events: vec![(3, Abandon(0))], end: 6, ..Plan::new(0, None, None) };
+        let (_, survey) = run(&plan, true);
+        assert!(survey.unchecked.iter().any(|it| it.contains("stopped replicas")), "{survey:?}");
     });
 }
 

@@ -166,8 +166,9 @@ fn promotions_leave_no_trace_in_the_verdict() {
             assert!(told.pages.is_empty() && told.firing.is_empty(), "{told:?}");
             assert!(survey.faults.is_empty() && survey.doubts.is_empty(), "{survey:?}");
             assert_eq!((survey.replicas, survey.groups), (90, 30));
-            let [gap] = &survey.unchecked[..] else { panic!("{survey:?}") };
+            let [gap, loss] = &survey.unchecked[..] else { panic!("{survey:?}") };
             assert!(gap.contains("a split brain and lost commits"), "{gap}");
+            assert!(loss.contains("if a voter returns without it"), "{loss}");
         }
     });
 }

@@ -26,6 +26,10 @@ pub enum Event {
     Create([u64; 3]),
     /// All replicas of the first node go to the second.
     Move(u64, u64),
+    /// The group with this number stops, and its probes are kept, dropped or unregistered.
+    Stop(usize),
+    Abandon(usize),
+    Remove(usize),
 }
 
 #[derive(Debug)]
@@ -174,6 +178,7 @@ pub fn run(plan: &Plan, shares_series: bool) -> (Told, Survey) {
             groups.push(Group::start(number, *members, |id| targets[id as usize - 1].group(name)));
         }
         let mut told = Told::default();
+        let mut kept_probes = Vec::new();
         for second in 0..plan.end {
             let faults = plan.faults_at(second);
             for (id, target) in (1..).zip(&mut targets) {
@@ -192,6 +197,13 @@ pub fn run(plan: &Plan, shares_series: bool) -> (Told, Survey) {
             for (_, event) in plan.events.iter().filter(|(at, _)| *at == second) {
                 match *event {
                     Event::Kill(_) => {}
+                    Event::Stop(number) => kept_probes.extend(groups[number].stop()),
+                    Event::Abandon(number) => drop(groups[number].stop()),
+                    Event::Remove(number) => {
+                        for probe in groups[number].stop() {
+                            probe.unregister();
+                        }
+                    }
                     Event::Create(members) => {
                         let name = format!("new/{}", groups.len());
                         groups.push(Group::start(groups.len(), members, |id| scope(id, &name)));

@@ -142,6 +142,16 @@ fn of_remainders(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, QueryErro
             "raft_groups{condition=\"all\"} > ignoring (condition) raft_groups{condition=\"promoted\"}".to_owned(),
             "a split brain and lost commits are not checked. Groups::pin gives a group the series for that.",
         ),
+        (
+            "raft_groups{condition=\"all\"}".to_owned(),
+            "the loss of a whole group is not checked if a voter returns without it, or if the rules pause \
+             for an hour. After either, compare /api/v1/groups with the groups that should exist.",
+        ),
+        (
+            "raft_groups{condition=\"stopped\"} > 0".to_owned(),
+            "a node has stopped replicas, and whether their groups run elsewhere is not checked. \
+             /api/v1/groups?condition=stopped lists them. Unregister those that were removed.",
+        ),
     ];
     let mut sentences = Vec::new();
     for (query, gap) in gaps {
