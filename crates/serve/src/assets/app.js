@@ -12,7 +12,8 @@ import { loadGroups, showSearch, startSearch, useBundles } from "./groups.js";
 import { happened } from "./happened.js";
 import { showHealth } from "./health.js";
 import { chooseNodeWord, labelName, labelRoles } from "./nodes.js";
-import { Panel, view } from "./panel.js";
+import { Panel } from "./panel.js";
+import { view } from "./plan.js";
 import { showRange, startRange } from "./range.js";
 import { GroupTable, sharesSeries } from "./rows.js";
 import { findOperations } from "./slowest.js";
@@ -137,12 +138,6 @@ function refit() {
   soon();
 }
 
-/** Reloads the panels after an outage. Loads in progress continue, or a slow process would never get to finish one. */
-function fillGap() {
-  for (const panel of panels.values()) panel.isDue ||= !panel.isLoading && !panel.isLarge;
-  soon();
-}
-
 function wanted() {
   const parameters = new URLSearchParams({ limit: ALERTS_PER_RULE });
   if (state.filter.group !== undefined) parameters.set("group", state.filter.group);
@@ -201,7 +196,12 @@ function onTick(tick, parameters) {
   trouble = tick.gap && answers.length > 0 && answers.every(({ error }) => error) ? answers[0].error : null;
   // What is drawn stays until there is something newer.
   if (trouble) { isGap = true; showState(); return; }
-  if (isGap || isSpacedAnew) { isGap = false; fillGap(); }
+  if (isGap || isSpacedAnew) {
+    isGap = false;
+    for (const panel of panels.values()) panel.noteOutage(tick.time);
+    // Panels that have failed load again, even if the time stands still.
+    soon();
+  }
   if (document.hidden) return;
   const isNew = tick.time !== before.time;
   const values = new Map(parameters.getAll("query").map((query, index) => [query, tick.values[index]]));
@@ -216,6 +216,7 @@ function onTick(tick, parameters) {
     const needs = panel.wanted();
     const isAnswered = needs.queries.every((query) => values.has(query)) && needs.heatmaps.every((query) => heatmaps.has(query));
     if (isAnswered) panel.tick(tick.time, values, heatmaps);
+    panel.refill();
   }
   updateOverview();
   if (isNew) exploring.tick();

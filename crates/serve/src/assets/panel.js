@@ -9,7 +9,7 @@ import { noteData, shownRange } from "./extent.js";
 import { inUnit, moment, named, telling } from "./format.js";
 import { Columns, QUANTILES, RECENT, drawHeatmap } from "./heatmap.js";
 import { labelName } from "./nodes.js";
-import { POINTS, plan, timesOf } from "./plan.js";
+import { POINTS, plan, timesOf, view } from "./plan.js";
 import { filtered } from "./promql.js";
 import { Slowest } from "./slowest.js";
 import { TOTAL, split, totalRate } from "./split.js";
@@ -29,17 +29,6 @@ const STEP_TOLERANCE = 1.5;
 /** After filling a hole, a panel waits this many times as long as that took before it fills another, to spare a slow process. */
 const REFILL_PAUSE = 10;
 
-/**
- * What is looked at now: beginning, end, and how far the values are apart. Expressions leave `$window` to the listener, which knows what
- * there is of that time.
- */
-export function view(now, shortest, points = POINTS, isFitted = false) {
-  const { from, to } = isFitted ? shownRange(now) : { from: state.from ?? now - state.range, to: state.to ?? now };
-  const least = Math.max(shortest, 0.5);
-  const step = Math.max(least, Math.ceil((to - from) / points / least) * least);
-  return { from, to, step, isLive: state.to === null };
-}
-
 /** A target of a heat map that is one of the quantiles that come with its columns. */
 const isQuantile = ({ expression, legend }) => {
   return expression.startsWith("histogram_quantile(") && QUANTILES.some(([, name]) => name === legend);
@@ -57,6 +46,9 @@ export class Panel {
     this.clockOf = clockOf;
     this.isShown = false;
     this.isDue = true;
+    /** The time up to which values are missing, or null. `refill` loads them once `performance.now()` reaches `refillAt`. */
+    this.holeEnd = null;
+    this.refillAt = 0;
     this.figure = make("output", { class: "figure" });
     this.body = make("div", {
       class: `chart ${spec.kind}`, tabindex: "0", role: "group", "aria-roledescription": "chart", "aria-label": `${spec.title}: loading`,
@@ -190,9 +182,9 @@ export class Panel {
         }
       });
       // Dropping the ticks that came during a slow refill would leave the next hole.
-      const keepsTicks = isRefill && !isLarge && shown.isLive && shown.step === this.loaded.step;
+      const keepsTicks = isRefill && this.frame && !isLarge && shown.isLive && shown.step === this.loaded.step;
       if (keepsTicks) frame.append(this.frame, state.range, frame.times.at(-1));
-      if (!keepsTicks || Number(this.element.dataset.holeEnd) <= shown.to) delete this.element.dataset.holeEnd;
+      if (!keepsTicks || this.holeEnd <= shown.to) this.holeEnd = null;
       this.frame = keepsLines ? this.frame.append(frame, state.range) : frame;
       this.asked = targets;
       this.total = total;
@@ -226,8 +218,18 @@ export class Panel {
 
   get isLoading() { return this.element.getAttribute("aria-busy") === "true"; }
 
+  /** Notes a hole to fill without a pause. A load in progress continues, or a slow process would never get to finish one. */
+  noteOutage(end) {
+    if (!this.isLoading && !this.isLarge) Object.assign(this, { holeEnd: end, refillAt: 0 });
+  }
+
+  refill() {
+    if (this.holeEnd !== null && !this.isLoading && performance.now() >= this.refillAt) this.load({ isRefill: true });
+  }
+
   fail(error) {
     this.error = error;
+    this.holeEnd = null;
     this.chart.destroyPlot();
     this.body.replaceChildren(failure(error));
     // It may have been for a moment.
@@ -256,8 +258,7 @@ export class Panel {
       return;
     }
     // Missed ticks leave a hole if this one's values do not reach back to the last point.
-    if (time - this.frame.times.at(-1) > Math.max(this.loaded.step, this.clockOf().reach)) this.element.dataset.holeEnd = time;
-    if (this.element.dataset.holeEnd && !this.isLoading && performance.now() >= this.refillAt) this.load({ isRefill: true });
+    if (time - this.frame.times.at(-1) > Math.max(this.loaded.step, this.clockOf().reach)) this.holeEnd = time;
     const keep = state.range;
     this.frame.advance(time, keep);
     this.targets().forEach(({ text }, index) => {

@@ -2,6 +2,7 @@
 // Decides what a panel queries. A panel with many series shows only the worst of them, or their sum at fewer points.
 
 import { ask } from "./api.js";
+import { shownRange } from "./extent.js";
 import { filtered } from "./promql.js";
 import { totalRate } from "./split.js";
 import { state } from "./state.js";
@@ -35,6 +36,19 @@ const MIN_POINTS = 10;
 
 /** @param {number} samples @param {number} series */
 const fewerPoints = (samples, series) => Math.min(POINTS, Math.max(MIN_POINTS, Math.floor(samples / series)));
+
+/**
+ * What is looked at now: beginning, end, and how far the values are apart. Expressions leave `$window` to the listener, which knows what
+ * there is of that time.
+ * @param {number} now
+ * @param {number} shortest The shortest step.
+ */
+export function view(now, shortest, points = POINTS, isFitted = false) {
+  const { from, to } = isFitted ? shownRange(now) : { from: state.from ?? now - state.range, to: state.to ?? now };
+  const least = Math.max(shortest, 0.5);
+  const step = Math.max(least, Math.ceil((to - from) / points / least) * least);
+  return { from, to, step, isLive: state.to === null };
+}
 
 /**
  * The times of a range query that covers the view. No tick adds the newest values to a large panel, so its last point is the end of the view.

@@ -13,9 +13,15 @@ const WRITES: &str = "[data-metric=raft_write_duration_seconds]";
 
 /// Drops the updates of the next nine snapshots. Then holds the heat map's next load until
 /// `release()`, and later ones for ever. `heard` is the seconds that the heat map's updates have
-/// advanced.
-const MISS_UPDATES: &str = "return import('./page/api.js').then(({ Live }) => {
+/// advanced, and `heatMap` is its panel.
+const MISS_UPDATES: &str = "return import('./page/api.js').then(async ({ Live }) => {
     const isOfWrites = (query) => query.includes('raft_write_duration_seconds');
+    const { Panel } = await import('./page/panel.js');
+    const { tick } = Panel.prototype;
+    Panel.prototype.tick = function (...update) {
+      if (this.spec.metric === 'raft_write_duration_seconds') window.heatMap = this;
+      tick.apply(this, update);
+    };
     const { hear } = Live.prototype;
     let start;
     Live.prototype.hear = function (text, parameters) {
@@ -99,7 +105,7 @@ fn a_heat_map_of_recurring_stalls_is_wide_uncovered_and_has_their_p99() {
         wait_for(&format!("window.heard === {second}"));
     }
     browser.run("release()");
-    wait_for(&format!("!document.querySelector('{WRITES}').dataset.holeEnd"));
+    wait_for("window.heatMap.holeEnd === null");
     let width = browser.run(&format!("return document.querySelector('{WRITES} canvas').width"));
     let width = width.as_u64().expect("a number");
     assert!(width > 1440 / 2, "{width}");
