@@ -3,7 +3,6 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 
@@ -14,7 +13,8 @@ use crate::browser::{
     wait_for_state,
 };
 use crate::common::running::{BUILT_IN_RULES, Cluster, election_rule};
-use test_support::servers::Server;
+use test_support::loopback::wait_until;
+use test_support::servers::{Server, first_event};
 
 const CONFIG: &str = "
 global: {scrape_interval: 1s, scrape_timeout: 1s, evaluation_interval: 1s}
@@ -71,60 +71,85 @@ fn request_count(prometheus: &Server, handler: &str) -> f64 {
     body.lines().filter_map(count).sum()
 }
 
-/// Keeps in `calm` the times of the updates since the dashboard last had a reason to load a panel: a
-/// late, missed or failed update, another scrape interval, or other panels.
-const WATCH_UPDATES: &str = "
-    const parse = JSON.parse;
-    let before = null;
-    window.calm = [];
-    JSON.parse = (text) => {
-      const json = parse(text);
-      const tick = json.data;
-      if (!tick?.heatmaps) return json;
-      const panels = [...document.querySelectorAll('.panel')].filter((panel) => panel.checkVisibility());
-      const now = performance.now() / 1000;
-      const hasFailed = [...tick.values, ...tick.heatmaps].some(({ error }) => error);
-      const isCalm = before?.isSettled && now - before.now + before.tick.age < 2.5 * tick.gap
-        && tick.spacing === before.tick.spacing
-        && !hasFailed && !before.hasFailed
-        && panels.length === before.panels.length && panels.every((panel, at) => panel === before.panels[at])
-        && !document.querySelector('.panel:not([aria-busy=false]), .panel .chart .error');
-      if (!isCalm) calm.length = 0;
-      else if (calm.at(-1) !== tick.time) calm.push(tick.time);
-      const update = before = { tick, panels, now, hasFailed };
-      // This runs once the dashboard has the update. Its timer for loads fires before this one.
-      queueMicrotask(() => {
-        if (document.querySelector('[data-hole-end]')) calm.length = 0;
-        setTimeout(() => { update.isSettled = true; }, 200);
-      });
-      return json;
-    };";
+/// Checks that the listener makes an update from instant queries. No dashboard may have been open.
+fn check_that_an_update_needs_no_ranges(cluster: &Cluster, prometheus: &Server) {
+    let path = "/api/v1/live?range=300&step=5&query=rate(raft_proposals_total%5B$window%5D)\
+                &heatmap=sum(increase(raft_commit_latency_seconds_bucket%5B$window%5D))by(le)";
+    let instants_before = request_count(prometheus, "/api/v1/query");
+    let update: Value = serde_json::from_str(&first_event(cluster.address, path)).expect("JSON");
+    assert_eq!(update["data"]["gap"].as_f64(), Some(5.0), "{update}");
+    wait_until("instant queries", || request_count(prometheus, "/api/v1/query") > instants_before);
+    assert_eq!(request_count(prometheus, "/api/v1/query_range"), 0.0, "range queries");
+}
 
-/// Judges the first calm stretch of updates that is long enough, whatever it has queried.
-fn check_that_updates_need_no_ranges(browser: &Browser, prometheus: &Server) {
-    browser.run(WATCH_UPDATES);
-    // The counts of requests after each of the calm updates.
-    let mut counts: Vec<(Value, [f64; 2])> = Vec::new();
-    browser.wait("four calm updates", |browser| {
-        let calm = browser.run("return calm");
-        let calm = calm.as_array().expect("times");
-        counts.retain(|(time, _)| calm.contains(time));
-        let latest = calm.last()?;
-        if counts.iter().any(|(time, _)| time == latest) {
-            return None;
-        }
-        // This update shows that it was still calm at the last count.
-        if counts.len() == 3 {
-            return Some(());
-        }
-        let paths = ["/api/v1/query_range", "/api/v1/query"];
-        counts.push((latest.clone(), paths.map(|path| request_count(prometheus, path))));
-        None
+/// Takes over the dashboard's clock and updates, so that no update can be late.
+///
+/// 1. The time stands still until the panels have loaded and a real update has all their values.
+/// 2. That update is replayed for a simulated minute, and once more after a minute without any.
+///    This is one task, so no timer, response or change of layout can intervene. `replayed` has
+///    the result.
+/// 3. From then on, the dashboard gets only the updates that began after the backend had stopped,
+///    in which every query fails.
+const CONTROL_UPDATES: &str = "
+  const modules = ['api', 'panel', 'state'].map((name) => import(`./page/${name}.js`));
+  return Promise.all(modules).then(([{ Live }, { Panel }, { change }]) => {
+    const { hear } = Live.prototype;
+    const { load, wanted } = Panel.prototype;
+    const known = new Set();
+    Panel.prototype.wanted = function () { known.add(this); return wanted.call(this); };
+    let clock = performance.now();
+    performance.now = () => clock;
+    let first;
+    Live.prototype.hear = function (text, parameters) {
+      const { status, data } = JSON.parse(text);
+      if (!data) return;
+      const deliver = (seconds, answered = parameters) => {
+        // The data are as old as they get just before the next update.
+        const update = { ...data, time: first.time + seconds, spacing: first.spacing, age: data.gap };
+        hear.call(this, JSON.stringify({ status, data: update }), answered);
+      };
+      const answers = [...data.values, ...data.heatmaps];
+      if (window.replayed) {
+        if (answers.every(({ error }) => error)) deliver(0);
+        return;
+      }
+      if (answers.some(({ error }) => error)) return;
+      // Choosing a range loads all panels up to the same time.
+      if (!first) change({ range: 300 });
+      first ??= data;
+      deliver(0);
+      const panels = [...known].filter((panel) => panel.isShown && panel.element.isConnected);
+      const asked = new Set(parameters.values());
+      const isReady = (panel) => !panel.isDue && Object.values(panel.wanted()).flat().every((query) => asked.has(query));
+      if (document.querySelector('.panel:not([aria-busy=false])') || !panels.every(isReady)) return;
+
+      const loads = [];
+      Panel.prototype.load = function () { loads.push(this.spec.title); };
+      for (let seconds = 5; seconds <= 60; seconds += 5) {
+        clock += 5000;
+        deliver(seconds);
+      }
+      const loaded = loads.splice(0);
+      const current = panels.filter(({ frame }) => frame.times.at(-1) === first.time + 60).length;
+      clock += 60000;
+      deliver(120);
+      window.replayed = { panels: panels.length, loaded, current, refilled: loads.length };
+      // Return the rest of the dashboard to a time for which the backend has data.
+      deliver(0, new URLSearchParams());
+      Panel.prototype.load = load;
+    };
+  })";
+
+/// Checks that panels follow a backend's updates, and load a range only if they have missed some.
+fn check_that_only_missed_updates_load_ranges(browser: &Browser) {
+    browser.run(CONTROL_UPDATES);
+    let replayed = browser.wait("an update for the loaded panels", |browser| {
+        let replayed = browser.run("return window.replayed");
+        replayed.is_object().then_some(replayed)
     });
-    let [ranges_before, instants_before] = counts[0].1;
-    let [ranges_after, instants_after] = counts[2].1;
-    assert_eq!(ranges_after, ranges_before, "range queries");
-    assert!(instants_after > instants_before, "no instant queries");
+    let all = replayed["panels"].as_u64().expect("a number");
+    assert!(all >= 6, "{replayed}");
+    assert_eq!(replayed, json!({ "panels": all, "loaded": [], "current": all, "refilled": all }));
 }
 
 #[test]
@@ -133,14 +158,14 @@ fn dashboard_works_with_a_prometheus_backend() {
     let folder = tempfile::tempdir().expect("a folder");
     let prometheus = prometheus();
     let cluster = cluster(folder.path(), &prometheus);
-    // A calm stretch takes 25 seconds, and any late update starts it again.
-    let browser = Browser::start(1440, 1200).with_timeout(Duration::from_secs(300));
+    let browser = Browser::start(1440, 1200);
     // The dashboard reloads its panels if the estimate of the scrape interval changes. That is the
     // median time between samples, so wait for enough of them to outweigh a failed scrape.
     browser.wait("ten scrapes", |_| {
         let path = "/api/v1/query?query=count_over_time(raft_running%5B1m%5D)%3E%3D10";
         prometheus.http_request("GET", path, "", b"").1.contains("replica").then_some(())
     });
+    check_that_an_update_needs_no_ranges(&cluster, &prometheus);
     browser.go(&cluster.dashboard_url());
     set_theme(&browser, "light");
     wait_for_state(&browser, "live");
@@ -170,31 +195,18 @@ fn dashboard_works_with_a_prometheus_backend() {
         .collect();
     assert!(console_errors.is_empty(), "on the console: {console_errors:?}");
 
-    // Once the visible panels have loaded, the dashboard sends no more range queries. Alerts move
-    // the panels below them, and a panel that comes into view loads the time that it has missed. So
-    // use a window in which all panels stay visible.
+    // Alerts and banners move the panels, and a panel that comes into view loads. So use a window
+    // in which all panels stay visible, and leave the invalid query behind.
     let tall = json!({ "width": 1440, "height": 5000, "deviceScaleFactor": 1, "mobile": false });
     browser.cdp("Emulation.setDeviceMetricsOverride", &tall);
     browser.go("about:blank");
     browser.go(&cluster.dashboard_url());
     wait_for_panels(&browser);
-    check_that_updates_need_no_ranges(&browser, &prometheus);
-    wait_for_state(&browser, "live");
     // After a scrape that has timed out, Prometheus has no nodes until the next.
     browser.wait("three nodes", |browser| (browser.count("#nodes tbody tr") == 3).then_some(()));
+    check_that_only_missed_updates_load_ranges(&browser);
+    wait_for_state(&browser, "live");
 
-    // If a load or only a part of an update fails, those panels show their errors. So pass on only
-    // the updates that fail entirely, and let the dashboard's timer for loads fire.
-    browser.run(
-        "return import('./page/api.js').then(({ Live }) => {
-           const { hear } = Live.prototype;
-           Live.prototype.hear = function (text, parameters) {
-             const { values = [], heatmaps = [] } = JSON.parse(text).data ?? {};
-             if ([...values, ...heatmaps].every(({ error }) => error)) hear.call(this, text, parameters);
-           };
-           return new Promise((done) => setTimeout(done, 200));
-         })",
-    );
     browser.wait("no loads", |browser| (browser.count("[aria-busy=true]") == 0).then_some(()));
     drop(prometheus);
     wait_for_state(&browser, "stale");
