@@ -164,7 +164,10 @@ fn rule_files(
     if bundles.iter().any(|bundle| bundle.id() == RaftMetrics::declaration().id()) {
         files.push(roster_rules(Scraper::Prometheus, interval));
     }
-    files.extend(unheard::rules(&bundles, interval));
+    if let Some(file) = unheard::rules(&bundles, interval) {
+        unheard::log_limits(interval);
+        files.push(file);
+    }
     fix_roles(&mut files, &args.label_roles.iter().cloned().collect());
     if let Some(latency) = args.expected_latency {
         expect_latency(&mut files, latency);

@@ -4,6 +4,15 @@
 //! other rules have no result, which looks like health. These rules count the samples in the shortest
 //! window. An idle service is heard, because its counters have samples although they do not rise.
 //!
+//! Each node of a bundle has a *state*, and a service has the highest state of its nodes:
+//!
+//! | State | The node |
+//! |---|---|
+//! | 2 | is heard |
+//! | 1 | is not |
+//! | 0 | needs no alert here: its target responds without the series, or Raft's rules judge it |
+//! | -1 | has left: its series have ended, and it is no target |
+//!
 //! A process that takes its own samples, and a fleet that scrapes, do not need them.
 
 use std::time::Duration;
@@ -12,25 +21,46 @@ use tachometer::declare::{Alert, Bundle, Series, Severity};
 use tachometer::rules::RuleFile;
 use tachometer_alerting::rules::status::Layout;
 
+use crate::terminal;
+
 const RAFT: &str = "raft";
 
-/// The ID of each bundle that judges clients, and the series of which each of its nodes has one.
-const SERVICES: [(&str, &[&str]); 5] = [
-    (RAFT, &["raft_commit_index"]),
+/// The ID of each other bundle that judges clients, and the series of which each of its nodes has one.
+const SERVICES: [(&str, &[&str]); 4] = [
     ("http", &["http_route_outcomes_total"]),
     ("canary", &[r#"canary_requests_total{canary!=""}"#]),
     ("event_store", &["allsource_events_ingested_total", "allsource_http_requests_total"]),
     ("event_store_control_plane", &["allsource_control_plane_http_requests_total"]),
 ];
 
-/// Is 2 for a node that is heard, 1 for one that is not, and 0 for one that has left. That 0 ends
-/// before the lookback of five minutes, so a node that falls silent never has it.
+/// The labels that name a node in its cluster, even if a relay is scraped without `honor_labels`.
+const NODE: &str = "instance, exported_job, exported_instance";
+
+/// The state of each node, according to the times of its samples.
+const SAMPLED: &str = "service:node_sampled:state";
+/// The same, but a node whose values a Pushgateway only repeats is not heard.
+const FRESH: &str = "service:node_fresh:state";
+/// The same, but a lost Raft node counts only for Raft.
 const STATE: &str = "service:node_heard:state";
+/// Is 1 if all targets of a cluster are up. In a rule that also read a recorded series, the
+/// [mirror](crate::mirror) would provide only the targets of Raft nodes.
+const ALL_UP: &str = "service:targets_up:min";
 /// The last time at which a service was seen to be unheard, or 0. It outlasts the series of the nodes.
 const UNHEARD: &str = "service:unheard:timestamp_seconds";
+/// The same for a service whose nodes have all left.
+const GONE: &str = "service:gone:timestamp_seconds";
 
-/// How long the page outlasts those series. The service may have been removed on purpose.
+/// How long an alert outlasts those series. The service may have been removed on purpose.
 const MEMORY_SECONDS: u64 = 24 * 3_600;
+/// How long a node has a state after its series have ended. That is less than the lookback of five
+/// minutes, so a node that falls silent never seems to have left.
+const RECENT: &str = "[4m]";
+/// For a longer interval, `sampled_every` extends [`RECENT`].
+const LONGEST_INTERVAL: Duration = Duration::from_secs(60);
+/// The age at which a Pushgateway's group is dead. Pushes may be much rarer than scrapes.
+const MAX_PUSH_AGE_SECONDS: u64 = 2 * LONGEST_INTERVAL.as_secs();
+/// How long a service may have no node while it is deployed again.
+const REDEPLOYMENT: Duration = Duration::from_secs(300);
 /// An alert needs a lack of samples both now and in this range. Unlike `for`, that also finds a delay
 /// which empties the window only before each new sample.
 const EARLIER: &str = "[30s] offset 30s";
@@ -39,60 +69,103 @@ const KEEP_FIRING: Duration = Duration::from_secs(45);
 /// Returns `unheard.yml` for the services among `bundles`, which have a sample every `interval`.
 pub(crate) fn rules(bundles: &[Bundle], interval: Duration) -> Option<RuleFile> {
     let cluster = Layout::default().clusters().join(", ");
-    let mut series = Series::recorded("unheard", "");
-    let mut states = Vec::new();
-    let mut exception = String::new();
+    let nodes = format!("group by ({cluster}, {NODE})");
+    let mut services = vec![(RAFT, raft_states(&nodes))];
     for (id, selectors) in SERVICES {
-        if bundles.iter().any(|bundle| bundle.id() == id) {
-            let name = format!("service:{id}_node_heard:state");
-            series = series.step(&name, node_states(id, selectors, &cluster, &exception));
-            if id == RAFT {
-                // A lost Raft node is judged with its cluster, even if it alone had a route or a canary.
-                exception = format!(" unless {name} < 2");
-            }
-            states.push(format!(r#"label_replace({name}, "bundle", "{id}", "", "")"#));
-        }
+        services.push((id, service_states(selectors, &nodes)));
     }
-    if states.is_empty() {
+    services.retain(|(id, _)| bundles.iter().any(|bundle| bundle.id() == *id));
+    if services.is_empty() {
         return None;
     }
-    // Targets that return have no series of a route until its first request. The range bridges a
+
+    let mut series = Series::recorded("unheard", "");
+    let mut labelled = Vec::new();
+    for (id, states) in services {
+        let name = format!("service:{id}_node_heard:state");
+        series = series.step(&name, states);
+        labelled.push(format!(r#"label_replace({name}, "bundle", "{id}", "", "")"#));
+    }
+    // Targets that return have no series of a route until its first request. The ranges bridge a
     // restart of the server.
     let unheard = format!(
         "time() * (max by ({cluster}, bundle) ({STATE}) == bool 1) \
-         or 0 * ({UNHEARD} > 0) and on ({cluster}) min by ({cluster}) (up) == 1 \
+         or 0 * ({UNHEARD} > 0) and on ({cluster}) {ALL_UP} == 1 \
          or last_over_time({UNHEARD}[1h]) > time() - {MEMORY_SECONDS}"
     );
-    series = series.step(STATE, states.join(" or ")).step(UNHEARD, unheard);
-    series = series.alert(page()).alert(warning());
+    let gone = format!(
+        "time() * (max by ({cluster}, bundle) ({STATE}) < bool 0) \
+         or last_over_time({GONE}[1h]) > time() - {MEMORY_SECONDS}"
+    );
+    series = series
+        .step(SAMPLED, labelled.join(" or "))
+        .step(FRESH, fresh_states(&cluster))
+        .step(STATE, states_deferring_to_raft())
+        .step(ALL_UP, format!("min by ({cluster}) (up)"))
+        .step(UNHEARD, unheard)
+        .step(GONE, gone);
+    series = series.alert(page()).alert(stale_warning()).alert(gone_warning());
     // As the rules of a bundle, they follow the roles of labels.
     let bundle = Bundle::new(("Unheard", "Unheard", ""), ("", "", &[]), vec![series]);
     let file = RuleFile::of_bundles("unheard.yml", [&bundle]).expect("the rules are valid");
     Some(file.sampled_every(interval))
 }
 
-/// Returns the [`STATE`] of one bundle's nodes. It does not call `time`, so a cluster whose delay the
-/// [mirror](crate::mirror) makes up for is heard.
-fn node_states(id: &str, selectors: &[&str], cluster: &str, exception: &str) -> String {
-    let (mut heard, mut expected, mut recent) = (Vec::new(), Vec::new(), Vec::new());
-    for selector in selectors {
-        let was_present = format!("present_over_time({selector}[4m])");
-        heard.push(format!("count_over_time({selector}[15s]) > 1"));
-        expected.push((*selector).to_owned());
-        // `raft_targets.yml` watches the Raft nodes that are scraped.
-        if id == RAFT {
-            heard.push(format!("{selector} and on (job, instance) up"));
-        } else {
-            expected.push(format!("{was_present} and on (job, instance) up == 0"));
-        }
-        recent.push(was_present);
+/// Tells the operator what the [`rules`] for `interval` cannot notice.
+pub(crate) fn log_limits(interval: Duration) {
+    terminal::log("note: no rule sees a service whose samples are always over five minutes late");
+    if interval > LONGEST_INTERVAL {
+        terminal::log(format_args!(
+            "warning: at an interval of {interval:?}, a service that dies may not page; use at most \
+             {LONGEST_INTERVAL:?} for scrapes, pushes and --interval"
+        ));
     }
-    let nodes = format!("group by ({cluster}, instance)");
+}
+
+/// Returns the states of Raft nodes. `raft_targets.yml` watches those that are scraped or have left.
+/// This does not call `time`, so a cluster whose delay the [mirror](crate::mirror) makes up for is heard.
+fn raft_states(nodes: &str) -> String {
+    let index = "raft_commit_index";
     format!(
-        "2 * {nodes} ({}) or {nodes} ({}){exception} or 0 * {nodes} ({})",
-        heard.join(" or "),
-        expected.join(" or "),
-        recent.join(" or ")
+        "2 * {nodes} (count_over_time({index}[15s]) > 1 or {index} and on (job, instance) up) \
+         or {nodes} ({index}) or 0 * {nodes} (present_over_time({index}{RECENT}))"
+    )
+}
+
+/// Returns the states of the nodes of one of the [`SERVICES`].
+fn service_states(selectors: &[&str], nodes: &str) -> String {
+    let (mut heard, mut recent) = (Vec::new(), Vec::new());
+    for selector in selectors {
+        heard.push(format!("count_over_time({selector}[15s]) > 1"));
+        recent.push(format!("present_over_time({selector}{RECENT})"));
+    }
+    let (heard, present, recent) =
+        (heard.join(" or "), selectors.join(" or "), recent.join(" or "));
+    format!(
+        "2 * {nodes} ({heard}) \
+         or {nodes} ({present} or ({recent}) and on (job, instance) up == 0) \
+         or 0 * {nodes} (({recent}) and on (job, instance) up) \
+         or {nodes} ({recent}) - 2"
+    )
+}
+
+/// Returns [`FRESH`]. A node's group has the labels of its cluster, unless the node sets those itself.
+fn fresh_states(cluster: &str) -> String {
+    let repeated = |scope: &str| {
+        format!(
+            "clamp_max({SAMPLED}, 1) and on ({scope}, {NODE}) \
+             time() - max by ({scope}, {NODE}) (push_time_seconds) > {MAX_PUSH_AGE_SECONDS}"
+        )
+    };
+    format!("{} or {} or {SAMPLED}", repeated(cluster), repeated("job"))
+}
+
+/// Returns [`STATE`]. A lost Raft node is judged with its cluster, even if it alone had a route or a
+/// canary. The range allows for a server whose results lag behind those of the mirror.
+fn states_deferring_to_raft() -> String {
+    format!(
+        "0 * ({FRESH}{{bundle!='{RAFT}'}} < 2) \
+         and ignoring (bundle) last_over_time({FRESH}{{bundle='{RAFT}'}}[2m]) < 2 or {FRESH}"
     )
 }
 
@@ -106,18 +179,30 @@ fn page() -> Alert {
         .description("The nodes have died, or their samples are too late or too rare to be judged.")
         .action(
             "Check that the nodes run, their clocks, and the delay of scrapes and pushes. If the \
-             service was removed on purpose, silence this alert for 25 hours.",
+             service was removed on purpose, delete its groups from any Pushgateway, and silence \
+             this alert for 25 hours.",
         )
 }
 
-/// A Raft node has `RaftDataStale` instead.
-fn warning() -> Alert {
-    let condition =
-        format!(r#"{STATE}{{bundle!="{RAFT}"}} == 1 and min_over_time({STATE}{EARLIER}) == 1"#);
+fn stale_warning() -> Alert {
+    let condition = format!("{STATE} == 1 and min_over_time({STATE}{EARLIER}) == 1");
     Alert::when("ServiceDataStale", condition)
         .keep_firing(KEEP_FIRING)
         .component("metrics")
         .summary("{{ $labels.instance }} has no recent {{ $labels.bundle }} metrics")
         .description("The requests of this node are not judged.")
         .action("Check that it runs, its clock, and the delay of its scrapes or pushes.")
+}
+
+/// It does not page, because a clean stop looks the same.
+fn gone_warning() -> Alert {
+    Alert::when("ServiceGone", format!("{GONE} > 0"))
+        .hold(REDEPLOYMENT)
+        .component("metrics")
+        .summary("All nodes with {{ $labels.bundle }} metrics have left")
+        .description("They have stopped or left service discovery, or their relay is down.")
+        .action(
+            "Check that the service has nodes, and that they get requests. If it was removed on \
+             purpose, silence this alert for 25 hours.",
+        )
 }

@@ -332,6 +332,9 @@ fn bundle_rules(
     let (internal, scraped): (Vec<_>, Vec<_>) = (bundles.into_iter().map(Bundle::where_present))
         .partition(|bundle| bundle.id() == FleetMetrics::declaration().id());
     let unheard = if has_backend { crate::unheard::rules(&scraped, interval) } else { None };
+    if unheard.is_some() {
+        crate::unheard::log_limits(interval);
+    }
     let mut scraped = generate::rules(&scraped)?;
     if has_backend {
         make_portable(&mut scraped);

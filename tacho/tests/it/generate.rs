@@ -87,12 +87,24 @@ fn the_name_raft_selects_all_raft_rules() {
     let folder = tempfile::tempdir().expect("a folder");
     let (succeeded, log) = generate("rules --bundle raft", folder.path());
     assert!(succeeded, "{log}");
-    let rules: String = log.lines().map(|path| fs::read_to_string(path).expect(path)).collect();
+    let paths = log.lines().filter(|line| line.ends_with(".yml"));
+    let rules: String = paths.map(|path| fs::read_to_string(path).expect(path)).collect();
     for alert in ["RaftNoLeader", "RaftNoQuorum", "RaftOperationStalled", "RaftClusterDown"] {
         assert!(rules.contains(&format!("alert: {alert}\n")), "{alert} is not in {log}");
     }
     assert!(rules.contains("alert: CanaryUnserved\n"), "{log}");
     assert!(!rules.contains("expected_latency"));
+}
+
+#[test]
+fn an_interval_of_over_a_minute_is_accepted_with_a_warning() {
+    let folder = tempfile::tempdir().expect("a folder");
+    for (seconds, warns) in [(60, false), (61, true)] {
+        let line = format!("rules --bundle http --interval {seconds}s");
+        let (succeeded, log) = generate(&line, folder.path());
+        assert!(succeeded && log.contains("five minutes late"), "{log}");
+        assert_eq!(log.contains("may not page"), warns, "{log}");
+    }
 }
 
 #[test]

@@ -242,3 +242,21 @@ fn a_late_canary_leaves_a_doubt() {
         assert_eq!(found.doubts.concat().contains("samples of a canary"), expected, "{found:?}");
     }
 }
+
+/// Adds a series of the node of [`pushed`] that has one `value` for five minutes.
+fn with_constant(source: MemorySource, name: &str, value: i64) -> MemorySource {
+    let samples = (0..=300).step_by(5).map(|at| (START_MS + at * 1_000, value as f64));
+    let labels = [("__name__", name), ("job", "raft"), ("instance", "n1")];
+    source.with(&labels, &Vec::from_iter(samples))
+}
+
+#[test]
+fn a_node_that_a_pushgateway_repeats_pages_and_leaves_a_doubt() {
+    let source = with_constant(pushed(0, 300), "push_time_seconds", START_MS / 1_000);
+    let mut watch = Watch::new(5, vec![("a", source, 0)]);
+    assert!(!watch.survey(100).doubts.concat().contains("Pushgateway"));
+    assert_eq!(watch.paging(100), [""; 0]);
+    watch.paging(130);
+    assert_eq!(watch.paging(170), ["a"]);
+    assert!(watch.survey(170).doubts.concat().contains("Pushgateway"));
+}

@@ -274,7 +274,8 @@ fn a_service_that_falls_silent_pages_and_an_idle_or_stopped_one_does_not() {
             .fires("6m45s", "site='shrinks'", &[&warning])
             .fires("24m", CRITICAL, &[&page])
             .fires("27m", CRITICAL, &[])
-            .never_fires("30m", "site=~'idle|restarts|stops|brief'");
+            .never_fires("30m", "site=~'idle|restarts'")
+            .never_fires("30m", "site=~'stops|brief',alertname!='ServiceGone'");
         cases.push(case);
         let unreachable = Case::default()
             .series(&node("dies", "a"), "7x19 stale _x79 7x20")
@@ -298,4 +299,57 @@ fn a_service_that_falls_silent_pages_and_an_idle_or_stopped_one_does_not() {
         cases.push(on_one_raft_node);
     }
     check("--label-role site=cluster", "unheard", "15s", cases);
+}
+
+#[test]
+#[ignore = "needs promtool"]
+fn a_service_whose_targets_are_all_removed_warns_until_it_returns() {
+    let mut case = Case::default();
+    for (labels, up, requests) in [
+        ("job='removed',instance='a'", "1x7 stale", "7x7 stale"),
+        ("job='removed',instance='b'", "_x60 1x9", "_x60 7x9"),
+        ("job='removed',instance='proxy'", "1x70", "_"),
+        ("job='replaced',instance='a'", "1x7 stale", "7x7 stale"),
+        ("job='replaced',instance='b'", "_x20 1x50", "_x20 7x50"),
+        ("job='restarted',instance='a'", "1x70", "7x7 stale"),
+    ] {
+        case = case.series(&format!("up{{{labels}}}"), up);
+        case = case.series(&format!("http_route_outcomes_total{{{labels}}}"), requests);
+    }
+    let (gone, removed) = ("alertname='ServiceGone'", ["{bundle='http',job='removed'}"]);
+    let case = case.fires("8m", gone, &removed).fires("14m", gone, &removed);
+    let case = case.fires("16m", gone, &[]).never_fires("16m", "job!='removed'");
+    check("", "unheard", "15s", [case.never_fires("16m", CRITICAL)]);
+}
+
+#[test]
+#[ignore = "needs promtool"]
+fn a_pushgateway_does_not_hide_a_dead_node() {
+    let every_minute = "0x3 60x3 120x3 180x3 240x3 300x3 360x3 420x3";
+    let mut cases = Vec::new();
+    for (bundle, metric) in [("raft", "raft_commit_index"), ("http", "http_route_outcomes_total")] {
+        // The groups of a dead and a live node, the labels that they set, and the service that is lost.
+        for (dead, live, own, lost) in [
+            ("job='a'", "job='b'", "", Some("job='a'")),
+            ("job='a'", "job='b'", "env='c'", Some("job='a',env='c'")),
+            ("cluster='a'", "cluster='b'", "", Some("cluster='a'")),
+            ("instance='a'", "instance='b'", "", None),
+            ("exported_instance='a'", "exported_instance='b'", "", None),
+        ] {
+            let mut case = Case::default();
+            for (group, times) in [(dead, "0x31"), (live, every_minute)] {
+                case = case.series(&format!("push_time_seconds{{{group}}}"), times);
+                case = case.series(&format!("{metric}{{{group},{own}}}"), "7x31");
+            }
+            let node = format!("{{bundle='{bundle}',{dead},{own}}}");
+            case = case.fires("7m", "severity='warning'", &[&node]);
+            cases.push(match lost {
+                Some(lost) => {
+                    case.fires("4m", CRITICAL, &[&format!("{{bundle='{bundle}',{lost}}}")])
+                }
+                None => case.never_fires("7m", CRITICAL),
+            });
+        }
+    }
+    check("", "unheard", "15s", cases);
 }

@@ -7,6 +7,8 @@ use tachometer_query::QueryError;
 
 /// After so many scrape intervals without a sample, the shortest window has no rate.
 const LATE_INTERVALS: f64 = 3.0;
+/// The age in seconds at which a Pushgateway's group is dead, as for `ServiceUnheard`.
+const MAX_PUSH_AGE: f64 = 120.0;
 
 /// Returns the age from which a sample is late at this scrape `interval`. Both are in seconds.
 fn age_limit(interval: f64) -> f64 {
@@ -41,5 +43,22 @@ pub(crate) fn of_canaries(pace: Pace, run: Run<'_>) -> Result<Option<String>, Qu
     }
     Ok(Some(format!(
         "The newest samples of a canary are at least {limit} s old, so its requests are not checked."
+    )))
+}
+
+/// Says so if a Pushgateway repeats a replica's last values, whose samples then seem to be new.
+pub(crate) fn of_gateways(pace: Pace, run: Run<'_>) -> Result<Option<String>, QueryError> {
+    let limit = MAX_PUSH_AGE.max(LATE_INTERVALS * pace.interval);
+    let dead = format!("time() - push_time_seconds > {limit}");
+    let of_replica = "and on (job, instance, exported_job, exported_instance) raft_commit_index";
+    // The first query spares most servers the work of the second.
+    if run(&format!("count({dead})"))?.is_empty()
+        || run(&format!("{dead} {of_replica}"))?.is_empty()
+    {
+        return Ok(None);
+    }
+    Ok(Some(format!(
+        "A Pushgateway repeats the values of a node that has not pushed for {limit} s. Check that the \
+         node runs, or delete its group."
     )))
 }
