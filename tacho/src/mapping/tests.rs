@@ -5,6 +5,7 @@ use test_support::promql::memory::MemorySource;
 
 use super::*;
 
+mod arrival;
 mod late;
 mod paging;
 mod recordings;

@@ -147,8 +147,11 @@ pub(crate) fn rules(scraper: Scraper) -> String {
     let removed = format!(
         "{UNREGISTERED} or {earlier} and on ({group}) ({UNREGISTERED} unless on ({group}) {seen})"
     );
+    // A replica must not count as its own successor. A failed scrape can arrive before the next rule,
+    // which would then forget it.
     let relabelled = format!(
-        "{earlier} > 0 and on (job, instance, {groups}) ({seen} unless {KNOWN} offset 5m) unless on ({node}) up == 0"
+        "{earlier} > 0 unless {seen} and on (job, instance, {groups}) ({seen} unless {KNOWN} offset 5m) \
+         unless on ({node}) up == 0"
     );
     // This finds a node that died just before these rules were loaded.
     let lately = format!(
