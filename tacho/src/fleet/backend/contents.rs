@@ -56,7 +56,11 @@ impl Contents {
                 continue;
             };
             let seconds = RECENT_SPAN.as_secs();
-            let one_per_job = format!("topk by (job) (1, last_over_time({name}[{seconds}s]))");
+            // A series that has ended may have too few samples to show the interval, and gets no more.
+            let one_per_job = format!(
+                "topk by (job) (1, {name}) \
+                 or on (job) topk by (job) (1, count_over_time({name}[{seconds}s]))"
+            );
             let answer =
                 Query::parse(&one_per_job)?.instant(source, now_ms, &Settings::default())?;
             let Answer::Vector(samples) = answer else { continue };
@@ -91,4 +95,28 @@ fn interval_of(
     let mut gaps: Vec<_> = samples.windows(2).map(|pair| pair[1].0.abs_diff(pair[0].0)).collect();
     gaps.sort_unstable();
     Ok(gaps.get(gaps.len() / 2).map(|ms| Duration::from_secs((ms + 500) / 1_000)))
+}
+
+#[cfg(test)]
+mod tests {
+    use tachometer_query::STALE;
+    use test_support::promql::memory::MemorySource;
+
+    use super::*;
+
+    #[test]
+    fn a_node_that_died_early_does_not_set_the_interval() {
+        let labels = |instance| [(METRIC_NAME, "raft_commit_index"), ("instance", instance)];
+        let one_scrape = [(0, 9.0), (2_000, STALE)];
+        let two_distant_scrapes = [(0, 9.0), (40_000, 9.0), (42_000, STALE)];
+        for early in [&one_scrape[..], &two_distant_scrapes[..]] {
+            for last in [1.0, STALE] {
+                let regular = [(50_000, 1.0), (52_000, 1.0), (54_000, 1.0), (56_000, last)];
+                let source =
+                    MemorySource::default().with(&labels("a"), early).with(&labels("b"), &regular);
+                let contents = Contents::read(&source, 57_000).unwrap();
+                assert_eq!(contents.interval, Some(Duration::from_secs(2)), "{early:?}, {last}");
+            }
+        }
+    }
 }
