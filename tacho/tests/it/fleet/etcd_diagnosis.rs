@@ -87,15 +87,11 @@ impl Cluster {
     fn expect(&mut self, faulty: &[usize], cause: &str) {
         let entry = |&at: &usize| [&self.ids[at], &self.members[at].name, cause].map(str::to_owned);
         let expected: Blamed = faulty.iter().map(entry).collect();
-        for (_, fleet) in &self.fleets {
-            wait(|| {
-                let alerts = firing(*fleet);
-                let annotations = alerts.iter().map(|alert| &alert["annotations"]);
-                let fields = ["diagnosis_node", "diagnosis_instance", "diagnosis_cause"];
-                let is_expected = blamed(annotations, fields) == expected;
-                is_expected.then_some(()).ok_or_else(|| format!("not {expected:?}: {alerts:#?}"))
-            });
-        }
+        self.wait_for_alerts(&format!("{expected:?}"), |alerts| {
+            let annotations = alerts.iter().map(|alert| &alert["annotations"]);
+            let fields = ["diagnosis_node", "diagnosis_instance", "diagnosis_cause"];
+            blamed(annotations, fields) == expected
+        });
         let servers = [
             format!("--prometheus http://{}", self.prometheus.address),
             format!("--url http://{}", self.fleets[0].1),
@@ -118,13 +114,26 @@ impl Cluster {
 
     /// Waits until the alert `name` fires in both fleets, with `severity`.
     fn expect_alert(&self, name: &str, severity: &str) {
-        for (_, fleet) in &self.fleets {
+        self.wait_for_alerts(name, |alerts| {
+            let mut labels = alerts.iter().map(|alert| &alert["labels"]);
+            labels.any(|one| one["alertname"] == name && one["severity"] == severity)
+        });
+    }
+
+    /// Waits until the firing alerts of each fleet satisfy `is_expected`, which `what` describes.
+    fn wait_for_alerts(&self, what: &str, is_expected: impl Fn(&[Value]) -> bool) {
+        for ((process, fleet), flag) in self.fleets.iter().zip(["--target", "--backend"]) {
             wait(|| {
                 let alerts = firing(*fleet);
-                let mut labels = alerts.iter().map(|alert| &alert["labels"]);
-                let fires =
-                    labels.any(|one| one["alertname"] == name && one["severity"] == severity);
-                fires.then_some(()).ok_or_else(|| format!("no {name}: {alerts:#?}"))
+                if is_expected(&alerts) {
+                    return Ok(());
+                }
+                let (health, log) = (get_text(fleet, "/health").1, process.log().join("\n"));
+                // Each request for the alerts also goes to the backend.
+                sleep(Duration::from_millis(100));
+                Err(format!(
+                    "the fleet with {flag} lacks {what}: {alerts:#?}\n/health: {health}\n{log}"
+                ))
             });
         }
     }
