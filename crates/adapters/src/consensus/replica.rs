@@ -101,6 +101,34 @@ impl<Id> Replica<Id> {
     pub fn series(&self) -> Guard<Arc<Series>> {
         self.timeline.series()
     }
+
+    /// The part of a stop that does not concern the members.
+    fn publish_not_running(&self) {
+        self.timeline.summarize(|summary| {
+            summary.is_running = false;
+            summary.state = None;
+            summary.has_leader = false;
+            summary.is_idle = false;
+            summary.service = Service::default();
+            summary.ages = Ages::default();
+            summary.reads = Clients::default();
+            let series = self.series();
+            series.raft.running.set(0.0);
+            series.raft.current_leader.set(NO_LEADER);
+        });
+        self.condition.on_stopped(&self.series().condition);
+    }
+}
+
+impl<Id> Drop for Replica<Id> {
+    /// A probe that only follows an openraft node can end before it has seen the node stop. Its row stays, and must
+    /// count as stopped before the members are dropped.
+    fn drop(&mut self) {
+        if self.home.is_row() && self.timeline.summarize(|summary| summary.is_running) {
+            self.publish_not_running();
+            self.series().publish_no_followers();
+        }
+    }
 }
 
 impl<Id: Clone + Ord + ToString> Replica<Id> {
@@ -354,10 +382,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
 
     fn publish_no_followers(&self) {
         self.members.for_each_peer(Peer::publish_no_progress);
-        let series = self.series();
-        series.raft.max_follower_lag_entries.set(0.0);
-        series.raft.isr_size.set(0.0);
-        series.raft.last_quorum_acked_index.set(0.0);
+        self.series().publish_no_followers();
     }
 
     /// Sets the series that depend on time. Called before each metrics snapshot, after `update`.
@@ -417,23 +442,11 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
     /// Sets the gauges of a node that is not running.
     pub fn publish_stopped(&self) {
         self.discard_campaign();
-        self.timeline.summarize(|summary| {
-            summary.is_running = false;
-            summary.state = None;
-            summary.has_leader = false;
-            summary.is_idle = false;
-            summary.service = Service::default();
-            summary.ages = Ages::default();
-            summary.reads = Clients::default();
-            let series = self.series();
-            series.raft.running.set(0.0);
-            series.raft.current_leader.set(NO_LEADER);
-        });
+        self.publish_not_running();
         for (_, member) in self.members.all().iter() {
             member.publish(NodeState::None);
         }
         self.publish_no_followers();
-        self.condition.on_stopped(&self.series().condition);
         // The collector stops if the probe is dropped before the next snapshot.
         self.publish_links();
     }

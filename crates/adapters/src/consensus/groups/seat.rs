@@ -2,7 +2,7 @@
 
 use super::table::Table;
 use crate::consensus::series::Series;
-use crate::consensus::summary::{Ages, Clients, Service};
+use crate::consensus::summary::Clients;
 use crate::consensus::symptoms::Symptoms;
 use crate::consensus::timeline::Timeline;
 use std::panic::AssertUnwindSafe;
@@ -127,18 +127,7 @@ impl Drop for Seat {
             summary.is_abandoned = true;
             summary.requests = Clients::default();
             summary.reads = Clients::default();
-            // A probe that only follows an openraft node can end before it has seen the node stop.
-            if summary.is_running {
-                summary.is_running = false;
-                summary.state = None;
-                summary.has_leader = false;
-                summary.is_idle = false;
-                summary.service = Service::default();
-                summary.ages = Ages::default();
-                let series = self.timeline().series();
-                summary.restore(&series);
-                series.condition.serving.set(0.0);
-            }
+            self.timeline().series().publish_no_clients();
         });
         self.timeline().on_changed();
     }

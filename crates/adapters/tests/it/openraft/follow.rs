@@ -8,6 +8,7 @@ use openraft::{Config, Raft, RaftTypeConfig};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tachometer::Registry;
+use tachometer::facade::consensus::Groups;
 use tachometer::facade::openraft::{Contents, Probe, ProbedRaft};
 use test_support::manual_engine;
 
@@ -45,6 +46,37 @@ async fn two_probes_of_one_node_count_its_commits_once() {
         assert_eq!(now.counter("raft_entries_committed_total"), Ok(index));
     }
     raft.shutdown().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_group_whose_probe_only_follows_counts_as_stopped_once_that_is_dropped() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let groups = Groups::register(&registry).unwrap();
+    groups.pin("a");
+    let off = Probe::<Types>::off();
+    let network = off.network(Switchboard::default().of(1));
+    let (log, machine) = (off.log(Log::default()), off.state_machine(Machine::default()));
+    let raft = Raft::new(1, Arc::new(Config::default()), network, log, machine).await.unwrap();
+    raft.initialize(BTreeMap::from([(1, ())])).await.unwrap();
+    raft.wait(Some(TIMEOUT)).current_leader(1, "elected").await.unwrap();
+    let index = raft.client_write(1).await.unwrap().log_id.index;
+    raft.wait(Some(TIMEOUT)).applied_index(Some(index), "applied").await.unwrap();
+
+    let gauge = |name: &str| engine.refresh().gauge_with(name, &[("group", "a")]).unwrap();
+    let probe = Probe::<Types>::register(&groups.group("a"), 1).unwrap();
+    let followed = probe.follow(raft.clone());
+    engine.refresh();
+    assert_eq!([gauge("raft_running"), gauge("raft_isr_size")], [1.0, 1.0]);
+
+    raft.shutdown().await.unwrap();
+    drop((followed, probe));
+    for name in ["raft_running", "raft_serving", "raft_isr_size"] {
+        assert_eq!(gauge(name), 0.0, "{name}");
+    }
+    let snapshot = engine.refresh();
+    assert_eq!(snapshot.gauge_with("raft_groups", &[("condition", "stopped")]), Ok(1.0));
+    assert_eq!(snapshot.gauge("raft_groups_fewest_voters"), Ok(1.0));
 }
 
 #[test]
