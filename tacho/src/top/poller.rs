@@ -424,12 +424,6 @@ fn prioritize_exceeded_thresholds(panel: &mut Panel) {
     panel.lines = lines;
 }
 
-/// Whether the label `remainder` says more about a series than `group="(other)"` does.
-fn needs_remainder_label(series: &SampleRange) -> bool {
-    let Some(remainder) = series.labels.get("remainder") else { return false };
-    remainder != "true" || series.labels.get("group") != Some(OTHER_GROUPS)
-}
-
 /// The labels that tell the series apart. The dashboard does the same in `format.js`.
 fn differing_labels(series: &[SampleRange]) -> BTreeSet<String> {
     let mut values = std::collections::BTreeMap::<&str, BTreeSet<&str>>::new();
@@ -437,9 +431,6 @@ fn differing_labels(series: &[SampleRange]) -> BTreeSet<String> {
         for (name, value) in range.labels.iter() {
             values.entry(name).or_default().insert(value);
         }
-    }
-    if !series.iter().any(needs_remainder_label) {
-        values.remove("remainder");
     }
     let is_everywhere = |name: &str| series.iter().all(|range| range.labels.get(name).is_some());
     let differs =
@@ -470,8 +461,11 @@ fn line_name(
         .iter()
         .filter(|(label, _)| name_labels.contains(*label) && !in_legend.contains(label));
     let has_node = series.labels.get("node").is_some();
+    let is_other = series.labels.iter().any(|(_, value)| value == OTHER_GROUPS);
     for (label, value) in extra_labels {
         let part = match label {
+            // `(other)` says the same.
+            "remainder" if is_other && value == "true" => continue,
             "__name__" => value.to_owned(),
             _ => format!("{}={value}", names.label(label, has_node)),
         };

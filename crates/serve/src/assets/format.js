@@ -85,16 +85,19 @@ export function lasting(span) {
   return both(Math.floor(whole / 86_400), "d", Math.floor(whole % 86_400 / 3600), "h");
 }
 
+/** Whether the label `remainder` only repeats the `(other)` of another. */
+const isPlainRemainder = (labels) => labels.remainder === "true" && Object.values(labels).includes("(other)");
+
 /** The labels in which series differ: the others say nothing. */
 export function telling(all) {
   const names = new Set(all.flatMap((labels) => Object.keys(labels)));
-  // `group="(other)"` says the same.
-  if (all.every(({ remainder, group }) => !remainder || (remainder === "true" && group === "(other)"))) names.delete("remainder");
+  if (all.every((labels) => !labels.remainder || isPlainRemainder(labels))) names.delete("remainder");
   return [...names].filter((name) => new Set(all.map((labels) => labels[name])).size > 1).sort();
 }
 
 /** What a series is called: by its target's legend, or by the labels in which it differs from the others. */
-export function named(labels, legend, names, fallback, nameOf = labelName) {
+export function named(labels, legend, differing, fallback, nameOf = labelName) {
+  const names = differing.filter((name) => name !== "remainder" || !isPlainRemainder(labels));
   const fill = (_, name) => labels[name] ?? "";
   if (legend) {
     const text = legend.replace(/\{\{\s*(\w+)\s*\}\}/g, fill);

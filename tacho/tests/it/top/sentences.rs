@@ -81,9 +81,9 @@ fn with_shared_series_the_number_of_groups_is_a_lower_bound() {
     assert!(text.contains("node 3 (at least 3 groups)"), "{text}{err}");
 }
 
-/// Returns the screen for a panel with one group, and a remainder that has this value in its label.
-fn screen_with_remainder(remainder: &'static str) -> String {
-    let url = server(move |request| {
+#[test]
+fn a_legend_has_the_label_remainder_only_if_it_says_more_than_the_group() {
+    let url = server(|request| {
         let mut body = response(request);
         if request.contains("/bundles") {
             let panel =
@@ -94,7 +94,8 @@ fn screen_with_remainder(remainder: &'static str) -> String {
             let values = json!([[1_700_000_010, "1"]]);
             let result = json!([
                 { "metric": { "group": "a" }, "values": values },
-                { "metric": { "group": "(other)", "remainder": remainder }, "values": values },
+                { "metric": { "group": "(other)", "remainder": "true" }, "values": values },
+                { "metric": { "group": "(other)", "remainder": "until 17" }, "values": values },
             ]);
             body["status"] = json!("success");
             body["data"] = json!({ "resultType": "matrix", "result": result });
@@ -103,14 +104,7 @@ fn screen_with_remainder(remainder: &'static str) -> String {
     });
     let (output, text, err) = output(tacho("top --once").arg(url));
     assert!(output.status.success(), "{err}");
-    text
-}
-
-#[test]
-fn a_legend_has_the_label_remainder_only_if_it_says_more_than_the_group() {
-    let text = screen_with_remainder("true");
-    assert!(text.contains("group=(other) ") && !text.contains("true"), "{text}");
-    let text = screen_with_remainder("until 17");
+    assert!(text.matches("(other)").count() == 2 && !text.contains("true"), "{text}");
     assert!(text.contains("until 17"), "{text}");
 }
 

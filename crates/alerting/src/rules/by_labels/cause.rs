@@ -20,8 +20,8 @@ pub struct Cause {
 impl Cause {
     /// Returns the number of consensus groups that the cause affects, given the alerts from which
     /// it was derived. Groups are identified by their `group`, `shard` and `partition` labels, and
-    /// alerts without any of these are not counted. Nor is the remainder, `group="(other)"`, because
-    /// its alerts may stem from groups that now have series of their own.
+    /// alerts without any of these are not counted. Nor is a remainder, in which one is `(other)`,
+    /// because its alerts may stem from groups that now have series of their own.
     ///
     /// ```
     /// use tachometer::query::Labels;
@@ -36,7 +36,7 @@ impl Cause {
         let mut groups = HashSet::new();
         for labels in self.alerts.iter().filter_map(|index| alerts.get(*index)) {
             let group = GROUP_LABELS.map(|name| labels.get(name));
-            if group.iter().any(Option::is_some) && labels.get("group") != Some(OTHER_GROUPS) {
+            if group.iter().any(Option::is_some) && !group.contains(&Some(OTHER_GROUPS)) {
                 groups.insert(group);
             }
         }

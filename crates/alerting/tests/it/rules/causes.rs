@@ -181,6 +181,15 @@ fn a_dead_node_is_one_cause_in_any_number_of_groups() {
 }
 
 #[test]
+fn a_remainder_is_not_counted_as_a_group() {
+    for label in ["group", "shard", "partition"] {
+        let alerts = ["a", "(other)"].map(|name| Labels::new([(label, name)]));
+        let cause = Cause { node: None, alerts: vec![0, 1] };
+        assert_eq!(cause.group_count(&alerts.each_ref()), 1, "{label}");
+    }
+}
+
+#[test]
 fn alerts_that_name_no_node_are_merged_across_groups() {
     let alerts = |_| vec!["Flapping node=1 component=consensus", "Stale", "Full node=2"];
     let unnamed = (String::new(), 50);
