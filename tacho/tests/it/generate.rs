@@ -155,8 +155,9 @@ fn alertmanager_groups_by_the_labels_of_a_cluster_and_names_only_alerts_that_exi
     let config = fs::read_to_string(out.join("alertmanager.yml")).expect("the file is written");
     assert!(config.contains("by: [cluster, job, namespace, env, environment, site]"), "{config}");
 
-    let (_, paths) = generate("rules", out);
-    let rules: String = paths.lines().map(|path| fs::read_to_string(path).expect(path)).collect();
+    let (_, log) = generate("rules", out);
+    let paths = log.lines().filter(|line| line.ends_with(".yml"));
+    let rules: String = paths.map(|path| fs::read_to_string(path).expect(path)).collect();
     let words = BTreeSet::from_iter(rules.split(|c: char| !c.is_alphanumeric()));
     for name in config.split(['|', '"']) {
         let rest = name.strip_prefix("Raft").or(name.strip_prefix("HotStuff"));

@@ -9,7 +9,7 @@ use tachometer_support::labels::GROUP_LABELS;
 
 /// The alerts that a fault of a cluster may cause.
 const OF_CLUSTER: &str =
-    "(Raft|HotStuff|Canary|FleetTarget|Process).*|FleetOutage|ServiceUnheard|ServiceDataStale";
+    "(Raft|HotStuff|Canary|FleetTarget|Process).*|FleetOutage|Service(Unheard|DataStale|Gone)";
 
 /// Data is lost or may have diverged, which must not wait behind another page.
 const DAMAGE: [&str; 4] =
