@@ -248,10 +248,12 @@ fn a_blocked_collector_is_reported_by_name_and_affects_only_its_own_series() {
     registry.register(pulling("log_bytes", Box::new(|| *STATE.lock().unwrap()))).unwrap();
     registry.register(pulling("free", Box::new(|| 3.0))).unwrap();
     register_int_gauge_with_registry!("has_leader", "Help.", registry).unwrap().set(1);
-    // On a busy machine, the collector of `free` can miss a snapshot too, so retry.
-    let scrape =
-        std::iter::repeat_with(|| scrape(&engine)).take(100).find(|text| text.contains("free 3"));
-    assert_has_lines(&scrape.unwrap(), &["has_leader 1"]);
+    // On a busy machine, the collector of `free` can miss a snapshot too.
+    let text = test_support::loopback::wait(|| {
+        let text = scrape(&engine);
+        if text.contains("free 3") { Ok(text) } else { Err(format!("no `free` in {text}")) }
+    });
+    assert_has_lines(&text, &["has_leader 1"]);
     assert!(format!("{:?}", engine.handle().degradations()).contains("log_bytes"));
     drop(guard);
 }
