@@ -174,6 +174,9 @@ impl Watcher {
             let remote = self.context.backend.as_ref().map(|backend| backend.contents());
             self.declare_bundles(snapshot, remote.as_deref());
             self.update_rules(snapshot, remote.as_deref());
+            if let (Some(backend), Some(contents)) = (&self.context.backend, &remote) {
+                backend.note_rules_for(contents);
+            }
         }
         self.context.recorder.record_diagnoses(&self.context.monitor.health().report().diagnoses);
 

@@ -56,6 +56,11 @@ pub(super) struct Watched {
     listing_error: Mutex<Option<String>>,
     /// Whether a listing has succeeded, and the last such found no recent series.
     is_empty: AtomicBool,
+    /// Whether the rules for its series have been loaded. The lock of the rules orders the loading
+    /// before any evaluation that sees this, so relaxed ordering is enough.
+    has_rules: AtomicBool,
+    /// Whether those rules have been evaluated. Until then, the absence of alerts proves nothing.
+    is_judged: AtomicBool,
 }
 
 impl Watched {
@@ -77,6 +82,8 @@ impl Watched {
             cluster_labels: Mutex::new(Layout::default().clusters()),
             listing_error: Mutex::default(),
             is_empty: AtomicBool::new(false),
+            has_rules: AtomicBool::new(false),
+            is_judged: AtomicBool::new(false),
         })))
     }
 
@@ -88,6 +95,11 @@ impl Watched {
     /// Returns what the backend had when its series were last listed.
     pub(super) fn contents(&self) -> Arc<Contents> {
         self.contents.lock().clone()
+    }
+
+    /// Notes that the rules for `contents` have been loaded.
+    pub(super) fn note_rules_for(&self, contents: &Contents) {
+        self.has_rules.store(contents.has_recent_series, Relaxed);
     }
 
     /// Adds the checks of the backend to `health`. Its alerts are read every `interval`.
@@ -172,6 +184,8 @@ impl Watched {
                  wrong; synchronize them",
                 difference_ms / 1_000
             ))
+        } else if !self.is_judged.load(Relaxed) {
+            CheckOutcome::warning(format!("the rules for {address} have not been evaluated yet"))
         } else {
             CheckOutcome::healthy()
         }
@@ -188,6 +202,7 @@ impl Watched {
 impl RuleObserver for Watched {
     fn evaluated(&self, _: i64, _: &Evaluation, rules: &Rules) {
         *self.cluster_labels.lock() = cluster_labels(rules);
+        self.is_judged.store(self.has_rules.load(Relaxed), Relaxed);
         // One page is enough. A backend that fails only now and then does not fire the other one.
         let is_down = rules
             .alerts()

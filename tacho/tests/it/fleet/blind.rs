@@ -101,6 +101,14 @@ fn a_page_that_cannot_be_evaluated_pages() {
 }
 
 #[test]
+fn a_backend_is_not_healthy_before_its_rules_have_been_evaluated() {
+    let backend = Server::live(cluster(5, &[]), None);
+    let fleet = reading(&backend.url, |it| it.interval = Duration::from_secs(600));
+    wait_for_json(&fleet, "/health", |it| it.to_string().contains("the rules for "));
+    fleet.stop();
+}
+
+#[test]
 fn the_first_scrape_of_a_new_server_is_not_stale() {
     let backend = Server::live(scraped(now() - 30..now(), 60, &Outage::default()), None);
     let fleet = reading(&backend.url, |_| {});
