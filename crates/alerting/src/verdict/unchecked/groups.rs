@@ -51,6 +51,8 @@ const UNREPORTED_REQUESTS: &str = "a node does not report its requests, so error
     are not checked. Wrap its handlers with Probe::requests or Validator::requests, which record raft_requests_total.";
 const UNSEEN_LEADER: &str = "no leader is seen to have its quorum (raft_serving). Scrape the leader. If its \
     loop is silent, Probe::always_ticks tells a stuck one from an idle one.";
+const STOPPED: &str = "no visible replica is running (raft_running), and whether that is intended is not checked. \
+    Start the replicas, or unregister those that were removed.";
 
 /// So many redirects in a minute prove nothing, even if no request was served.
 const FEW_REDIRECTS: u32 = 5;
@@ -85,6 +87,7 @@ pub(super) fn unchecked(
         members += &format!(" unless {PROMOTED_REPLICAS}");
         sentences.extend(of_remainders(roster, run)?);
     }
+    let stopped = format!("max {nodes} (raft_running{{remainder=\"\"}} and ({members})) == 0");
     let gaps = [
         (format!("count {nodes} ({members}) < max {nodes} (raft_cluster_size)"), UNSEEN_VOTERS),
         (
@@ -95,10 +98,12 @@ pub(super) fn unchecked(
         ),
         (
             format!(
-                "group {nodes} ({members} unless hotstuff_own_state) unless group {nodes} (raft_serving == 1)"
+                "group {nodes} ({members} unless hotstuff_own_state) unless group {nodes} (raft_serving == 1) \
+                 unless {stopped}"
             ),
             UNSEEN_LEADER,
         ),
+        (stopped, STOPPED),
         (
             format!("group {nodes} ({UNDRIVEN})"),
             "a node's probe is not driven, so its loop and its peers are not checked. Start the loop, and \

@@ -310,6 +310,17 @@ fn only_evidence_removes_a_group() {
 }
 
 #[test]
+fn a_group_that_has_stopped_beside_a_running_one_is_listed() {
+    for (last, expected) in [(Stops, [true, false]), (Runs, [false, true])] {
+        let world = World::new(Scraper::Prometheus).group("instance=n#", "group=other", [Runs; 3]);
+        let world = world.group("instance=n#", "group=prod", [Stops, Stops, last]);
+        let unchecked = world.survey(END).unchecked.concat();
+        let gaps = ["In 1 group, no visible replica is running", "Scrape the leader"];
+        assert_eq!(gaps.map(|gap| unchecked.contains(gap)), expected, "{unchecked}");
+    }
+}
+
+#[test]
 fn generated_rules_know_the_usual_labels_and_follow_the_setting() {
     let world = |targets, fates| World::new(Scraper::Prometheus).group(targets, "", fates);
     let pods = world("instance=n# statefulset_kubernetes_io_pod_name=p#", [Runs, Runs, IsCutOff]);
