@@ -4,18 +4,35 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use tachometer::rules::AlertState;
+use tachometer::{catalogue, generate};
 use tachometer_alerting::rules::built_in::{Scraper, roster_rules};
 
 use super::*;
 
 const MINUTE_MS: i64 = 60_000;
 
-/// A single node, whose second scrape has this commit index and this value of `up`.
-fn node(commit_index: f64, up: f64) -> MemorySource {
+/// The metrics of a voter that shares groups with one peer and serves a route, each with its label
+/// `member` and its value.
+const SERIES: [(&str, Option<&str>, f64); 8] = [
+    ("up", None, 1.0),
+    ("raft_commit_index", None, 1.0),
+    ("raft_member", None, 1.0),
+    ("raft_groups_expected", Some("1"), 5.0),
+    ("raft_groups_served", Some("1"), 5.0),
+    ("raft_groups_served", Some("2"), 5.0),
+    ("raft_groups_fewest_voters", None, 2.0),
+    ("http_route_outcomes_total", None, 1.0),
+];
+
+/// A single node, whose second scrape fails unless it `is_live`.
+fn node(is_live: bool) -> MemorySource {
     let mut source = MemorySource::default();
-    for (name, value) in [("raft_commit_index", commit_index), ("up", up)] {
-        let labels = [("__name__", name), ("job", "raft"), ("instance", "a")];
-        source = source.with(&labels, &[(START_MS, 1.0), (START_MS + MINUTE_MS - 1, value)]);
+    for (name, member, value) in SERIES {
+        let mut labels = vec![("__name__", name), ("job", "raft"), ("instance", "a")];
+        labels.extend(member.map(|id| ("member", id)));
+        let failed = if name == "up" { 0.0 } else { STALE };
+        let second = if is_live { value } else { failed };
+        source = source.with(&labels, &[(START_MS, value), (START_MS + MINUTE_MS - 1, second)]);
     }
     source
 }
@@ -34,27 +51,53 @@ impl Source for Dying {
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
         let is_live = self.reads.fetch_add(1, Relaxed) < self.live_reads;
-        let source = if is_live { node(1.0, 1.0) } else { node(STALE, 0.0) };
-        source.select(matchers, from_ms, to_ms)
+        node(is_live).select(matchers, from_ms, to_ms)
+    }
+}
+
+/// Lets the node die before each read of `file` in turn. Two minutes later, `memory` must have one
+/// result, and the `alerts` must fire.
+fn assert_remembered(file: &RuleFile, memory: &str, alerts: &[&str]) {
+    let dead = node(false);
+    for live_reads in 0..usize::MAX {
+        let mut rules = Rules::new([file.clone()], RuleSettings::default());
+        let dying = Dying { live_reads, reads: AtomicUsize::new(0) };
+        rules.evaluate(START_MS, &node(true));
+        rules.evaluate(START_MS + MINUTE_MS, &dying);
+        for minute in [2, 3] {
+            rules.evaluate(START_MS + minute * MINUTE_MS, &dead);
+        }
+        let remembered = evaluate(&rules.source(&dead), memory, 180);
+        assert_eq!(remembered.len(), 1, "after {live_reads} reads");
+        let firing = rules.alerts().filter(|(.., alert)| alert.state == AlertState::Firing);
+        let names = Vec::from_iter(firing.map(|(_, name, _)| name));
+        for alert in alerts {
+            assert!(names.contains(alert), "only {names:?} after {live_reads} reads");
+        }
+        if dying.reads.load(Relaxed) <= live_reads {
+            break;
+        }
     }
 }
 
 #[test]
 fn a_node_that_dies_between_any_two_reads_is_not_taken_for_removed() {
     let file = roster_rules(Scraper::Prometheus, Duration::ZERO);
-    for live_reads in 0..usize::MAX {
-        let mut rules = Rules::new([file.clone()], RuleSettings::default());
-        let dying = Dying { live_reads, reads: AtomicUsize::new(0) };
-        rules.evaluate(START_MS, &node(1.0, 1.0));
-        rules.evaluate(START_MS + MINUTE_MS, &dying);
-        for minute in [2, 3] {
-            rules.evaluate(START_MS + minute * MINUTE_MS, &node(STALE, 0.0));
-        }
-        let firing = rules.alerts().filter(|(.., alert)| alert.state == AlertState::Firing);
-        let names = Vec::from_iter(firing.map(|(_, name, _)| name));
-        assert_eq!(names, ["RaftNodeDown", "RaftClusterDown"], "after {live_reads} reads");
-        if dying.reads.load(Relaxed) <= live_reads {
-            break;
-        }
-    }
+    assert_remembered(&file, "raft:node_known:voter == 1", &["RaftNodeDown", "RaftClusterDown"]);
+}
+
+#[test]
+fn the_counts_remember_the_peers_of_such_a_node() {
+    let files = generate::rules(&catalogue::declarations()).unwrap();
+    let file = files.iter().find(|file| file.name() == "raft_group_counts.yml").unwrap();
+    let memory = "raft:groups_peers_gone:count == 2 and raft:groups_fewest_voters:last == 2";
+    assert_remembered(file, memory, &[]);
+}
+
+#[test]
+fn the_service_of_such_a_node_stays_unheard() {
+    let mut bundles = catalogue::declarations();
+    bundles.retain(|bundle| bundle.id() == "http");
+    let file = crate::unheard::rules(&bundles, Duration::from_secs(20)).unwrap();
+    assert_remembered(&file, "service:unheard:timestamp_seconds > 0", &[]);
 }
