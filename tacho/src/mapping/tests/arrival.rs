@@ -1,4 +1,4 @@
-//! Checks a death whose failed scrape arrives during an evaluation, so that only the later reads see it.
+//! Checks a death whose failed scrape arrives during an evaluation, so that only some reads see it.
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
@@ -100,4 +100,51 @@ fn the_service_of_such_a_node_stays_unheard() {
     bundles.retain(|bundle| bundle.id() == "http");
     let file = crate::unheard::rules(&bundles, Duration::from_secs(20)).unwrap();
     assert_remembered(&file, "service:unheard:timestamp_seconds > 0", &[]);
+}
+
+/// A node that has the `series`, each with a label and its value, and is scraped every 5 s. The scrape
+/// after a minute fails, and has arrived for the series whose bit is set in `arrived`.
+fn partly_dead(series: &[(&str, Option<(&str, &str)>)], arrived: u32) -> MemorySource {
+    let mut source = MemorySource::default();
+    for (index, (name, label)) in series.iter().enumerate() {
+        let mut labels = vec![("__name__", *name), ("job", "raft"), ("instance", "a")];
+        labels.extend(*label);
+        let mut samples = Vec::from_iter((0..12).map(|scrape| (START_MS + 5_000 * scrape, 1.0)));
+        if arrived & (1 << index) != 0 {
+            samples.push((START_MS + MINUTE_MS, if *name == "up" { 0.0 } else { STALE }));
+        }
+        source = source.with(&labels, &samples);
+    }
+    source
+}
+
+#[test]
+fn a_failed_scrape_that_arrives_in_parts_removes_nothing() {
+    let files = generate::rules(&catalogue::declarations()).unwrap();
+    let counts = files.iter().find(|file| file.name() == "raft_group_counts.yml").unwrap();
+    let files = [roster_rules(Scraper::Prometheus, Duration::ZERO), counts.clone()];
+    let series = [
+        ("up", None),
+        ("raft_commit_index", Some(("group", "x"))),
+        ("raft_commit_index", Some(("group", "y"))),
+        ("raft_groups_expected", Some(("member", "1"))),
+        ("raft_groups_served", Some(("member", "1"))),
+        ("raft_groups_served", Some(("member", "2"))),
+        ("raft_groups_fewest_voters", None),
+    ];
+    let dead = partly_dead(&series, u32::MAX);
+    for arrived in 0..1 << series.len() {
+        let mut rules = Rules::new(files.clone(), RuleSettings::default());
+        rules.evaluate(START_MS, &dead);
+        rules.evaluate(START_MS + MINUTE_MS, &partly_dead(&series, arrived));
+        rules.evaluate(START_MS + 2 * MINUTE_MS, &dead);
+        for memory in [
+            "count(raft:node_known:timestamp_seconds > 0) == 2",
+            "raft:groups_peers_gone:count == 2",
+            "raft:groups_fewest_voters:last == 1",
+        ] {
+            let remembered = evaluate(&rules.source(&dead), memory, 120);
+            assert_eq!(remembered.len(), 1, "{memory} with the parts {arrived:07b}");
+        }
+    }
 }

@@ -138,10 +138,18 @@ pub(crate) fn rules(scraper: Scraper) -> String {
         format!("group by ({node}, {groups}) ({series} unless {target} {remainder} or {remainder})")
     };
     let seen = replicas("raft_commit_index");
+    // Remote write can end a dead node's series one by one, so a successful scrape must have lacked the replica.
+    let was_missed = match scraper {
+        Scraper::Prometheus => format!(
+            " unless count_over_time(raft_commit_index[20s]) >= {target} group_left () \
+             max by (job, instance) (sum_over_time(up[20s]))"
+        ),
+        Scraper::Fleet => String::new(),
+    };
     // Only `unregister` ends a replica's series while its process goes on. If that leaves no replica of
     // the group, it also goes for the nodes that are down.
     let unregistered = format!(
-        "group by ({node}, {groups}) (present_over_time(raft_commit_index[20s])) unless {seen} \
+        "group by ({node}, {groups}) (present_over_time(raft_commit_index[20s]){was_missed}) unless {seen} \
          and {sign_of_life} unless {target} changes(process_start_time_seconds[20s]) > 0"
     );
     let removed = format!(
