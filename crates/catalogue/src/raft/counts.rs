@@ -79,12 +79,12 @@ impl RecordsCounts for Series {
             "group without ({nodes}) ({} * ignoring (member, peer) group_left (member) \
              topk without (member) (1, raft_groups_expected > 0)) * time() \
              or last_over_time({LISTED}[{LONGEST_RESTART}]) > time() - {MEMORY_SECONDS}",
-            as_peer(&lately("raft_groups_served"))
+            as_peer(&in_last_sample("raft_groups_served"))
         );
         let fewest_voters = format!(
             "max without ({nodes}) (0 * raft_groups_expected + ignoring (member) group_left () ({}) > 0 \
              or 0 * raft_groups_expected) or last_over_time({FEWEST_VOTERS}[{LONGEST_RESTART}]) and {SEEN}",
-            lately("raft_groups_fewest_voters")
+            in_last_sample("raft_groups_fewest_voters")
         );
         let gone = format!(
             "count without (peer) (({SEEN} unless ignoring ({nodes}) raft_groups_expected) == ignoring (peer) group_right () {LISTED} \
@@ -104,10 +104,13 @@ impl RecordsCounts for Series {
     }
 }
 
-/// Also selects the `series` that have just ended. Remote write can end those of a dead node one by one, and the
-/// rest must not pass for its last sample.
-fn lately(series: &str) -> String {
-    format!("{series} or last_over_time({series}[20s])")
+/// Selects the `series` of each node's last sample. Remote write can end those of a dead node one by one, so one that
+/// has ended still counts unless a sample has lacked it.
+fn in_last_sample(series: &str) -> String {
+    format!(
+        "{series} or last_over_time({series}[20s]) and count_over_time({series}[20s]) >= ignoring (member) \
+         group_left () max without (member) (count_over_time(raft_groups_expected[20s]))"
+    )
 }
 
 fn as_peer(members: &str) -> String {
