@@ -201,18 +201,20 @@ pub(crate) fn charge_quorum_wait<'a>(
 ) {
     let voters = links.filter(|link| link.is_voter.load(Relaxed));
     let acked_at =
-        |link: &Link| (link.acknowledged() >= index).then(|| Instant(link.acked_at.get()));
+        move |link: &Link| (link.acknowledged() >= index).then(|| Instant(link.acked_at.get()));
     let (mut count, mut acked, mut last) = (0_usize, 0, None);
     for link in voters.clone() {
         count += 1;
         if let Some(at) = acked_at(link) {
             acked += 1;
-            last = last.filter(|(last, _)| *last > at).or(Some((at, link)));
+            if last.is_none_or(|(latest, _)| latest <= at) {
+                last = Some((at, link));
+            }
         }
     }
     let needed = count.div_ceil(2);
     if acked > needed {
-        let times = voters.filter_map(|link| Some((acked_at(link)?, link)));
+        let times = voters.filter_map(move |link| Some((acked_at(link)?, link)));
         let was_needed = |at| times.clone().filter(|(other, _)| *other < at).count() < needed;
         last = times.clone().filter(|(at, _)| was_needed(*at)).max_by_key(|(at, _)| *at);
     }

@@ -273,7 +273,8 @@ impl Timeline {
                 applies.push([indexes.start, end, at, log, machine, delay]);
             }
         }
-        Some(Applied { timeline: self, marks, next, end, moment })
+        let (appended, durable) = (Moment::default(), Moment::default());
+        Some(Applied { timeline: self, marks, next, end, moment, append: NONE, appended, durable })
     }
 
     /// Returns the ring for an apply that begins in the commit with the number `commit`.
@@ -310,6 +311,10 @@ pub(crate) struct Applied<'a> {
     /// The index after the last applied entry, or 0 once that is reached.
     end: u64,
     moment: Moment,
+    /// The append that was read last, and its moments. Its entries are often committed one by one.
+    append: u64,
+    appended: Moment,
+    durable: Moment,
 }
 
 impl Iterator for Applied<'_> {
@@ -329,10 +334,23 @@ impl Iterator for Applied<'_> {
         if indexes.end >= self.end {
             indexes.end = std::mem::take(&mut self.end);
         }
-        let Some(write) = self.marks.write(append, moment) else {
-            return Some((indexes, Timing::unknown(moment.at, self.moment.at)));
+        if append != self.append {
+            let Some(write) = self.marks.write(append, moment) else {
+                return Some((indexes, Timing::unknown(moment.at, self.moment.at)));
+            };
+            self.append = append;
+            self.appended = write.appended;
+            self.durable = write.durable;
+        }
+        let write = Write {
+            proposed: self.appended,
+            appended: self.appended,
+            durable: self.durable,
+            committed: moment,
+            applied: self.moment,
+            ended: self.moment,
         };
-        Some((indexes, Timing::of(&Write { applied: self.moment, ended: self.moment, ..write })))
+        Some((indexes, Timing::of(&write)))
     }
 }
 

@@ -97,20 +97,17 @@ impl Requests {
         request: Request,
         tick: u64,
     ) -> Option<Rpc> {
-        let pending = Pending { kind, key, prev_log_index, tick, request };
-        if self.pending.len() == self.pending.capacity() {
-            return self.push_to_full(pending);
-        }
-        self.pending.push_back(pending);
-        None
+        let is_full = self.pending.len() == self.pending.capacity();
+        let dropped = if is_full { self.make_room() } else { None };
+        self.pending.push_back(Pending { kind, key, prev_log_index, tick, request });
+        dropped
     }
 
     #[cold]
-    fn push_to_full(&mut self, pending: Pending) -> Option<Rpc> {
+    fn make_room(&mut self) -> Option<Rpc> {
         let dropped = if self.pending.len() < MAX_PENDING { None } else { self.take(0) };
         let len = self.pending.len();
         self.pending.reserve_exact(len.max(4).min(MAX_PENDING - len));
-        self.pending.push_back(pending);
         dropped.map(|it| it.rpc())
     }
 
