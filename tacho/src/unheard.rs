@@ -149,15 +149,23 @@ fn service_states(selectors: &[&str], nodes: &str) -> String {
     )
 }
 
-/// Returns [`FRESH`]. A node's group has the labels of its cluster, unless the node sets those itself.
+/// Returns [`FRESH`]. A node's group lacks the labels that the node sets itself, which may be those of
+/// its cluster, and its `instance`.
 fn fresh_states(cluster: &str) -> String {
-    let repeated = |scope: &str| {
+    let repeated = |shared: &str| {
         format!(
-            "clamp_max({SAMPLED}, 1) and on ({scope}, {NODE}) \
-             time() - max by ({scope}, {NODE}) (push_time_seconds) > {MAX_PUSH_AGE_SECONDS}"
+            "clamp_max({SAMPLED}, 1) and on ({shared}) \
+             time() - max by ({shared}) (push_time_seconds) > {MAX_PUSH_AGE_SECONDS}"
         )
     };
-    format!("{} or {} or {SAMPLED}", repeated(cluster), repeated("job"))
+    // A target that is scraped itself may have the job of an unrelated group.
+    format!(
+        "{} or {} or {} or {} unless on (job, instance) up or {SAMPLED}",
+        repeated(&format!("{cluster}, {NODE}")),
+        repeated(&format!("job, {NODE}")),
+        repeated("job, instance, exported_job"),
+        repeated("job"),
+    )
 }
 
 /// Returns [`STATE`]. A lost Raft node is judged with its cluster, even if it alone had a route or a

@@ -80,7 +80,7 @@ fn a_rate_limit_is_waited_for_within_the_timeout() {
     assert_healthy(&briefly.address.to_string(), NOW);
     let requests = briefly.requests.lock();
     assert_eq!(requests.iter().filter(|it| it.contains("query=time")).count(), 2);
-    assert!(requests.len() <= 21, "{requests:#?}");
+    assert!(requests.len() <= 20, "{requests:#?}");
     assert_unknown(&long.address.to_string(), "limiting the rate");
 }
 

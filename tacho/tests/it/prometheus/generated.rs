@@ -332,6 +332,8 @@ fn a_pushgateway_does_not_hide_a_dead_node() {
         for (dead, live, own, lost) in [
             ("job='a'", "job='b'", "", Some("job='a'")),
             ("job='a'", "job='b'", "env='c'", Some("job='a',env='c'")),
+            ("job='a'", "job='b'", "instance='c'", Some("job='a'")),
+            ("exported_job='a'", "exported_job='b'", "exported_instance='c'", None),
             ("cluster='a'", "cluster='b'", "", Some("cluster='a'")),
             ("instance='a'", "instance='b'", "", None),
             ("exported_instance='a'", "exported_instance='b'", "", None),

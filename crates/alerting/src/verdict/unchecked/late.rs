@@ -34,31 +34,32 @@ pub(crate) fn sentence(ages: &Samples, pace: Pace) -> Option<String> {
     ))
 }
 
-/// Says so if the samples of a canary are late at this `pace`, because it would then seem to be served.
-pub(crate) fn of_canaries(pace: Pace, run: Run<'_>) -> Result<Option<String>, QueryError> {
-    let limit = age_limit(pace.interval.max(SHORTEST_INTERVAL));
+/// Says so if old values would pass for health at this `pace`: those of a late canary, and those of a replica
+/// that a Pushgateway repeats.
+pub(crate) fn of_old_values(pace: Pace, run: Run<'_>) -> Result<Vec<String>, QueryError> {
+    let canary_limit = age_limit(pace.interval.max(SHORTEST_INTERVAL));
+    let push_limit = MAX_PUSH_AGE.max(age_limit(pace.interval));
     let age = r#"time() - timestamp(canary_requests_total{canary!=""})"#;
-    if run(&format!("max({age}) >= {limit}"))?.is_empty() {
-        return Ok(None);
-    }
-    Ok(Some(format!(
-        "The newest samples of a canary are at least {limit} s old, so its requests are not checked."
-    )))
-}
+    let dead = format!("time() - push_time_seconds > {push_limit}");
+    // Most servers have neither, and so get only this request.
+    let old = run(&format!("group by (canary) ({age} >= {canary_limit}) or group({dead})"))?;
+    let canaries = old.iter().filter(|(labels, _)| labels.get("canary").is_some()).count();
 
-/// Says so if a Pushgateway repeats a replica's last values, whose samples then seem to be new.
-pub(crate) fn of_gateways(pace: Pace, run: Run<'_>) -> Result<Option<String>, QueryError> {
-    let limit = MAX_PUSH_AGE.max(LATE_INTERVALS * pace.interval);
-    let dead = format!("time() - push_time_seconds > {limit}");
-    let of_replica = "and on (job, instance, exported_job, exported_instance) raft_commit_index";
-    // The first query spares most servers the work of the second.
-    if run(&format!("count({dead})"))?.is_empty()
-        || run(&format!("{dead} {of_replica}"))?.is_empty()
-    {
-        return Ok(None);
+    let mut sentences = Vec::new();
+    if canaries > 0 {
+        sentences.push(format!(
+            "The newest samples of a canary are at least {canary_limit} s old, so its requests are not checked."
+        ));
     }
-    Ok(Some(format!(
-        "A Pushgateway repeats the values of a node that has not pushed for {limit} s. Check that the \
-         node runs, or delete its group."
-    )))
+    let repeated = format!(
+        "{dead} and on (job, instance, exported_job, exported_instance) raft_commit_index \
+         or {dead} and on (job, instance) group by (job) (raft_commit_index unless on (job, instance) up)"
+    );
+    if old.len() > canaries && !run(&repeated)?.is_empty() {
+        sentences.push(format!(
+            "A Pushgateway repeats the values of a node that has not pushed for {push_limit} s. Check that \
+             the node runs, or delete its group."
+        ));
+    }
+    Ok(sentences)
 }
