@@ -260,3 +260,21 @@ fn a_node_that_a_pushgateway_repeats_pages_and_leaves_a_doubt() {
     assert_eq!(watch.paging(170), ["a"]);
     assert!(watch.survey(170).doubts.concat().contains("Pushgateway"));
 }
+
+/// Without `honor_labels`, `job` and `instance` are those of the gateway.
+#[test]
+fn a_dead_group_leaves_a_doubt_if_only_its_node_sets_the_instance() {
+    for (dead_job, expected) in [("store", true), ("backup", false)] {
+        let mut source = with_constant(pushed(0, 300), "push_time_seconds", START_MS / 1_000);
+        for series in &mut source.0 {
+            let series = Arc::make_mut(series);
+            series.labels = if series.labels.metric() == Some("push_time_seconds") {
+                series.labels.with("exported_job", dead_job)
+            } else {
+                series.labels.with("exported_job", "store").with("exported_instance", "s1")
+            };
+        }
+        let found = Watch::new(5, vec![("a", with_constant(source, "up", 1), 0)]).survey(170);
+        assert_eq!(found.doubts.concat().contains("Pushgateway"), expected, "{found:?}");
+    }
+}
