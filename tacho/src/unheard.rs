@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use tachometer::declare::{Alert, Bundle, Series, Severity};
 use tachometer::rules::RuleFile;
+use tachometer_alerting::rules::pushgateway::{self, MAX_PUSH_AGE, NODE};
 use tachometer_alerting::rules::status::Layout;
 
 use crate::terminal;
@@ -32,9 +33,6 @@ const SERVICES: [(&str, &[&str]); 4] = [
     ("event_store", &["allsource_events_ingested_total", "allsource_http_requests_total"]),
     ("event_store_control_plane", &["allsource_control_plane_http_requests_total"]),
 ];
-
-/// The labels that name a node in its cluster, even if a relay is scraped without `honor_labels`.
-const NODE: &str = "instance, exported_job, exported_instance";
 
 /// The state of each node, according to the times of its samples.
 const SAMPLED: &str = "service:node_sampled:state";
@@ -57,8 +55,6 @@ const MEMORY_SECONDS: u64 = 24 * 3_600;
 const RECENT: &str = "[4m]";
 /// For a longer interval, `sampled_every` extends [`RECENT`].
 const LONGEST_INTERVAL: Duration = Duration::from_secs(60);
-/// The age at which a Pushgateway's group is dead. Pushes may be much rarer than scrapes.
-const MAX_PUSH_AGE_SECONDS: u64 = 2 * LONGEST_INTERVAL.as_secs();
 /// How long a service may have no node while it is deployed again.
 const REDEPLOYMENT: Duration = Duration::from_secs(300);
 /// An alert needs a lack of samples both now and in this range. Unlike `for`, that also finds a delay
@@ -149,23 +145,12 @@ fn service_states(selectors: &[&str], nodes: &str) -> String {
     )
 }
 
-/// Returns [`FRESH`]. A node's group lacks the labels that the node sets itself, which may be those of
-/// its cluster, and its `instance`.
+/// Returns [`FRESH`]. If several groups may be those of a node, all of them must be dead.
 fn fresh_states(cluster: &str) -> String {
-    let repeated = |shared: &str| {
-        format!(
-            "clamp_max({SAMPLED}, 1) and on ({shared}) \
-             time() - max by ({shared}) (push_time_seconds) > {MAX_PUSH_AGE_SECONDS}"
-        )
-    };
-    // A target that is scraped itself may have the job of an unrelated group.
-    format!(
-        "{} or {} or {} or {} unless on (job, instance) up or {SAMPLED}",
-        repeated(&format!("{cluster}, {NODE}")),
-        repeated(&format!("job, {NODE}")),
-        repeated("job, instance, exported_job"),
-        repeated("job"),
-    )
+    let limit = MAX_PUSH_AGE.as_secs();
+    let dead = |shared: &str| format!("time() - max by ({shared}) (push_time_seconds) > {limit}");
+    let repeated = pushgateway::repeated(&format!("clamp_max({SAMPLED}, 1)"), cluster, dead);
+    format!("{repeated} or {SAMPLED}")
 }
 
 /// Returns [`STATE`]. A lost Raft node is judged with its cluster, even if it alone had a route or a

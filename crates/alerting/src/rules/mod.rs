@@ -27,6 +27,8 @@ mod parse;
 #[doc(hidden)]
 pub mod portable;
 mod presence;
+#[doc(hidden)]
+pub mod pushgateway;
 pub mod recipes;
 mod recorded;
 mod refresh;

@@ -146,7 +146,7 @@ pub fn survey(
     }
     let late = unchecked::late::sentence(&unchecked::late::ages(run)?, evidence.pace);
     doubts.extend(late.clone());
-    doubts.extend(unchecked::late::of_old_values(evidence.pace, run)?);
+    doubts.extend(unchecked::late::of_old_values(&roster.roles.clusters(), evidence.pace, run)?);
     let unchecked = unchecked::all(roster, evidence.limits.request, late, run)?;
 
     let shown = merge(evidence, &mut findings.iter().map(|(finding, _)| finding));

@@ -1,14 +1,13 @@
 //! Samples that are too old to say anything about the present. Either they arrive late, or their
 //! nodes push them and have died.
 
+use crate::rules::pushgateway::{self, MAX_PUSH_AGE};
 use crate::verdict::pace::{Pace, SHORTEST_INTERVAL};
 use crate::verdict::{Run, Samples};
 use tachometer_query::QueryError;
 
 /// After so many scrape intervals without a sample, the shortest window has no rate.
 const LATE_INTERVALS: f64 = 3.0;
-/// The age in seconds at which a Pushgateway's group is dead, as for `ServiceUnheard`.
-const MAX_PUSH_AGE: f64 = 120.0;
 
 /// Returns the age from which a sample is late at this scrape `interval`. Both are in seconds.
 fn age_limit(interval: f64) -> f64 {
@@ -35,10 +34,14 @@ pub(crate) fn sentence(ages: &Samples, pace: Pace) -> Option<String> {
 }
 
 /// Says so if old values would pass for health at this `pace`: those of a late canary, and those of a replica
-/// that a Pushgateway repeats.
-pub(crate) fn of_old_values(pace: Pace, run: Run<'_>) -> Result<Vec<String>, QueryError> {
+/// that a Pushgateway repeats. `cluster` has the labels that identify a cluster.
+pub(crate) fn of_old_values(
+    cluster: &[String],
+    pace: Pace,
+    run: Run<'_>,
+) -> Result<Vec<String>, QueryError> {
     let canary_limit = age_limit(pace.interval.max(SHORTEST_INTERVAL));
-    let push_limit = MAX_PUSH_AGE.max(age_limit(pace.interval));
+    let push_limit = MAX_PUSH_AGE.as_secs_f64().max(age_limit(pace.interval));
     let age = r#"time() - timestamp(canary_requests_total{canary!=""})"#;
     let dead = format!("time() - push_time_seconds > {push_limit}");
     // Most servers have neither, and so get only this request.
@@ -51,10 +54,9 @@ pub(crate) fn of_old_values(pace: Pace, run: Run<'_>) -> Result<Vec<String>, Que
             "The newest samples of a canary are at least {canary_limit} s old, so its requests are not checked."
         ));
     }
-    let repeated = format!(
-        "{dead} and on (job, instance, exported_job, exported_instance) raft_commit_index \
-         or {dead} and on (job, instance) group by (job) (raft_commit_index unless on (job, instance) up)"
-    );
+    // If several groups may be those of a node, one dead group is enough for a doubt.
+    let repeated =
+        pushgateway::repeated("raft_commit_index", &cluster.join(", "), |_| dead.clone());
     if old.len() > canaries && !run(&repeated)?.is_empty() {
         sentences.push(format!(
             "A Pushgateway repeats the values of a node that has not pushed for {push_limit} s. Check that \
