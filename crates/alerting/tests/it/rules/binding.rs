@@ -12,6 +12,7 @@ mod idle;
 mod queries;
 mod rules;
 
+use std::fmt::Display;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -19,7 +20,7 @@ use tachometer::history::HistoryBuilder;
 use tachometer::query::{
     Answer, InstantSample, Matcher, Query, QueryError, Series, Settings, Source,
 };
-use tachometer::rules::{Evaluation, RuleObserver, Rules};
+use tachometer::rules::{Evaluation, RuleFile, RuleManager, RuleObserver, RuleSettings, Rules};
 use tachometer::{Counter, Engine, Gauge, Histogram, History, ManualClock, Registry, Unit};
 use tachometer_query::bound::{Bindings, Inputs};
 use test_support::manual_engine_with_clock;
@@ -47,6 +48,25 @@ impl Fixture {
         let engine = manual_engine_with_clock(&registry, &clock);
         let history = history.start(&engine).unwrap();
         Fixture { registry, clock, engine, history, now_ms: START_MS, random: Random::new(seed) }
+    }
+
+    /// Starts the rules of `file` twice: over the `general` source, and bound to the history.
+    fn start_rules(
+        &self,
+        file: &RuleFile,
+        settings: &RuleSettings,
+        general: Arc<dyn Source>,
+    ) -> Managers {
+        let [last_general, last_bound] = [(); 2].map(|()| Arc::new(LastEvaluation::default()));
+        let builder = |last: &Arc<LastEvaluation>| {
+            RuleManager::builder()
+                .settings(settings.clone())
+                .file(file.clone())
+                .observer(last.clone())
+        };
+        let general = builder(&last_general).start_over(&self.engine, general).unwrap();
+        let bound = builder(&last_bound).start(&self.engine, &self.history).unwrap();
+        Managers { general, bound, last_general, last_bound }
     }
 
     /// Advances the clock by a second, or occasionally by a random time, and takes a snapshot.
@@ -97,6 +117,23 @@ impl Fixture {
             let explicit = metric("explicit").float_histogram_family(&["a"], &[1.0, 2.0]).unwrap();
             explicit.at(&["0"]).record(random.below(3) as f64);
         }
+    }
+}
+
+/// The same rules with each of the two evaluators.
+struct Managers {
+    general: RuleManager,
+    bound: RuleManager,
+    last_general: Arc<LastEvaluation>,
+    last_bound: Arc<LastEvaluation>,
+}
+
+impl Managers {
+    /// Asserts that the last evaluations had the same results.
+    #[track_caller]
+    fn assert_same(&self, second: impl Display) {
+        let (bound, general) = (&self.last_bound.0, &self.last_general.0);
+        assert_eq!(*bound.lock().unwrap(), *general.lock().unwrap(), "at {second}");
     }
 }
 

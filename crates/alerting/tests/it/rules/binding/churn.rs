@@ -142,17 +142,12 @@ fn rules_match_the_general_evaluator() {
     let (mut fixture, mut groups) = (small_history(4), Groups::default());
     let settings =
         RuleSettings { recorded_retention: Duration::from_secs(8), ..RuleSettings::default() };
-    let [general, bound] = [(); 2].map(|()| Arc::new(LastEvaluation::default()));
-    let builder = |last: &Arc<LastEvaluation>| {
-        RuleManager::builder().settings(settings.clone()).file(file(RULES)).observer(last.clone())
-    };
     let source = Arc::new(GeneralSource(fixture.history.clone()));
-    let _general = builder(&general).start_over(&fixture.engine, source).unwrap();
-    let _bound = builder(&bound).start(&fixture.engine, &fixture.history).unwrap();
+    let managers = fixture.start_rules(&file(RULES), &settings, source);
     for second in 0..160 {
         groups.work(&mut fixture, group_count(second));
         fixture.snapshot();
-        assert_eq!(*bound.0.lock().unwrap(), *general.0.lock().unwrap(), "at {second}");
+        managers.assert_same(second);
     }
 }
 

@@ -1,7 +1,7 @@
 //! Bound queries do not read the series that have not changed, and the diagnosis reads only the
 //! groups that have alerts. Neither may change a result.
 
-use super::{Fixture, GeneralSource, LastEvaluation, compare, with_bindings};
+use super::{Fixture, GeneralSource, compare, with_bindings};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -150,13 +150,8 @@ fn recording_rules_notice_when_one_series_takes_the_place_of_another() {
     let file = RuleFile::parse("rules.yml", text).unwrap();
     let settings =
         RuleSettings { recorded_retention: Duration::from_secs(1), ..RuleSettings::default() };
-    let [general, bound] = [(); 2].map(|()| Arc::new(LastEvaluation::default()));
-    let builder = |last: &Arc<LastEvaluation>| {
-        RuleManager::builder().settings(settings.clone()).file(file.clone()).observer(last.clone())
-    };
     let source = Arc::new(GeneralSource(fixture.history.clone()));
-    let _general = builder(&general).start_over(&fixture.engine, source).unwrap();
-    let _bound = builder(&bound).start(&fixture.engine, &fixture.history).unwrap();
+    let managers = fixture.start_rules(&file, &settings, source);
     let registry = fixture.registry.clone();
     let scope = |name: u64| registry.scope([("a", name.to_string())]).unwrap();
     let mut names = [0, 1, 2];
@@ -171,7 +166,7 @@ fn recording_rules_notice_when_one_series_takes_the_place_of_another() {
             scope(name).gauge("level", "Test.").unwrap().set(value as f64);
         }
         fixture.snapshot();
-        assert_eq!(*bound.0.lock().unwrap(), *general.0.lock().unwrap(), "at {second}");
+        managers.assert_same(second);
     }
 }
 
@@ -295,15 +290,8 @@ fn groups_that_are_mostly_idle_have_the_same_alerts_and_diagnoses_at_the_same_ti
     const FAULTS: [Activity; 7] =
         [SlowDisk, FailingRequests, Leaderless, Stuck, Uncommitted, SilentFollower, Unflushed];
     let mut fixture = Fixture::new(11);
-    let [general, bound] = [(); 2].map(|()| Arc::new(LastEvaluation::default()));
-    let builder = |last: &Arc<LastEvaluation>| {
-        RuleManager::builder().file(raft_rules()).observer(last.clone())
-    };
     let source = Arc::new(Unrestricted(GeneralSource(fixture.history.clone())));
-    let managers = [
-        builder(&general).start_over(&fixture.engine, source).unwrap(),
-        builder(&bound).start(&fixture.engine, &fixture.history).unwrap(),
-    ];
+    let managers = fixture.start_rules(&raft_rules(), &RuleSettings::default(), source);
     // The names have characters that are special in a regular expression.
     let names: Vec<_> = (0..10).map(|index| format!("a.b|{index}")).collect();
     let mut groups = [const { None::<Group> }; 10];
@@ -331,12 +319,13 @@ fn groups_that_are_mostly_idle_have_the_same_alerts_and_diagnoses_at_the_same_ti
             group.run_one_second(*now_ms, random);
         }
         if second % 130 == 129 {
-            managers.iter().for_each(|manager| manager.replace([raft_rules()]));
+            managers.general.replace([raft_rules()]);
+            managers.bound.replace([raft_rules()]);
         }
         fixture.snapshot();
         commit_indexes.push((fixture.now_ms, groups[9].as_ref().unwrap().commit_index));
-        assert_eq!(*bound.0.lock().unwrap(), *general.0.lock().unwrap(), "at {second}");
-        managers[1].read(|rules| {
+        managers.assert_same(second);
+        managers.bound.read(|rules| {
             for (_, rule, alert) in rules.alerts() {
                 fired.insert(rule.to_owned());
                 let [node, cause] = ["diagnosis_node", "diagnosis_cause"]
@@ -363,13 +352,8 @@ fn groups_that_are_mostly_idle_have_the_same_alerts_and_diagnoses_at_the_same_ti
 #[test]
 fn the_diagnosis_tells_groups_apart_by_a_label_that_appears_later() {
     let mut fixture = Fixture::new(0);
-    let [general, bound] = [(); 2].map(|()| Arc::new(LastEvaluation::default()));
-    let builder = |last: &Arc<LastEvaluation>| {
-        RuleManager::builder().file(raft_rules()).observer(last.clone())
-    };
     let source = Arc::new(Unrestricted(GeneralSource(fixture.history.clone())));
-    let _general = builder(&general).start_over(&fixture.engine, source).unwrap();
-    let _bound = builder(&bound).start(&fixture.engine, &fixture.history).unwrap();
+    let managers = fixture.start_rules(&raft_rules(), &RuleSettings::default(), source);
     let mut groups = Vec::new();
     for (label, activity) in [
         (("rack", "r"), Activity::Stuck),
@@ -378,15 +362,15 @@ fn the_diagnosis_tells_groups_apart_by_a_label_that_appears_later() {
     ] {
         groups
             .push(Group { activity, ..Group::register(&fixture.registry, [label, ("zone", "z")]) });
-        for _ in 0..10 {
+        for second in 0..10 {
             for group in &mut groups {
                 group.run_one_second(fixture.now_ms, &mut fixture.random);
             }
             fixture.snapshot();
-            assert_eq!(*bound.0.lock().unwrap(), *general.0.lock().unwrap());
+            managers.assert_same(second);
         }
     }
-    assert!(bound.0.lock().unwrap().contains("diagnosis_cause"));
+    assert!(managers.last_bound.0.lock().unwrap().contains("diagnosis_cause"));
 }
 
 /// Notes the groups whose series are read from a history.

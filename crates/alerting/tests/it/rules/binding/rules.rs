@@ -1,6 +1,6 @@
 //! Checks that bound rules record and fire as they do with the general evaluator.
 
-use super::{Fixture, GeneralSource, LastEvaluation, with_bindings};
+use super::{Fixture, GeneralSource, with_bindings};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer::catalogue::raft::{RaftMetrics, Rpc, RpcError};
@@ -12,13 +12,8 @@ use tachometer_query::bound::Inputs;
 fn the_shipped_rules_match_the_general_evaluator() {
     let mut fixture = Fixture::new(3);
     let file = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap();
-    let [general, bound] = [(); 2].map(|()| Arc::new(LastEvaluation::default()));
-    let builder = |last: &Arc<LastEvaluation>| {
-        RuleManager::builder().file(file.clone()).observer(last.clone())
-    };
     let source = Arc::new(GeneralSource(fixture.history.clone()));
-    let _general = builder(&general).start_over(&fixture.engine, source).unwrap();
-    let manager = builder(&bound).start(&fixture.engine, &fixture.history).unwrap();
+    let managers = fixture.start_rules(&file, &RuleSettings::default(), source);
     let mut groups = [const { None }; 3];
     // The current fault of each Raft group: 0 is no leader, 1 leader changes, 2 slow commits, 3
     // follower lag, 4 RPC errors, and 5 stalled commits and heartbeats. 6 and 7 are healthy.
@@ -55,8 +50,10 @@ fn the_shipped_rules_match_the_general_evaluator() {
             }
         }
         fixture.snapshot();
-        assert_eq!(*bound.0.lock().unwrap(), *general.0.lock().unwrap(), "at {second}");
-        manager.read(|rules| fired.extend(rules.alerts().map(|(_, rule, _)| rule.to_owned())));
+        managers.assert_same(second);
+        managers
+            .bound
+            .read(|rules| fired.extend(rules.alerts().map(|(_, rule, _)| rule.to_owned())));
     }
     assert!(fired.len() >= 6, "{fired:?}");
 }
@@ -99,19 +96,14 @@ fn rules_that_read_recorded_series_match_the_general_evaluator() {
     let file = RuleFile::parse("rules.yml", text).unwrap();
     let settings =
         RuleSettings { recorded_retention: Duration::from_secs(8), ..RuleSettings::default() };
-    let [general, bound] = [(); 2].map(|()| Arc::new(LastEvaluation::default()));
-    let builder = |last: &Arc<LastEvaluation>| {
-        RuleManager::builder().settings(settings.clone()).file(file.clone()).observer(last.clone())
-    };
     let source = Arc::new(GeneralSource(fixture.history.clone()));
-    let _general = builder(&general).start_over(&fixture.engine, source).unwrap();
-    let _bound = builder(&bound).start(&fixture.engine, &fixture.history).unwrap();
+    let managers = fixture.start_rules(&file, &settings, source);
     let mut stored = ["level:positive", "ALERTS", "delta(jobs:rate[4s])"].map(with_bindings);
     let mut samples = [0; 3];
     for second in 1..=300 {
         fixture.work();
         fixture.snapshot();
-        assert_eq!(*bound.0.lock().unwrap(), *general.0.lock().unwrap(), "at {second}");
+        managers.assert_same(second);
         // `compare` cannot be used here. It disables the history's fast paths, but values that
         // were recorded since the last snapshot are only visible through those paths.
         let inputs = Inputs { source: &fixture.history, bind: &fixture.history, on_read: &|_| {} };
