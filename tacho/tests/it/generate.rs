@@ -21,6 +21,12 @@ fn generate(line: &str, out: &Path) -> (bool, String) {
     (result.status.success(), String::from_utf8(text).expect("text"))
 }
 
+/// Returns the text of all rule files that the `log` of [`generate`] lists.
+fn read_rules(log: &str) -> String {
+    let paths = log.lines().filter(|line| line.ends_with(".yml"));
+    paths.map(|path| fs::read_to_string(path).expect(path)).collect()
+}
+
 #[test]
 fn the_requested_files_are_written() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -87,8 +93,7 @@ fn the_name_raft_selects_all_raft_rules() {
     let folder = tempfile::tempdir().expect("a folder");
     let (succeeded, log) = generate("rules --bundle raft", folder.path());
     assert!(succeeded, "{log}");
-    let paths = log.lines().filter(|line| line.ends_with(".yml"));
-    let rules: String = paths.map(|path| fs::read_to_string(path).expect(path)).collect();
+    let rules = read_rules(&log);
     for alert in ["RaftNoLeader", "RaftNoQuorum", "RaftOperationStalled", "RaftClusterDown"] {
         assert!(rules.contains(&format!("alert: {alert}\n")), "{alert} is not in {log}");
     }
@@ -156,8 +161,7 @@ fn alertmanager_groups_by_the_labels_of_a_cluster_and_names_only_alerts_that_exi
     assert!(config.contains("by: [cluster, job, namespace, env, environment, site]"), "{config}");
 
     let (_, log) = generate("rules", out);
-    let paths = log.lines().filter(|line| line.ends_with(".yml"));
-    let rules: String = paths.map(|path| fs::read_to_string(path).expect(path)).collect();
+    let rules = read_rules(&log);
     let words = BTreeSet::from_iter(rules.split(|c: char| !c.is_alphanumeric()));
     for name in config.split(['|', '"']) {
         let rest = name.strip_prefix("Raft").or(name.strip_prefix("HotStuff"));
