@@ -39,6 +39,7 @@ mod watcher;
 
 pub use args::FleetArgs;
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -327,12 +328,15 @@ fn bundle_rules(
     interval: Duration,
     has_backend: bool,
 ) -> anyhow::Result<Vec<RuleFile>> {
+    // The rules are built again whenever a bundle appears.
+    static LOGGED_INTERVALS: Mutex<BTreeSet<Duration>> = Mutex::new(BTreeSet::new());
+
     // Adapt only the scraped bundles' rules to `interval`. The fleet updates its own series every
     // second, whatever the scrape interval.
     let (internal, scraped): (Vec<_>, Vec<_>) = (bundles.into_iter().map(Bundle::where_present))
         .partition(|bundle| bundle.id() == FleetMetrics::declaration().id());
     let unheard = if has_backend { crate::unheard::rules(&scraped, interval) } else { None };
-    if unheard.is_some() {
+    if unheard.is_some() && LOGGED_INTERVALS.lock().insert(interval) {
         crate::unheard::log_limits(interval);
     }
     let mut scraped = generate::rules(&scraped)?;
