@@ -143,6 +143,7 @@ fn recorded_faults_have_one_verdict_on_real_servers() {
         Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/backends/matrix.py"));
     command.args([env!("CARGO_BIN_EXE_tacho"), "--intervals", "60", "--faults"]);
     command.args(["replaced", "dead-follower", "hung-database-of-one", "slow-disk"]);
+    command.arg("all-disks-slow"); // Its nodes append about once a second, and have many short pauses.
     let (output, out, errors) = output(command);
     assert!(output.status.success(), "{out}{errors}");
 }

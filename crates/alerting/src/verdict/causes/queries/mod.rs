@@ -70,7 +70,14 @@ fn quantile(quantile: f64, histogram: &str) -> String {
 
 /// Returns a query for the rate of a histogram's `sum` or `count`.
 pub(crate) fn rate_in(part: &str, histogram: &str, window: &str) -> String {
-    format!("(histogram_{part}(rate({histogram}[{window}])) or rate({histogram}_{part}[{window}]))")
+    change_in("rate", part, histogram, window)
+}
+
+/// Returns a query that applies `function` to the `sum` or `count` of a native or classic histogram.
+fn change_in(function: &str, part: &str, histogram: &str, window: &str) -> String {
+    format!(
+        "(histogram_{part}({function}({histogram}[{window}])) or {function}({histogram}_{part}[{window}]))"
+    )
 }
 
 fn rate_of(part: &str, histogram: &str) -> String {

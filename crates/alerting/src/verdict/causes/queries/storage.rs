@@ -1,12 +1,16 @@
 //! Reads how long appends, applies and snapshots take.
 
-use super::{FREQUENT_SHARE, beyond, growth, quantile, quantile_of, rate, rate_of};
+use super::{
+    FREQUENT_SHARE, beyond, change_in, growth, quantile, quantile_of, rate, rate_of, recent,
+};
 use crate::verdict::Run;
 use crate::verdict::causes::evidence::{Evidence, Operations, Replica, TIME_TO_SHOW, label};
 use tachometer_query::{Labels, QueryError};
 
 /// The most by which a bucket's bound exceeds a duration in it.
 const BUCKET_RATIO: f64 = 2.5;
+/// The median of this many operations is more than chance, however long their window is.
+const MANY_OPERATIONS: u32 = 15;
 
 impl Evidence {
     pub(super) fn read_storage(&mut self, run: Run<'_>) -> Result<(), QueryError> {
@@ -48,7 +52,9 @@ impl Evidence {
             let median = quantile(0.5, histogram);
             read(&median, &|replica, _, value| of(replica).median = value)?;
             let (least, earlier) = (limits.noticeable, quantile_of(0.5, histogram, true));
-            read(&format!("{count} >= 1 or {earlier} > {least}"), &|replica, _, _| {
+            let number = recent(|window| change_in("increase", "count", histogram, window));
+            let steady = format!("{number} >= {MANY_OPERATIONS} or {earlier} > {least}");
+            read(&steady, &|replica, _, _| {
                 let operations = of(replica);
                 if operations.median > least {
                     operations.steady_median = operations.median;
