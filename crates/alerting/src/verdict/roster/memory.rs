@@ -155,11 +155,11 @@ pub(crate) fn rules(scraper: Scraper) -> String {
     let removed = format!(
         "{UNREGISTERED} or {earlier} and on ({group}) ({UNREGISTERED} unless on ({group}) {seen})"
     );
-    // A replica must not count as its own successor. A failed scrape can arrive before the next rule,
-    // which would then forget it.
+    // A failed scrape can arrive before the next rule. So that the node is not forgotten then, its
+    // successor must be a new series that is already remembered, with a later time.
     let relabelled = format!(
-        "{earlier} > 0 unless {seen} and on (job, instance, {groups}) ({seen} unless {KNOWN} offset 5m) \
-         unless on ({node}) up == 0"
+        "{earlier} > 0 unless {seen} and {earlier} < on (job, instance, {groups}) group_left () \
+         max by (job, instance, {groups}) ({earlier} unless {KNOWN} offset 5m > 0) unless on ({node}) up == 0"
     );
     // This finds a node that died just before these rules were loaded.
     let lately = format!(
