@@ -264,12 +264,15 @@ fn a_node_that_a_pushgateway_repeats_pages_and_leaves_a_doubt() {
 /// Without `honor_labels`, `job` and `instance` are those of the gateway.
 #[test]
 fn a_dead_group_leaves_a_doubt_if_only_its_node_sets_the_instance() {
-    for (dead_job, expected) in [("store", true), ("backup", false)] {
+    let dead_groups =
+        [("store", None, true), ("backup", None, false), ("store", Some("s2"), false)];
+    for (job, instance, expected) in dead_groups {
         let mut source = with_constant(pushed(0, 300), "push_time_seconds", START_MS / 1_000);
         for series in &mut source.0 {
             let series = Arc::make_mut(series);
             series.labels = if series.labels.metric() == Some("push_time_seconds") {
-                series.labels.with("exported_job", dead_job)
+                let key = series.labels.with("exported_job", job);
+                instance.map_or(key.clone(), |name| key.with("exported_instance", name))
             } else {
                 series.labels.with("exported_job", "store").with("exported_instance", "s1")
             };

@@ -1,7 +1,7 @@
 //! Samples that are too old to say anything about the present. Either they arrive late, or their
 //! nodes push them and have died.
 
-use crate::rules::pushgateway::{self, MAX_PUSH_AGE};
+use crate::rules::pushgateway::{self, MAX_PUSH_AGE, NODE};
 use crate::verdict::pace::{Pace, SHORTEST_INTERVAL};
 use crate::verdict::{Run, Samples};
 use tachometer_query::QueryError;
@@ -54,9 +54,16 @@ pub(crate) fn of_old_values(
             "The newest samples of a canary are at least {canary_limit} s old, so its requests are not checked."
         ));
     }
-    // If several groups may be those of a node, one dead group is enough for a doubt.
-    let repeated =
-        pushgateway::repeated("raft_commit_index", &cluster.join(", "), |_| dead.clone());
+    // One dead group is enough for a doubt, unless its other labels name another node.
+    let repeated = pushgateway::repeated("raft_commit_index", &cluster.join(", "), |shared| {
+        let mut absent = Vec::new();
+        for label in NODE.split(", ") {
+            if !shared.split(", ").any(|name| name == label) {
+                absent.push(format!("{label}=\"\""));
+            }
+        }
+        format!("time() - push_time_seconds{{{}}} > {push_limit}", absent.join(", "))
+    });
     if old.len() > canaries && !run(&repeated)?.is_empty() {
         sentences.push(format!(
             "A Pushgateway repeats the values of a node that has not pushed for {push_limit} s. Check that \
