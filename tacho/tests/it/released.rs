@@ -93,6 +93,11 @@ fn commands_of_f51e27e1_are_accepted() {
 }
 
 #[test]
+fn commands_of_c2d01f54_are_accepted() {
+    assert_accepted("c2d01f54/lists/commands.txt");
+}
+
+#[test]
 fn released_alerts_are_generated() {
     let folder = tempfile::tempdir().expect("a folder");
     let (result, _, err) = output(tacho("generate rules --out").arg(folder.path()));
@@ -100,7 +105,7 @@ fn released_alerts_are_generated() {
     let read = |path| std::fs::read_to_string(path).expect("text");
     let files = folder.path().read_dir().expect("a folder");
     let rules: String = files.map(|file| read(file.expect("a file").path())).collect();
-    let list = ["01cf7474", "f51e27e1"]
+    let list = ["01cf7474", "f51e27e1", "c2d01f54"]
         .map(|release| read(format!("{RELEASED}/{release}/lists/alerts.txt").into()))
         .concat();
     let missing: Vec<_> =
@@ -171,6 +176,11 @@ fn an_archive_packed_by_01cf7474_opens() {
 #[test]
 fn an_archive_packed_by_f51e27e1_opens() {
     assert_archive_opens("f51e27e1");
+}
+
+#[test]
+fn an_archive_packed_by_c2d01f54_opens() {
+    assert_archive_opens("c2d01f54");
 }
 
 /// Opens the archive that `release` packed, and queries it. `programs/files.rs` in `tests/released`

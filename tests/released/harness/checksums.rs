@@ -9,7 +9,7 @@ use sha2::{Digest as _, Sha256};
 use super::{Result, root};
 
 /// Everything in these folders is frozen.
-const FROZEN: [&str; 16] = [
+const FROZEN: [&str; 18] = [
     "data",
     "lists",
     "programs",
@@ -19,6 +19,7 @@ const FROZEN: [&str; 16] = [
     "041370af",
     "01cf7474",
     "f51e27e1",
+    "c2d01f54",
     "api/src/release_7d59e481",
     "api/src/release_018ab02",
     "api/src/release_7362652c",
@@ -26,6 +27,7 @@ const FROZEN: [&str; 16] = [
     "api/src/release_041370af",
     "api/src/release_01cf7474",
     "api/src/release_f51e27e1",
+    "api/src/release_c2d01f54",
 ];
 
 /// A recording of format 1. It stays among the drill's, so that `./check replay` reads it.

@@ -24,6 +24,7 @@ pub fn run(program: &str) -> Result {
                 "041370af/data/files",
                 "01cf7474/data/files",
                 "f51e27e1/data/files",
+                "c2d01f54/data/files",
             ];
             return check_data(program, &folders);
         }
@@ -37,6 +38,7 @@ pub fn run(program: &str) -> Result {
                     "041370af/data/kinds",
                     "01cf7474/data/kinds",
                     "f51e27e1/data/kinds",
+                    "c2d01f54/data/kinds",
                 ],
             );
         }
@@ -48,11 +50,15 @@ pub fn run(program: &str) -> Result {
                     "041370af/data/slowest",
                     "01cf7474/data/slowest",
                     "f51e27e1/data/slowest",
+                    "c2d01f54/data/slowest",
                 ],
             );
         }
         "01cf7474/incident" => return check_data(program, &["01cf7474/data/incident"]),
-        "f51e27e1/unserved" => return check_data(program, &["f51e27e1/data/unserved"]),
+        "f51e27e1/unserved" => {
+            return check_data(program, &["f51e27e1/data/unserved", "c2d01f54/data/unserved"]);
+        }
+        "c2d01f54/soak" => return check_data(program, &["c2d01f54/data/soak"]),
         "7d59e481/event_store" => command.args(["--for", "0s"]),
         // Any longer soak asserts that a snapshot is made within 250 ms of wall time.
         "7d59e481/history_soak" => command.arg("0"),

@@ -1,0 +1,1 @@
+// Generated from commit c2d01f54. Do not edit.
