@@ -6,6 +6,7 @@
 use crate::epoch::EpochCell;
 use crate::histogram::Shape;
 use crate::limits::{MANY_HISTOGRAMS, MAX_HISTOGRAMS};
+use crate::ref_table::RefTables;
 use crate::shard::{Shard, Shards};
 use crate::shared::{ShardlessWriters, Shared, Statistic};
 use crate::sizes;
@@ -36,6 +37,7 @@ const MAX_PRECOMMITTED_POOL_BYTES: usize =
 pub(crate) struct Domain {
     pub(crate) epoch: CachePadded<EpochCell>,
     pub(crate) shards: Shards,
+    pub(crate) ref_tables: RefTables,
     pub(crate) shardless: CachePadded<ShardlessWriters>,
     shared: AtomicPtr<Shared>,
     /// The number of counter and gauge slots to commit in each shard and in the shared storage.
@@ -55,6 +57,7 @@ macro_rules! empty_domain {
         Domain {
             epoch: CachePadded::new(EpochCell(AtomicU64::new(0))),
             shards: Shards(AtomicPtr::new(null_mut())),
+            ref_tables: RefTables(AtomicPtr::new(null_mut())),
             shardless: CachePadded::new(ShardlessWriters([AtomicU64::new(0), AtomicU64::new(0)])),
             shared: AtomicPtr::new(null_mut()),
             scalars: AtomicUsize::new(0),

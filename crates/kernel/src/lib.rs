@@ -2,9 +2,9 @@
 //! recorded. It is used by `tachometer-engine`; applications use the crate `tachometer`.
 //!
 //! Each of these modules depends only on those before it in the list: `platform`, [`sync`],
-//! [`histogram`], `storage`, `buffer`, `staging`, `shard`, `shared`, [`sizes`], `domain`,
-//! [`bell`], [`record`], [`slots`], [`table`], [`cut`], [`locks`]. Under `--cfg tachometer_loom`
-//! the atomics are loom's, and `loom-tests` explores this code.
+//! [`histogram`], `storage`, `buffer`, `staging`, `ref_table`, `shard`, `shared`, [`sizes`],
+//! `domain`, [`bell`], [`record`], [`slots`], [`refs`], [`table`], [`cut`], [`locks`]. Under
+//! `--cfg tachometer_loom` the atomics are loom's, and `loom-tests` explores this code.
 //!
 //! # Terms
 //!
@@ -122,6 +122,8 @@ pub mod prefetch;
 pub mod probe;
 pub mod publish;
 pub mod record;
+mod ref_table;
+pub mod refs;
 mod retired;
 pub mod ring;
 pub mod running;

@@ -36,3 +36,6 @@ pub const MAX_PREEMPTION: Duration = Duration::from_secs(10);
 /// All updates of the same counter or gauge count as one update. In a batch of histogram values,
 /// every four values count as one update.
 pub const MAX_STAGED_UPDATES: usize = if cfg!(tachometer_loom) { 2 } else { 1 << 18 };
+/// The most histograms, trackers and kinds of request to which one thread counts references at the
+/// same time. Each can use only four entries of the thread's table, so a few may not fit earlier.
+pub const MAX_THREAD_REFS: usize = if cfg!(tachometer_loom) { 1 } else { 1_024 };

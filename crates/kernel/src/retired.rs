@@ -42,7 +42,8 @@ impl PerModel {
     }
 }
 
-/// Retires a range of slots. No update that begins after this call may use them.
+/// Retires a range of slots. An update that begins after this call may use them only while its
+/// thread holds a [`SlotRef`](crate::refs::SlotRef).
 pub fn retire(range: SlotRange) {
     RETIRED.lock().slots.push(range);
 }

@@ -8,6 +8,7 @@
 //! buffer after draining it. The [crate documentation](crate) defines epochs and cuts.
 
 use crate::buffer::scalars;
+use crate::ref_table::{RefTable, TABLE_BYTES};
 use crate::staging::Staging;
 use crate::storage::ArenaPtr;
 use crate::storage::arena::{Arena, Plan};
@@ -54,6 +55,7 @@ pub(crate) struct Shard {
     /// See [`Shard::journal_alarm`].
     journal_alarms: [std::sync::atomic::AtomicUsize; 2],
     pub(crate) staging: Staging,
+    pub(crate) ref_table: RefTable,
 }
 
 // SAFETY: all fields except `staging` are immutable or atomic. The shard's owner uses `staging`.
@@ -212,6 +214,7 @@ impl Shards {
         let shard = Arena::create(plan, |arena| Shard {
             sampling: arena.column(0),
             staging: Staging::new(&arena),
+            ref_table: RefTable::new(arena.inherited::<TABLE_BYTES>()),
             arena,
             index: 0,
             next: None,

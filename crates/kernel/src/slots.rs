@@ -15,7 +15,7 @@ use crate::domain::{busy_pool_bytes, domain};
 use crate::floats;
 use crate::histogram::Shape;
 use crate::limits::MANY_HISTOGRAMS;
-use crate::record::prepare_thread;
+use crate::record::{list_ref_table, prepare_thread};
 use crate::shared::Shared;
 use crate::slot_set::HISTOGRAM_CELLS;
 use crate::storage::layout::{SLOTS_PER_PAGE, SlotCounts, cell_offset};
@@ -267,6 +267,7 @@ impl Slots {
             }
             return Err(AllocError::NoMemory);
         };
+        list_ref_table().ok_or(AllocError::NoMemory)?.prefault();
         shard.prefault(0..self.used.scalars, usize::MAX);
         shared.prefault_saves(0..self.used.scalars.min(shared.arena.committed_scalars()));
         shard.prefault_pools(self.used.histograms, busy_pool_bytes(self.used.histograms));

@@ -20,6 +20,7 @@ mod messages;
 mod operations;
 mod probe;
 mod publish;
+mod refs;
 mod ring;
 mod running;
 mod shards;

@@ -17,6 +17,7 @@ use crate::epoch::parity;
 use crate::limits::MAX_STRAGGLERS;
 use crate::platform::clock::monotonic;
 use crate::platform::time::Instant;
+use crate::refs::SlotRef;
 use crate::retired::{RETIRED, Retired};
 use crate::shard::close_gates;
 use crate::shared::Shared;
@@ -87,6 +88,8 @@ pub struct Cutter {
     shared_buffers: [DrainState; 2],
     /// Slots and memory that are to be freed once no update can still use them.
     retired: Retired,
+    /// Retired slots in which the holder of a [`SlotRef`] may still begin an update.
+    referenced: Vec<SlotRange>,
     /// The total number of bytes read from journals.
     journal_bytes: u64,
     /// The time of the latest cut or poll, which includes `skipped`.
@@ -132,6 +135,7 @@ impl Cutter {
             residency: Residency::new(),
             shared_buffers: [DrainState::Drained; 2],
             retired: Retired::new(),
+            referenced: Vec::new(),
             journal_bytes: 0,
             now: Duration::ZERO,
             skipped: Duration::ZERO,
@@ -141,7 +145,9 @@ impl Cutter {
 
     /// Resets the totals, in a forked child.
     pub(crate) fn restart(&mut self) {
-        *self = Cutter { retired: std::mem::take(&mut self.retired), ..Cutter::new(self.cuts()) };
+        let retired = std::mem::take(&mut self.retired);
+        let referenced = std::mem::take(&mut self.referenced);
+        *self = Cutter { retired, referenced, ..Cutter::new(self.cuts()) };
     }
 
     /// The number of cuts so far.
@@ -153,14 +159,28 @@ impl Cutter {
     /// Whether any retired slots are waiting for a cut to free them.
     pub(crate) fn has_retired(&self) -> bool {
         !(self.retired.slots.is_empty() && RETIRED.lock().slots.is_empty())
+            || self.referenced.iter().any(|range| !SlotRef::exists_in(*range))
+    }
+
+    /// Decides what this cut may free. That must precede the flip, so that the cut includes the
+    /// last update that was made through a reference.
+    fn collect_retired(&mut self) {
+        let Retired { mut slots, memory } = std::mem::take(&mut *RETIRED.lock());
+        self.retired.memory.extend(memory);
+        slots.append(&mut self.referenced);
+        for range in slots {
+            if SlotRef::exists_in(range) {
+                self.referenced.push(range);
+            } else {
+                self.retired.slots.push(range);
+            }
+        }
     }
 
     /// Brings the totals up to date with every update that has ended. `timeout` is how long to wait
     /// for a stuck thread.
     pub fn cut(&mut self, timeout: Duration) -> Cut {
-        let newly_retired = std::mem::take(&mut *RETIRED.lock());
-        self.retired.slots.extend(newly_retired.slots);
-        self.retired.memory.extend(newly_retired.memory);
+        self.collect_retired();
         if !(is_weakened(Site::RollBack) && self.cuts() > 0) {
             self.scalars.begin_cut();
         }

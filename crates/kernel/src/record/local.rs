@@ -7,6 +7,7 @@
 use crate::domain::domain;
 use crate::epoch::Epoch;
 use crate::platform;
+use crate::ref_table::RefTable;
 use crate::shard::{Shard, close_gates};
 use crate::storage::ArenaPtr;
 use crate::storage::layout::{
@@ -42,8 +43,8 @@ pub(super) struct Local {
     /// The buffer that the thread entered last, or [`ArenaPtr::placeholder`].
     pub(super) buffer: Cell<ArenaPtr>,
     pub(super) ownership: Cell<Ownership>,
-    /// Whether the thread is choosing a shard or a buffer. A signal handler that interrupts the
-    /// choice must not make a choice of its own.
+    /// Whether the thread is choosing a shard, a buffer or an entry of its [`RefTable`]. A signal
+    /// handler that interrupts the choice must not make a choice of its own.
     is_choosing: Cell<bool>,
     /// The number of groups that are open inside the outermost one.
     pub(super) nested_groups: Cell<u32>,
@@ -128,6 +129,7 @@ impl Local {
 
     /// Runs `choose`. Returns `None` instead if the caller is a signal handler that has interrupted
     /// another call of this method.
+    #[inline(always)]
     pub(super) fn without_reentry<T>(&self, choose: impl FnOnce() -> Option<T>) -> Option<T> {
         if self.is_choosing.replace(true) {
             return None;
@@ -295,6 +297,18 @@ pub fn sampling_word(slot: u32) -> Option<&'static AtomicU64> {
     let Ownership::Owns(shard) = LOCAL.with(|local| local.ownership.get()) else { return None };
     let slot = slot as usize;
     (slot < shard.arena.committed_histograms()).then(|| shard.sampling.word(8 * slot))
+}
+
+/// Calls `change` with the thread's table of references. Returns `None` instead if the thread has
+/// no listed table, or if the caller is a signal handler that has interrupted another change.
+#[inline(always)]
+pub(crate) fn with_ref_table<T>(change: impl FnOnce(&'static RefTable) -> Option<T>) -> Option<T> {
+    LOCAL.with(|local| {
+        local.without_reentry(|| match local.ownership.get() {
+            Ownership::Owns(shard) if shard.ref_table.is_listed() => change(&shard.ref_table),
+            _ => None,
+        })
+    })
 }
 
 /// The state of a thread, which a loom model prepares before it spawns the thread.

@@ -29,9 +29,10 @@ pub use local::end_thread;
 #[cfg(all(test, target_os = "linux", not(tachometer_loom)))]
 pub(crate) use local::lose_thread_locals;
 pub use local::sampling_word;
+pub(crate) use local::with_ref_table;
 #[cfg(tachometer_loom)]
 pub use local::{ThreadState, is_staging};
-pub(crate) use prepare::prepare_thread;
+pub(crate) use prepare::{list_ref_table, prepare_thread};
 pub use sparse::{SparseAccess, apply_shared};
 
 /// Proof that the thread is inside an update. Memory that the thread reads during the update stays

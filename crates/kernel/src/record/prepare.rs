@@ -2,7 +2,9 @@
 
 use super::fork;
 use super::local::{LOCAL, Ownership};
+use crate::domain::domain;
 use crate::platform;
+use crate::ref_table::{RefTable, TABLE_BYTES};
 use crate::shard::Shard;
 use crate::sync::barrier;
 
@@ -21,5 +23,23 @@ pub(crate) fn prepare_thread() -> Option<&'static Shard> {
             local.ownership.set(Ownership::RetryAfter(0));
         }
         local.without_reentry(|| local.get_or_acquire_shard())
+    })
+}
+
+/// Makes the calling thread's table of references usable, and returns it. The first call on a
+/// thread makes system calls. Returns `None` if the thread gets no shard, or there is no memory.
+pub(crate) fn list_ref_table() -> Option<&'static RefTable> {
+    fork::install_handlers();
+    LOCAL.with(|local| {
+        local.without_reentry(|| {
+            let shard = local.get_or_acquire_shard()?;
+            if !shard.ref_table.is_listed() {
+                if !shard.arena.commit_inherited(TABLE_BYTES) {
+                    return None;
+                }
+                domain().ref_tables.add(&shard.ref_table);
+            }
+            Some(&shard.ref_table)
+        })
     })
 }

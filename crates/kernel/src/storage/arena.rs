@@ -140,6 +140,23 @@ impl Arena {
         self.base.scratch(OWNER_BYTES, LEN)
     }
 
+    /// Returns `BYTES` bytes between the scratch array and the buffers, which a forked child
+    /// inherits. They can be used after [`Arena::commit_inherited`].
+    pub(crate) fn inherited<const BYTES: usize>(&self) -> ArenaPtr {
+        const { assert!(PREFIX_BYTES + BYTES <= ALIGNMENT || cfg!(tachometer_loom)) };
+        // The arenas of a model have no such gap.
+        if cfg!(tachometer_loom) {
+            return ArenaPtr::reserve(BYTES).expect("a model has memory");
+        }
+        self.base.byte_add(PREFIX_BYTES)
+    }
+
+    /// Commits the first `bytes` of [`Arena::inherited`]. Returns `false` if the system has no
+    /// memory.
+    pub(crate) fn commit_inherited(&self, bytes: usize) -> bool {
+        self.base.commit(PREFIX_BYTES..PREFIX_BYTES + bytes)
+    }
+
     /// Returns one of the [columns](Plan::columns).
     pub(crate) fn column(&self, index: usize) -> ArenaPtr {
         self.base.byte_add(self.plan.column_offset(index))

@@ -117,6 +117,22 @@ pub enum Site {
     OperationFence,
     /// The bit that makes other readers read the slots during that check.
     OperationChecking,
+    /// The release by which a thread drops a reference that it has taken itself.
+    RefDropHere,
+    /// The release by which a thread drops another thread's reference.
+    RefDropElsewhere,
+    /// Assigning only an entry without references to another key.
+    RefIdle,
+    /// The release store of an entry's new key.
+    RefKey,
+    /// Loading the dropped references before the taken ones.
+    RefOrder,
+    /// Checking that an entry still has its key after its counts were loaded.
+    RefRecheck,
+    /// Keeping a retired slot that has a reference.
+    RefKeepsSlot,
+    /// Keeping a value that has a reference when its owner is dropped.
+    RefKeepsValue,
     /// The swap that publishes the record of a slow operation.
     SlowestPublish,
     /// Advancing the interval number in the table of slowest operations, which keeps one interval's

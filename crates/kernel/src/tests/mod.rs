@@ -13,6 +13,7 @@ mod primitives;
 mod process;
 mod randomized;
 mod recording;
+mod refs;
 #[cfg(all(target_os = "linux", not(tachometer_portable)))]
 mod residency;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", not(tachometer_portable)))]

@@ -64,3 +64,19 @@ fn a_handler_does_not_join_a_group_in_a_buffer_that_was_drained() {
         assert_eq!(TOTAL_IN_HANDLER.get(), Some(1));
     });
 }
+
+#[test]
+fn a_handler_keeps_references_to_the_value_that_its_thread_is_referring_to() {
+    use crate::refs::{Owner, Ref};
+    thread_local!(static KEPT: RefCell<Vec<Ref<()>>> = const { RefCell::new(Vec::new()) });
+    in_new_process(|| {
+        let owner: &Owner<()> = Box::leak(Box::new(Owner::new(())));
+        // The first reference sets the thread up, which may allocate.
+        drop(owner.take_ref());
+        let handler = || KEPT.with_borrow_mut(|kept| kept.push(owner.take_ref()));
+        single_step(|| drop(owner.take_ref()), handler);
+        assert_eq!(owner.ref_count(), KEPT.with_borrow(Vec::len));
+        assert!(!KEPT.take().is_empty());
+        assert_eq!(owner.ref_count(), 0);
+    });
+}

@@ -1,0 +1,174 @@
+//! References that each thread counts for itself. A model's table has one entry, so a second key
+//! takes that entry over or falls back to the shared count.
+
+use crate::{RACE, models, mutation_tests};
+use loom::cell::UnsafeCell;
+use loom::thread::JoinHandle;
+use loom_tests::Start::{self, Cold, Shardless, Warm};
+use loom_tests::{Kind, Process, SCALARS, Series, Thread, assert_reachable, finish};
+use std::sync::Arc;
+use tachometer_kernel::refs::{Owner, Ref, SlotRef, drop_orphans};
+use tachometer_kernel::retire;
+
+/// Whether a [`Value`] has been dropped. Loom reports any race on it.
+#[derive(Default)]
+struct IsFreed(UnsafeCell<bool>);
+
+// SAFETY: loom runs one thread at a time, and fails the model on a race.
+unsafe impl Sync for IsFreed {}
+
+impl IsFreed {
+    fn get(&self) -> bool {
+        // SAFETY: loom checks the access.
+        self.0.with(|is_freed| unsafe { *is_freed })
+    }
+}
+
+struct Value(Arc<IsFreed>);
+
+impl Drop for Value {
+    fn drop(&mut self) {
+        // A failed model has no execution to record the access in.
+        if !std::thread::panicking() {
+            // SAFETY: loom checks the access.
+            self.0.0.with_mut(|is_freed| unsafe { *is_freed = true });
+        }
+    }
+}
+
+/// Spawns a thread that has `references`. If the model fails, they are leaked instead of being
+/// dropped outside of its execution.
+fn spawn_with<T: 'static>(
+    thread: Thread,
+    references: T,
+    body: impl FnOnce(T) + 'static,
+) -> JoinHandle<()> {
+    let references = std::mem::ManuallyDrop::new(references);
+    thread.spawn(move || body(std::mem::ManuallyDrop::into_inner(references)))
+}
+
+/// Returns an owner that the model drops only by `Box::from_raw`, for the same reason.
+fn leaked<T: Send + Sync>(value: T) -> &'static Owner<T> {
+    Box::leak(Box::new(Owner::new(value)))
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum End {
+    /// The thread that took the reference drops it.
+    Here,
+    /// Another thread drops it.
+    Elsewhere,
+    /// The thread drops it, and gives its entry to another key.
+    Reassigned,
+}
+
+/// The owner is dropped while a thread uses the value and drops the last reference.
+fn owner_goes_first(end: End) {
+    let (mut process, []) = Process::new(SCALARS, []);
+    let is_freed = Arc::new(IsFreed::default());
+    let (owner, other) = (Owner::new(Value(is_freed.clone())), leaked(()));
+    let mut thread = Thread::new(&mut process, Cold);
+    let reference = thread.run(|| owner.take_ref());
+    if end == End::Elsewhere {
+        thread = Thread::new(&mut process, Shardless);
+    }
+    let seen = is_freed.clone();
+    let thread = spawn_with(thread, reference, move |reference| {
+        let reference = std::mem::ManuallyDrop::new(reference);
+        assert!(!seen.get(), "freed too early");
+        drop(std::mem::ManuallyDrop::into_inner(reference));
+        if end == End::Reassigned {
+            std::mem::forget(other.take_ref());
+        }
+    });
+    drop(owner);
+    drop_orphans();
+    assert_reachable("the value is freed before the join", is_freed.get());
+    assert_reachable("the value is an orphan", !is_freed.get());
+    thread.join().unwrap();
+    drop_orphans();
+    assert!(is_freed.get(), "never freed");
+}
+
+/// One reference stays, while its thread takes another that a second thread drops.
+fn one_stays() {
+    let (mut process, []) = Process::new(SCALARS, []);
+    let (owner, other) = (leaked(()), leaked(()));
+    let [mut taker, dropper] = [Cold, Shardless].map(|start| Thread::new(&mut process, start));
+    std::mem::forget(taker.run(|| owner.take_ref()));
+    let thread = taker.spawn(move || {
+        drop(other.take_ref());
+        spawn_with(dropper, owner.take_ref(), drop::<Ref<()>>).join().unwrap();
+    });
+    assert!(matches!(owner.ref_count(), 1 | 2), "miscounted");
+    thread.join().unwrap();
+    assert_eq!([owner.ref_count(), other.ref_count()], [1, 0], "miscounted");
+}
+
+/// An idle entry goes to another key while the references to its old key are counted.
+fn entry_is_reassigned() {
+    let (mut process, []) = Process::new(SCALARS, []);
+    let (old, new) = (leaked(()), leaked(()));
+    let mut thread = Thread::new(&mut process, Cold);
+    thread.run(|| drop(old.take_ref()));
+    let thread = thread.spawn(move || std::mem::forget(new.take_ref()));
+    assert_eq!(old.ref_count(), 0, "miscounted");
+    thread.join().unwrap();
+    assert_eq!(new.ref_count(), 1, "miscounted");
+}
+
+/// Two threads list their tables at once.
+fn first_references() {
+    let (mut process, []) = Process::new(SCALARS, []);
+    let owner = leaked(());
+    let threads = [Warm, Warm].map(|start| Thread::new(&mut process, start));
+    for thread in threads.map(|it| it.spawn(move || std::mem::forget(owner.take_ref()))) {
+        thread.join().unwrap();
+    }
+    assert_eq!(owner.ref_count(), 2, "miscounted");
+}
+
+/// A timer's series is retired before the timer records. The next series in that slot must not
+/// inherit the update.
+fn slot_is_retired(start: Start) {
+    let (mut process, [old]) = Process::new(SCALARS, [Kind::Histogram]);
+    let mut thread = Thread::new(&mut process, Warm);
+    let reference = thread.run(|| SlotRef::new(old.slot)).expect("a free entry");
+    if start != Warm {
+        thread = Thread::new(&mut process, start);
+    }
+    retire(old.range());
+    let thread = spawn_with(thread, reference, move |reference| {
+        old.increment();
+        drop(reference);
+    });
+    process.cut();
+    let new = Series::register(&mut process.slots, Kind::Histogram);
+    assert_reachable("the slot is reused", new == old);
+    finish(thread);
+    process.assert_totals(&[(new, 0)]);
+    let last = Series::register(&mut process.slots, Kind::Histogram);
+    assert!(new == old || last == old, "the slot is never reused");
+}
+
+models! {
+    a_value_outlives_its_owner: 3, owner_goes_first(End::Here);
+    a_value_outlives_its_owner_on_another_thread: 3, owner_goes_first(End::Elsewhere);
+    a_value_is_freed_after_its_entry_is_reassigned: 3, owner_goes_first(End::Reassigned);
+    a_reference_that_stays_is_counted: 3, one_stays();
+    other_keys_are_not_counted: 3, entry_is_reassigned();
+    each_table_is_listed: 3, first_references();
+    a_slot_is_not_reused_under_a_timer: 2, slot_is_retired(Warm);
+    a_slot_is_not_reused_under_another_threads_timer: 2, slot_is_retired(Shardless);
+}
+
+mutation_tests! {
+    fails_if_an_orphan_is_freed: RefKeepsValue, "freed too early", 3, owner_goes_first(End::Here);
+    fails_if_a_drop_is_relaxed: RefDropHere, RACE, 3, owner_goes_first(End::Here);
+    fails_if_a_drop_elsewhere_is_relaxed: RefDropElsewhere, RACE, 3, owner_goes_first(End::Elsewhere);
+    fails_if_a_new_key_is_relaxed: RefKey, RACE, 3, owner_goes_first(End::Reassigned);
+    fails_if_a_busy_entry_is_reassigned: RefIdle, "miscounted", 3, one_stays();
+    fails_if_the_counts_are_loaded_in_the_other_order: RefOrder, "miscounted", 3, one_stays();
+    fails_without_a_second_look_at_the_key: RefRecheck, "miscounted", 3, entry_is_reassigned();
+    fails_if_a_timers_slot_is_reused: RefKeepsSlot, "lost or doubled", 2, slot_is_retired(Warm);
+}
