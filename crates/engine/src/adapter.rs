@@ -39,4 +39,4 @@ pub use crate::time::timer_clock::{TimerInstant, wall_time};
 pub use tachometer_kernel::ring::Ring;
 pub use tachometer_kernel::running::RunningClock;
 pub use tachometer_kernel::slowest::Table as SlowestTable;
-pub use tachometer_kernel::{prefetch, probe};
+pub use tachometer_kernel::{prefetch, probe, refs};

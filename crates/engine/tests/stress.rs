@@ -10,6 +10,7 @@
 //! - Memory is bounded by the number of concurrent threads, however much they record.
 //! - A forked child finds no lock held, and `fork` waits for no callback (`forking`).
 //! - Large groups keep snapshots complete (`large_groups`).
+//! - Owned timers and operations outlive their handles and threads (`owned`).
 //! - Float metrics, reads through handles, and series that are registered again have exact totals
 //!   (`totals`).
 //!
@@ -26,6 +27,8 @@ mod exiting;
 mod forking;
 #[path = "stress/large_groups.rs"]
 mod large_groups;
+#[path = "stress/owned.rs"]
+mod owned;
 #[path = "stress/totals.rs"]
 mod totals;
 

@@ -32,7 +32,7 @@ use std::time::Duration;
 use tachometer_kernel::publish::Publisher;
 use tachometer_kernel::sync::{Ordering, fence};
 use tachometer_kernel::time::Instant;
-use tachometer_kernel::{HAS_THREADS, locks};
+use tachometer_kernel::{HAS_THREADS, locks, refs};
 use tachometer_model::layout::Labels;
 use tachometer_model::snapshot::SnapshotExt as _;
 use tachometer_support::sorted_map::SortedMap;
@@ -326,6 +326,8 @@ impl Core {
     fn take_snapshot(&self, mut state: MutexGuard<'_, State>) -> Arc<Snapshot> {
         let start = Instant::now();
         let _cpu_guard = CpuGuard::begin(Work::Snapshots);
+        // This precedes the cut, because their destructors may record.
+        refs::drop_orphans();
         // Relaxed: the cut's heavy barrier orders this before the cut's reads. Pairs with
         // `refresh`.
         let cut_number = self.started_cuts.fetch_add(1, Ordering::Relaxed) + 1;

@@ -3,11 +3,12 @@
 
 use crate::budget::cpu;
 use crate::degraded::{Condition, Conditions, Part};
-use crate::logging::Level;
+use crate::logging::{Level, log_message};
 use crate::{Snapshot, Value};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tachometer_kernel::{Statistic, statistic};
+use tachometer_kernel::{Statistic, refs, statistic};
 use tachometer_model::snapshot::straggler::delay_message;
 use tachometer_model::snapshot::{REJECTED_RECORDS, SnapshotExt as _};
 use tachometer_support::sorted_map::SortedMap;
@@ -123,6 +124,19 @@ impl Losses {
             self.adapter_refusals.occurred(Level::Warn, description);
         }
         self.full_families.check(snapshot);
+        log_shared_counts();
+    }
+}
+
+/// Logs once that a thread has had no capacity to count a reference. That loses only time, so it
+/// is no degradation.
+fn log_shared_counts() {
+    // Relaxed: the flag publishes no other data.
+    static HAS_LOGGED: AtomicBool = AtomicBool::new(false);
+    if refs::has_overflowed() && !HAS_LOGGED.swap(true, Ordering::Relaxed) {
+        let message = "a thread has owned timers or requests open for hundreds of series at once, so \
+                       some of them use a count that threads share; that is slower, but loses nothing";
+        log_message(Level::Info, message);
     }
 }
 

@@ -81,6 +81,12 @@ impl RawHandle {
         self.metadata.guard()
     }
 
+    /// Whether [`RawHandle::guard`] returns one.
+    #[inline(always)]
+    pub(crate) fn has_guard(&self) -> bool {
+        self.metadata.has_guard()
+    }
+
     pub(crate) fn unit(&self) -> Unit {
         self.metadata.guard().map_or_else(|| self.metadata.unit(), |guard| guard.definition().unit)
     }

@@ -77,6 +77,7 @@ impl Histogram {
         self.raw.unregister();
     }
 
+    #[inline(always)]
     pub(crate) fn raw(&self) -> &RawHandle {
         &self.raw
     }

@@ -96,6 +96,7 @@ impl Metadata {
         metadata
     }
 
+    #[inline(always)]
     const fn get(&self, field: BitField) -> u32 {
         self.bits >> field.shift & field.max()
     }
@@ -155,13 +156,18 @@ impl Metadata {
         has_help.then(|| unsafe { text(self.help_or_location, self.get(HELP_LEN)) })
     }
 
+    #[inline(always)]
+    pub(super) const fn has_guard(&self) -> bool {
+        self.get(HAS_GUARD) == 1
+    }
+
     /// Returns a clone of the slot guard, if there is one.
     pub(super) fn guard(&self) -> Option<SlotGuard> {
         // SAFETY: `borrow` is called only if `HAS_GUARD` is set, so `name_or_guard` comes from
         // `SlotGuard::into_raw`. The value that is rebuilt from the pointer is not dropped.
         let borrow =
             || ManuallyDrop::new(unsafe { SlotGuard::from_raw(self.name_or_guard.cast()) });
-        (self.get(HAS_GUARD) == 1).then(|| SlotGuard::clone(&borrow()))
+        self.has_guard().then(|| SlotGuard::clone(&borrow()))
     }
 }
 
@@ -184,7 +190,7 @@ impl Clone for Metadata {
 
 impl Drop for Metadata {
     fn drop(&mut self) {
-        if self.get(HAS_GUARD) == 1 {
+        if self.has_guard() {
             // SAFETY: `HAS_GUARD` is set, so `name_or_guard` comes from `SlotGuard::into_raw`. The
             // pointer is not used again.
             drop(unsafe { SlotGuard::from_raw(self.name_or_guard.cast()) });

@@ -6,10 +6,12 @@ use crate::registry::attached::attached;
 use crate::registry::collectors::add_weak_collector;
 use crate::time::clock;
 use crate::{Error, Gauge, Registry, Unit};
-use std::borrow::Cow;
+use std::cell::Cell;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Once};
 use std::time::Duration;
 use tachometer_kernel::operations::{Table, Ticket};
+use tachometer_kernel::refs::{Owner, Ref};
 use tachometer_kernel::sync::forking::reset_in_children;
 use tachometer_kernel::sync::reentrancy::Busy;
 
@@ -46,7 +48,7 @@ use tachometer_kernel::sync::reentrancy::Busy;
 /// no age, so the reported age of the oldest operation can be too low. A registered tracker logs a
 /// warning the first time that a snapshot finds such an operation.
 #[derive(Clone)]
-pub struct Operations(Arc<Table>);
+pub struct Operations(Arc<Owner<Table>>);
 
 /// A tracker and the gauges that export it.
 struct ExportedTracker {
@@ -86,9 +88,8 @@ impl Operations {
     /// [`oldest_age`](Self::oldest_age), for example to set the gauges of a bundle [before
     /// snapshots](Registry::before_snapshots).
     pub fn with_capacity(capacity: u16) -> Operations {
-        let table = Arc::new(Table::new(capacity.into()));
-        reset_in_children(&table);
-        Operations(table)
+        let table = Owner::registered(Table::new(capacity.into()), reset_in_children);
+        Operations(Arc::new(table))
     }
 
     /// Creates a tracker that is exported as the gauges `{name}_in_progress` and
@@ -125,8 +126,8 @@ impl Operations {
     #[inline]
     pub fn start(&self) -> Operation<'_> {
         let start = clock::ticks();
-        let ticket = Some(self.0.begin(start, thread_hash()));
-        Operation { operations: Cow::Borrowed(self), ticket, start }
+        let ticket = self.0.begin(start, preferred_entry());
+        Operation { entry: Some((TableRef::Borrowed(&self.0), ticket)), start }
     }
 
     /// Returns the number of operations in progress.
@@ -151,16 +152,28 @@ impl Operations {
 
 crate::debug! { Operations {} }
 
-/// Returns a hash of the calling thread's identity, so that threads start their search for a free
-/// entry at different places in the table.
+/// Returns the entry of a table, modulo its capacity, that the calling thread tries first.
+///
+/// Threads get their entries in turn. A hash would put two of them into one cache line by chance,
+/// and each would then be several times slower.
 #[inline]
-fn thread_hash() -> usize {
-    // The address of a thread-local variable identifies the thread.
-    thread_local!(static ANCHOR: u8 = const { 0 });
-    let address = ANCHOR.with(|anchor| std::ptr::from_ref(anchor).addr()) as u64;
-    // Fibonacci hashing: multiply by 2⁶⁴ divided by the golden ratio, and keep the top 24 bits,
-    // which are the best mixed.
-    (address.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 40) as usize
+fn preferred_entry() -> usize {
+    /// Just over the entries in a cache line. It is odd, so that every entry gets its turn.
+    const DISTANCE: usize = 9;
+    static NEXT: AtomicUsize = AtomicUsize::new(DISTANCE);
+    thread_local!(static ENTRY: Cell<usize> = const { Cell::new(0) });
+    if ENTRY.get() == 0 {
+        // Relaxed: the number publishes no other data.
+        ENTRY.set(NEXT.fetch_add(DISTANCE, Ordering::Relaxed));
+    }
+    ENTRY.get()
+}
+
+/// The table that has an operation.
+#[derive(Debug)]
+enum TableRef<'a> {
+    Borrowed(&'a Owner<Table>),
+    Owned(Ref<Table>),
 }
 
 /// An operation in progress. Created by [`Operations::start`].
@@ -170,9 +183,9 @@ fn thread_hash() -> usize {
 #[derive(Debug)]
 #[must_use = "an operation that is dropped immediately is never seen in progress"]
 pub struct Operation<'a> {
-    operations: Cow<'a, Operations>,
-    /// Identifies the operation in the table. `None` after `into_owned` has moved the ticket out.
-    ticket: Option<Ticket>,
+    /// The table, and what identifies the operation in it. `None` after `into_owned` has moved
+    /// them out.
+    entry: Option<(TableRef<'a>, Ticket)>,
     /// The start time, in clock ticks.
     start: u64,
 }
@@ -185,20 +198,24 @@ impl Operation<'_> {
         Duration::from_nanos(clock::elapsed_ns(self.start))
     }
 
-    /// Returns the same operation without the borrow, so that it can be stored or spawned. This
-    /// clones an `Arc`.
+    /// Returns the same operation without the borrow, so that it can be stored or spawned.
     #[inline]
     pub fn into_owned(mut self) -> Operation<'static> {
-        let operations = Cow::Owned(Operations::clone(&self.operations));
-        Operation { operations, ticket: self.ticket.take(), start: self.start }
+        let entry = self.entry.take().map(|(table, ticket)| match table {
+            TableRef::Borrowed(table) => (TableRef::Owned(table.take_ref()), ticket),
+            TableRef::Owned(table) => (TableRef::Owned(table), ticket),
+        });
+        Operation { entry, start: self.start }
     }
 }
 
 impl Drop for Operation<'_> {
     #[inline]
     fn drop(&mut self) {
-        if let Some(ticket) = self.ticket.take() {
-            self.operations.0.end(ticket);
+        match self.entry.take() {
+            Some((TableRef::Borrowed(table), ticket)) => table.end(ticket),
+            Some((TableRef::Owned(table), ticket)) => table.end(ticket),
+            None => {}
         }
     }
 }

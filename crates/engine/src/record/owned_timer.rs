@@ -1,10 +1,13 @@
 //! Timers that do not borrow a histogram's handle.
 
+use crate::registry::SlotGuard;
 use crate::registry::dynamic::SeriesReservation;
-use crate::{Histogram, Lookup, Stamp};
+use crate::{Histogram, HistogramRef, Lookup, Stamp};
+use std::marker::PhantomData;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
+use tachometer_kernel::refs::SlotRef;
 
 /// A running timer that keeps its histogram alive, so that it can be returned, stored or sent to
 /// another thread.
@@ -14,8 +17,47 @@ use std::time::Duration;
 #[must_use = "a timer that is dropped immediately measures nothing"]
 pub struct OwnedTimer {
     /// `None` once the timer has stopped.
-    histogram: Option<Histogram>,
+    histogram: Option<KeptSeries>,
     start: Stamp,
+}
+
+/// A series that a timer can record in after all of its handles have been dropped.
+#[derive(Debug)]
+struct KeptSeries {
+    histogram: HistogramRef<'static>,
+    _keeper: Keeper,
+}
+
+/// What keeps a series from expiring, and its slot from being reused.
+#[derive(Debug)]
+#[expect(dead_code, reason = "the fields only have to be dropped")]
+enum Keeper {
+    /// The series of a `static` never ends.
+    Static,
+    /// A reference that only the thread counts.
+    Local(SlotRef),
+    /// A reference that all threads count together, for a thread that cannot count its own.
+    Shared(SlotGuard),
+}
+
+impl KeptSeries {
+    #[inline(always)]
+    fn of(handle: &Histogram) -> KeptSeries {
+        let HistogramRef { slot, scale, .. } = handle.as_ref();
+        let keeper = if !handle.raw().has_guard() {
+            Keeper::Static
+        } else if let Some(reference) = SlotRef::new(slot) {
+            Keeper::Local(reference)
+        } else {
+            handle.raw().guard().map_or(Keeper::Static, Keeper::Shared)
+        };
+        KeptSeries { histogram: HistogramRef { slot, scale, handle: PhantomData }, _keeper: keeper }
+    }
+
+    #[inline(always)]
+    fn record_nanos(self, nanos: u64) {
+        self.histogram.record_nanos(nanos, 1);
+    }
 }
 
 /// A running timer of a series in a [`Family`](crate::Family). It records its
@@ -45,8 +87,8 @@ struct ReservedSeries<'a, const N: usize> {
 
 impl<const N: usize> ReservedSeries<'_, N> {
     #[inline]
-    fn record_duration(self, duration: Duration) {
-        self.lookup.record_reserved(duration, self.reservation);
+    fn record_nanos(self, nanos: u64) {
+        self.lookup.record_reserved(Duration::from_nanos(nanos), self.reservation);
     }
 }
 
@@ -63,11 +105,11 @@ macro_rules! timer {
             /// Stops the timer, records the elapsed time and returns it.
             #[inline]
             pub fn stop(mut self) -> Duration {
-                let elapsed = self.elapsed();
+                let nanos = self.start.elapsed_ns();
                 if let Some(histogram) = self.histogram.take() {
-                    histogram.record_duration(elapsed);
+                    histogram.record_nanos(nanos);
                 }
-                elapsed
+                Duration::from_nanos(nanos)
             }
 
             /// Stops the timer without recording, for example because the operation failed.
@@ -80,7 +122,7 @@ macro_rules! timer {
             #[inline]
             fn drop(&mut self) {
                 if let Some(histogram) = self.histogram.take() {
-                    histogram.record_duration(self.elapsed());
+                    histogram.record_nanos(self.start.elapsed_ns());
                 }
             }
         }
@@ -90,16 +132,23 @@ timer!([] OwnedTimer);
 timer!([const N: usize] LookupTimer<'_, N>);
 
 impl Histogram {
-    /// Starts a timer that holds a clone of this handle instead of borrowing it.
+    /// Starts a timer that does not borrow this handle.
+    ///
+    /// The timer keeps the series as a handle does. It is cheaper than a clone of the handle,
+    /// because each thread counts its own timers.
     ///
     /// ```
-    /// use tachometer::{Family, Histogram, OwnedTimer};
-    /// fn begin(latency: &Family<Histogram, 1>, status: u16) -> OwnedTimer {
-    ///     latency.handle([&status.to_string()]).start_owned()
+    /// use tachometer::{Histogram, OwnedTimer};
+    /// struct Job {
+    ///     queued: OwnedTimer,
+    /// }
+    /// fn enqueue(wait: &Histogram) -> Job {
+    ///     Job { queued: wait.start_owned() }
     /// }
     /// ```
+    #[inline]
     pub fn start_owned(&self) -> OwnedTimer {
-        OwnedTimer { histogram: Some(self.clone()), start: Stamp::now() }
+        OwnedTimer { histogram: Some(KeptSeries::of(self)), start: Stamp::now() }
     }
 
     /// Returns a future that runs `future` and records the time from the first poll until
@@ -113,8 +162,9 @@ impl Histogram {
     /// let body = fetch.time_future(async { "the response" }).await;
     /// # }
     /// ```
+    #[inline]
     pub fn time_future<F: Future>(&self, future: F) -> impl Future<Output = F::Output> + use<F> {
-        TimedFuture { future, histogram: Some(self.clone()), start: None }
+        TimedFuture { future, histogram: Some(KeptSeries::of(self)), start: None }
     }
 }
 
@@ -125,7 +175,7 @@ pin_project_lite::pin_project! {
         #[pin]
         future: F,
         // `None` once the time has been recorded.
-        histogram: Option<Histogram>,
+        histogram: Option<KeptSeries>,
         // `None` until the first poll.
         start: Option<Stamp>,
     }
@@ -140,10 +190,13 @@ pin_project_lite::pin_project! {
 impl<F> TimedFuture<F> {
     /// Records the time since the first poll, unless the future was never polled or its time has
     /// already been recorded.
+    #[inline]
     fn finish(self: Pin<&mut Self>) {
         let this = self.project();
-        if let Some((histogram, start)) = this.histogram.take().zip(this.start.take()) {
-            histogram.record_duration(Duration::from_nanos(start.elapsed_ns()));
+        if let Some(start) = this.start.take()
+            && let Some(histogram) = this.histogram.take()
+        {
+            histogram.record_nanos(start.elapsed_ns());
         }
     }
 }
@@ -151,6 +204,7 @@ impl<F> TimedFuture<F> {
 impl<F: Future> Future for TimedFuture<F> {
     type Output = F::Output;
 
+    #[inline]
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
         let this = self.as_mut().project();
         this.start.get_or_insert_with(Stamp::now);

@@ -119,9 +119,9 @@ pub(crate) struct Member {
     registration: Weak<Registration>,
     /// The index of its [`MemberState`] in the family's [`MemberList`].
     position: Position,
-    /// Whether the series was used since the last sweep: updated if it is a gauge, or looked up if
-    /// it is a float metric. Comparing values is not enough, because a gauge can be set to the same
-    /// value repeatedly.
+    /// Whether the series was used since the last sweep: updated if it is a gauge, or looked up for
+    /// a handle. Comparing values is not enough, because a gauge can be set to the same value
+    /// repeatedly.
     is_touched: AtomicBool,
 }
 
@@ -160,6 +160,11 @@ impl Member {
         if !self.is_touched.load(Ordering::Relaxed) {
             self.is_touched.store(true, Ordering::Relaxed);
         }
+    }
+
+    /// Returns whether the member was [touched](Member::touch), and clears the mark.
+    fn take_touched(&self) -> bool {
+        self.is_touched.load(Ordering::Relaxed) && self.is_touched.swap(false, Ordering::Relaxed)
     }
 }
 

@@ -16,6 +16,7 @@ use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use tachometer_kernel::binding::Route;
+use tachometer_kernel::refs::SlotRef;
 use tachometer_kernel::retire;
 use tachometer_kernel::slots::{SINK, SlotRange};
 use tachometer_model::durations::DurationScale;
@@ -184,6 +185,16 @@ impl Registration {
         self.flags.fetch_or(flag as u8, Ordering::Relaxed);
     }
 
+    /// Whether dropping a handle notifies the scope, which then requests a sweep (a search for
+    /// series to remove).
+    ///
+    /// That writes memory which the whole scope shares, so only the members of families do it.
+    /// Sweeps poll a float metric instead, because every lookup in a float family creates and drops
+    /// a handle.
+    pub(super) fn notifies_scope(&self) -> bool {
+        self.has(Flag::Member) && !is_float(self.definition.kind)
+    }
+
     /// The labels of its series.
     pub(super) fn labels(&self) -> impl ExactSizeIterator<Item = SeriesLabels<'_>> {
         (0..self.own_labels().len()).map(|index| self.labels_at(index))
@@ -239,7 +250,7 @@ impl Registration {
 impl Drop for Registration {
     fn drop(&mut self) {
         // The slots can be retired now: only this `Registration` owns them, and everything that
-        // records in them has kept it alive.
+        // records in them has kept it alive, or has a `SlotRef`.
         if let Some(range) = self.range() {
             retire(range);
         }
@@ -264,11 +275,8 @@ pub struct SlotGuard {
 impl Drop for SlotGuard {
     #[allow(unsafe_code)]
     fn drop(&mut self) {
-        // Dropping a handle notifies its scope, which requests a sweep (a search for series to
-        // remove). Float metrics skip the notification, because every lookup in a float family
-        // creates and drops a handle. Sweeps poll the series of float metrics instead.
-        let is_polled = is_float(self.registration.definition.kind);
-        let scope = if is_polled { None } else { self.registration.scope.clone() };
+        let registration = &self.registration;
+        let scope = if registration.notifies_scope() { registration.scope.clone() } else { None };
         // SAFETY: the field is not used again.
         unsafe { ManuallyDrop::drop(&mut self.registration) };
         // Notify the scope after the drop, so that the resulting sweep sees one holder fewer.
@@ -382,12 +390,24 @@ impl SlotGuard {
         self.registration.range()
     }
 
-    /// Whether another handle or series holds the slot. This guard and the registry's entry for its
-    /// series do not count.
+    /// Whether another handle, a series or a timer holds the slot. This guard and the registry's
+    /// entry for its series do not count.
     ///
     /// A result of `false` remains valid while the caller holds the registry's lock and does not
     /// clone this guard.
     pub(crate) fn has_other_holders(&self) -> bool {
+        // In this order, because a handle can start a timer just before it is dropped.
+        self.has_other_handles() || self.has_timers()
+    }
+
+    /// Whether an owned timer or a timed future holds the slot. This asks each thread, so it is
+    /// slower than [`SlotGuard::has_other_handles`].
+    pub(super) fn has_timers(&self) -> bool {
+        self.definition().kind == Kind::Histogram && SlotRef::exists(self.slot())
+    }
+
+    /// Like [`SlotGuard::has_other_holders`], without the timers.
+    pub(super) fn has_other_handles(&self) -> bool {
         // Two references are expected: this guard, and the series in the registry.
         let is_shared = |owner: &SlotGuard| Arc::strong_count(&owner.registration) > 2;
         match self.registration.rare_content() {
@@ -445,5 +465,24 @@ mod tests {
         // SAFETY: from `into_raw`, and used once.
         assert_eq!(unsafe { SlotGuard::from_raw(raw) }.slot(), guard.slot());
         assert!(!guard.has_other_holders());
+    }
+
+    #[test]
+    fn only_the_handles_of_a_family_notify_their_scope() {
+        let registry = Registry::new();
+        let plain = registry.histogram("wait", "Waits.").unwrap();
+        let family = registry.metric("size", "Sizes.").family(["kind"]);
+        let family: crate::Family<crate::Histogram, 1> = family.unwrap();
+        let member = family.handle(["large"]);
+        let notifications = |handle: &crate::Histogram, drop_one: fn(&crate::Histogram)| {
+            let guard = handle.raw().guard().unwrap();
+            let scope = guard.registration.scope.as_ref().unwrap();
+            let before = scope.dropped_handles();
+            drop_one(handle);
+            scope.dropped_handles() - before
+        };
+        assert_eq!(notifications(&plain, |handle| drop(handle.clone())), 0);
+        assert_eq!(notifications(&member, |handle| drop(handle.clone())), 1);
+        assert_eq!(notifications(&member, |handle| drop(handle.start_owned())), 0);
     }
 }

@@ -8,8 +8,8 @@
 //!    series ended, and must include every update that had already looked up the series' slot.
 //!
 //! A handle keeps its registration and slots alive, so an old handle cannot update a series that is
-//! registered later. The slots are reused once the series is removed and the last handle is
-//! dropped.
+//! registered later. The slots are reused once the series is removed and the last handle or
+//! timer is dropped.
 
 use super::allocation::{NO_HDR_SLOT, width_of};
 use super::borrowed_slots::BorrowedSlots;

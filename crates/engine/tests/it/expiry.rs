@@ -442,3 +442,37 @@ fn no_update_is_lost_under_series_churn() {
         assert_eq!((sums.counter_total, sums.histogram_sum), (sum, u128::from(sum)));
     });
 }
+
+#[test]
+fn an_owned_timer_keeps_its_series_as_a_handle_does() {
+    let fixture = Fixture::new();
+    let family = fixture.family::<Histogram>("wait", 10_000);
+    // A thread cannot count the timers of so many series by itself.
+    let keys = Vec::from_iter((0..1_500).map(|key| key.to_string()));
+    let handle = |(index, key): (usize, &String)| match index % 2 {
+        0 => family.handle([key]),
+        _ => family.member([key]),
+    };
+    let timers = Vec::from_iter(keys.iter().enumerate().map(|it| handle(it).start_owned()));
+    let all = |count| BTreeMap::from_iter(keys.iter().map(|key| (key.clone(), count)));
+    assert_eq!(values_of(&fixture.expire_idle(), "wait"), all(0));
+    std::thread::spawn(|| drop(timers)).join().unwrap();
+    assert_eq!(values_of(&fixture.snapshot_after(SECOND), "wait"), all(1));
+    assert_eq!(values_of(&fixture.expire_idle(), "wait"), BTreeMap::new());
+}
+
+#[test]
+fn a_timer_that_outlives_its_series_records_in_no_later_one() {
+    run_isolated(|| {
+        let Fixture { registry, engine, .. } = Fixture::new();
+        let scope = registry.scope([("key", "a")]).unwrap();
+        let timer = scope.histogram("wait", "Waits.").unwrap().start_owned();
+        scope.unregister();
+        for _ in 0..4 {
+            engine.refresh();
+        }
+        let _later = scope.histogram("wait", "Waits.").unwrap();
+        timer.stop();
+        assert_eq!(values_of(&engine.refresh(), "wait"), [("a".to_owned(), 0)].into());
+    });
+}

@@ -1,7 +1,7 @@
 //! Removes the idle members (series) of a family. A sweep runs during a snapshot, and takes each
 //! member through one of the steps that [`expiry`](crate::registry::expiry) describes.
 //!
-//! A member is removed when no handle holds it and it has been idle for the family's expiry time. A
+//! A member is removed when no handle or timer holds it and it has been idle for the expiry time. A
 //! member that is [owned by its handles](super::Purpose::OwningHandle) or was
 //! [forgotten](DynamicFamily::forget) is removed without waiting for that time.
 //!
@@ -75,12 +75,11 @@ impl DynamicFamily {
                 if entry.is_adopted && self.definition.kind == Kind::Gauge {
                     continue;
                 }
-                let has_handle = entry.guard.has_other_holders();
-                // Whether dropping a handle notifies this family's scope. A series that was
-                // registered outside the family notifies its own scope instead, and the handles of
-                // float metrics notify no scope.
-                let will_notify = !entry.is_adopted && !is_float(self.definition.kind);
+                let has_handle = entry.guard.has_other_handles();
                 if entry.is_owned_by_handles || entry.is_forgotten {
+                    // A series that was registered outside the family notifies its own scope.
+                    let will_notify =
+                        !entry.is_adopted && entry.guard.registration().notifies_scope();
                     all_await_handle_drop &= has_handle && will_notify;
                 }
                 match self.step(entry, context, has_handle, was_skipped) {
@@ -119,10 +118,10 @@ impl DynamicFamily {
     ) -> ExpiryAction {
         let kind = self.definition.kind;
         let value = context.count_of(&entry.guard);
-        let take_touched_flag = || entry.member.is_touched.swap(false, Ordering::Relaxed);
+        let is_touched = entry.member.take_touched();
         let is_updated = match kind {
-            Kind::Gauge => take_touched_flag(),
-            _ if is_float(kind) => take_touched_flag() | entry.idle.update_count(value),
+            Kind::Gauge => is_touched,
+            _ if is_float(kind) => is_touched | entry.idle.update_count(value),
             _ => entry.idle.update_count(value),
         };
         if kind == Kind::Gauge && is_updated {
@@ -139,8 +138,17 @@ impl DynamicFamily {
         };
         let expire_after = if must_keep_value { None } else { self.config.expire_after };
         let is_immediate = entry.is_owned_by_handles || entry.is_forgotten;
-        let is_due = |idle| is_immediate || expire_after.is_some_and(|limit| idle >= limit);
-        entry.idle.step(context, is_updated && !was_skipped || has_handle, is_due)
+        // A lookup may have made a handle that no sweep has seen, and whose updates are too late
+        // for this snapshot.
+        let was_looked_up = is_touched && !was_skipped;
+        let is_due = |idle| {
+            let is_idle = is_immediate || expire_after.is_some_and(|limit| idle >= limit);
+            is_idle && !was_looked_up && !entry.guard.has_timers()
+        };
+        match entry.idle.step(context, is_updated && !was_skipped || has_handle, is_due) {
+            ExpiryAction::Unregister if was_looked_up => ExpiryAction::Renew,
+            action => action,
+        }
     }
 
     /// Removes the `expired` members, unless they were looked up or removed since they were found
