@@ -5,6 +5,8 @@
 
 #[path = "../../../crates/adapters/src/consensus/activity.rs"]
 mod activity;
+#[path = "../../../crates/adapters/src/consensus/arrivals.rs"]
+mod arrivals;
 #[path = "../../../crates/adapters/src/openraft_common/direct_writes.rs"]
 mod direct_writes;
 #[path = "../../../crates/adapters/src/overdue/open.rs"]
@@ -22,15 +24,18 @@ mod condition {
 use crate::probe::spawn;
 use crate::{models, mutation_tests};
 use activity::{Calls, InProgress, Slot};
+use arrivals::Arrivals;
 use direct_writes::DirectWrites;
 use loom_tests::{Kind, Process, SCALARS, Start, Thread, assert_reachable, finish};
 use open::Open;
 use own_entries::OwnEntries;
 use std::cell::Cell;
+use std::mem::ManuallyDrop;
 use std::sync::Arc;
 use std::time::Duration;
 use sync::Mutation::{self, Split, Unordered};
-use sync::{ArcSwap, MUTATION, Mutex, Published};
+use sync::{ArcSwap, MUTATION, Mutex, Published, is_unique};
+use tachometer_kernel::refs::{Owner, Ref};
 use tally::{Least, Tally};
 
 /// Times are in seconds.
@@ -131,19 +136,39 @@ fn flushes() {
 
 /// A request begins and hangs, during two snapshots between which another one ends.
 fn hanging_request() {
+    let (mut process, []) = Process::new(SCALARS, []);
     NOW.set(0);
-    let open = Arc::new(Open::new(()));
-    let (quick, client) = (open.start(), spawn(&open, Open::start));
+    // A failed model must not drop this after its execution has ended.
+    let open: &Open<()> = Box::leak(Box::new(Open::new(())));
+    let [mut first, second] = [Start::Warm; 2].map(|start| Thread::new(&mut process, start));
+    let quick = ManuallyDrop::new(first.run(|| open.start()));
+    let client = second.spawn(move || ManuallyDrop::new(open.start()));
     assert_eq!(open.overdue(condition::STALL_LIMIT).count, 0);
-    drop(quick);
+    drop(ManuallyDrop::into_inner(quick));
     assert_eq!(open.overdue(condition::STALL_LIMIT).count, 0);
     let hung = client.join().unwrap();
     assert_eq!(open.overdue(condition::STALL_LIMIT).count, 0);
     NOW.set(4);
-    let _young = open.start();
+    std::mem::forget(first.run(|| open.start()));
     assert_eq!(open.overdue(condition::STALL_LIMIT).count, 1, "a hang is hidden");
-    drop(hung);
+    drop(ManuallyDrop::into_inner(hung));
     assert_eq!(open.overdue(condition::STALL_LIMIT).count, 0);
+}
+
+/// A request opens in a busy group, and is not the one that adds to the arrivals, while a scan takes them.
+fn uncounted_arrival() {
+    let group = Arc::new((Arrivals::default(), Published::default()));
+    (0..2).for_each(|_| group.0.add_one_if(|_| true));
+    let client = spawn(&group, |(arrivals, open)| {
+        open.set(1);
+        arrivals.add_one_if(|_| false);
+    });
+    let scan = || (group.0.take() > 0).then(|| group.1.get());
+    let first = scan();
+    client.join().unwrap();
+    let second = scan();
+    assert!(first == Some(1) || second == Some(1), "a hang is hidden");
+    assert_reachable("the request adds nothing", second.is_none());
 }
 
 /// A batch has a wrapped and a direct command. Its client is answered early, and writes again.
@@ -209,6 +234,7 @@ models! {
     the_fastest_round_trip_is_kept: 3, round_trips();
     a_flush_keeps_its_slot: 3, flushes();
     a_request_that_hangs_becomes_overdue: 3, hanging_request();
+    a_request_that_adds_nothing_is_seen: 3, uncounted_arrival();
     only_direct_commands_are_counted: 3, mixed_writes();
     a_follower_drops_only_cancelled_commands: 3, lost_write();
     only_own_entries_are_counted: 3, second_term();
@@ -220,7 +246,8 @@ mutation_tests! {
     fails_if_a_tally_is_not_released: None, "out of order", 2, with(Unordered, skipped_write);
     fails_if_an_offer_is_not_atomic: None, "is lost", 3, with(Split, round_trips);
     fails_if_a_claim_is_not_atomic: None, "is hidden", 3, with(Split, flushes);
-    fails_if_a_request_is_counted_late: None, "is hidden", 3, with(Split, hanging_request);
+    fails_if_a_starting_request_is_not_awaited: None, "is hidden", 3, with(Split, hanging_request);
+    fails_if_an_arrival_has_no_fence: None, "is hidden", 3, with(Unordered, uncounted_arrival);
     fails_if_taking_commands_is_not_atomic: None, "miscounted", 3, with(Split, mixed_writes);
     fails_if_dropping_commands_is_not_atomic: None, "miscounted", 3, with(Split, lost_write);
     fails_if_a_term_is_not_released: None, "miscounted", 3, with(Unordered, second_term);

@@ -11,6 +11,7 @@ use std::time::Duration;
 use tachometer_catalogue::raft::Outcome;
 use tachometer_engine::Stamp;
 use tachometer_engine::adapter::probe::Waiting;
+use tachometer_engine::adapter::refs::{Owner, Ref};
 
 /// What the writes of one node share.
 #[derive(Debug)]
@@ -59,7 +60,7 @@ impl WriteState {
 /// The write latency then includes any queue in front of the log, and writes that time out in that
 /// queue count as errors. Any thread can use this.
 #[derive(Clone, Debug)]
-pub struct Writes(pub(crate) Option<Arc<WriteState>>);
+pub struct Writes(pub(crate) Option<Arc<Owner<WriteState>>>);
 
 impl Writes {
     /// Reports that a write has just arrived.
@@ -70,7 +71,8 @@ impl Writes {
             state.waiting().begin(now.0);
             now
         });
-        PendingWrite { state: self.0.clone(), arrived, commands: None }
+        let state = self.0.as_ref().map(|state| state.take_ref());
+        PendingWrite { state, arrived, commands: None }
     }
 
     /// Returns `true` while [sampled timing](super::Probe::sampled_timing) estimates the durations of
@@ -87,7 +89,7 @@ impl Writes {
 #[must_use = "a write that is dropped counts as an error"]
 pub struct PendingWrite {
     /// `None` if the probe is off, or the write has ended.
-    state: Option<Arc<WriteState>>,
+    state: Option<Ref<WriteState>>,
     arrived: Instant,
     commands: Option<u64>,
 }
@@ -185,7 +187,7 @@ impl Reads {
 #[must_use = "a read that is dropped counts as an error"]
 pub struct PendingRead {
     /// `None` if the probe is off.
-    reader: Option<Arc<Reader>>,
+    reader: Option<Ref<Reader>>,
     arrived: Instant,
     confirmed: Option<Instant>,
     outcome: Outcome,

@@ -47,6 +47,7 @@
 
 pub(crate) mod activity;
 pub(crate) mod append_history;
+mod arrivals;
 pub(crate) mod clients;
 pub(crate) mod condition;
 mod dormant;

@@ -19,6 +19,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_catalogue::raft::NodeState;
+use tachometer_engine::adapter::refs::Owner;
 use tachometer_engine::adapter::{giving_way, wall_time};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{Error, Registry, Stamp};
@@ -83,7 +84,7 @@ pub(crate) struct Replica<Id> {
     pub has_sizes: bool,
     pub members: Members<Id>,
     /// Set once the application reports its writes.
-    pub writes: OnceLock<Arc<WriteState>>,
+    pub writes: OnceLock<Arc<Owner<WriteState>>>,
     reads: OnceLock<Reads>,
     pub append_history: SharedHistory,
 
@@ -208,7 +209,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
     }
 
     pub fn writes(&self) -> Writes {
-        let new = || Arc::new(WriteState::new(&self.timeline));
+        let new = || Arc::new(Owner::new(WriteState::new(&self.timeline)));
         Writes(Some(self.writes.get_or_init(new).clone()))
     }
 

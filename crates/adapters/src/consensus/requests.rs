@@ -10,6 +10,7 @@ use crate::overdue::Open;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use tachometer_engine::adapter::refs::Ref;
 use tachometer_support::owned_future;
 
 /// What a response means for the client.
@@ -91,7 +92,8 @@ impl State {
 /// ```
 ///
 /// Requests have their own series, so this adds nothing to the proposals and the reads that a probe
-/// counts. Any thread can use it. It takes no lock, and allocates only in a thread's first call.
+/// counts. Any thread can use it, and threads do not slow each other down. It takes no lock, and allocates
+/// only in a thread's first call.
 #[derive(Clone, Debug)]
 pub struct Requests(Option<Arc<State>>);
 
@@ -169,7 +171,7 @@ impl Requests {
 #[must_use = "a request that is dropped has failed"]
 pub struct PendingRequest {
     /// Its operation and its arrival, unless the probe is off.
-    open: Option<(Arc<Operation>, Instant)>,
+    open: Option<(Ref<Operation>, Instant)>,
     reply: Reply,
 }
 

@@ -2,6 +2,7 @@
 
 use super::Instant;
 use super::activity::Slot;
+use super::arrivals::Arrivals;
 use super::condition::STALL_LIMIT;
 use super::sync::{Mutex, Published};
 use super::tally::{Least, Tally};
@@ -36,6 +37,19 @@ fn a_tally_is_taken_once_and_after_its_cause() {
         },
     );
     assert_eq!(taken, ROUNDS);
+}
+
+#[test]
+fn few_arrivals_are_exact_and_many_are_close() {
+    let (few, mut groups) = (Arrivals::default(), Vec::new());
+    (0..2_000).for_each(|_| few.add_one());
+    assert_eq!([few.take(), few.take()], [2_000, 0]);
+    // Each thread serves the groups in turn.
+    groups.resize_with(4, Arrivals::default);
+    race(|_| groups.iter().for_each(Arrivals::add_one), std::thread::yield_now);
+    for count in groups.iter().map(Arrivals::take) {
+        assert!(count.abs_diff(ROUNDS) < ROUNDS / 10, "{count}");
+    }
 }
 
 #[test]

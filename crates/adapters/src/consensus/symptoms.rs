@@ -1,7 +1,8 @@
 //! What the hooks of a group tell its [row](super::groups), because the shared series do not keep it apart.
 //!
-//! Each count is a [`Tally`], so a scan that takes one also sees what came before it, such as an open request.
+//! A scan that takes a count also sees what came before it, such as an open request.
 
+use super::arrivals::Arrivals;
 use super::sampling::{KINDS, Kind};
 use super::tally::Tally;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -16,7 +17,7 @@ pub(crate) const CLIENTS: [Kind; 3] = [Kind::WriteRequest, Kind::ReadRequest, Ki
 pub(crate) struct Symptoms {
     /// Changes that neither the indexes nor the operations show.
     pub changes: Tally,
-    pub arrivals: [Tally; CLIENTS.len()],
+    pub arrivals: [Arrivals; CLIENTS.len()],
     /// Rises after any of `late` and `failed`.
     pub suffered: Tally,
     /// The bits of the expected latency in seconds. Relaxed: it publishes nothing.
@@ -34,7 +35,7 @@ impl Symptoms {
     #[inline]
     pub fn on_arrived(&self, kind: Kind) {
         if let Some(position) = CLIENTS.iter().position(|client| *client == kind) {
-            self.arrivals[position].add(1);
+            self.arrivals[position].add_one();
         }
     }
 

@@ -7,5 +7,12 @@ mod open;
 pub(crate) use open::Open;
 
 use arc_swap::ArcSwap;
+use std::sync::Arc;
 use tachometer_engine::adapter::TimerInstant as Instant;
+use tachometer_engine::adapter::refs::{Owner, Ref};
 use tachometer_support::sync::Mutex;
+
+/// Whether `shared` has no clone. Unlike `Arc::strong_count`, this also acquires what the holders of earlier clones did.
+fn is_unique<T>(shared: &mut Arc<T>) -> bool {
+    Arc::get_mut(shared).is_some()
+}

@@ -1,7 +1,7 @@
 //! Counts the requests that have been open for too long, without keeping a list of them.
 
-use super::{ArcSwap, Instant, Mutex};
-use std::sync::{Arc, Weak};
+use super::{ArcSwap, Instant, Mutex, Owner, Ref, is_unique};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The requests that have been open for too long.
@@ -14,30 +14,31 @@ pub(crate) struct Overdue {
 
 /// The series `S` of some requests.
 ///
-/// The requests that start between two snapshots hold the same copy of the series. The reference count of
-/// an earlier copy is therefore the number of its requests that have not ended.
+/// The requests that start between two snapshots refer to the same copy of the series. The references to
+/// an earlier copy are therefore those of its requests that have not ended. Each thread counts its own.
 ///
 /// # Correctness
 ///
-/// - **No open request is lost.** `arc-swap` loads and counts a reference in one step. So a request that races
-///   with a snapshot has the new copy, or is in the count of the old one before that is examined.
+/// - **No open request is lost.** A request takes its reference while it has loaded the copy, and replacing a
+///   copy turns each such load into a clone of its `Arc`. An earlier copy is forgotten only if it has no
+///   clone and, after that, no reference.
 /// - **None is overdue too early**, because it started before its copy was replaced.
 #[derive(Debug)]
-pub(crate) struct Open<S> {
-    current: ArcSwap<S>,
-    /// The earlier copies that requests still hold, and when each was replaced.
-    earlier: Mutex<Vec<(Weak<S>, Instant)>>,
+pub(crate) struct Open<S: Send + Sync + 'static> {
+    current: ArcSwap<Owner<S>>,
+    /// The earlier copies that requests still refer to, and when each was replaced.
+    earlier: Mutex<Vec<(Arc<Owner<S>>, Instant)>>,
 }
 
-impl<S: Clone> Open<S> {
+impl<S: Clone + Send + Sync> Open<S> {
     pub fn new(series: S) -> Open<S> {
-        Open { current: ArcSwap::from_pointee(series), earlier: Mutex::default() }
+        Open { current: ArcSwap::from_pointee(Owner::new(series)), earlier: Mutex::default() }
     }
 
     /// Starts a request, which is open until the result is dropped.
     #[inline]
-    pub fn start(&self) -> Arc<S> {
-        self.current.load_full()
+    pub fn start(&self) -> Ref<S> {
+        self.current.load().take_ref()
     }
 
     /// Returns `true` if the last call of [`Open::overdue`] has found any open request.
@@ -50,22 +51,23 @@ impl<S: Clone> Open<S> {
     /// snapshot. A request's age counts from the first of these calls that it sees.
     pub fn overdue(&self, limit: Duration) -> Overdue {
         let mut earlier = self.earlier.lock();
-        let current = self.current.load_full();
-        // Two references are not those of requests: this one, and that of `self`.
-        if Arc::strong_count(&current) > 2 {
-            let replaced = self.current.swap(Arc::new(S::clone(&current)));
-            earlier.push((Arc::downgrade(&replaced), Instant::now()));
-        }
+        let current = self.current.load();
+        let next = (current.ref_count() > 0).then(|| Owner::new(S::clone(&current)));
         drop(current);
-        earlier.retain(|(series, _)| series.strong_count() > 0);
+        if let Some(next) = next {
+            earlier.push((self.current.swap(Arc::new(next)), Instant::now()));
+        }
         let mut overdue = Overdue::default();
-        for (series, replaced_at) in earlier.iter() {
+        earlier.retain_mut(|(series, replaced_at)| {
+            let is_starting = !is_unique(series);
+            let count = series.ref_count();
             let age = replaced_at.elapsed();
-            if age > limit {
-                overdue.count += series.strong_count();
+            if count > 0 && age > limit {
+                overdue.count += count;
                 overdue.oldest = overdue.oldest.max(age);
             }
-        }
+            is_starting || count > 0
+        });
         overdue
     }
 }

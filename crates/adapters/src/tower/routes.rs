@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_catalogue::event_store::{RouteMetrics, stated_latency};
 use tachometer_catalogue::http::HttpMetrics;
+use tachometer_engine::adapter::refs::Ref;
 use tachometer_engine::adapter::{add_weak_collector, giving_way};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{Counter, Error, Family, Registry, UpDownCounter, WeakRegistry};
@@ -177,5 +178,5 @@ impl Drop for TimedRoute {
 /// A request that waits for the head of its response. It can be overdue until this is dropped.
 pub(super) struct Deadline {
     pub(super) latency: Duration,
-    _open: Arc<()>,
+    _open: Ref<()>,
 }

@@ -7,14 +7,20 @@ pub use tachometer_kernel::probe::{self, Published};
 
 #[derive(Clone, Copy, PartialEq)]
 pub enum Mutation {
-    /// Each read-modify-write is a load and a store, and a reference is counted after it was loaded.
+    /// Each read-modify-write is a load and a store, and each `Arc` is taken for unique.
     Split,
-    /// Each read-modify-write is relaxed.
+    /// Each read-modify-write is relaxed, and fences do nothing.
     Unordered,
 }
 
 thread_local! {
     pub static MUTATION: Cell<Option<Mutation>> = const { Cell::new(None) };
+}
+
+pub fn fence(order: Ordering) {
+    if MUTATION.get() != Some(Mutation::Unordered) {
+        loom::sync::atomic::fence(order);
+    }
 }
 
 #[derive(Debug, Default)]
@@ -90,21 +96,44 @@ impl<T> Mutex<T> {
 #[derive(Debug)]
 pub struct ArcSwap<T>(Mutex<Arc<T>>);
 
-impl<T: Clone> ArcSwap<T> {
+impl<T> ArcSwap<T> {
     pub fn from_pointee(value: T) -> Self {
         Self(Mutex(Arc::new(value).into()))
     }
 
-    pub fn load_full(&self) -> Arc<T> {
-        if MUTATION.get() != Some(Mutation::Split) {
-            return self.0.lock().clone();
-        }
-        let loaded = Arc::downgrade(&self.0.lock());
-        let current = self.0.lock();
-        loaded.upgrade().unwrap_or_else(|| Arc::new(T::clone(&current)))
+    pub fn load(&self) -> Guard<T> {
+        Guard(Some(self.0.lock().clone()))
     }
 
     pub fn swap(&self, new: Arc<T>) -> Arc<T> {
         std::mem::replace(&mut self.0.lock(), new)
     }
+}
+
+loom::lazy_static! {
+    /// Shows loom the changes of an `Arc`'s count.
+    static ref COUNTS: Mutex<()> = Mutex::default();
+}
+
+pub struct Guard<T>(Option<Arc<T>>);
+
+impl<T> std::ops::Deref for Guard<T> {
+    type Target = Arc<T>;
+
+    fn deref(&self) -> &Arc<T> {
+        self.0.as_ref().unwrap()
+    }
+}
+
+impl<T> Drop for Guard<T> {
+    fn drop(&mut self) {
+        let counts = COUNTS.lock();
+        let last = self.0.take().and_then(Arc::into_inner);
+        drop((counts, last));
+    }
+}
+
+pub fn is_unique<T>(shared: &mut Arc<T>) -> bool {
+    let _counts = COUNTS.lock();
+    Arc::get_mut(shared).is_some() || MUTATION.get() == Some(Mutation::Split)
 }

@@ -8,12 +8,12 @@ use super::known::{Known, LONG_WAIT};
 use super::seat::Group;
 use super::suffering::{Step, Suffering};
 use super::trouble::{self, Class, Condition, Conditions, NodeNumber, Subject};
+use crate::consensus::arrivals::Arrivals;
 use crate::consensus::condition::STALL_LIMIT;
 use crate::consensus::link::Link;
 use crate::consensus::member::Membership;
 use crate::consensus::presence::Expectation;
 use crate::consensus::symptoms::Symptoms;
-use crate::consensus::tally::Tally;
 use crate::consensus::timeline::Timeline;
 use crate::consensus::{Instant, Span, now};
 use std::cmp::Reverse;
@@ -129,7 +129,7 @@ impl Row {
     /// the replica has left its group, and its probe is gone.
     #[inline]
     pub fn scan(&mut self, scan: &mut Scan<'_>) -> bool {
-        let arrivals = self.symptoms.arrivals.each_ref().map(Tally::take);
+        let arrivals = self.symptoms.arrivals.each_ref().map(Arrivals::take);
         let has_clients = arrivals.iter().any(|count| *count > 0);
         let has_changed = self.symptoms.changes.take() > 0;
         let progress = self.read_progress();
