@@ -7,7 +7,7 @@ use loom::thread::JoinHandle;
 use loom_tests::Start::{self, Cold, Shardless, Warm};
 use loom_tests::{Kind, Process, SCALARS, Series, Thread, assert_reachable, finish};
 use std::sync::Arc;
-use tachometer_kernel::refs::{Owner, Ref, SlotRef, drop_orphans};
+use tachometer_kernel::refs::{Owner, SlotRef, drop_orphans};
 use tachometer_kernel::retire;
 
 /// Whether a [`Value`] has been dropped. Loom reports any race on it.
@@ -47,7 +47,13 @@ fn spawn_with<T: 'static>(
     thread.spawn(move || body(std::mem::ManuallyDrop::into_inner(references)))
 }
 
-/// Returns an owner that the model drops only by `Box::from_raw`, for the same reason.
+/// Runs `count` on a thread that starts after the others. Loom remembers only the last access to a
+/// word, so it would miss that an earlier load races with another thread's load and store.
+fn race<T: 'static>(count: impl FnOnce() -> T + 'static) -> T {
+    loom::thread::spawn(count).join().unwrap()
+}
+
+/// Returns an owner that is never dropped.
 fn leaked<T: Send + Sync>(value: T) -> &'static Owner<T> {
     Box::leak(Box::new(Owner::new(value)))
 }
@@ -81,8 +87,10 @@ fn owner_goes_first(end: End) {
             std::mem::forget(other.take_ref());
         }
     });
-    drop(owner);
-    drop_orphans();
+    race(|| {
+        drop(owner);
+        drop_orphans();
+    });
     assert_reachable("the value is freed before the join", is_freed.get());
     assert_reachable("the value is an orphan", !is_freed.get());
     thread.join().unwrap();
@@ -90,17 +98,18 @@ fn owner_goes_first(end: End) {
     assert!(is_freed.get(), "never freed");
 }
 
-/// One reference stays, while its thread takes another that a second thread drops.
+/// One reference stays, while its thread takes another that is dropped as by a second thread.
 fn one_stays() {
     let (mut process, []) = Process::new(SCALARS, []);
     let (owner, other) = (leaked(()), leaked(()));
-    let [mut taker, dropper] = [Cold, Shardless].map(|start| Thread::new(&mut process, start));
+    let [mut taker, mut dropper] = [Cold, Shardless].map(|start| Thread::new(&mut process, start));
     std::mem::forget(taker.run(|| owner.take_ref()));
     let thread = taker.spawn(move || {
         drop(other.take_ref());
-        spawn_with(dropper, owner.take_ref(), drop::<Ref<()>>).join().unwrap();
+        let reference = owner.take_ref();
+        dropper.run(|| drop(reference));
     });
-    assert!(matches!(owner.ref_count(), 1 | 2), "miscounted");
+    assert!(matches!(race(|| owner.ref_count()), 1 | 2), "miscounted");
     thread.join().unwrap();
     assert_eq!([owner.ref_count(), other.ref_count()], [1, 0], "miscounted");
 }
@@ -112,7 +121,7 @@ fn entry_is_reassigned() {
     let mut thread = Thread::new(&mut process, Cold);
     thread.run(|| drop(old.take_ref()));
     let thread = thread.spawn(move || std::mem::forget(new.take_ref()));
-    assert_eq!(old.ref_count(), 0, "miscounted");
+    assert_eq!(race(|| old.ref_count()), 0, "miscounted");
     thread.join().unwrap();
     assert_eq!(new.ref_count(), 1, "miscounted");
 }
@@ -142,9 +151,13 @@ fn slot_is_retired(start: Start) {
         old.increment();
         drop(reference);
     });
-    process.cut();
+    let mut process = race(|| {
+        process.cut();
+        process
+    });
     let new = Series::register(&mut process.slots, Kind::Histogram);
     assert_reachable("the slot is reused", new == old);
+    assert_reachable("the slot is kept", new != old);
     finish(thread);
     process.assert_totals(&[(new, 0)]);
     let last = Series::register(&mut process.slots, Kind::Histogram);
@@ -163,7 +176,7 @@ models! {
 }
 
 mutation_tests! {
-    fails_if_an_orphan_is_freed: RefKeepsValue, "freed too early", 3, owner_goes_first(End::Here);
+    fails_if_an_orphan_is_freed: RefKeepsValue, RACE, 3, owner_goes_first(End::Here);
     fails_if_a_drop_is_relaxed: RefDropHere, RACE, 3, owner_goes_first(End::Here);
     fails_if_a_drop_elsewhere_is_relaxed: RefDropElsewhere, RACE, 3, owner_goes_first(End::Elsewhere);
     fails_if_a_new_key_is_relaxed: RefKey, RACE, 3, owner_goes_first(End::Reassigned);

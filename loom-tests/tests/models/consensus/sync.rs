@@ -102,7 +102,11 @@ impl<T> ArcSwap<T> {
     }
 
     pub fn load(&self) -> Guard<T> {
-        Guard(Some(self.0.lock().clone()))
+        Guard(Some(self.load_full()))
+    }
+
+    pub fn load_full(&self) -> Arc<T> {
+        self.0.lock().clone()
     }
 
     pub fn swap(&self, new: Arc<T>) -> Arc<T> {
