@@ -3,8 +3,8 @@
 //!
 //! Each of these modules depends only on those before it in the list: `platform`, [`sync`],
 //! [`histogram`], `storage`, `buffer`, `staging`, `ref_table`, `shard`, `shared`, [`sizes`],
-//! `domain`, [`bell`], [`record`], [`slots`], [`refs`], [`table`], [`cut`], [`locks`]. Under
-//! `--cfg tachometer_loom` the atomics are loom's, and `loom-tests` explores this code.
+//! `domain`, [`bell`], [`record`], [`slots`], [`refs`], [`cohorts`], [`table`], [`cut`], [`locks`].
+//! Under `--cfg tachometer_loom` the atomics are loom's, and `loom-tests` explores this code.
 //!
 //! # Terms
 //!
@@ -105,6 +105,7 @@ compile_error!("tachometer needs a target with 64-bit atomics");
 pub mod bell;
 pub mod binding;
 mod buffer;
+pub mod cohorts;
 pub mod cut;
 mod domain;
 mod epoch;

@@ -14,7 +14,7 @@
 //!
 //! # Correctness
 //!
-//! [`RefTable::count`] loads `dropped`, then `taken`, then `key`.
+//! [`Entry::count`] loads `dropped`, then `taken`, then `key`.
 //!
 //! - **A reference that was taken before the call, and outlives it, is counted.** Its entry is not
 //!   idle, so it keeps its key. A reference is taken before it is dropped, so the load of `taken`
@@ -35,10 +35,62 @@ use std::sync::atomic::AtomicBool;
 /// The entries that one key can use. Their keys and the counts `taken` fill one cache line.
 const WAYS: usize = if cfg!(tachometer_loom) { 1 } else { 4 };
 const SETS: u64 = (MAX_THREAD_REFS / WAYS) as u64;
-/// The offset of the counts `dropped`.
-const DROPPED: usize = 16 * MAX_THREAD_REFS;
+/// The distance between two entries.
+const ENTRY_BYTES: usize = 16;
+/// The distance from an entry's key to its count `dropped`.
+const DROPPED: usize = ENTRY_BYTES * MAX_THREAD_REFS;
 /// The size of a table's words.
-pub(crate) const TABLE_BYTES: usize = DROPPED + 8 * MAX_THREAD_REFS;
+pub(crate) const TABLE_BYTES: usize = 2 * DROPPED;
+
+/// The position of an entry's key, in a listed table.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Entry(ArenaPtr);
+
+impl Entry {
+    #[inline(always)]
+    fn key(self) -> &'static AtomicU64 {
+        self.0.word(0)
+    }
+
+    #[inline(always)]
+    fn taken(self) -> &'static AtomicU64 {
+        self.0.word(8)
+    }
+
+    #[inline(always)]
+    fn dropped(self) -> &'static AtomicU64 {
+        self.0.word(DROPPED)
+    }
+
+    /// Changes `taken`, on the table's thread.
+    #[inline(always)]
+    fn add(self, change: i64) {
+        // Relaxed: only this thread writes the word. Release: pairs with `count`.
+        let sum = self.taken().load(Ordering::Relaxed).wrapping_add_signed(change);
+        self.taken().store(sum, order(Site::RefDropHere, Ordering::Release));
+    }
+
+    /// Drops a reference, on any thread.
+    #[inline]
+    pub(crate) fn drop_elsewhere(self) {
+        // Release: pairs with `count` and `RefTable::assign`.
+        self.dropped().fetch_add(1, order(Site::RefDropElsewhere, Ordering::Release));
+    }
+
+    /// Returns the number of references to `key` in this entry.
+    fn count(self, key: u64) -> u64 {
+        // Acquire, in all four loads: see the module's documentation.
+        let has_key = || self.key().load(Ordering::Acquire) == key;
+        if !has_key() {
+            return 0;
+        }
+        let load_taken = || self.taken().load(Ordering::Acquire);
+        let taken_too_early = is_weakened(Site::RefOrder).then(load_taken);
+        let dropped = self.dropped().load(Ordering::Acquire);
+        let taken = taken_too_early.unwrap_or_else(load_taken);
+        if has_key() || is_weakened(Site::RefRecheck) { taken.wrapping_sub(dropped) } else { 0 }
+    }
+}
 
 /// The reference counts of one thread.
 #[derive(Debug)]
@@ -51,16 +103,6 @@ pub(crate) struct RefTable {
     next: AtomicPtr<RefTable>,
 }
 
-/// Returns the indexes of the entries that `key` can use.
-#[inline(always)]
-fn entries_of(key: u64) -> std::ops::Range<usize> {
-    // Fibonacci hashing: the multiplier is 2⁶⁴ divided by the golden ratio, and the high bits of
-    // the product are the best mixed.
-    let hash = key.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 32;
-    let first = ((hash * SETS) >> 32) as usize * WAYS;
-    first..first + WAYS
-}
-
 impl RefTable {
     pub(crate) fn new(words: ArenaPtr) -> RefTable {
         RefTable {
@@ -70,96 +112,70 @@ impl RefTable {
         }
     }
 
-    #[inline(always)]
-    fn key(&self, entry: usize) -> &AtomicU64 {
-        self.words.word(16 * entry)
-    }
-
-    #[inline(always)]
-    fn taken(&self, entry: usize) -> &AtomicU64 {
-        self.words.word(16 * entry + 8)
-    }
-
-    #[inline(always)]
-    fn dropped(&self, entry: usize) -> &AtomicU64 {
-        self.words.word(DROPPED + 8 * entry)
-    }
-
-    /// Whether the table can be used.
+    /// Whether the table can be used. The other methods require that.
     #[inline(always)]
     pub(crate) fn is_listed(&self) -> bool {
         self.is_listed.load(Ordering::Relaxed)
     }
 
-    /// Makes the words of a listed table resident.
+    /// Makes the words resident.
     pub(crate) fn prefault(&self) {
         self.words.prefault(0..TABLE_BYTES);
     }
 
-    /// Counts a reference, on the thread of a listed table. Returns its entry, or `None` if each
-    /// entry that `key` can use has references to another key.
+    /// Returns the entries that `key` can use.
     #[inline(always)]
-    pub(crate) fn take(&self, key: u64) -> Option<usize> {
-        // Relaxed: only this thread writes the keys.
-        let existing =
-            entries_of(key).find(|&entry| self.key(entry).load(Ordering::Relaxed) == key);
-        let entry = existing.or_else(|| self.assign(key))?;
-        self.add(entry, 1);
+    fn entries_of(&self, key: u64) -> [Entry; WAYS] {
+        // Fibonacci hashing: the multiplier is 2⁶⁴ divided by the golden ratio, and the high bits
+        // of the product are the best mixed.
+        let hash = key.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 32;
+        let set = self.words.byte_add(((hash * SETS) >> 32) as usize * WAYS * ENTRY_BYTES);
+        std::array::from_fn(|way| Entry(set.byte_add(way * ENTRY_BYTES)))
+    }
+
+    /// Counts a reference, on the table's thread. Returns its entry, or `None` if each entry that
+    /// `key` can use has references to another key.
+    #[inline(always)]
+    pub(crate) fn take(&self, key: u64) -> Option<Entry> {
+        // Only the first entry is checked inline. It is the usual one, and the code stays small.
+        let [first, ..] = self.entries_of(key);
+        // Relaxed, here and in `assign`: only this thread writes the keys and `taken`.
+        let is_first = first.key().load(Ordering::Relaxed) == key;
+        let entry = if is_first { first } else { self.assign(key)? };
+        entry.add(1);
         Some(entry)
     }
 
-    /// Gives `key` an idle entry.
+    /// Returns the entry that has `key`, or else gives it an idle one.
     #[inline(never)]
-    fn assign(&self, key: u64) -> Option<usize> {
-        for entry in entries_of(key) {
-            // Acquire: pairs with `drop_elsewhere`. Relaxed: only this thread writes `taken`.
-            let dropped = self.dropped(entry).load(Ordering::Acquire);
-            if self.taken(entry).load(Ordering::Relaxed) == dropped || is_weakened(Site::RefIdle) {
-                // Release: passes the drops of the old key on to `count`.
-                self.key(entry).store(key, order(Site::RefKey, Ordering::Release));
+    fn assign(&self, key: u64) -> Option<Entry> {
+        let entries = self.entries_of(key);
+        if let Some(&entry) = entries.iter().find(|it| it.key().load(Ordering::Relaxed) == key) {
+            return Some(entry);
+        }
+        for entry in entries {
+            // Acquire: pairs with `Entry::drop_elsewhere`.
+            let dropped = entry.dropped().load(Ordering::Acquire);
+            if entry.taken().load(Ordering::Relaxed) == dropped || is_weakened(Site::RefIdle) {
+                // Release: passes the drops of the old key on to `Entry::count`.
+                entry.key().store(key, order(Site::RefKey, Ordering::Release));
                 return Some(entry);
             }
         }
         None
     }
 
-    /// Drops a reference, on the table's thread.
+    /// Drops a reference, on the table's thread. Does nothing and returns `false` if `entry` is in
+    /// another table.
     #[inline(always)]
-    pub(crate) fn drop_here(&self, entry: usize) {
-        self.add(entry, -1);
-    }
-
-    #[inline(always)]
-    fn add(&self, entry: usize, change: i64) {
-        let taken = self.taken(entry);
-        // Relaxed: only this thread writes the word. Release: pairs with `count`.
-        let sum = taken.load(Ordering::Relaxed).wrapping_add_signed(change);
-        taken.store(sum, order(Site::RefDropHere, Ordering::Release));
-    }
-
-    /// Drops a reference, on any thread.
-    pub(crate) fn drop_elsewhere(&self, entry: usize) {
-        // Release: pairs with `count` and `assign`.
-        self.dropped(entry).fetch_add(1, order(Site::RefDropElsewhere, Ordering::Release));
-    }
-
-    /// Returns the number of references to `key` that were taken through this table.
-    fn count(&self, key: u64) -> u64 {
-        let mut count = 0;
-        for entry in entries_of(key) {
-            // Acquire, in all four loads: see the module's documentation.
-            if self.key(entry).load(Ordering::Acquire) != key {
-                continue;
-            }
-            let load_taken = || self.taken(entry).load(Ordering::Acquire);
-            let taken_too_early = is_weakened(Site::RefOrder).then(load_taken);
-            let dropped = self.dropped(entry).load(Ordering::Acquire);
-            let taken = taken_too_early.unwrap_or_else(load_taken);
-            if self.key(entry).load(Ordering::Acquire) == key || is_weakened(Site::RefRecheck) {
-                count += taken.wrapping_sub(dropped);
-            }
+    pub(crate) fn drop_here(&self, entry: Entry) -> bool {
+        let address = |word: &AtomicU64| std::ptr::from_ref(word).addr();
+        let (start, end) = (address(self.words.word(0)), address(self.words.word(DROPPED)));
+        let is_here = address(entry.key()).wrapping_sub(start) < end - start;
+        if is_here {
+            entry.add(-1);
         }
-        count
+        is_here
     }
 }
 
@@ -193,6 +209,6 @@ impl RefTables {
 
     /// Returns the number of references to `key`, in time proportional to the number of tables.
     pub(crate) fn count(&self, key: u64) -> u64 {
-        self.iter().map(|table| table.count(key)).sum()
+        self.iter().flat_map(|table| table.entries_of(key)).map(|entry| entry.count(key)).sum()
     }
 }

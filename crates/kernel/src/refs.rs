@@ -23,7 +23,7 @@
 
 use crate::domain::domain;
 use crate::record::{list_ref_table, with_ref_table};
-use crate::ref_table::RefTable;
+use crate::ref_table::Entry;
 use crate::slots::{Class, SlotRange};
 use crate::sync::fork_lock::ForkLock;
 use crate::sync::weaken::{Site, is_weakened};
@@ -44,10 +44,7 @@ pub fn has_overflowed() -> bool {
 
 /// One reference in the table of the thread that took it.
 #[derive(Debug)]
-struct Counted {
-    table: &'static RefTable,
-    entry: usize,
-}
+struct Counted(Entry);
 
 impl Counted {
     #[inline(always)]
@@ -57,7 +54,7 @@ impl Counted {
 
     #[inline(always)]
     fn in_listed_table(key: u64) -> Option<Counted> {
-        with_ref_table(|table| Some(Counted { table, entry: table.take(key)? }))
+        with_ref_table(|table| table.take(key)).map(Counted)
     }
 
     #[cold]
@@ -78,10 +75,8 @@ impl Counted {
 impl Drop for Counted {
     #[inline(always)]
     fn drop(&mut self) {
-        let Counted { table, entry } = *self;
-        let drop_here = |own| std::ptr::eq(own, table).then(|| table.drop_here(entry));
-        if with_ref_table(|own| drop_here(own)).is_none() {
-            table.drop_elsewhere(entry);
+        if with_ref_table(|table| table.drop_here(self.0).then_some(())).is_none() {
+            self.0.drop_elsewhere();
         }
     }
 }

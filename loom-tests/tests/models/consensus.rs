@@ -9,8 +9,6 @@ mod activity;
 mod arrivals;
 #[path = "../../../crates/adapters/src/openraft_common/direct_writes.rs"]
 mod direct_writes;
-#[path = "../../../crates/adapters/src/overdue/open.rs"]
-mod open;
 #[path = "../../../crates/adapters/src/openraft_common/own_entries.rs"]
 mod own_entries;
 pub mod sync;
@@ -27,15 +25,12 @@ use activity::{Calls, InProgress, Slot};
 use arrivals::Arrivals;
 use direct_writes::DirectWrites;
 use loom_tests::{Kind, Process, SCALARS, Start, Thread, assert_reachable, finish};
-use open::Open;
 use own_entries::OwnEntries;
 use std::cell::Cell;
-use std::mem::ManuallyDrop;
 use std::sync::Arc;
 use std::time::Duration;
 use sync::Mutation::{self, Split, Unordered};
-use sync::{ArcSwap, MUTATION, Mutex, Published, is_unique};
-use tachometer_kernel::refs::{Owner, Ref};
+use sync::{MUTATION, Published};
 use tally::{Least, Tally};
 
 /// Times are in seconds.
@@ -48,16 +43,6 @@ impl std::ops::Sub for Instant {
 
     fn sub(self, earlier: Instant) -> Span {
         Span(self.0.saturating_sub(earlier.0))
-    }
-}
-
-impl Instant {
-    fn now() -> Instant {
-        now()
-    }
-
-    fn elapsed(&self) -> Duration {
-        (now() - *self).duration()
     }
 }
 
@@ -134,41 +119,30 @@ fn flushes() {
     assert_reachable("the slot is taken", !has_slot);
 }
 
-/// A request begins and hangs, during two snapshots between which another one ends.
-fn hanging_request() {
-    let (mut process, []) = Process::new(SCALARS, []);
-    NOW.set(0);
-    // A failed model must not drop this after its execution has ended.
-    let open: &Open<()> = Box::leak(Box::new(Open::new(())));
-    let [mut first, second] = [Start::Warm; 2].map(|start| Thread::new(&mut process, start));
-    let quick = ManuallyDrop::new(first.run(|| open.start()));
-    let client = second.spawn(move || ManuallyDrop::new(open.start()));
-    assert_eq!(open.overdue(condition::STALL_LIMIT).count, 0);
-    drop(ManuallyDrop::into_inner(quick));
-    assert_eq!(open.overdue(condition::STALL_LIMIT).count, 0);
-    let hung = client.join().unwrap();
-    assert_eq!(open.overdue(condition::STALL_LIMIT).count, 0);
-    NOW.set(4);
-    std::mem::forget(first.run(|| open.start()));
-    assert_eq!(open.overdue(condition::STALL_LIMIT).count, 1, "a hang is hidden");
-    drop(ManuallyDrop::into_inner(hung));
-    assert_eq!(open.overdue(condition::STALL_LIMIT).count, 0);
-}
-
-/// A request opens in a busy group, and is not the one that adds to the arrivals, while a scan takes them.
+/// A request opens in a busy group, and is not the one that adds to the arrivals, during two scans.
 fn uncounted_arrival() {
+    let (mut process, []) = Process::new(SCALARS, []);
     let group = Arc::new((Arrivals::default(), Published::default()));
     (0..2).for_each(|_| group.0.add_one_if(|_| true));
-    let client = spawn(&group, |(arrivals, open)| {
-        open.set(1);
-        arrivals.add_one_if(|_| false);
+    let shared = group.clone();
+    let client = Thread::new(&mut process, Start::Warm).spawn(move || {
+        shared.1.set(1);
+        shared.0.add_one_if(|_| false);
     });
-    let scan = || (group.0.take() > 0).then(|| group.1.get());
-    let first = scan();
-    client.join().unwrap();
-    let second = scan();
-    assert!(first == Some(1) || second == Some(1), "a hang is hidden");
-    assert_reachable("the request adds nothing", second.is_none());
+    let scan = |group: &(Arrivals, Published)| (group.0.take() > 0).then(|| group.1.get());
+    let scans = spawn(&group, move |group| {
+        let first = scan(group);
+        process.cut();
+        [first, scan(group)]
+    });
+    let scans = scans.join().unwrap();
+    finish(client);
+    let last = scan(&group);
+    assert!(scans.contains(&Some(1)) || last == Some(1), "a hang is hidden");
+    assert_reachable(
+        "only the second scan sees the request",
+        scans[0] == Some(0) && last.is_none(),
+    );
 }
 
 /// A batch has a wrapped and a direct command. Its client is answered early, and writes again.
@@ -233,8 +207,7 @@ models! {
     an_estimate_is_not_ahead_of_its_count_or_index: 2, skipped_write();
     the_fastest_round_trip_is_kept: 3, round_trips();
     a_flush_keeps_its_slot: 3, flushes();
-    a_request_that_hangs_becomes_overdue: 3, hanging_request();
-    a_request_that_adds_nothing_is_seen: 3, uncounted_arrival();
+    a_request_that_adds_nothing_is_seen: 2, uncounted_arrival();
     only_direct_commands_are_counted: 3, mixed_writes();
     a_follower_drops_only_cancelled_commands: 3, lost_write();
     only_own_entries_are_counted: 3, second_term();
@@ -246,8 +219,7 @@ mutation_tests! {
     fails_if_a_tally_is_not_released: None, "out of order", 2, with(Unordered, skipped_write);
     fails_if_an_offer_is_not_atomic: None, "is lost", 3, with(Split, round_trips);
     fails_if_a_claim_is_not_atomic: None, "is hidden", 3, with(Split, flushes);
-    fails_if_a_starting_request_is_not_awaited: None, "is hidden", 3, with(Split, hanging_request);
-    fails_if_an_arrival_has_no_fence: None, "is hidden", 3, with(Unordered, uncounted_arrival);
+    fails_if_no_barrier_follows_a_scan: HeavyBarrier, "is hidden", 2, uncounted_arrival();
     fails_if_taking_commands_is_not_atomic: None, "miscounted", 3, with(Split, mixed_writes);
     fails_if_dropping_commands_is_not_atomic: None, "miscounted", 3, with(Split, lost_write);
     fails_if_a_term_is_not_released: None, "miscounted", 3, with(Unordered, second_term);

@@ -1,5 +1,6 @@
-//! References that each thread counts for itself. A model's table has one entry, so a second key
-//! takes that entry over or falls back to the shared count.
+//! References that each thread counts for itself, and the cohorts of requests that are made of them.
+//! A model's table has one entry, so a second key takes that entry over or falls back to the shared
+//! count.
 
 use crate::{RACE, models, mutation_tests};
 use loom::cell::UnsafeCell;
@@ -7,6 +8,7 @@ use loom::thread::JoinHandle;
 use loom_tests::Start::{self, Cold, Shardless, Warm};
 use loom_tests::{Kind, Process, SCALARS, Series, Thread, assert_reachable, finish};
 use std::sync::Arc;
+use tachometer_kernel::cohorts::Cohorts;
 use tachometer_kernel::refs::{Owner, SlotRef, drop_orphans};
 use tachometer_kernel::retire;
 
@@ -164,7 +166,32 @@ fn slot_is_retired(start: Start) {
     assert!(new == old || last == old, "the slot is never reused");
 }
 
+/// A request joins a cohort and hangs, while another ends and reviews close and free cohorts.
+fn hanging_request(start: Start) {
+    let (mut process, [_]) = Process::new(SCALARS, [Kind::Counter]);
+    let cohorts: &Cohorts<(), ()> = Box::leak(Box::new(Cohorts::new(())));
+    let count = || {
+        let mut open = 0;
+        cohorts.review(|| (), |(), count| open += count);
+        open
+    };
+    let quick = cohorts.join();
+    let client = Thread::new(&mut process, start).spawn(|| std::mem::forget(cohorts.join()));
+    let seen = race(move || {
+        count();
+        drop(quick);
+        count();
+        process.cut();
+        count()
+    });
+    finish(client);
+    assert_reachable("the request joins after the cut", seen == 0);
+    assert_eq!(count(), 1, "a hang is hidden");
+}
+
 models! {
+    a_request_that_hangs_is_counted: 2, hanging_request(Warm);
+    a_shardless_request_that_hangs_is_counted: 2, hanging_request(Shardless);
     a_value_outlives_its_owner: 3, owner_goes_first(End::Here);
     a_value_outlives_its_owner_on_another_thread: 3, owner_goes_first(End::Elsewhere);
     a_value_is_freed_after_its_entry_is_reassigned: 3, owner_goes_first(End::Reassigned);
@@ -176,6 +203,7 @@ models! {
 }
 
 mutation_tests! {
+    fails_if_a_cohort_ends_before_a_cut: CohortToken, "is hidden", 2, hanging_request(Warm);
     fails_if_an_orphan_is_freed: RefKeepsValue, RACE, 3, owner_goes_first(End::Here);
     fails_if_a_drop_is_relaxed: RefDropHere, RACE, 3, owner_goes_first(End::Here);
     fails_if_a_drop_elsewhere_is_relaxed: RefDropElsewhere, RACE, 3, owner_goes_first(End::Elsewhere);

@@ -1,9 +1,8 @@
 //! Estimates how many requests have arrived at one of many groups, which has no series to count them in.
 
-use super::sync::fence;
+use super::sync::light_barrier;
 use super::tally::Tally;
 use std::cell::Cell;
-use std::sync::atomic::Ordering::SeqCst;
 
 /// An addition stands for at most this share of the arrivals so far. So the count is exact up to twice this number.
 const RESOLUTION: u64 = if cfg!(tachometer_loom) { 1 } else { 1_024 };
@@ -16,8 +15,9 @@ const RESOLUTION: u64 = if cfg!(tachometer_loom) { 1 } else { 1_024 };
 /// # Correctness
 ///
 /// **Each open request is seen after some take that returns more than zero.** For one that adds, that is a property
-/// of a [`Tally`]. One that does not has passed a fence and then seen a count, which a later take removes. That take
-/// is followed by a fence too, so it sees whatever preceded the request's fence.
+/// of a [`Tally`]. One that does not has seen a large count, and the take that removes that count leaves one arrival for
+/// the next. A cut lies between the two takes. Its heavy barrier pairs with the request's light one, so the request is
+/// visible by then.
 #[derive(Debug, Default)]
 pub(crate) struct Arrivals(Tally);
 
@@ -31,25 +31,23 @@ impl Arrivals {
     /// `is_chosen` decides whether this is the request that adds a step of the given size.
     #[inline]
     pub fn add_one_if(&self, is_chosen: impl FnOnce(u64) -> bool) {
+        light_barrier();
         let step = self.0.peek() / RESOLUTION;
         if step <= 1 {
-            return self.0.add(1);
-        }
-        if is_chosen(step) {
-            return self.0.add(step);
-        }
-        fence(SeqCst);
-        if self.0.peek() == 0 {
             self.0.add(1);
+        } else if is_chosen(step) {
+            self.0.add(step);
         }
     }
 
+    /// Called before each metrics snapshot.
     pub fn take(&self) -> u64 {
         let count = self.0.take();
-        if count > 0 {
-            fence(SeqCst);
+        if count / RESOLUTION <= 1 {
+            return count;
         }
-        count
+        self.0.add(1);
+        count - 1
     }
 }
 

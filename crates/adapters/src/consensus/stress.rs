@@ -9,7 +9,7 @@ use super::tally::{Least, Tally};
 use crate::overdue::Open;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
-use tachometer_engine::ManualClock;
+use tachometer_engine::{ManualClock, Registry};
 
 pub const ROUNDS: u64 = 300_000;
 
@@ -92,8 +92,15 @@ fn exactly_the_requests_that_hang_become_overdue() {
                 hung.lock().push(request);
             }
         };
+        // The first registration lets threads take the fast path.
+        let _counter = Registry::new().counter("requests_total", "Requests.").unwrap();
+        // Its snapshots free the cohorts that have ended.
+        let engine = test_support::manual_engine(&Registry::new());
         clock.drive_timers(|| {
-            race(serve, || assert_eq!(open.overdue(STALL_LIMIT).count, 0));
+            race(serve, || {
+                assert_eq!(open.overdue(STALL_LIMIT).count, 0);
+                engine.refresh();
+            });
             clock.advance(2 * STALL_LIMIT);
             assert_eq!(open.overdue(STALL_LIMIT).count as u64, ROUNDS / 1_000);
             hung.lock().clear();

@@ -22,36 +22,31 @@ pub struct OwnedTimer {
 }
 
 /// A series that a timer can record in after all of its handles have been dropped.
+///
+/// One of the two references keeps the series from expiring, and its slot from being reused. A
+/// `static` needs neither.
 #[derive(Debug)]
 struct KeptSeries {
     histogram: HistogramRef<'static>,
-    _keeper: Keeper,
-}
-
-/// What keeps a series from expiring, and its slot from being reused.
-#[derive(Debug)]
-#[expect(dead_code, reason = "the fields only have to be dropped")]
-enum Keeper {
-    /// The series of a `static` never ends.
-    Static,
     /// A reference that only the thread counts.
-    Local(SlotRef),
-    /// A reference that all threads count together, for a thread that cannot count its own.
-    Shared(SlotGuard),
+    _local: Option<SlotRef>,
+    /// A reference that all threads count together, if the thread cannot count its own.
+    _shared: Option<SlotGuard>,
 }
 
 impl KeptSeries {
     #[inline(always)]
     fn of(handle: &Histogram) -> KeptSeries {
         let HistogramRef { slot, scale, .. } = handle.as_ref();
-        let keeper = if !handle.raw().has_guard() {
-            Keeper::Static
-        } else if let Some(reference) = SlotRef::new(slot) {
-            Keeper::Local(reference)
-        } else {
-            handle.raw().guard().map_or(Keeper::Static, Keeper::Shared)
-        };
-        KeptSeries { histogram: HistogramRef { slot, scale, handle: PhantomData }, _keeper: keeper }
+        let (mut local, mut shared) = (None, None);
+        if handle.raw().has_guard() {
+            local = SlotRef::new(slot);
+            if local.is_none() {
+                shared = handle.raw().guard();
+            }
+        }
+        let histogram = HistogramRef { slot, scale, handle: PhantomData };
+        KeptSeries { histogram, _local: local, _shared: shared }
     }
 
     #[inline(always)]
@@ -193,10 +188,9 @@ impl<F> TimedFuture<F> {
     #[inline]
     fn finish(self: Pin<&mut Self>) {
         let this = self.project();
-        if let Some(start) = this.start.take()
-            && let Some(histogram) = this.histogram.take()
-        {
-            histogram.record_nanos(start.elapsed_ns());
+        if let (Some(start), Some(kept)) = (*this.start, this.histogram.as_ref()) {
+            kept.histogram.record_nanos(start.elapsed_ns(), 1);
+            *this.histogram = None;
         }
     }
 }

@@ -73,11 +73,11 @@ pub(crate) fn light() {
 }
 
 /// The light half of the barrier, for a thread that checks no gate and so must check the mode.
-pub(crate) fn light_in_any_mode() {
-    match mode() {
-        Mode::Membarrier => light(),
-        Mode::Fence => fence(Ordering::SeqCst),
-    }
+#[inline]
+pub fn light_in_any_mode() {
+    // The first test only saves a call. A model has a mode of its own.
+    let is_known = !cfg!(tachometer_loom) && MODE.load(Ordering::Relaxed) == MEMBARRIER;
+    if is_known || mode() == Mode::Membarrier { light() } else { fence(Ordering::SeqCst) }
 }
 
 /// The heavy half of the barrier, which the cut calls after it has closed all gates.

@@ -133,6 +133,8 @@ pub enum Site {
     RefKeepsSlot,
     /// Keeping a value that has a reference when its owner is dropped.
     RefKeepsValue,
+    /// Keeping a closed cohort until a cut has waited for the requests that are joining it.
+    CohortToken,
     /// The swap that publishes the record of a slow operation.
     SlowestPublish,
     /// Advancing the interval number in the table of slowest operations, which keeps one interval's

@@ -4,23 +4,18 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{self, Relaxed};
 pub use tachometer_kernel::probe::{self, Published};
+pub use tachometer_kernel::sync::barrier::light_in_any_mode as light_barrier;
 
 #[derive(Clone, Copy, PartialEq)]
 pub enum Mutation {
-    /// Each read-modify-write is a load and a store, and each `Arc` is taken for unique.
+    /// Each read-modify-write is a load and a store.
     Split,
-    /// Each read-modify-write is relaxed, and fences do nothing.
+    /// Each read-modify-write is relaxed.
     Unordered,
 }
 
 thread_local! {
     pub static MUTATION: Cell<Option<Mutation>> = const { Cell::new(None) };
-}
-
-pub fn fence(order: Ordering) {
-    if MUTATION.get() != Some(Mutation::Unordered) {
-        loom::sync::atomic::fence(order);
-    }
 }
 
 #[derive(Debug, Default)]
@@ -101,10 +96,6 @@ impl<T> ArcSwap<T> {
         Self(Mutex(Arc::new(value).into()))
     }
 
-    pub fn load(&self) -> Guard<T> {
-        Guard(Some(self.load_full()))
-    }
-
     pub fn load_full(&self) -> Arc<T> {
         self.0.lock().clone()
     }
@@ -112,32 +103,4 @@ impl<T> ArcSwap<T> {
     pub fn swap(&self, new: Arc<T>) -> Arc<T> {
         std::mem::replace(&mut self.0.lock(), new)
     }
-}
-
-loom::lazy_static! {
-    /// Shows loom the changes of an `Arc`'s count.
-    static ref COUNTS: Mutex<()> = Mutex::default();
-}
-
-pub struct Guard<T>(Option<Arc<T>>);
-
-impl<T> std::ops::Deref for Guard<T> {
-    type Target = Arc<T>;
-
-    fn deref(&self) -> &Arc<T> {
-        self.0.as_ref().unwrap()
-    }
-}
-
-impl<T> Drop for Guard<T> {
-    fn drop(&mut self) {
-        let counts = COUNTS.lock();
-        let last = self.0.take().and_then(Arc::into_inner);
-        drop((counts, last));
-    }
-}
-
-pub fn is_unique<T>(shared: &mut Arc<T>) -> bool {
-    let _counts = COUNTS.lock();
-    Arc::get_mut(shared).is_some() || MUTATION.get() == Some(Mutation::Split)
 }
