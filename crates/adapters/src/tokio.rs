@@ -19,13 +19,15 @@
 //! | `tokio_worker_busy_seconds_total{worker}` | The time a worker spent running tasks, recorded in nanoseconds |
 //! | `tokio_worker_parks_total{worker}` | How often a worker parked because it had no work |
 //!
-//! The values are read once before each snapshot, which costs a few loads per worker. If the
-//! process has several runtimes, register each in its own [scope](Registry::scope).
+//! The values are read once before each snapshot, which costs a few loads per worker. The series
+//! are sums over all runtimes that were registered in one [scope](Registry::scope), including those
+//! that have shut down. To tell runtimes apart, or to unregister one, give each its own scope.
 
+use std::sync::Arc;
 use tachometer_engine::adapter::{attached, copied_counter, had_snapshot};
 use tachometer_engine::{Counter, Error, Registry, Unit};
 use tachometer_support::sync::ForkLock;
-use tokio::runtime::{Handle, Id};
+use tokio::runtime::{Handle, Id, RuntimeMetrics};
 
 /// Registers the metrics of the runtime that `handle` belongs to. Registering it again in the same
 /// scope does nothing.
@@ -36,17 +38,24 @@ use tokio::runtime::{Handle, Id};
 pub fn register(registry: &Registry, handle: &Handle) -> Result<(), Error> {
     // `attached` returns the one value of this type that the registry's scope stores.
     let registered = attached(registry, "", RegisteredRuntimes::default);
-    let mut registered = registered.0.lock();
-    if !registered.contains(&handle.id()) {
-        add_collector(registry, handle)?;
-        registered.push(handle.id());
+    let mut ids = registered.ids.lock();
+    if !ids.contains(&handle.id()) {
+        add_collector(registry, handle, registered.metrics.clone())?;
+        registered.metrics.lock().push(handle.metrics());
+        ids.push(handle.id());
     }
     Ok(())
 }
 
 /// The runtimes that are read for one scope of a registry.
 #[derive(Default)]
-struct RegisteredRuntimes(ForkLock<Vec<Id>>);
+struct RegisteredRuntimes {
+    ids: ForkLock<Vec<Id>>,
+    /// Has its own lock, so that a snapshot does not wait for a registration.
+    metrics: SharedMetrics,
+}
+
+type SharedMetrics = Arc<ForkLock<Vec<RuntimeMetrics>>>;
 
 /// A counter that mirrors a cumulative total that the runtime reports.
 struct MirroredCounter {
@@ -62,8 +71,13 @@ impl MirroredCounter {
     }
 }
 
-/// Registers the series, and a callback that updates them before each snapshot.
-fn add_collector(registry: &Registry, handle: &Handle) -> Result<(), Error> {
+/// Registers the series, and a callback that updates them before each snapshot. The callback of the
+/// first of the scope's `runtimes` sets the gauges for all of them.
+fn add_collector(
+    registry: &Registry,
+    handle: &Handle,
+    runtimes: SharedMetrics,
+) -> Result<(), Error> {
     let workers = registry.gauge("tokio_workers", "Worker threads.")?;
     let tasks =
         registry.gauge("tokio_alive_tasks", "Tasks that were spawned and have not finished.")?;
@@ -85,10 +99,15 @@ fn add_collector(registry: &Registry, handle: &Handle) -> Result<(), Error> {
         totals.push(counters.map(|counter| MirroredCounter { counter, previous_total: 0 }));
     }
     let totals = ForkLock::new(totals);
+    let is_first = runtimes.lock().is_empty();
     registry.before_snapshots(move || {
-        workers.set(metrics.num_workers() as f64);
-        tasks.set(metrics.num_alive_tasks() as f64);
-        queued.set(metrics.global_queue_depth() as f64);
+        if is_first {
+            let runtimes = runtimes.lock();
+            let sum = |read: fn(&RuntimeMetrics) -> usize| runtimes.iter().map(read).sum::<usize>();
+            workers.set(sum(RuntimeMetrics::num_workers) as f64);
+            tasks.set(sum(RuntimeMetrics::num_alive_tasks) as f64);
+            queued.set(sum(RuntimeMetrics::global_queue_depth) as f64);
+        }
         for (worker, [busy, parks]) in totals.lock().iter_mut().enumerate() {
             let nanoseconds = metrics.worker_total_busy_duration(worker).as_nanos();
             busy.advance_to(u64::try_from(nanoseconds).unwrap_or(u64::MAX));

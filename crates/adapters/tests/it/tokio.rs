@@ -56,3 +56,22 @@ fn tasks_and_workers_are_counted() {
     drop(runtime);
     engine.refresh();
 }
+
+#[test]
+fn runtimes_in_one_scope_are_added_up() {
+    let registry = Registry::new();
+    // Nothing drives these runtimes, so their tasks stay in the queue.
+    let _runtimes = [3, 4].map(|tasks| {
+        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+        for _ in 0..tasks {
+            runtime.spawn(async {});
+        }
+        for _ in 0..2 {
+            facade::tokio::register(&registry, runtime.handle()).unwrap();
+        }
+        runtime
+    });
+    let now = manual_engine(&registry).refresh();
+    let gauges = ["tokio_workers", "tokio_alive_tasks", "tokio_global_queue_depth"];
+    assert_eq!(gauges.map(|name| now.gauge(name).unwrap()), [2.0, 7.0, 7.0]);
+}
