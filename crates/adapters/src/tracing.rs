@@ -3,9 +3,10 @@
 //! ```
 //! use std::time::Duration;
 //! use tachometer::{Engine, ManualClock, Registry, facade::tracing::MetricsLayer};
-//! use tracing_subscriber::{layer::SubscriberExt as _, registry};
+//! use tracing_subscriber::{Layer as _, filter::LevelFilter, layer::SubscriberExt as _, registry};
 //! let registry_of_metrics = Registry::new();
-//! let layer = MetricsLayer::builder().field("table").build(&registry_of_metrics)?;
+//! let layer = MetricsLayer::builder().span_targets(true).field("table");
+//! let layer = layer.build(&registry_of_metrics)?.with_filter(LevelFilter::INFO);
 //! tracing::subscriber::with_default(registry().with(layer), || {
 //!     tracing::info_span!("query", table = "users").in_scope(|| tracing::warn!("slow"));
 //! });
@@ -20,7 +21,7 @@
 //!
 //! | Series | Meaning |
 //! |---|---|
-//! | `tracing_span_duration_seconds{span, …}` | The time from a span's creation until it closes, recorded in nanoseconds, by span name and the selected fields |
+//! | `tracing_span_duration_seconds{span, …}` | The time from a span's creation until its last exit, recorded in nanoseconds, by span name and the selected fields; the `target` label requires [`Builder::span_targets`] |
 //! | `tracing_span_busy_seconds{span, …}` | The time during which the span was entered; requires [`Builder::busy`] |
 //! | `tracing_events_total{level, target}` | The number of events; the `target` label requires [`Builder::targets`] |
 //!
@@ -29,6 +30,20 @@
 //! counted in `tachometer_facade_refused_total{facade="tracing"}`. If a span lacks a field, the
 //! label is empty, which is equivalent to no label. Fields that are recorded after the span was
 //! created are included.
+//!
+//! # Levels
+//!
+//! **Give the layer a filter**, as above. Like any layer without one, it otherwise enables every
+//! `TRACE` span and event of every dependency, even beside a log layer that has its own filter.
+//! `with_filter` does not restrict other layers. It is not needed under a filter for the whole
+//! subscriber, and `tracing_subscriber::fmt().finish()`, which has one, does not support it.
+//!
+//! # Durations
+//!
+//! A span's duration ends when it was last exited, so it leaves out the tasks that the span has
+//! spawned with spans of their own. It is recorded when the span closes, which `tracing` delays
+//! until its children have closed. Give a long-lived task a span with `parent: None`, so that it
+//! delays nothing. A span that was never entered lasts until it closes.
 //!
 //! # Exemplars
 //!
@@ -42,16 +57,22 @@
 //!
 //! # Cost
 //!
-//! In addition to the subscriber's own work, a span costs two clock reads, an allocation for its
-//! state and a lock-free lookup. An event that is counted only by level costs one
-//! [`Counter::inc`](tachometer_engine::Counter::inc).
+//! In addition to the subscriber's own work, a span costs a clock read when it is created and at
+//! each exit, and a lock-free lookup of its series. Its state has its own lock. New spans reuse the
+//! memory of closed ones, so a steady load does not allocate. An event that is counted only by
+//! level costs one [`Counter::inc`](tachometer_engine::Counter::inc).
+
+mod open_spans;
+mod span_state;
 
 use super::TraceContext;
 use super::cache::{Cache, HASHER};
 use super::registrar::{Conversion, Registrar};
-use super::trace::parse_hex;
+use open_spans::{OpenSpans, Place};
+use span_state::{FieldVisitor, SpanKey, SpanState};
 use std::fmt;
 use std::hash::BuildHasher as _;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_engine::adapter::TimerInstant;
@@ -61,12 +82,15 @@ use tracing_core::field::{Field, Visit};
 use tracing_core::span::{Attributes, Id, Record};
 use tracing_core::{Dispatch, Event, Level, Subscriber};
 use tracing_subscriber::layer::{Context, Layer};
-use tracing_subscriber::registry::{LookupSpan, SpanRef};
+use tracing_subscriber::registry::LookupSpan;
 
 const DURATION_METRIC: &str = "tracing_span_duration_seconds";
 const BUSY_METRIC: &str = "tracing_span_busy_seconds";
 const EVENTS_METRIC: &str = "tracing_events_total";
 const LEVELS: [&str; 5] = ["error", "warn", "info", "debug", "trace"];
+/// The field in which `tracing-log` passes the target of a record of the `log` crate. The event's
+/// own target is always `log`.
+const LOG_TARGET_FIELD: &str = "log.target";
 
 /// A builder for a [`MetricsLayer`].
 ///
@@ -82,6 +106,7 @@ pub struct Builder {
     fields: Vec<String>,
     busy: bool,
     targets: bool,
+    span_targets: bool,
     limit: Option<usize>,
     exemplars: bool,
     trace_callback: Option<TraceOf>,
@@ -102,6 +127,9 @@ impl Builder {
         busy(enabled: bool) => busy;
         /// Sets whether to count events by target as well as by level. Off by default.
         targets(enabled: bool) => targets;
+        /// Sets whether spans have the label `target`, which is usually their module. Off by
+        /// default, so that `db::get` and `cache::get` share the series `span="get"`.
+        span_targets(enabled: bool) => span_targets;
         /// Sets the maximum number of series per metric. The default is
         /// the registry's [family limit](tachometer_engine::RegistrySettings::family_limit).
         limit(series: usize) => limit;
@@ -131,7 +159,8 @@ impl Builder {
         ///
         /// The function is called each time the span is exited, and when the span closes. Once it
         /// has returned a trace, it is not called again for that span. The returned trace takes
-        /// precedence over the span's fields. The function must not enter a span.
+        /// precedence over the span's fields. The function must not enter a span. If it panics,
+        /// it counts as having returned `None`.
         ///
         /// This example works with `tracing-opentelemetry` 0.33 and later, with the two layers in
         /// either order:
@@ -151,14 +180,23 @@ impl Builder {
     ///
     /// # Errors
     /// Returns an error if one of the layer's metrics is already registered with a different
-    /// definition, or if there are too many series.
+    /// definition, if there are too many series, or if a field named `target` is selected together
+    /// with [`Builder::span_targets`].
     pub fn build(self, registry: &Registry) -> Result<MetricsLayer, Error> {
+        if self.span_targets && self.fields.iter().any(|name| name == "target") {
+            let reason = "the selected field `target` would have the same label; rename the field, \
+                          or turn this setting off";
+            return Err(Error::InvalidSetting {
+                setting: "span_targets",
+                reason: reason.to_owned(),
+            });
+        }
         let registrar = Registrar::new(registry, "tracing")?;
         if let Some(limit) = self.limit {
             registrar.set_limit(limit);
         }
         let nanoseconds = Some(Conversion::time(1.0));
-        let help = "Time from a span's creation until it closes.";
+        let help = "Time from a span's creation until its last exit.";
         registrar.describe(Kind::Histogram, DURATION_METRIC, help, nanoseconds);
         let help = "Time during which a span was entered.";
         registrar.describe(Kind::Histogram, BUSY_METRIC, help, nanoseconds);
@@ -175,6 +213,7 @@ impl Builder {
             settings: self,
             dispatch: OnceLock::new(),
             counters_by_level,
+            open_spans: OpenSpans::new(),
             spans: Cache::new(),
             events: Cache::new(),
             registrar,
@@ -189,8 +228,9 @@ pub struct MetricsLayer {
     dispatch: OnceLock<WeakDispatch>,
     /// A counter for each of [`LEVELS`]; empty if events are counted by target.
     counters_by_level: Vec<Counter>,
+    open_spans: OpenSpans<SpanState>,
     spans: Cache<Arc<SpanKey>, Durations>,
-    events: Cache<(Level, &'static str), Counter>,
+    events: Cache<(Level, Arc<str>), Counter>,
     registrar: Registrar,
 }
 
@@ -202,14 +242,6 @@ impl fmt::Debug for MetricsLayer {
     }
 }
 
-/// The label values that identify a span's series: the span's name, and the values of the fields
-/// selected with [`Builder::field`], in the order of selection.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct SpanKey {
-    name: &'static str,
-    values: Box<[String]>,
-}
-
 /// The histograms for the spans that have the same [`SpanKey`].
 #[derive(Clone, Debug)]
 struct Durations {
@@ -217,64 +249,21 @@ struct Durations {
     busy: Option<Histogram>,
 }
 
-/// The state of a span from its creation to its close.
-struct SpanState {
-    key: SpanKey,
-    created_at: TimerInstant,
-    /// When the current busy period began, or `None` while the span is not entered.
-    busy_since: Option<TimerInstant>,
-    /// How many times the span is currently entered. Several threads may be in a span at once.
-    depth: u32,
-    /// The total time of the finished busy periods.
-    busy: Duration,
-    /// The trace that the [`Builder::exemplars_from`] callback returned.
-    trace: Option<TraceContext>,
-    trace_fields: TraceFields,
+/// Counts an event of the `log` crate under the target of its record.
+struct LogTargetVisitor<'a> {
+    layer: &'a MetricsLayer,
+    level: Level,
+    is_counted: bool,
 }
 
-/// The values of a span's `trace_id` and `span_id` fields.
-#[derive(Default)]
-struct TraceFields {
-    trace_id: Option<[u8; 16]>,
-    span_id: Option<[u8; 8]>,
-}
-
-impl TraceFields {
-    fn context(&self) -> Option<TraceContext> {
-        TraceContext::new(self.trace_id?, self.span_id?)
-    }
-}
-
-/// Copies the values of the span fields named in `fields` to the same positions in `values`. Also
-/// reads the trace's IDs into `trace` if exemplars are enabled.
-struct FieldVisitor<'a> {
-    fields: &'a [String],
-    values: &'a mut [String],
-    trace: Option<&'a mut TraceFields>,
-}
-
-impl FieldVisitor<'_> {
-    fn record_field(&mut self, field: &Field, value: impl fmt::Display) {
-        if let Some(position) = self.fields.iter().position(|name| name == field.name()) {
-            self.values[position] = value.to_string();
-        }
-        if let Some(trace) = &mut self.trace {
-            match field.name() {
-                "trace_id" => trace.trace_id = parse_hex(value.to_string().as_bytes()),
-                "span_id" => trace.span_id = parse_hex(value.to_string().as_bytes()),
-                _ => {}
-            }
-        }
-    }
-}
-
-impl Visit for FieldVisitor<'_> {
-    fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
-        self.record_field(field, format_args!("{value:?}"));
-    }
+impl Visit for LogTargetVisitor<'_> {
+    fn record_debug(&mut self, _: &Field, _: &dyn fmt::Debug) {}
 
     fn record_str(&mut self, field: &Field, value: &str) {
-        self.record_field(field, value);
+        if field.name() == LOG_TARGET_FIELD && !self.is_counted {
+            self.layer.count_by_target(self.level, value);
+            self.is_counted = true;
+        }
     }
 }
 
@@ -293,7 +282,7 @@ impl MetricsLayer {
     }
 
     fn record_closed_span(&self, state: &SpanState, trace: Option<TraceContext>) {
-        let total = state.created_at.elapsed();
+        let total = state.times.duration();
         let exemplar = trace.and_then(TraceContext::exemplar);
         let record_duration = |histogram: &Histogram, duration: Duration| match exemplar {
             Some((trace, span)) => {
@@ -305,13 +294,14 @@ impl MetricsLayer {
         let record = |durations: &Durations| {
             record_duration(&durations.total, total);
             if let Some(busy) = &durations.busy {
-                record_duration(busy, state.busy);
+                record_duration(busy, state.times.busy);
             }
         };
         let create = || {
             let fields = self.settings.fields.iter().zip(&state.key.values);
             let fields = fields.map(|(name, value)| (name.as_str(), value.as_str()));
-            let labels = [("span", state.key.name)].into_iter().chain(fields);
+            let labels = [("span", state.key.name), ("target", state.key.target)];
+            let labels = labels.into_iter().chain(fields);
             let total = self.registrar.find_or_register(DURATION_METRIC, labels.clone())?;
             let busy = if self.settings.busy {
                 self.registrar.find_or_register(BUSY_METRIC, labels)
@@ -330,44 +320,50 @@ impl MetricsLayer {
         }
     }
 
-    /// Calls the [`Builder::exemplars_from`] callback to get a span's trace. If the trace is
-    /// already known, skips the callback and returns `None`. The span's extensions are not locked
-    /// during the call, because the callback may read them.
-    fn trace_from_callback<'a, R: LookupSpan<'a>>(
-        &self,
-        span: &SpanRef<'a, R>,
-    ) -> Option<TraceContext> {
-        let trace_callback = self.settings.trace_callback?;
-        if span.extensions().get::<SpanState>()?.trace.is_some() {
+    fn field_visitor<'a>(&'a self, place: Place<'a, SpanState>) -> FieldVisitor<'a> {
+        FieldVisitor {
+            place,
+            selected: &self.settings.fields,
+            reads_trace: self.settings.exemplars,
+        }
+    }
+
+    /// Returns the trace that the [`Builder::exemplars_from`] callback gives for a span. Calls it
+    /// only while the trace is unknown, and without the span's lock.
+    fn trace_from_callback(&self, id: &Id, place: &Place<'_, SpanState>) -> Option<TraceContext> {
+        let callback = self.settings.trace_callback?;
+        place.with(|state| state.trace).or_else(|| {
+            let dispatch = self.dispatch.get()?.upgrade()?;
+            // Spans are exited and closed in destructors, where a panic can abort the process.
+            catch_unwind(AssertUnwindSafe(|| callback(id, &dispatch))).ok()?
+        })
+    }
+
+    /// Returns the trace in the `trace_id` and `span_id` fields of a span, or of its nearest
+    /// ancestor that has both.
+    fn trace_from_fields<S>(&self, id: &Id, context: &Context<'_, S>) -> Option<TraceContext>
+    where
+        S: Subscriber + for<'a> LookupSpan<'a>,
+    {
+        if !self.settings.exemplars {
             return None;
         }
-        trace_callback(&span.id(), &self.dispatch.get()?.upgrade()?)
+        context.span_scope(id)?.find_map(|ancestor| {
+            self.open_spans.find(&ancestor.id())?.with(|state| state.trace_of_fields())
+        })
     }
 
-    /// Returns the trace of a closing span. Prefers the trace that the [`Builder::exemplars_from`]
-    /// callback returned earlier. Otherwise uses the `trace_id` and `span_id` fields of the span,
-    /// or of its nearest ancestor that has both.
-    fn trace_of<'a, R: LookupSpan<'a>>(&self, span: &SpanRef<'a, R>) -> Option<TraceContext> {
-        let callback_trace = span.extensions().get::<SpanState>().and_then(|state| state.trace);
-        if callback_trace.is_some() || !self.settings.exemplars {
-            return callback_trace;
-        }
-        span.scope()
-            .find_map(|ancestor| ancestor.extensions().get::<SpanState>()?.trace_fields.context())
-    }
-
-    fn count_by_target(&self, level: Level, target: &'static str) {
-        let key = (level, target);
+    fn count_by_target(&self, level: Level, target: &str) {
         let create = || {
             let labels = [("level", LEVELS[level_index(level)]), ("target", target)];
             let resolved =
                 self.registrar.find_or_register::<Counter>(EVENTS_METRIC, labels.into_iter())?;
-            let key = self.registrar.may_cache(&resolved, self.events.len()).then_some(key);
-            Some((resolved.metric, key))
+            let may_cache = self.registrar.may_cache(&resolved, self.events.len());
+            Some((resolved.metric, may_cache.then(|| (level, target.into()))))
         };
-        let is_key = |other: &(Level, &str)| *other == key;
-        if self.events.with_or_insert(HASHER.hash_one(key), is_key, Counter::inc, create).is_none()
-        {
+        let is_key = |key: &(Level, Arc<str>)| key.0 == level && *key.1 == *target;
+        let hash = HASHER.hash_one((level, target));
+        if self.events.with_or_insert(hash, is_key, Counter::inc, create).is_none() {
             self.registrar.refused.conflict.inc();
         }
     }
@@ -384,84 +380,71 @@ fn level_index(level: Level) -> usize {
     }
 }
 
+// The layer states no level of its own. `enabled` would filter for all layers, and so would
+// `max_level_hint` beside a layer that has no hint. Only `with_filter` affects this layer alone.
 impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
     fn on_register_dispatch(&self, subscriber: &Dispatch) {
         // A layer belongs to only one subscriber, so a second call can be ignored.
         let _ = self.dispatch.set(subscriber.downgrade());
     }
 
-    fn on_new_span(&self, attributes: &Attributes<'_>, id: &Id, context: Context<'_, S>) {
-        let Some(span) = context.span(id) else { return };
-        let mut values = vec![String::new(); self.settings.fields.len()].into_boxed_slice();
-        let mut trace_fields = TraceFields::default();
-        let trace = self.settings.exemplars.then_some(&mut trace_fields);
-        let fields = &self.settings.fields;
-        attributes.record(&mut FieldVisitor { fields, values: &mut values, trace });
-        let state = SpanState {
-            key: SpanKey { name: attributes.metadata().name(), values },
-            created_at: TimerInstant::now(),
-            busy_since: None,
-            depth: 0,
-            busy: Duration::ZERO,
-            trace: None,
-            trace_fields,
+    fn on_new_span(&self, attributes: &Attributes<'_>, id: &Id, _: Context<'_, S>) {
+        let Some(place) = self.open_spans.claim(id) else {
+            return self.registrar.refused.limit.inc();
         };
-        span.extensions_mut().replace(state);
+        let (metadata, now) = (attributes.metadata(), TimerInstant::now());
+        let target = if self.settings.span_targets { metadata.target() } else { "" };
+        place.with(|state| state.reset(metadata.name(), target, self.settings.fields.len(), now));
+        attributes.record(&mut self.field_visitor(place));
     }
 
-    fn on_record(&self, id: &Id, record: &Record<'_>, context: Context<'_, S>) {
+    fn on_record(&self, id: &Id, record: &Record<'_>, _: Context<'_, S>) {
         if (!self.settings.fields.is_empty() || self.settings.exemplars)
-            && let Some(span) = context.span(id)
-            && let Some(state) = span.extensions_mut().get_mut::<SpanState>()
+            && let Some(place) = self.open_spans.find(id)
         {
-            let trace = self.settings.exemplars.then_some(&mut state.trace_fields);
-            let values = &mut state.key.values;
-            record.record(&mut FieldVisitor { fields: &self.settings.fields, values, trace });
+            record.record(&mut self.field_visitor(place));
         }
     }
 
-    fn on_enter(&self, id: &Id, context: Context<'_, S>) {
+    fn on_enter(&self, id: &Id, _: Context<'_, S>) {
         if self.settings.busy
-            && let Some(span) = context.span(id)
-            && let Some(state) = span.extensions_mut().get_mut::<SpanState>()
+            && let Some(place) = self.open_spans.find(id)
         {
-            state.depth += 1;
-            state.busy_since.get_or_insert_with(TimerInstant::now);
+            let now = TimerInstant::now();
+            place.with(|state| state.times.enter(now));
         }
     }
 
-    fn on_exit(&self, id: &Id, context: Context<'_, S>) {
-        if !self.settings.busy && self.settings.trace_callback.is_none() {
-            return;
-        }
-        let Some(span) = context.span(id) else { return };
-        let new_trace = self.trace_from_callback(&span);
-        if let Some(state) = span.extensions_mut().get_mut::<SpanState>() {
-            state.trace = state.trace.or(new_trace);
-            // `on_enter` increments the depth only if `busy` is enabled.
-            state.depth = state.depth.saturating_sub(1);
-            if state.depth == 0
-                && let Some(busy_since) = state.busy_since.take()
-            {
-                state.busy += busy_since.elapsed();
-            }
-        }
+    fn on_exit(&self, id: &Id, _: Context<'_, S>) {
+        let Some(place) = self.open_spans.find(id) else { return };
+        let now = TimerInstant::now();
+        let trace = self.trace_from_callback(id, &place);
+        place.with(|state| {
+            state.times.exit(now);
+            state.trace = state.trace.or(trace);
+        });
     }
 
     fn on_close(&self, id: Id, context: Context<'_, S>) {
-        let Some(span) = context.span(&id) else { return };
-        let trace = self.trace_from_callback(&span).or_else(|| self.trace_of(&span));
-        let state = span.extensions_mut().remove::<SpanState>();
-        if let Some(state) = &state {
-            self.record_closed_span(state, trace);
-        }
+        let Some(place) = self.open_spans.find(&id) else { return };
+        let trace = self.trace_from_callback(&id, &place);
+        let trace = trace.or_else(|| self.trace_from_fields(&id, &context));
+        // Nothing else uses a span that closes, so its lock can be held while it is recorded.
+        place.with(|state| self.record_closed_span(state, trace));
+        place.release();
     }
 
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
         let (level, target) = (*event.metadata().level(), event.metadata().target());
-        match self.counters_by_level.get(level_index(level)) {
-            Some(counter) => counter.inc(),
-            None => self.count_by_target(level, target),
+        if let Some(counter) = self.counters_by_level.get(level_index(level)) {
+            return counter.inc();
+        }
+        let mut visitor = LogTargetVisitor { layer: self, level, is_counted: false };
+        if target == "log" {
+            event.record(&mut visitor);
+        }
+        if !visitor.is_counted {
+            self.count_by_target(level, target);
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Tests that an update through an adapter does not allocate once its series exists. This covers
-//! the lookup of a macro's handle, a miss in the thread's cache, and OpenTelemetry instruments.
+//! the lookup of a macro's handle, a miss in the thread's cache, OpenTelemetry instruments, and the
+//! spans and events of `tracing`.
 
 use tachometer::Registry;
 use test_support::counting::allocations;
@@ -80,4 +81,41 @@ fn opentelemetry_instruments_do_not_allocate() {
     assert_eq!(allocations(|| (0..100).for_each(|_| round())), 0);
     // Each of the 101 rounds adds 2.
     assert_eq!(manual_engine(&registry).refresh().counter("c").unwrap(), 202);
+}
+
+#[test]
+fn spans_and_events_allocate_no_more_than_without_the_layer() {
+    use tachometer::facade::tracing::MetricsLayer;
+    use tracing::subscriber::with_default;
+    use tracing_subscriber::layer::SubscriberExt as _;
+    let (trace_id, span_id) = ("4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7");
+    let long_name = "t".repeat(300);
+    let round = || {
+        let _request = tracing::info_span!("request", %trace_id, span_id).entered();
+        for table in ["users", &long_name] {
+            let span = tracing::info_span!("query", table, shard = 7, rows = tracing::field::Empty);
+            span.in_scope(|| tracing::info!("done"));
+            span.record("rows", tracing::field::debug(Some(3)));
+        }
+    };
+    let steady_allocations = || {
+        (0..100).for_each(|_| round());
+        allocations(|| (0..100).for_each(|_| round()))
+    };
+    // Isolated, because another test's snapshot or subscriber can make this thread allocate.
+    test_support::run_isolated(|| {
+        let registry = Registry::new();
+        let builder = MetricsLayer::builder().field("table").field("shard").field("rows");
+        let builder = builder.busy(true).targets(true).span_targets(true).exemplars(true);
+        let subscriber = tracing_subscriber::registry().with(builder.build(&registry).unwrap());
+        let with_layer = with_default(subscriber, steady_allocations);
+        let subscriber =
+            tracing_subscriber::registry().with(tracing_subscriber::layer::Identity::new());
+        assert_eq!(with_layer, with_default(subscriber, steady_allocations));
+
+        let now = manual_engine(&registry).refresh();
+        let labels = [("table", &*long_name), ("shard", "7"), ("rows", "Some(3)")];
+        let spans = now.histogram_with("tracing_span_duration_seconds", &labels).unwrap();
+        assert_eq!(spans.count(), 200);
+    });
 }

@@ -75,6 +75,7 @@ fn busy_time_counts_while_the_span_is_entered() {
         let span = tracing::info_span!("task");
         span.in_scope(|| span.in_scope(|| std::thread::sleep(Duration::from_millis(5))));
         std::thread::sleep(Duration::from_millis(30));
+        span.in_scope(|| {});
     });
     let now = manual_engine(&registry).refresh();
     let total = now.histogram(DURATION).unwrap().sum();

@@ -173,7 +173,7 @@ pub(crate) fn sampler_seed() -> u64 {
 }
 
 /// Like `Instant`, but follows the thread's [`TimerClock`] if it has one.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TimerInstant(pub(super) Duration);
 
 impl TimerInstant {
@@ -187,7 +187,13 @@ impl TimerInstant {
     /// Returns the time since this instant, or zero if it is in the future.
     #[inline]
     pub fn elapsed(&self) -> Duration {
-        TimerInstant::now().0.saturating_sub(self.0)
+        TimerInstant::now().duration_since(*self)
+    }
+
+    /// Returns the time from `earlier` to this instant, or zero if `earlier` is later.
+    #[inline]
+    pub fn duration_since(&self, earlier: TimerInstant) -> Duration {
+        self.0.saturating_sub(earlier.0)
     }
 }
 
