@@ -13,6 +13,9 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
+//! If dashboards or alerts depend on the series of OpenTelemetry's Prometheus exporter, set
+//! [`MeterProvider::prometheus_compat`]. The names and histograms below are those without it.
+//!
 //! # Instruments
 //!
 //! | OpenTelemetry | tachometer |
@@ -87,6 +90,7 @@
 //! [`Histogram`]: tachometer_engine::Histogram
 //! [`UpDownCounter`]: tachometer_engine::UpDownCounter
 
+mod exporter;
 mod instrument;
 mod meter;
 mod observable;
@@ -107,6 +111,7 @@ use tachometer_engine::{Error, Registry};
 #[derive(Debug)]
 pub struct MeterProvider {
     instruments: Arc<Instruments>,
+    prometheus_compat: bool,
 }
 
 // These traits are not implemented automatically, because the instruments are type-erased. The
@@ -121,7 +126,10 @@ impl MeterProvider {
     /// Returns an error if the provider's self-monitoring metrics cannot be registered.
     pub fn new(registry: &Registry) -> Result<MeterProvider, Error> {
         let registrar = Arc::new(Registrar::new(registry, "opentelemetry")?);
-        Ok(MeterProvider { instruments: Arc::new(Instruments::new(registrar)) })
+        Ok(MeterProvider {
+            instruments: Arc::new(Instruments::new(registrar)),
+            prometheus_compat: false,
+        })
     }
 
     /// Sets the maximum number of series per metric. The default is
@@ -130,11 +138,43 @@ impl MeterProvider {
         self.instruments.registrar.set_limit(series);
         self
     }
+
+    /// Sets whether the meters that are created afterwards export the names, units and buckets of
+    /// `opentelemetry-prometheus` 0.33 with its default settings. Off by default.
+    ///
+    /// - A name gets its unit as a suffix, and then `_total` if it is a counter's. As in that
+    ///   exporter, this also happens if the name already has the suffix.
+    /// - Values stay in the instrument's unit.
+    /// - A histogram is a [`FloatHistogram`](tachometer_engine::FloatHistogram), with exact counts
+    ///   at its bounds. The default bounds are the SDK's, from 0 to 10,000. NaN and infinite
+    ///   values are rejected.
+    ///
+    /// Labels and limits are as without this setting, so there are no `otel_scope_*` labels and no
+    /// `target_info`. A name of more than 247 bytes is shortened.
+    ///
+    /// ```
+    /// use opentelemetry::metrics::MeterProvider as _;
+    /// use tachometer::{Engine, Registry, facade::opentelemetry::MeterProvider};
+    /// let registry = Registry::new();
+    /// let meter = MeterProvider::new(&registry)?.prometheus_compat(true).meter("orders");
+    /// meter.u64_counter("orders.sent").with_unit("By").build().add(512, &[]);
+    /// let engine = Engine::builder().registry(&registry).start()?;
+    /// assert_eq!(engine.refresh().counter("orders_sent_bytes_total")?, 512);
+    /// # Ok::<(), tachometer::Error>(())
+    /// ```
+    pub fn prometheus_compat(mut self, enabled: bool) -> Self {
+        self.prometheus_compat = enabled;
+        self
+    }
 }
 
 impl api::MeterProvider for MeterProvider {
     fn meter_with_scope(&self, scope: InstrumentationScope) -> Meter {
         let (instruments, id) = (self.instruments.clone(), HASHER.hash_one(scope));
-        Meter::new(Arc::new(ScopedMeter { instruments, id }))
+        Meter::new(Arc::new(ScopedMeter {
+            instruments,
+            id,
+            prometheus_compat: self.prometheus_compat,
+        }))
     }
 }

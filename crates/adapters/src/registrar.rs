@@ -385,6 +385,7 @@ impl Table {
             Some(bounds) if kind == Kind::Histogram => {
                 exported_buckets(raw_name, bounds, conversion.unit)
             }
+            Some(bounds) if kind == Kind::FloatHistogram => Buckets::computed(bounds),
             _ => Buckets::Auto,
         };
         let exported_name = self.choose_exported_name(kind, raw_name, conversion.unit);

@@ -1,9 +1,10 @@
 //! Builds the instruments of a meter, or finds them if they were built before.
 
+use super::exporter;
 use super::instrument::Instrument;
 use super::observable::ObservableInstrument;
 use super::observation::Reporter;
-use super::record::{AddFloat, add, add_signed, record_float, record_integer};
+use super::record::{AddFloat, RecordUnscaled, add, add_signed, record_float, record_integer};
 use crate::cache::{Cache, HASHER};
 use crate::registrar::{Conversion, NativeMetric, RefusalCounters, Registrar, ResolvedSeries};
 use opentelemetry::metrics::{
@@ -14,7 +15,9 @@ use std::borrow::Cow;
 use std::hash::BuildHasher as _;
 use std::sync::Arc;
 use tachometer_engine::adapter::has_trace_source;
-use tachometer_engine::{Counter, FloatCounter, Gauge, Histogram, Kind, Unit, UpDownCounter};
+use tachometer_engine::{
+    Counter, FloatCounter, FloatHistogram, Gauge, Histogram, Kind, Unit, UpDownCounter,
+};
 
 /// How many instruments a provider caches. Instruments beyond this limit still work, but get an
 /// empty series cache each time they are built.
@@ -48,6 +51,19 @@ pub(super) struct ScopedMeter {
     pub(super) instruments: Arc<Instruments>,
     /// The hash of the meter's instrumentation scope.
     pub(super) id: u64,
+    /// Whether instruments are exported as by OpenTelemetry's Prometheus exporter.
+    pub(super) prometheus_compat: bool,
+}
+
+impl ScopedMeter {
+    /// Returns the name under which an instrument is registered.
+    fn name(&self, kind: Kind, name: Cow<'static, str>, unit: Option<&str>) -> Cow<'static, str> {
+        if self.prometheus_compat {
+            exporter::metric_name(kind, &name, unit.unwrap_or_default()).into()
+        } else {
+            name
+        }
+    }
 }
 
 /// The arguments that identify an instrument.
@@ -92,13 +108,25 @@ impl Instruments {
             let name = key.name.clone();
             let effective_conversion =
                 conversion.unwrap_or_else(|| Conversion::from_name(&name, fallback));
-            if let Some(bounds) = &bounds {
-                registrar.set_bounds(&name, bounds, effective_conversion);
+            // All kinds of histogram are described as `Kind::Histogram`.
+            let is_unscaled = M::KIND == Kind::FloatHistogram;
+            let kind = if is_unscaled { Kind::Histogram } else { M::KIND };
+            let is_new = !registrar.is_described(kind, &name);
+            match &bounds {
+                Some(bounds) if is_unscaled => {
+                    let bounds = exporter::valid_bounds(&name, bounds);
+                    registrar.set_bounds(&name, bounds, Conversion::INTEGERS);
+                }
+                Some(bounds) => registrar.set_bounds(&name, bounds, effective_conversion),
+                None if is_unscaled && is_new => {
+                    registrar.set_bounds(&name, exporter::DEFAULT_BOUNDS, Conversion::INTEGERS);
+                }
+                None => {}
             }
             // Keep an earlier description if this instrument has neither a description nor a unit.
-            if help.is_some() || unit.is_some() || !registrar.is_described(M::KIND, &name) {
+            if help.is_some() || unit.is_some() || is_new {
                 let help = help.as_deref().unwrap_or_default();
-                registrar.describe(M::KIND, &name, help, Some(effective_conversion));
+                registrar.describe(kind, &name, help, Some(effective_conversion));
             }
             let instrument: Arc<dyn Any + Send + Sync> =
                 Arc::new(Instrument::<M, F>::new(registrar, name, conversion, record));
@@ -125,6 +153,7 @@ macro_rules! instruments {
     ($($name:ident: $handle:ident<$number:ty>, $metric:ident, $record:expr;)*) => { $(
         fn $name(&self, builder: InstrumentBuilder<'_, api::$handle<$number>>) -> api::$handle<$number> {
             let InstrumentBuilder { name, description, unit, .. } = builder;
+            let name = self.name(Kind::$metric, name, unit.as_deref());
             let fallback = Conversion::INTEGERS;
             api::$handle::new(self.instruments.instrument::<$metric, _>(name, description, unit, None, $record, fallback))
         }
@@ -138,7 +167,11 @@ macro_rules! histograms {
         fn $name(&self, builder: HistogramBuilder<'_, api::Histogram<$number>>) -> api::Histogram<$number> {
             let HistogramBuilder { name, description: help, unit, boundaries: bounds, .. } = builder;
             let fallback = Conversion::$conversion;
-            if has_trace_source() {
+            if self.prometheus_compat {
+                let name = self.name(Kind::FloatHistogram, name, unit.as_deref());
+                let record = RecordUnscaled { is_traced: has_trace_source() };
+                api::Histogram::new(self.instruments.instrument::<FloatHistogram, _>(name, help, None, bounds, record, fallback))
+            } else if has_trace_source() {
                 api::Histogram::new(self.instruments.instrument::<Histogram, _>(name, help, unit, bounds, $record::<true>, fallback))
             } else {
                 api::Histogram::new(self.instruments.instrument::<Histogram, _>(name, help, unit, bounds, $record::<false>, fallback))
@@ -155,7 +188,8 @@ macro_rules! observable {
             &self,
             builder: AsyncInstrumentBuilder<'_, api::$handle<$number>, $number>,
         ) -> api::$handle<$number> {
-            let AsyncInstrumentBuilder { name, description, callbacks, .. } = builder;
+            let AsyncInstrumentBuilder { name, description, unit, callbacks, .. } = builder;
+            let name = self.name(Kind::$kind, name, unit.as_deref());
             let registrar = &self.instruments.registrar;
             if let Some(help) = description {
                 registrar.describe(Kind::$kind, &name, &help, None);

@@ -2,7 +2,7 @@
 
 use crate::registrar::{RefusalCounters, ResolvedSeries};
 use tachometer_engine::adapter::current_trace;
-use tachometer_engine::{Counter, FloatCounter, Gauge, Histogram, UpDownCounter};
+use tachometer_engine::{Counter, FloatCounter, FloatHistogram, Gauge, Histogram, UpDownCounter};
 
 /// Records an OpenTelemetry value of type `T` in a series of type `M`.
 pub(super) trait Record<M, T>: Copy + Send + Sync + 'static {
@@ -56,6 +56,46 @@ macro_rules! impl_add_float {
 }
 impl_add_float!(FloatCounter, 0.0);
 impl_add_float!(Gauge, f64::MIN);
+
+/// A `Record` implementation that records a histogram's values in their own unit. It refuses values
+/// that are not finite.
+#[derive(Clone, Copy)]
+pub(super) struct RecordUnscaled {
+    /// Whether values get an exemplar of the current trace.
+    pub(super) is_traced: bool,
+}
+
+impl Record<FloatHistogram, f64> for RecordUnscaled {
+    #[inline]
+    fn record(
+        self,
+        resolved: &ResolvedSeries<FloatHistogram>,
+        value: f64,
+        refused: &RefusalCounters,
+    ) {
+        if !value.is_finite() {
+            refused.value.inc();
+        } else if self.is_traced
+            && let Some((trace_id, span_id)) = current_trace()
+        {
+            resolved.metric.record_with_exemplar(value, trace_id, span_id);
+        } else {
+            resolved.metric.record(value);
+        }
+    }
+}
+
+impl Record<FloatHistogram, u64> for RecordUnscaled {
+    #[inline]
+    fn record(
+        self,
+        resolved: &ResolvedSeries<FloatHistogram>,
+        value: u64,
+        refused: &RefusalCounters,
+    ) {
+        self.record(resolved, value as f64, refused);
+    }
+}
 
 #[inline]
 pub(super) fn add(resolved: &ResolvedSeries<Counter>, value: u64, _: &RefusalCounters) {

@@ -33,7 +33,7 @@ pub(super) fn strip_unit_suffix(name: &str, unit: Unit) -> &str {
     }
 }
 
-pub(super) fn sanitize_metric_name(raw: &str) -> String {
+pub(crate) fn sanitize_metric_name(raw: &str) -> String {
     sanitize_name(raw, &['_', ':'])
 }
 
