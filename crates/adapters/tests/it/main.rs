@@ -16,6 +16,7 @@ mod openraft;
 mod openraft_0_10;
 mod openraft_failures;
 mod opentelemetry;
+mod opentelemetry_compat;
 mod orders;
 mod paused_time;
 mod process;
@@ -35,6 +36,7 @@ mod tokio;
 mod tower;
 mod trace;
 mod tracing;
+mod tracing_layers;
 
 use test_support::counting::CountingAllocator;
 

@@ -1,0 +1,225 @@
+//! The `tracing` layer beside other layers, spawned tasks, the `log` crate and faulty callbacks.
+
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use tachometer::facade::tracing::{Builder, MetricsLayer};
+use tachometer::{Registry, TimerClock};
+use test_support::{manual_engine, run_isolated};
+use tracing::subscriber::with_default;
+use tracing::{Instrument as _, Level, Subscriber, field, info_span};
+use tracing_subscriber::filter::LevelFilter;
+use tracing_subscriber::layer::{Context, SubscriberExt as _};
+use tracing_subscriber::{Layer, registry};
+
+const DURATION: &str = "tracing_span_duration_seconds";
+
+/// Runs `work` under one layer, and returns the registry that the layer has recorded into.
+fn record(builder: Builder, work: impl FnOnce()) -> Registry {
+    let metrics = Registry::new();
+    with_default(registry().with(builder.build(&metrics).unwrap()), work);
+    metrics
+}
+
+/// Returns the number of spans that have each of the sets of `labels`.
+fn counts<const N: usize>(metrics: &Registry, labels: [&[(&str, &str)]; N]) -> [u64; N] {
+    let now = manual_engine(metrics).refresh();
+    labels.map(|labels| now.histogram_with(DURATION, labels).map_or(0, |spans| spans.count()))
+}
+
+/// A log layer that counts its events.
+#[derive(Clone, Default)]
+struct Log(Arc<AtomicU64>);
+
+impl<S: Subscriber> Layer<S> for Log {
+    fn on_event(&self, _: &tracing::Event<'_>, _: Context<'_, S>) {
+        self.0.fetch_add(1, Ordering::Relaxed);
+    }
+}
+
+/// Creates a span and an event at INFO, DEBUG and TRACE. Returns the number of enabled spans.
+fn use_three_levels() -> usize {
+    tracing::info!("event");
+    tracing::debug!("event");
+    tracing::trace!("event");
+    let spans = [info_span!("span"), tracing::debug_span!("span"), tracing::trace_span!("span")];
+    spans.iter().filter(|span| !span.is_disabled()).count()
+}
+
+#[test]
+fn the_layer_of_the_manual_enables_only_info_and_restricts_no_other_layer() {
+    // Isolated, because the enabled levels are those of all subscribers of the process.
+    run_isolated(|| {
+        let logs = [
+            (Some(LevelFilter::WARN), 0),
+            (Some(LevelFilter::INFO), 1),
+            (Some(LevelFilter::DEBUG), 2),
+            (None, 3),
+        ];
+        for (level, wanted) in logs {
+            for is_log_first in [true, false] {
+                let (metrics, log) = (Registry::new(), Log::default());
+                let layer = MetricsLayer::new(&metrics).unwrap();
+                let (first, info) = (registry(), LevelFilter::INFO);
+                let subscriber: Box<dyn Subscriber + Send + Sync> = match (level, is_log_first) {
+                    (Some(level), true) => Box::new(
+                        first.with(log.clone().with_filter(level)).with(layer.with_filter(info)),
+                    ),
+                    (Some(level), false) => Box::new(
+                        first.with(layer.with_filter(info)).with(log.clone().with_filter(level)),
+                    ),
+                    (None, true) => Box::new(first.with(log.clone()).with(layer.with_filter(info))),
+                    (None, false) => {
+                        Box::new(first.with(layer.with_filter(info)).with(log.clone()))
+                    }
+                };
+                let enabled = with_default(subscriber, use_three_levels) as u64;
+                let logged = log.0.load(Ordering::Relaxed);
+                assert_eq!((enabled, logged), (wanted.max(1), wanted), "{level:?} {is_log_first}");
+                assert_eq!(counts(&metrics, [&[]]), [1], "{level:?} {is_log_first}");
+            }
+        }
+    });
+}
+
+#[test]
+fn a_layer_without_a_filter_restricts_no_other_layer() {
+    run_isolated(|| {
+        let (metrics, log) = (Registry::new(), Log::default());
+        let layer = || MetricsLayer::new(&metrics).unwrap();
+        with_default(registry().with(log.clone()).with(layer()), use_three_levels);
+        with_default(registry().with(layer()).with(log.clone()), use_three_levels);
+        assert_eq!(log.0.load(Ordering::Relaxed), 6);
+        assert_eq!(counts(&metrics, [&[]]), [6]);
+    });
+}
+
+#[test]
+fn a_duration_leaves_out_spawned_tasks() {
+    run_isolated(|| {
+        let sleep = |seconds| tokio::time::sleep(Duration::from_secs(seconds));
+        let work = async {
+            let start = tokio::time::Instant::now();
+            let _clock = TimerClock::install(move || start.elapsed());
+            let _never_entered = info_span!("held");
+            let request = async {
+                let mail = async move { sleep(60).await };
+                tokio::spawn(mail.instrument(info_span!("mail")));
+                sleep(2).await;
+            };
+            request.instrument(info_span!("request")).await;
+            sleep(98).await;
+        };
+        let mut runtime = tokio::runtime::Builder::new_current_thread();
+        let runtime = runtime.enable_time().start_paused(true).build().unwrap();
+        let metrics = record(MetricsLayer::builder(), || runtime.block_on(work));
+        let now = manual_engine(&metrics).refresh();
+        for (span, seconds) in [("request", 2), ("mail", 60), ("held", 100)] {
+            let sum = now.histogram_with(DURATION, &[("span", span)]).unwrap().sum();
+            assert_eq!(sum, seconds * 1_000_000_000, "{span}");
+        }
+    });
+}
+
+#[test]
+fn layers_keep_their_own_fields() {
+    let metrics = [(); 3].map(|()| Registry::new());
+    let [by_table, by_both, plain] = &metrics;
+    let subscriber = registry()
+        .with(MetricsLayer::builder().field("table").build(by_table).unwrap())
+        .with(MetricsLayer::builder().field("rows").field("table").build(by_both).unwrap())
+        .with(MetricsLayer::new(plain).unwrap());
+    with_default(subscriber, || {
+        info_span!("query", table = "users", rows = 1).in_scope(|| {});
+        info_span!("query", table = field::Empty).record("table", "users");
+        // This span reuses the state of the others, but not their values.
+        info_span!("query").in_scope(|| {});
+    });
+    let labels: [&[_]; 3] = [&[], &[("table", "users")], &[("rows", "1")]];
+    assert_eq!(metrics.map(|metrics| counts(&metrics, labels)), [[3, 2, 0], [3, 2, 1], [3, 0, 0]]);
+}
+
+#[test]
+fn many_open_spans_keep_their_own_fields_on_any_thread() {
+    let metrics = record(MetricsLayer::builder().field("opened").field("closed"), || {
+        let open = |i| info_span!("open", opened = i % 3, closed = field::Empty);
+        let mut spans: Vec<_> = (0..6_000).map(|i| (i, open(i))).collect();
+        std::thread::scope(|scope| {
+            for _ in 0..3 {
+                let part = spans.split_off(spans.len() - 2_000);
+                let dispatch = tracing::Dispatch::default();
+                scope.spawn(move || {
+                    let _default = tracing::dispatcher::set_default(&dispatch);
+                    for (i, span) in part {
+                        span.record("closed", i % 3);
+                        open(i).record("closed", i % 3);
+                    }
+                });
+            }
+        });
+    });
+    let labels = ["0", "1", "2"].map(|value| [("opened", value), ("closed", value)]);
+    assert_eq!(
+        counts(&metrics, [&[], &labels[0], &labels[1], &labels[2]]),
+        [12_000, 4_000, 4_000, 4_000]
+    );
+}
+
+#[test]
+fn faulty_fields_and_callbacks_do_not_spread() {
+    struct Value(fn(&mut fmt::Formatter<'_>) -> fmt::Result);
+    impl fmt::Debug for Value {
+        fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            self.0(f)
+        }
+    }
+    let builder = MetricsLayer::builder().field("table").exemplars(true);
+    let metrics = record(builder.exemplars_from(|_, _| panic!("in the callback")), || {
+        let failing = Value(|f| f.write_str("half").and(Err(fmt::Error)));
+        info_span!("failing", table = ?failing).in_scope(|| {});
+
+        let span = info_span!("outer", table = field::Empty).entered();
+        let nested = Value(|f| info_span!("inner", table = 1).in_scope(|| f.write_str("nested")));
+        span.record("table", field::debug(nested));
+        drop(span);
+
+        let result = std::panic::catch_unwind(|| {
+            let span = info_span!("unwinding", table = "before").entered();
+            span.record("table", field::debug(Value(|_| panic!("in a field"))));
+        });
+        assert!(result.is_err());
+    });
+    let labels = ["half", "nested", "1", "before"].map(|table| [("table", table)]);
+    assert_eq!(counts(&metrics, labels.each_ref().map(|labels| &labels[..])), [1; 4]);
+}
+
+#[test]
+fn span_targets_separate_spans_of_the_same_name() {
+    let work = || {
+        drop(info_span!(target: "db", "get"));
+        drop(info_span!(target: "cache", "get"));
+    };
+    let labels: [&[_]; 3] = [&[("target", "db")], &[("target", "cache")], &[("target", "")]];
+    let builder = MetricsLayer::builder();
+    assert_eq!(counts(&record(builder.clone().span_targets(true), work), labels), [1, 1, 0]);
+    assert_eq!(counts(&record(builder.clone().targets(true), work), labels), [0, 0, 2]);
+    let error = builder.span_targets(true).field("target").build(&Registry::new()).unwrap_err();
+    assert!(error.to_string().contains("rename the field"), "{error}");
+}
+
+#[test]
+fn records_of_the_log_crate_have_their_own_targets() {
+    use tracing_log::log;
+    let metrics = record(MetricsLayer::builder().targets(true), || {
+        for target in ["db", "db", "cache"].map(String::from) {
+            let mut record = log::Record::builder();
+            tracing_log::format_trace(&record.level(log::Level::Warn).target(&target).build())
+                .unwrap();
+        }
+        tracing::event!(target: "log", Level::WARN, "not from the log crate");
+    });
+    let now = manual_engine(&metrics).refresh();
+    let events = |target| now.counter_with("tracing_events_total", &[("target", target)]);
+    assert_eq!(["db", "cache", "log"].map(events), [Ok(2), Ok(1), Ok(1)]);
+}
