@@ -7,7 +7,7 @@ use axum::{Router, routing::get};
 use opentelemetry::{Context, trace::TraceContextExt as _};
 use std::error::Error;
 use tachometer::{Encoder as _, Engine, OpenMetricsEncoder, Registry, facade};
-use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::{Layer as _, filter::LevelFilter, layer::SubscriberExt as _};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let runtime = tokio::runtime::Builder::new_current_thread().build()?;
@@ -26,13 +26,13 @@ fn main() -> Result<(), Box<dyn Error>> {
     facade::metrics::Recorder::new(Registry::global())?.install()?;
 
     // tracing: durations by span, events by level, exemplars of the current trace
-    let layer = facade::tracing::MetricsLayer::builder().exemplars(true);
-    let layer = layer.build(Registry::global())?;
+    let layer = facade::tracing::MetricsLayer::builder().span_targets(true).exemplars(true);
+    let layer = layer.build(Registry::global())?.with_filter(LevelFilter::INFO);
     tracing::subscriber::set_global_default(tracing_subscriber::registry().with(layer))?;
 
     // OpenTelemetry's API: counters, up-down counters, gauges, histograms, observables
     let provider = facade::opentelemetry::MeterProvider::new(Registry::global())?;
-    opentelemetry::global::set_meter_provider(provider);
+    opentelemetry::global::set_meter_provider(provider.prometheus_compat(true));
 
     // tower and axum: requests by method, route template and status; durations; in flight
     let requests = facade::tower::HttpLayer::new(Registry::global())?;
