@@ -1,107 +1,54 @@
-//! Criterion benchmarks of the recording paths, for profiling and tracking a change. Performance
+//! Criterion benchmarks of every way to record, for profiling and tracking a change. Performance
 //! limits are checked by `tacho bench` instead, which alternates between timing each path
 //! and timing its baseline.
 
-mod aggregator;
-
-use criterion::{Criterion, criterion_group, criterion_main};
-use std::hint::black_box;
-use std::num::NonZeroU32;
-use std::sync::atomic::{AtomicU64, Ordering, compiler_fence};
+use criterion::{BenchmarkId, Criterion, SamplingMode, Throughput};
+use criterion::{criterion_group, criterion_main};
+use recording_ways::{Threads, WARM_UP_CALLS, Way, ways};
+use std::collections::BTreeSet;
 use std::time::Duration;
-use tachometer_engine::{
-    Counter, EnumFamily, Family, Gauge, Histogram, LabelSet, Operations, Registry, StageTimer,
-    Stages, Stamp, TypedFamily, Unit, UpDownCounter, group, labels,
-};
+use tachometer_engine::Engine;
 
-labels! { enum Outcome("outcome") { Ok = "ok", Failed = "failed" } }
-labels! { enum Stage("stage") { A = "a", B = "b", C = "c", D = "d" } }
+/// A tenth of the default, so that even a short measurement includes snapshots.
+const INTERVAL: Duration = Duration::from_millis(100);
 
-static COUNTER: Counter = Counter::new("counter_total", "A counter.");
-static UP_DOWN: UpDownCounter = UpDownCounter::new("up_down", "An up-down counter.");
-static GAUGE: Gauge = Gauge::new("gauge", "A gauge.");
-static LATENCY: Histogram =
-    Histogram::new("latency_seconds", "A histogram.").unit(Unit::Nanoseconds);
-static BY_ENUM: EnumFamily<Counter, Outcome> = EnumFamily::new("by_enum_total", "By an enum.");
-static BY_NAME: Family<Counter, 2> = Family::new("by_name_total", "By names.", ["peer", "kind"]);
-static BY_TYPES: TypedFamily<Counter, (u64, Outcome)> =
-    TypedFamily::new("by_types_total", "By an integer and an enum.", ["peer", "outcome"]);
-
-fn handles(c: &mut Criterion) {
-    c.bench_function("counter static", |b| b.iter(|| black_box(&COUNTER).inc()));
-    let registry = Registry::new();
-    let owned = registry.counter("owned_total", "A counter.").expect("a fresh registry");
-    c.bench_function("counter owned", |b| b.iter(|| black_box(&owned).inc()));
-    c.bench_function("up-down counter", |b| b.iter(|| black_box(&UP_DOWN).dec()));
-    c.bench_function("gauge set", |b| b.iter(|| black_box(&GAUGE).set(black_box(7.0))));
-    let mut value = 0u64;
-    c.bench_function("histogram", |b| {
-        b.iter(|| {
-            // A linear congruential generator. Its top 18 bits are the recorded value.
-            value = value.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            black_box(&LATENCY).record(value >> 46);
-        });
-    });
+fn every_way(c: &mut Criterion) {
+    for way in ways().expect("valid metrics") {
+        measure(c, &way);
+    }
 }
 
-fn timers(c: &mut Criterion) {
-    c.bench_function("timer", |b| b.iter(|| black_box(&LATENCY).start().stop()));
-    let writes = Operations::with_capacity(64);
-    c.bench_function("operation in progress", |b| b.iter(|| drop(black_box(&writes).start())));
-    c.bench_function("operation in progress, timed", |b| {
-        b.iter(|| black_box(&LATENCY).record_duration(black_box(&writes).start().stop()));
-    });
-    let sampling_period = NonZeroU32::new(64).expect("not zero");
-    c.bench_function("timer sampled 1 in 64", |b| {
-        b.iter(|| black_box(&LATENCY).start_sampled(sampling_period).stop());
-    });
-}
-
-/// Times operations with stages. To get the cost of one stage, including its share of `finish`,
-/// subtract "five clock reads" from "an operation of four stages" and divide by four.
-fn stages(c: &mut Criterion) {
-    static BY_STAGE: EnumFamily<Histogram, Stage> =
-        EnumFamily::new("stage_seconds", "By stage.").unit(Unit::Nanoseconds);
-    let stages = Stages::new(&LATENCY, &BY_STAGE).expect("both are in nanoseconds");
-    c.bench_function("stages: a clock read", |b| b.iter(Stamp::now));
-    let mut timer = StageTimer::start();
-    c.bench_function("stages: the end of a stage", |b| {
-        b.iter(|| black_box(&mut timer).end_stage(Stage::B));
-    });
-    c.bench_function("stages: five clock reads", |b| b.iter(|| [(); 5].map(|()| Stamp::now())));
-    c.bench_function("stages: an operation of four stages", |b| {
-        b.iter(|| {
-            let mut timer = StageTimer::start();
-            for stage in [Stage::A, Stage::B, Stage::C, Stage::D] {
-                timer.end_stage(stage);
+/// Measures a way beside an aggregator on one thread, on two, and on one per CPU. The time is per
+/// call and thread, and the throughput is that of all threads together.
+fn measure(c: &mut Criterion, way: &Way) {
+    let engine = Engine::builder().registry(&way.registry).interval(INTERVAL);
+    let engine = engine.start().expect("the last way's engine has stopped");
+    let mut benchmarks = c.benchmark_group(&way.name);
+    // Linear sampling starts with samples so short that starting the threads would distort them.
+    benchmarks.sampling_mode(SamplingMode::Flat);
+    let cpus = std::thread::available_parallelism().map_or(1, usize::from);
+    for count in BTreeSet::from([1, 2, cpus]) {
+        std::thread::scope(|scope| {
+            let mut threads = Threads::spawn(scope, std::slice::from_ref(way), count);
+            // The snapshot before the first measured call, unless a filter skips the benchmark.
+            let (mut before, mut calls) = (None, 0);
+            benchmarks.throughput(Throughput::Elements(count as u64));
+            benchmarks.bench_function(BenchmarkId::new("threads", count), |b| {
+                before.get_or_insert_with(|| {
+                    threads.burst(0, WARM_UP_CALLS);
+                    engine.refresh()
+                });
+                b.iter_custom(|iterations| {
+                    calls += count as u64 * iterations;
+                    threads.burst(0, iterations).elapsed
+                });
+            });
+            if let Some(before) = before {
+                way.check_total(&before, &engine.refresh(), calls).expect("no update is lost");
             }
-            // 7 is an arbitrary ID for the operation.
-            black_box(&stages).finish(timer, 7)
         });
-    });
-}
-
-fn groups_and_families(c: &mut Criterion) {
-    c.bench_function("group of a counter and a histogram", |b| {
-        b.iter(|| {
-            let group = group();
-            group.add(&COUNTER, 1);
-            group.record(&LATENCY, black_box(50_000));
-        });
-    });
-    c.bench_function("family by enum", |b| {
-        b.iter(|| black_box(&BY_ENUM).at(black_box(Outcome::Failed)).inc());
-    });
-    c.bench_function("family by two strings", |b| {
-        b.iter(|| black_box(&BY_NAME).at(black_box(["peer-2", "append"])).inc());
-    });
-    let labels = LabelSet::new(["peer-2", "append"]);
-    c.bench_function("family by a label set", |b| {
-        b.iter(|| black_box(&BY_NAME).at_set(black_box(&labels)).inc());
-    });
-    c.bench_function("family by an integer and an enum", |b| {
-        b.iter(|| black_box(&BY_TYPES).at((black_box(2), black_box(Outcome::Failed))).inc());
-    });
+    }
+    benchmarks.finish();
 }
 
 /// Measures lower bounds for the cost of a counter update and of a timer.
@@ -111,6 +58,8 @@ fn groups_and_families(c: &mut Criterion) {
 /// benchmarks' names call the flag a "mark" and the word a "cell".
 #[cfg(target_arch = "x86_64")]
 fn lower_bounds(c: &mut Criterion) {
+    use std::hint::black_box;
+    use std::sync::atomic::{AtomicU64, Ordering, compiler_fence};
     // SAFETY: every x86-64 processor has the instruction.
     let read_tsc = || unsafe { core::arch::x86_64::_rdtsc() };
     let mut few_cells = [0u64; 64];
@@ -147,32 +96,14 @@ fn lower_bounds(c: &mut Criterion) {
 #[cfg(not(target_arch = "x86_64"))]
 fn lower_bounds(_: &mut Criterion) {}
 
-/// Measures the extra cost of recording an exemplar.
-fn exemplars(c: &mut Criterion) {
-    let registry = Registry::new();
-    let histogram = registry.histogram("h", "A histogram.").expect("a new name");
-    let mut value = 0u64;
-    c.bench_function("record", |b| {
-        b.iter(|| {
-            value = (value + 1) & 1023;
-            black_box(&histogram).record(value);
-        });
-    });
-    c.bench_function("record with an exemplar", |b| {
-        b.iter(|| {
-            value = (value + 1) & 1023;
-            black_box(&histogram).record_with_exemplar(value, black_box([1; 16]), [2; 8]);
-        });
-    });
-}
-
 criterion_group! {
     name = benches;
-    // Options on the command line override these times.
+    // Short, because there are hundreds of benchmarks. Options on the command line override these.
     config = Criterion::default()
-        .warm_up_time(Duration::from_millis(500))
-        .measurement_time(Duration::from_secs(2));
-    targets = handles, exemplars, timers, stages, groups_and_families, lower_bounds,
-        aggregator::beside_an_aggregator
+        .warm_up_time(Duration::from_millis(100))
+        .measurement_time(Duration::from_millis(300))
+        .sample_size(20)
+        .nresamples(10_000);
+    targets = every_way, lower_bounds
 }
 criterion_main!(benches);
