@@ -118,7 +118,7 @@ macro_rules! label_methods {
         /// Like [`get_metric_with_label_values`](Self::get_metric_with_label_values), with values
         /// by label name.
         pub fn get_metric_with<$($map)*>(&self, labels: &$labels) -> Result<T::M> {
-            self.get_metric_with_label_values(&self.values_in_order(labels)?)
+            self.with_values_in_order(labels, |values| self.get_metric_with_label_values(values))
         }
 
         /// Like [`get_metric_with_label_values`](Self::get_metric_with_label_values), but panics on
@@ -153,7 +153,7 @@ macro_rules! label_methods {
 
         /// Like [`remove_label_values`](Self::remove_label_values), with values by label name.
         pub fn remove<$($map)*>(&self, labels: &$labels) -> Result<()> {
-            self.remove_label_values(&self.values_in_order(labels)?)
+            self.with_values_in_order(labels, |values| self.remove_label_values(values))
         }
     };
 }
@@ -248,19 +248,27 @@ impl<T: MetricVecBuilder> MetricVec<T> {
         }
     }
 
-    /// The values of `labels`, in the order of the vector's label names.
-    fn values_in_order<'a>(
+    /// Calls `f` with the values of `labels`, in the order of the vector's label names.
+    fn with_values_in_order<R>(
         &self,
-        labels: &'a HashMap<&str, impl AsRef<str>, impl BuildHasher>,
-    ) -> Result<Vec<&'a str>> {
+        labels: &HashMap<&str, impl AsRef<str>, impl BuildHasher>,
+        f: impl FnOnce(&[&str]) -> Result<R>,
+    ) -> Result<R> {
+        /// A lookup with more labels than this allocates.
+        const LABELS_ON_STACK: usize = 16;
         let desc = &self.0.desc;
         desc.check_label_count(labels.len())?;
-        let value = |name: &String| {
+        let (mut on_stack, mut on_heap) = ([""; LABELS_ON_STACK], Vec::new());
+        let values = on_stack.get_mut(..labels.len()).unwrap_or_else(|| {
+            on_heap.resize(labels.len(), "");
+            &mut on_heap[..]
+        });
+        for (value, name) in values.iter_mut().zip(&desc.variable_labels) {
             let entry = labels.iter().find(|(key, _)| *key == name);
             let missing = || Error::Msg(format!("{:?} needs the label {name:?}", desc.fq_name));
-            entry.map(|(_, value)| value.as_ref()).ok_or_else(missing)
-        };
-        desc.variable_labels.iter().map(value).collect()
+            *value = entry.ok_or_else(missing)?.1.as_ref();
+        }
+        f(values)
     }
 }
 

@@ -167,3 +167,20 @@ fn constant_labels_accept_both_into_string_and_display_types() {
     let labels = ours14::opts!("c", "Help.", owned, number).const_labels;
     assert_eq!([&labels["a"], &labels["b"]], ["1", "2"]);
 }
+
+#[test]
+fn a_map_of_any_size_finds_the_series_of_its_values() {
+    // Up to 16 values are put in order on the stack.
+    for count in [1, 16, 17] {
+        let texts = Vec::from_iter((0..count).map(|index| format!("k{index}")));
+        let names = Vec::from_iter(texts.iter().map(String::as_str));
+        let values = Vec::from_iter(names.iter().rev().copied());
+        let map: std::collections::HashMap<_, _> =
+            names.iter().copied().zip(values.clone()).collect();
+        let counters = ours14::IntCounterVec::new(ours14::opts!("c", "Help."), &names).unwrap();
+        counters.with(&map).inc();
+        assert_eq!(counters.with_label_values(&values).get(), 1, "{count} labels");
+        counters.remove(&map).unwrap();
+        assert_eq!(counters.with_label_values(&values).get(), 0, "{count} labels");
+    }
+}
