@@ -2,6 +2,9 @@
 //!
 //! A method that only forwards to a listed one, as `inc` does to `add`, has no row. Nor has a call
 //! that registers or configures. `benches/raft_hooks` covers the adapters for Raft libraries.
+//!
+//! The functions are `#[inline]`, so that they are compiled into the program, as an application's
+//! code is. In a library, each read of a thread-local takes a few more instructions.
 
 use crate::Effect::{Adds, Baseline, Changes};
 use crate::{Effect, Table, Way, keep, repeat};
@@ -45,6 +48,7 @@ const BOUNDS: [f64; 6] = [1e-8, 3e-8, 1e-7, 3e-7, 1e-6, 3e-6];
 type Fallible<T = ()> = Result<T, Box<dyn Error>>;
 
 /// Registers the metrics of all ways, and returns the ways.
+#[inline]
 pub fn ways() -> Fallible<Vec<Way>> {
     let mut table = Table { ways: Vec::new(), registry: Registry::global().clone() };
     table.add("empty", Baseline, |i| _ = black_box(i));
@@ -76,20 +80,24 @@ pub fn ways() -> Fallible<Vec<Way>> {
 }
 
 /// The value that the call with the number `i` records.
+#[inline]
 fn value(i: u64) -> u64 {
     i % 1_000
 }
 
 /// That value as a number of nanoseconds, in seconds.
+#[inline]
 fn seconds(i: u64) -> f64 {
     value(i) as f64 / 1e9
 }
 
+#[inline]
 fn alternating(i: u64) -> Outcome {
     if i.is_multiple_of(2) { Outcome::Ok } else { Outcome::Failed }
 }
 
 /// Polls a future that is ready at once.
+#[inline]
 fn poll<F: Future>(future: F) -> F::Output {
     match pin!(future).poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(output) => output,
@@ -98,11 +106,13 @@ fn poll<F: Future>(future: F) -> F::Output {
 }
 
 /// Returns another name at each call, for the node of each thread.
+#[inline]
 fn unique_name() -> String {
     static NEXT: AtomicU64 = AtomicU64::new(0);
     NEXT.fetch_add(1, Ordering::Relaxed).to_string()
 }
 
+#[inline]
 fn statics(t: &mut Table) -> Fallible {
     static COUNTER: Counter = Counter::new("counter_total", HELP);
     static UP_DOWN: UpDownCounter = UpDownCounter::new("up_down", HELP);
@@ -132,6 +142,7 @@ fn statics(t: &mut Table) -> Fallible {
 }
 
 /// Handles from a registry, from a scope and from a family.
+#[inline]
 fn handles(t: &mut Table) -> Fallible {
     let registry = Registry::global();
     let scope = keep(registry.scope([("group", "orders")])?);
@@ -159,6 +170,7 @@ fn handles(t: &mut Table) -> Fallible {
     Ok(())
 }
 
+#[inline]
 fn histogram_and_timers(t: &mut Table, suffix: &str, metric: &'static str, h: &'static Histogram) {
     let once = Adds(metric, 1);
     t.add(format!("histogram{suffix}"), once, move |i| black_box(h).record(value(i)));
@@ -169,6 +181,7 @@ fn histogram_and_timers(t: &mut Table, suffix: &str, metric: &'static str, h: &'
 }
 
 /// The other updates of handles.
+#[inline]
 fn updates(t: &mut Table) -> Fallible {
     let registry = t.new_registry();
     let up_down = keep(registry.up_down_counter("up_down", HELP)?);
@@ -224,6 +237,7 @@ fn updates(t: &mut Table) -> Fallible {
     Ok(())
 }
 
+#[inline]
 fn groups(t: &mut Table) -> Fallible {
     let registry = t.new_registry();
     let counter = |name| registry.counter(name, HELP);
@@ -252,6 +266,7 @@ fn groups(t: &mut Table) -> Fallible {
     Ok(())
 }
 
+#[inline]
 fn families(t: &mut Table) -> Fallible {
     let registry = t.new_registry();
     let metric = |name: &str| registry.metric(name, HELP);
@@ -312,6 +327,7 @@ fn families(t: &mut Table) -> Fallible {
     Ok(())
 }
 
+#[inline]
 fn floats(t: &mut Table) -> Fallible {
     let registry = t.new_registry();
     let metric = |name: &str| registry.metric(name, HELP);
@@ -336,6 +352,7 @@ fn floats(t: &mut Table) -> Fallible {
     Ok(())
 }
 
+#[inline]
 fn operations_and_stages(t: &mut Table) -> Fallible {
     let registry = t.new_registry();
     // Each call ends the operation of the call before it, so that a snapshot shows one.
@@ -383,6 +400,7 @@ fn operations_and_stages(t: &mut Table) -> Fallible {
 }
 
 /// The helpers of the catalogue. The fields of a bundle are ordinary handles.
+#[inline]
 fn bundles(t: &mut Table) -> Fallible {
     let registry = t.new_registry();
     let store = keep(EventStoreMetrics::register(registry)?);
@@ -418,6 +436,7 @@ fn bundles(t: &mut Table) -> Fallible {
 }
 
 /// Starts node 1 of three.
+#[inline]
 fn start_node(probe: &Probe, role: Role) -> Node {
     let mut node = probe.start(1);
     node.set_members(&[&[1, 2, 3]], &[]);
@@ -426,6 +445,7 @@ fn start_node(probe: &Probe, role: Role) -> Node {
 }
 
 /// The handles of a probe that clients use, without and with `Groups`.
+#[inline]
 fn requests(t: &mut Table) -> Fallible {
     for suffix in ["", "_groups"] {
         let registry = t.new_registry();
@@ -465,11 +485,14 @@ fn requests(t: &mut Table) -> Fallible {
 }
 
 /// The calls of a consensus loop. Each thread has its own node.
+#[inline]
 fn probe(t: &mut Table) -> Fallible {
+    #[inline]
     fn new_node(scope: &Registry, role: Role) -> Node {
         start_node(keep(Probe::register(scope).expect("a new scope")), role)
     }
     /// Reports the life of one entry on the leader.
+    #[inline]
     fn lead_entry(node: &mut Node, index: u64) {
         node.proposed(index..index + 1, Duration::ZERO);
         node.append_began(index..index + 1, 100);
@@ -561,6 +584,7 @@ fn probe(t: &mut Table) -> Fallible {
 }
 
 /// The calls of one of four validators. Each thread has its own.
+#[inline]
 fn validator(t: &mut Table) -> Fallible {
     const TIMEOUT: Duration = Duration::from_secs(1);
     let registry = t.new_registry();
@@ -625,9 +649,11 @@ fn validator(t: &mut Table) -> Fallible {
     Ok(())
 }
 
+#[inline]
 fn metrics_crate(t: &mut Table) -> Fallible {
     use metrics::{counter, gauge, histogram, with_local_recorder};
     /// Adds a way that calls a macro while `recorder` is installed.
+    #[inline]
     fn add_macro<'a>(
         t: &'a mut Table,
         name: &str,
@@ -684,6 +710,7 @@ fn metrics_crate(t: &mut Table) -> Fallible {
     Ok(())
 }
 
+#[inline]
 fn open_telemetry(t: &mut Table) -> Fallible {
     use opentelemetry::{KeyValue, metrics::MeterProvider as _};
     let meter = keep(keep(MeterProvider::new(t.new_registry())?).meter("bench"));
@@ -713,11 +740,14 @@ fn open_telemetry(t: &mut Table) -> Fallible {
 }
 
 /// Each time includes the subscriber's own work, which the rows without a layer show.
+#[inline]
 fn tracing_layer(t: &mut Table) -> Fallible {
+    #[inline]
     fn span() {
         let (trace_id, span_id) = ("4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7");
         tracing::info_span!("query", table = "users", trace_id, span_id).in_scope(|| ());
     }
+    #[inline]
     fn event() {
         tracing::info!("an event");
     }
@@ -759,10 +789,12 @@ impl Service<http::Request<()>> for EmptyService {
     type Error = Infallible;
     type Future = Ready<Result<Self::Response, Infallible>>;
 
+    #[inline]
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
         Poll::Ready(Ok(()))
     }
 
+    #[inline]
     fn call(&mut self, request: http::Request<()>) -> Self::Future {
         black_box(request);
         ready(Ok(http::Response::new(String::new())))
@@ -770,8 +802,10 @@ impl Service<http::Request<()>> for EmptyService {
 }
 
 /// The threads share a layer, and each has its own service, as connections do.
+#[inline]
 fn http_layer(t: &mut Table) -> Fallible {
     const ROUTE: &str = "/api/v1/users/{id}";
+    #[inline]
     fn requests_to(mut service: impl Service<http::Request<()>>) -> impl FnMut(u64) {
         move |_| drop(black_box(poll(service.call(http::Request::new(())))))
     }
@@ -799,9 +833,11 @@ fn http_layer(t: &mut Table) -> Fallible {
 }
 
 /// The replacement of `prometheus` 0.14. That of 0.13 has the same source.
+#[inline]
 fn drop_in(t: &mut Table) -> Fallible {
     use prometheus::core::Collector;
     use prometheus::{HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, Opts};
+    #[inline]
     fn kept_in<C: Collector + Clone + 'static>(
         registry: &prometheus::Registry,
         metric: prometheus::Result<C>,

@@ -1,41 +1,9 @@
-//! Tests that an update through an adapter does not allocate once its series exists. This covers
-//! the lookup of a macro's handle, a miss in the thread's cache, and OpenTelemetry instruments.
+//! A miss in the thread's cache of `metrics` handles does not allocate. `benches/ways` tests the
+//! ordinary updates through each adapter.
 
 use tachometer::Registry;
 use test_support::counting::allocations;
 use test_support::manual_engine;
-
-#[test]
-fn macros_and_handles_of_the_metrics_crate_do_not_allocate() {
-    use metrics::{NoopRecorder, counter, gauge, histogram, with_local_recorder};
-    use tachometer::facade::metrics::Recorder;
-    let registry = Registry::new();
-    let recorder = Recorder::new(&registry).unwrap();
-    let stored = with_local_recorder(&recorder, || counter!("kept_total"));
-    let with_static_keys = || {
-        counter!("c_total").increment(1);
-        counter!("c_total", "a" => "b", "c" => "d").increment(1);
-        gauge!("g").set(1.0);
-        histogram!("h_seconds").record(0.5);
-        stored.increment(1);
-    };
-    // With an owned label, the macro itself allocates. Measure those allocations with a recorder
-    // that does nothing, and expect no others.
-    let name = String::from("/users/{id}");
-    let with_owned_label = || counter!("c_total", "route" => name.clone()).increment(1);
-    let macro_allocations = with_local_recorder(&NoopRecorder, || allocations(with_owned_label));
-    assert!(macro_allocations > 0);
-    with_local_recorder(&recorder, || {
-        with_static_keys();
-        with_owned_label();
-        for _ in 0..100 {
-            assert_eq!(allocations(with_static_keys), 0);
-            assert_eq!(allocations(with_owned_label), macro_allocations);
-        }
-    });
-    // One update to create the series, and 100 in the loop.
-    assert_eq!(manual_engine(&registry).refresh().counter("kept_total").unwrap(), 101);
-}
 
 #[test]
 fn misses_in_the_thread_cache_do_not_allocate() {
@@ -60,24 +28,4 @@ fn misses_in_the_thread_cache_do_not_allocate() {
     // Each series was updated in three warm-up rounds and three measured rounds.
     assert_eq!(snapshot.counter("c_total").unwrap(), 6 * series);
     assert_eq!(snapshot.counter_with("c_total", &[("i", "7")]).unwrap(), 6);
-}
-
-#[test]
-fn opentelemetry_instruments_do_not_allocate() {
-    use opentelemetry::{KeyValue, metrics::MeterProvider as _};
-    use tachometer::facade::opentelemetry::MeterProvider;
-    let registry = Registry::new();
-    let meter = MeterProvider::new(&registry).unwrap().meter("m");
-    let counter = meter.u64_counter("c").build();
-    let histogram = meter.f64_histogram("h").with_unit("s").build();
-    let attributes = [KeyValue::new("a", "b"), KeyValue::new("n", 7)];
-    let round = || {
-        counter.add(1, &[]);
-        counter.add(1, &attributes);
-        histogram.record(0.5, &attributes);
-    };
-    round();
-    assert_eq!(allocations(|| (0..100).for_each(|_| round())), 0);
-    // Each of the 101 rounds adds 2.
-    assert_eq!(manual_engine(&registry).refresh().counter("c").unwrap(), 202);
 }
