@@ -14,7 +14,7 @@ use crate::{Definition, Kind};
 use std::mem::ManuallyDrop;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use tachometer_kernel::binding::Route;
 use tachometer_kernel::refs::SlotRef;
 use tachometer_kernel::retire;
@@ -43,8 +43,9 @@ pub(crate) struct Registration {
 /// omit the labels of the scope, unless [`Flag::IncludesScope`] is set.
 #[derive(Debug)]
 enum Content {
-    /// One series. The registration owns its slots.
-    Series { slot: u32, labels: Labels },
+    /// One series. The registration owns its slots. For `notifies_scope`, see
+    /// [`Registration::notify_scope_of_drops`].
+    Series { slot: u32, notifies_scope: AtomicBool, labels: Labels },
     /// Any other case. It is boxed to keep the common case small.
     Rare { slot: u32, content: Box<RareContent> },
 }
@@ -185,14 +186,24 @@ impl Registration {
         self.flags.fetch_or(flag as u8, Ordering::Relaxed);
     }
 
-    /// Whether dropping a handle notifies the scope, which then requests a sweep (a search for
-    /// series to remove).
+    /// Makes each drop of a handle notify the scope, which then requests a sweep (a search for
+    /// series to remove). This must precede the first handle, or a drop could miss it.
     ///
-    /// That writes memory which the whole scope shares, so only the members of families do it.
-    /// Sweeps poll a float metric instead, because every lookup in a float family creates and drops
-    /// a handle.
+    /// A notification writes memory that the whole scope shares, so it is only for a series that
+    /// its handles own. Sweeps poll any other series that waits for its handles. They also poll a
+    /// float metric, because every lookup in a float family creates and drops a handle.
+    pub(super) fn notify_scope_of_drops(&self) {
+        if let Content::Series { notifies_scope, .. } = &self.content {
+            // Relaxed, here and below: whatever passes a handle on orders the two.
+            notifies_scope.store(!is_float(self.definition.kind), Ordering::Relaxed);
+        }
+    }
+
     pub(super) fn notifies_scope(&self) -> bool {
-        self.has(Flag::Member) && !is_float(self.definition.kind)
+        match &self.content {
+            Content::Series { notifies_scope, .. } => notifies_scope.load(Ordering::Relaxed),
+            Content::Rare { .. } => false,
+        }
     }
 
     /// The labels of its series.
@@ -306,7 +317,7 @@ impl SlotGuard {
             [single] if definition.kind == Kind::FloatHistogram => {
                 Content::rare(range.slot, RareContent::FloatHistogram(single.clone(), hdr_slot))
             }
-            [single] => Content::Series { slot: slot_to_u32(range.slot), labels: single.clone() },
+            [single] => Content::Series { slot: slot_to_u32(range.slot), notifies_scope: AtomicBool::new(false), labels: single.clone() },
             _ => Content::rare(range.slot, RareContent::MultipleSeries(labels.into())),
         };
         let registration =
@@ -468,12 +479,12 @@ mod tests {
     }
 
     #[test]
-    fn only_the_handles_of_a_family_notify_their_scope() {
+    fn only_the_handles_that_own_a_series_notify_their_scope() {
         let registry = Registry::new();
         let plain = registry.histogram("wait", "Waits.").unwrap();
         let family = registry.metric("size", "Sizes.").family(["kind"]);
         let family: crate::Family<crate::Histogram, 1> = family.unwrap();
-        let member = family.handle(["large"]);
+        let (found, member) = (family.handle(["small"]), family.member(["large"]));
         let notifications = |handle: &crate::Histogram, drop_one: fn(&crate::Histogram)| {
             let guard = handle.raw().guard().unwrap();
             let scope = guard.registration.scope.as_ref().unwrap();
@@ -482,6 +493,7 @@ mod tests {
             scope.dropped_handles() - before
         };
         assert_eq!(notifications(&plain, |handle| drop(handle.clone())), 0);
+        assert_eq!(notifications(&found, |handle| drop(handle.clone())), 0);
         assert_eq!(notifications(&member, |handle| drop(handle.clone())), 1);
         assert_eq!(notifications(&member, |handle| drop(handle.start_owned())), 0);
     }

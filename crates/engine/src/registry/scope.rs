@@ -16,7 +16,7 @@ pub(super) struct Scope {
     /// define series need not import the tables that own the series.
     pub(super) owner: Weak<dyn Any + Send + Sync>,
     pub(super) labels: Labels,
-    /// Incremented whenever a handle from a family is dropped. It starts at one, because zero has a
+    /// Incremented whenever a handle that owns a series is dropped. It starts at one, because zero has a
     /// special meaning in `DynamicFamily::pending_removals`.
     dropped_handles: AtomicU64,
     /// Whether the scope's families must be swept during the next snapshot.
@@ -45,7 +45,7 @@ impl Scope {
         self.request_sweep();
     }
 
-    /// Returns a count that changes whenever a handle from one of the scope's families is dropped.
+    /// Returns a count that changes whenever a handle that owns a series of the scope is dropped.
     pub(super) fn dropped_handles(&self) -> u64 {
         self.dropped_handles.load(Ordering::Acquire)
     }

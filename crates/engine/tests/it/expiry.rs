@@ -476,3 +476,15 @@ fn a_timer_that_outlives_its_series_records_in_no_later_one() {
         assert_eq!(values_of(&engine.refresh(), "wait"), [("a".to_owned(), 0)].into());
     });
 }
+
+#[test]
+fn a_series_that_becomes_a_member_later_is_removed_with_its_last_handle() {
+    let fixture = Fixture::new();
+    let family = fixture.registry.metric("jobs_total", "Jobs.").family(["key"]);
+    let family: Family<Counter, 1> = family.unwrap();
+    let earlier = family.handle(["a"]);
+    family.member(["a"]).inc();
+    assert_eq!(values_of(&fixture.expire_idle(), "jobs_total"), [("a".to_owned(), 1)].into());
+    drop(earlier);
+    assert_eq!(values_of(&fixture.expire_idle(), "jobs_total"), BTreeMap::new());
+}

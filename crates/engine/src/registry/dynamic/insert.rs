@@ -149,6 +149,9 @@ impl DynamicFamily {
         if is_adopted {
             registration.set(Flag::Adopted);
         } else {
+            if is_owned_by_handles {
+                registration.notify_scope_of_drops();
+            }
             tables.insert(registration);
         }
 
