@@ -7,7 +7,7 @@ use std::marker::PhantomData;
 use std::num::NonZeroU32;
 use std::time::Duration;
 use tachometer_kernel::binding::Route;
-use tachometer_kernel::record::{TracedValue, Update, apply, record_all, try_record};
+use tachometer_kernel::record::{FastAccess, TracedValue, Update, apply, record_all, try_record};
 use tachometer_model::durations::DurationScale;
 
 /// A distribution of values, such as latencies or sizes.
@@ -261,10 +261,11 @@ impl<'a> HistogramRef<'a> {
 
     /// Records `value` with an exemplar; see [`Histogram::record_with_exemplar`].
     pub fn record_with_exemplar(self, value: u64, trace_id: [u8; 16], span_id: [u8; 8]) {
-        apply(Update::Traced {
-            slot: self.slot,
-            traced: TracedValue::new(value, trace_id, span_id),
-        });
+        let traced = TracedValue::new(value, trace_id, span_id);
+        let update = Update::Traced { slot: self.slot, traced };
+        if !FastAccess::try_enter().is_some_and(|access| access.try_apply(update)) {
+            apply(update);
+        }
     }
 
     /// Records a duration; see [`Histogram::record_duration`].
