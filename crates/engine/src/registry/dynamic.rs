@@ -23,10 +23,12 @@ pub(crate) use insert::Purpose;
 pub(super) use key::RecentKeys;
 pub(crate) use key::hash_of;
 
+use super::allocation::is_float;
 use super::idle::IdleState;
 use super::registration::{Registration, SlotGuard};
 use super::scope::Scope;
 use super::series_labels::SeriesLabels;
+use crate::Kind;
 use crate::options::Encoding;
 use bloom_filter::BloomFilter;
 use key::{Field, Packed, are_short, has_value, is_key, is_short_key};
@@ -119,8 +121,8 @@ pub(crate) struct Member {
     registration: Weak<Registration>,
     /// The index of its [`MemberState`] in the family's [`MemberList`].
     position: Position,
-    /// Whether the series was used since the last sweep: updated if it is a gauge, or looked up for
-    /// a handle. Comparing values is not enough, because a gauge can be set to the same value
+    /// Whether the series was looked up since the last sweep, for a handle or for
+    /// [some updates](DynamicFamily::updates_touch). Comparing values is not enough, because a gauge can be set to the same value
     /// repeatedly.
     is_touched: AtomicBool,
 }
@@ -153,7 +155,7 @@ impl Hashed for Member {
 }
 
 impl Member {
-    /// Marks the member as updated. Relaxed: a snapshot waits for the updates in progress before it
+    /// Marks the member as used. Relaxed: a snapshot waits for the updates in progress before it
     /// sweeps, which makes the flag visible to the sweep.
     #[inline(always)]
     pub(crate) fn touch(&self) {
@@ -273,7 +275,11 @@ impl DynamicFamily {
         // full.
         let is_full = self.is_full.load(Ordering::Acquire);
         if let Some(member) = self.get(access, hash, values) {
-            return member.lease.claim().inspect(|_| member.touch());
+            let slot = member.lease.claim()?;
+            if self.updates_touch() {
+                member.touch();
+            }
+            return Some(slot);
         }
         let is_exported = self.is_rejected || self.is_overflow_exported.load(Ordering::Acquire);
         let is_refused = is_full || is_exported && !self.are_valid(values);
@@ -314,6 +320,12 @@ impl DynamicFamily {
         labels
     }
 
+    /// Whether an update [touches](Member::touch) its member. The other kinds of metric show their
+    /// updates in a count, so only a lookup for a handle touches them.
+    fn updates_touch(&self) -> bool {
+        self.definition.kind == Kind::Gauge || is_float(self.definition.kind)
+    }
+
     fn lock(&self) -> BusyMutexGuard<'_, MemberList> {
         lock(&self.members)
     }
@@ -330,7 +342,7 @@ impl DynamicFamily {
         for entry in &mut members.states {
             if has_value(&entry.member.key, index, value) {
                 entry.is_forgotten = true;
-                // Clear `is_touched`, so that a sweep can tell if a gauge is set after this call.
+                // Clear `is_touched`, so that a sweep can tell if it is used after this call.
                 entry.member.is_touched.store(false, Ordering::Relaxed);
             }
         }

@@ -317,7 +317,11 @@ impl SlotGuard {
             [single] if definition.kind == Kind::FloatHistogram => {
                 Content::rare(range.slot, RareContent::FloatHistogram(single.clone(), hdr_slot))
             }
-            [single] => Content::Series { slot: slot_to_u32(range.slot), notifies_scope: AtomicBool::new(false), labels: single.clone() },
+            [single] => Content::Series {
+                slot: slot_to_u32(range.slot),
+                notifies_scope: AtomicBool::new(false),
+                labels: single.clone(),
+            },
             _ => Content::rare(range.slot, RareContent::MultipleSeries(labels.into())),
         };
         let registration =

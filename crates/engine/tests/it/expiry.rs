@@ -488,3 +488,18 @@ fn a_series_that_becomes_a_member_later_is_removed_with_its_last_handle() {
     drop(earlier);
     assert_eq!(values_of(&fixture.expire_idle(), "jobs_total"), BTreeMap::new());
 }
+
+#[test]
+fn a_handle_that_no_snapshot_has_seen_restarts_the_idle_time() {
+    let fixture = Fixture::new();
+    let family = fixture.family::<Counter>("jobs_total", 10);
+    family.at(["a"]).inc();
+    for _ in 0..10 {
+        drop(family.handle(["a"]));
+        for _ in 0..4 {
+            let now = fixture.snapshot_after(IDLE_TIMEOUT / 5);
+            assert_eq!(values_of(&now, "jobs_total"), [("a".to_owned(), 1)].into());
+        }
+    }
+    assert_eq!(values_of(&fixture.expire_idle(), "jobs_total"), BTreeMap::new());
+}

@@ -4,6 +4,7 @@
 use super::while_running;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 use tachometer::{Family, Histogram, Operations, Registry};
 use test_support::{manual_engine, run_isolated};
 
@@ -17,7 +18,8 @@ fn each_owned_timer_is_counted_although_its_series_is_removed_when_idle() {
     run_isolated(|| {
         let registry = Registry::new();
         let engine = manual_engine(&registry);
-        let waits = registry.metric("wait", "Waits.").limit(10_000).family(["key"]);
+        let waits = registry.metric("wait", "Waits.").expire_after(Duration::ZERO);
+        let waits = waits.limit(10_000).family(["key"]);
         let waits: Family<Histogram, 1> = waits.unwrap();
         let (steps, places) = (AtomicU64::new(0), [const { Mutex::new(None) }; 61]);
         let (mut last, mut counted) = (engine.refresh(), 0);
@@ -31,7 +33,9 @@ fn each_owned_timer_is_counted_although_its_series_is_removed_when_idle() {
             &|| {
                 let step = steps.fetch_add(1, Ordering::Relaxed);
                 // Only its timers keep a series, and each key rests for most of the time.
-                let timer = waits.member([&(step / 8 % 2_000).to_string()]).start_owned();
+                let key = step / 8 % 2_000;
+                let handle = if key.is_multiple_of(2) { Family::member } else { Family::handle };
+                let timer = handle(&waits, [&key.to_string()]).start_owned();
                 drop(exchange(&places, step, timer));
             },
             |_| count(),

@@ -106,6 +106,9 @@ impl<M: Metric, const N: usize> Family<M, N> {
 
     /// Returns an owned handle to the series with the label values `values`. The series does not
     /// expire while a handle exists.
+    ///
+    /// This takes no lock if the series exists, unless it is a gauge. But all threads share a
+    /// series' count of handles, so keep the handle, or use [`Family::at`].
     pub fn handle(&self, values: [&str; N]) -> M {
         self.inner.handle(&values.map(Packed::text), Purpose::Handle)
     }

@@ -26,6 +26,15 @@ impl DynamicFamily {
         guard.unwrap_or_else(|| self.acquire_slowly(hash, values))
     }
 
+    /// Returns the series of `values` if it exists.
+    pub(crate) fn try_acquire(&self, values: &[Packed<'_>]) -> Option<SlotGuard> {
+        let hash = hash_of(values);
+        match FastAccess::try_enter() {
+            Some(access) => self.acquire_existing(&access, hash, values),
+            None => self.acquire_existing(&Access::enter(), hash, values),
+        }
+    }
+
     #[inline(always)]
     fn acquire_existing(
         &self,

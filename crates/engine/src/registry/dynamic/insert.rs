@@ -103,7 +103,7 @@ impl DynamicFamily {
                 // Restart the idle time here, because updates through the handle will not mark the
                 // member as used.
                 entry.idle.restart_idle_time();
-            } else {
+            } else if self.updates_touch() {
                 member.touch();
             }
             entry.had_handle |= creates_handle;
@@ -161,7 +161,7 @@ impl DynamicFamily {
             lease: Lease::new(guard.slot() as u32),
             registration: Arc::downgrade(guard.registration()),
             position: Position::default(),
-            is_touched: AtomicBool::new(!creates_handle),
+            is_touched: AtomicBool::new(!creates_handle && self.updates_touch()),
         });
         member.position.set(members.states.len());
         self.table.insert(member.clone());

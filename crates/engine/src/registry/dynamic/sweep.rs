@@ -124,8 +124,11 @@ impl DynamicFamily {
             _ if is_float(kind) => is_touched | entry.idle.update_count(value),
             _ => entry.idle.update_count(value),
         };
-        if kind == Kind::Gauge && is_updated {
-            // The gauge was set after it was forgotten, so its value is still valid.
+        // A handle may have come and gone since the last sweep, with updates that are too late for
+        // this snapshot.
+        let had_handle = has_handle || is_touched && !self.updates_touch();
+        if is_touched && !is_float(kind) {
+            // The series was looked up after it was forgotten, or is a gauge that was set since.
             entry.is_forgotten = false;
         }
 
@@ -138,17 +141,11 @@ impl DynamicFamily {
         };
         let expire_after = if must_keep_value { None } else { self.config.expire_after };
         let is_immediate = entry.is_owned_by_handles || entry.is_forgotten;
-        // A lookup may have made a handle that no sweep has seen, and whose updates are too late
-        // for this snapshot.
-        let was_looked_up = is_touched && !was_skipped;
         let is_due = |idle| {
             let is_idle = is_immediate || expire_after.is_some_and(|limit| idle >= limit);
-            is_idle && !was_looked_up && !entry.guard.has_timers()
+            is_idle && !entry.guard.has_timers()
         };
-        match entry.idle.step(context, is_updated && !was_skipped || has_handle, is_due) {
-            ExpiryAction::Unregister if was_looked_up => ExpiryAction::Renew,
-            action => action,
-        }
+        entry.idle.step(context, is_updated && !was_skipped || had_handle, is_due)
     }
 
     /// Removes the `expired` members, unless they were looked up or removed since they were found
