@@ -10,11 +10,18 @@
 //! in any series of the metric. From then on, snapshots contain the sum of both slots in
 //! billionths, for as long as the metric is registered.
 
-use crate::logging::warn_once;
+use crate::logging::{Level, log_message, warn_once};
 use crate::unit::{NANOS_PER_SECOND, TIME_UNITS, unit_suffix};
-use crate::{Definition, Kind, Unit};
+use crate::{Buckets, Definition, Kind, Unit};
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
+
+/// The bounds of a histogram without a unit are taken to be meant as seconds if none is above this.
+const MAX_BOUND_LIKE_SECONDS: f64 = 86_400.0;
+/// A duration that is far above all such bounds when it is counted in nanoseconds.
+const FAR_ABOVE_BOUNDS: Duration = Duration::from_millis(1);
+/// How to correct a histogram that was meant to count seconds.
+const SECONDS_ADVICE: &str = "if its bounds are in seconds, add `.unit(Unit::Nanoseconds)`";
 
 /// How a duration is converted for a histogram, and which slot stores it. The scale is one byte, so
 /// that a handle can store it in the same word as its slot.
@@ -27,6 +34,9 @@ impl DurationScale {
     /// The histogram's unit is bytes or a ratio, so recording a duration logs a warning. The unit
     /// bits hold an index past the end of `TIME_UNITS`.
     const MISMATCH: DurationScale = DurationScale(Self::UNIT_MASK);
+    /// The histogram has no unit, so it stores nanoseconds, but its bounds look like seconds. A long
+    /// duration logs a warning. This index is past the end of `TIME_UNITS` too.
+    const BOUNDS_LIKE_SECONDS: DurationScale = DurationScale(Self::UNIT_MASK - 1);
     /// The bits that hold an index in [`TIME_UNITS`].
     const UNIT_MASK: u8 = 0b111;
     /// The bit that is set if the series has a pair of slots.
@@ -34,6 +44,10 @@ impl DurationScale {
 
     /// The scale of the series of `definition`.
     pub fn of(definition: &Definition) -> DurationScale {
+        let bounds = bounds_without_unit(definition);
+        if bounds.last().is_some_and(|highest| *highest <= MAX_BOUND_LIKE_SECONDS) {
+            return Self::BOUNDS_LIKE_SECONDS;
+        }
         match (definition.kind, definition.unit) {
             (Kind::Histogram, unit) if unit != Unit::Nanoseconds => {
                 Self::named(&definition.name, unit)
@@ -104,6 +118,12 @@ impl DurationScale {
     #[inline(never)]
     fn convert(self, duration: Duration) -> u64 {
         static MISMATCH_LOGGED: AtomicBool = AtomicBool::new(false);
+        if self == Self::BOUNDS_LIKE_SECONDS {
+            if duration >= FAR_ABOVE_BOUNDS {
+                warn_above_bounds(duration);
+            }
+            return Self::NANOSECONDS.value(duration);
+        }
         let Some((_, unit_nanos)) = TIME_UNITS.get(usize::from(self.0 & Self::UNIT_MASK)) else {
             let message = "a duration was recorded, as nanoseconds, in a histogram of \
                            `Unit::Bytes` or `Unit::Ratio`; use a histogram of `Unit::Nanoseconds`";
@@ -112,6 +132,42 @@ impl DurationScale {
         };
         saturate(duration.as_nanos() * NANOS_PER_SECOND / unit_nanos)
     }
+}
+
+/// Returns the stated bounds of a histogram for which neither a unit nor the name says what it
+/// counts. Returns no bounds for any other metric.
+fn bounds_without_unit(definition: &Definition) -> &'static [f64] {
+    let (Kind::Histogram, Unit::None, Buckets::Fixed(bounds)) =
+        (definition.kind, definition.unit, definition.buckets)
+    else {
+        return &[];
+    };
+    let suffix = unit_suffix(&definition.name);
+    let names_a_time = ["ns", "nanos", "nanoseconds"].contains(&suffix)
+        || TIME_UNITS.iter().any(|(names, _)| names.contains(&suffix));
+    if names_a_time { &[] } else { bounds }
+}
+
+/// Logs a warning if a histogram without a unit has a bound with a fraction, which suggests that it
+/// is meant to count seconds. Unlike the warning for a long duration, this one can name the metric.
+pub fn warn_about_fractional_bounds(definition: &Definition) {
+    if let Some(bound) = bounds_without_unit(definition).iter().find(|bound| bound.fract() != 0.0) {
+        let message = format_args!(
+            "the histogram {:?} has the bound {bound}, but counts whole numbers, and durations as \
+             nanoseconds; {SECONDS_ADVICE}",
+            definition.name
+        );
+        log_message(Level::Warn, message);
+    }
+}
+
+fn warn_above_bounds(duration: Duration) {
+    static LOGGED: AtomicBool = AtomicBool::new(false);
+    let message = format_args!(
+        "a histogram without a unit counted {duration:?} as nanoseconds, above all of its bounds; \
+         {SECONDS_ADVICE}"
+    );
+    warn_once(&LOGGED, message);
 }
 
 /// The second slot of the pair that begins at `slot`.

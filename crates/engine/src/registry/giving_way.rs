@@ -9,11 +9,12 @@ use super::registration::Flag;
 use super::unregister::RemovedItems;
 use super::{MetricFamily, Registry, Tables};
 use crate::logging::{Level, log_message};
-use crate::{Definition, Error};
+use crate::{Definition, Error, Kind};
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::sync::Arc;
 use tachometer_model::definition::DefinitionExt as _;
+use tachometer_model::durations::warn_about_fractional_bounds;
 use tachometer_model::layout::Labels;
 use tachometer_support::sorted_map::SortedMap;
 
@@ -94,6 +95,9 @@ impl Tables {
     /// Returns the shared definition of a metric that has [claimed](Tables::claim_names) its names.
     /// Creates its family if necessary.
     pub(super) fn define(&mut self, definition: &Definition, gives_way: bool) -> Arc<Definition> {
+        if definition.kind == Kind::Histogram && !self.families.contains_key(&definition.name) {
+            warn_about_fractional_bounds(definition);
+        }
         let gives_way =
             gives_way && self.families.get(&definition.name).is_none_or(|other| other.is_imported);
         let shared = self.family_unchecked(definition).definition.clone();
@@ -106,7 +110,7 @@ impl Tables {
     }
 
     /// Returns a family that gives way, and uses one of the names of `definition`.
-    fn family_giving_way(&self, definition: &Definition) -> Option<&MetricFamily> {
+    pub(super) fn family_giving_way(&self, definition: &Definition) -> Option<&MetricFamily> {
         if self.giving_way.metrics.is_empty() {
             return None;
         }
