@@ -31,6 +31,7 @@
 //! | To | Use |
 //! |---|---|
 //! | Serve metrics, alerts and a dashboard | [`start`], which returns a [`Monitor`] |
+//! | Declare a struct of metrics | `#[derive(Metrics)]`, with the feature `derive` |
 //! | Count events | [`Counter`] |
 //! | Report a current value | [`Gauge`] |
 //! | Measure latencies or sizes | [`Histogram`], with a [`Unit`] and a [`Timer`] |
@@ -65,6 +66,7 @@
 //!
 //! | Purpose | Feature | Items |
 //! |---|---|---|
+//! | Structs of metrics | `derive` | `Metrics`, `global!`, `Global`, `Labels`, `FamilyOf`, `LookupOf`, `IntGauge`, `GaugeGuard`, `IntHistogram`, `Timing`, `Stopwatch`, `exponential_buckets`, `linear_buckets` |
 //! | Starting with options | `start`, `config` | `MonitorBuilder`, `start_from_file`, `StartError`, `config` |
 //! | Serving HTTP | `http` | `Listener`, `ListenerBuilder`, `serve` |
 //! | History and PromQL | `history`, `promql` | `History`, `history`, `query` |
@@ -232,6 +234,12 @@ pub use monitor::{Monitor, MonitorBuilder, StartError, start, start_from_file};
 #[cfg(feature = "health")]
 #[doc(inline)]
 pub use tachometer_alerting::health::Health;
+#[cfg(feature = "derive")]
+#[doc(inline)]
+pub use tachometer_derive::{Labels, Metrics};
+#[cfg(feature = "derive")]
+#[doc(hidden)]
+pub use tachometer_engine::__derive;
 #[cfg(feature = "json")]
 #[doc(inline)]
 pub use tachometer_engine::HdrInterval;
@@ -252,6 +260,12 @@ pub use tachometer_engine::{Combine, PeakGauge, Peaks, Worst};
 pub use tachometer_engine::{
     ExplicitBuckets, FloatCounter, FloatFamily, FloatHistogram, FloatMetric, LookupTimer,
     OwnedTimer,
+};
+#[cfg(feature = "derive")]
+#[doc(inline)]
+pub use tachometer_engine::{
+    FamilyOf, GaugeGuard, Global, IntGauge, IntHistogram, Labels, LookupOf, Metrics, Stopwatch,
+    Timing, exponential_buckets, global, linear_buckets,
 };
 #[doc(inline)]
 pub use tachometer_engine::{Operation, Operations};
@@ -289,7 +303,13 @@ pub use tachometer_serve::{Listener, ListenerBuilder};
 struct Readme;
 
 /// The examples of the tutorial.
-#[cfg(all(doctest, feature = "start", feature = "consensus", feature = "testing"))]
+#[cfg(all(
+    doctest,
+    feature = "derive",
+    feature = "start",
+    feature = "consensus",
+    feature = "testing"
+))]
 #[doc = include_str!("../docs/tutorial.md")]
 struct Tutorial;
 
@@ -306,9 +326,9 @@ struct Bundles;
 #[doc = include_str!("../docs/recording.md")]
 struct Recording;
 
-#[cfg(doctest)]
+#[cfg(all(doctest, feature = "derive"))]
 #[doc = include_str!("../docs/labels.md")]
-struct Labels;
+struct Families;
 
 #[cfg(doctest)]
 #[doc = include_str!("../docs/timing.md")]

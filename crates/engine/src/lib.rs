@@ -30,6 +30,8 @@ pub mod columns;
 mod declaration;
 pub mod declare;
 mod degraded;
+#[cfg(feature = "derive")]
+mod derived;
 pub mod diagnostics;
 pub mod external;
 pub mod limits;
@@ -55,6 +57,14 @@ use tachometer_model::logging;
 pub use crate::aggregate::engine::{Engine, EngineBuilder};
 pub use crate::budget::Budget;
 pub use crate::declaration::Combine;
+#[cfg(feature = "derive")]
+#[doc(hidden)]
+pub use crate::derived::generated as __derive;
+#[cfg(feature = "derive")]
+pub use crate::derived::{
+    FamilyOf, GaugeGuard, Global, IntGauge, IntHistogram, Labels, LookupOf, Metrics, Stopwatch,
+    Timing, exponential_buckets, linear_buckets,
+};
 pub use crate::peaks::{PeakGauge, Peaks};
 pub use crate::process::{ProcessSettings, barrier_mode};
 pub use crate::record::builder::MetricBuilder;

@@ -38,6 +38,20 @@ pub enum Encoding {
     Unsigned,
     /// As the bits of an `i64`.
     Signed,
-    /// As an index into this list of names.
-    OneOf(&'static [&'static str]),
+    /// As an index into this list of texts.
+    OneOf(&'static [&'static str], DeclaredName),
+    /// As a digest, from which the text cannot be recovered. A lookup that creates a series
+    /// supplies the text.
+    Digest,
+}
+
+/// The name that an enum declares for its label, or an empty string. It does not affect keys, so
+/// all values are equal.
+#[derive(Clone, Copy, Debug, Eq)]
+pub struct DeclaredName(pub(crate) &'static str);
+
+impl PartialEq for DeclaredName {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
 }

@@ -264,6 +264,8 @@ impl EngineBuilder {
         if self.own_metrics.unwrap_or(!is_manual) {
             core.self_metrics = Some(SelfMetrics::register(&core.registry)?);
         }
+        #[cfg(feature = "derive")]
+        crate::derived::global::register_all(&core.registry);
         // Run the callbacks that were waiting for the registry to have an engine.
         core.registry.inner.run_start_callbacks();
 

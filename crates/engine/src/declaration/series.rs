@@ -161,6 +161,13 @@ impl Series {
         self
     }
 
+    /// Sets the names of the run-time labels, and the other settings of a registration.
+    #[cfg(feature = "derive")]
+    pub(crate) fn with_settings(mut self, keys: Vec<String>, options: Options) -> Self {
+        (self.0.keys, self.0.options) = (keys, options);
+        self
+    }
+
     /// Puts `labels` before the labels of the series.
     pub(crate) fn add_scope_labels(&mut self, labels: &[&str]) {
         let labels = labels.iter().map(|&name| Label { name: name.to_owned(), values: None });

@@ -27,7 +27,7 @@ use tachometer_model::layout::{GaugeCallback, ValueSource};
 pub struct MetricBuilder<'a> {
     pub(crate) registry: &'a Registry,
     pub(crate) name: String,
-    help: String,
+    pub(crate) help: String,
     /// The names and values of the constant labels.
     pub(crate) labels: Vec<(String, String)>,
     /// The names of a family's dynamic labels, whose values are only known at run time.

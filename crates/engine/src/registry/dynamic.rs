@@ -9,6 +9,8 @@
 
 mod acquire;
 mod bloom_filter;
+#[cfg(feature = "derive")]
+mod derived;
 mod encoding;
 mod insert;
 pub(crate) mod key;
@@ -19,7 +21,7 @@ mod remove;
 mod sweep;
 
 pub(crate) use acquire::SeriesReservation;
-pub(crate) use insert::Purpose;
+pub(crate) use insert::{Format, Purpose};
 pub(super) use key::RecentKeys;
 pub(crate) use key::hash_of;
 
@@ -79,6 +81,8 @@ pub(crate) struct DynamicFamily {
     is_export_pending: AtomicBool,
     /// Whether the warning about a registration with different options was logged.
     has_warned: AtomicBool,
+    /// Whether a lookup with the wrong number of label values was logged.
+    has_logged_label_count: AtomicBool,
     members: Mutex<MemberList>,
     /// Receives the updates of label values that cannot become members, or all updates if the
     /// family was rejected.
@@ -275,13 +279,17 @@ impl DynamicFamily {
         if !is_refused || self.has_ended() {
             return None;
         }
-        self.count_overflow(hash);
+        self.count_overflow(hash, values);
         Some(self.overflow.slot() as u32)
     }
 
-    /// Records that an update for the label values with `hash` went to the overflow series. That
+    /// Records that an update for the label `values` with `hash` went to the overflow series. That
     /// series must already be exported.
-    fn count_overflow(&self, hash: u64) {
+    fn count_overflow(&self, hash: u64, values: &[Packed<'_>]) {
+        // This is a mistake in the program. Counting it would report that a limit was reached.
+        if values.len() != self.config.label_names.len() {
+            return;
+        }
         tachometer_kernel::count(Statistic::OverflowSeries);
         if let Some(filter) = self.overflowed_hashes.get() {
             filter.insert(hash);
@@ -293,6 +301,11 @@ impl DynamicFamily {
         !self.is_rejected
             && values.len() == self.config.label_names.len()
             && values.iter().enumerate().all(|(index, value)| self.encoding(index).is_valid(*value))
+    }
+
+    /// Whether the text of some label cannot be recovered from a key.
+    fn has_digests(&self) -> bool {
+        self.config.encodings.contains(&Encoding::Digest)
     }
 
     fn encoding(&self, index: usize) -> Encoding {
@@ -319,11 +332,16 @@ impl DynamicFamily {
         let Some(index) = self.config.label_names.iter().position(|name| name == label) else {
             return;
         };
-        let Some(value) = self.encoding(index).parse(value) else { return };
+        let packed = self.encoding(index).parse(value);
+        let has_label = |entry: &MemberState| match packed {
+            Some(packed) => has_value(&entry.member.key, index, packed),
+            // A digest cannot be computed from its text, so look at the series' labels.
+            None => entry.guard.series().1.get(label).unwrap_or_default() == value,
+        };
         let _setup = locks::setup();
         let mut members = self.lock();
         for entry in &mut members.states {
-            if has_value(&entry.member.key, index, value) {
+            if has_label(entry) {
                 entry.is_forgotten = true;
                 // Clear `is_touched`, so that a sweep can tell if a gauge is set after this call.
                 entry.member.is_touched.store(false, Ordering::Relaxed);

@@ -54,6 +54,8 @@ mod sorted_list;
 pub(crate) mod standalone;
 pub(crate) mod start_times;
 mod state;
+#[cfg(feature = "derive")]
+mod trial;
 mod unregister;
 mod waiting;
 

@@ -69,6 +69,6 @@ impl SlotGuard {
             let mut families = metric.dynamic_families.iter().map(|entry| &entry.family);
             families.find(|family| family.with_values_of(labels, |_| ()).is_some()).cloned()
         })?;
-        family.with_values_of(labels, |values| family.acquire(values))
+        family.with_values_of(labels, |values| family.acquire(values, None))
     }
 }

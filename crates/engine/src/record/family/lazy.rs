@@ -154,7 +154,7 @@ impl<K: AsRef<[&'static str]>> LazyFamily<K> {
     pub(super) fn handle<M: Metric>(&self, values: &[Packed<'_>], purpose: Purpose) -> M {
         M::handle(match (Busy::begin(), self.registered()) {
             (Some(_busy), _) => {
-                let guard = self.family().get_or_overflow(values, purpose);
+                let guard = self.family().get_or_overflow(values, None, purpose);
                 self.family().export_pending_overflow();
                 guard.map_or_else(|| RawHandle::discarding(M::KIND), RawHandle::bound)
             }

@@ -3,7 +3,7 @@
 use super::Metric;
 use super::label_set::LabelSet;
 use crate::registry::dynamic::key::Packed;
-use crate::registry::dynamic::{DynamicFamily, Purpose, SeriesReservation};
+use crate::registry::dynamic::{DynamicFamily, Format, Purpose, SeriesReservation};
 use crate::{Counter, Gauge, Histogram, Kind, UpDownCounter};
 use std::fmt;
 use std::marker::PhantomData;
@@ -85,6 +85,19 @@ fn apply_slowly(
     reservation: SeriesReservation,
     update: &dyn Fn(u32) -> Update,
 ) {
+    apply_or_create(family, hash, values, None, reservation, update);
+}
+
+/// Like [`apply_slowly`], but can also create a series whose key has digests.
+#[inline]
+pub(crate) fn apply_or_create(
+    family: &DynamicFamily,
+    hash: u64,
+    values: &[Packed<'_>],
+    format: Format<'_>,
+    reservation: SeriesReservation,
+    update: &dyn Fn(u32) -> Update,
+) {
     // A series can be removed between its creation and the update, and a snapshot can then take its
     // final value. So the slot always comes from a lookup inside the update, which the snapshot
     // waits for.
@@ -113,7 +126,7 @@ fn apply_slowly(
             Update::Gauge { change: GaugeChange::Set(bits), .. } => Purpose::Set(bits),
             _ => Purpose::Update,
         };
-        let Some(guard) = family.get_or_overflow(values, purpose) else { return };
+        let Some(guard) = family.get_or_overflow(values, format, purpose) else { return };
         family.export_pending_overflow();
         if family.is_overflow(&guard) {
             return apply(update(guard.slot() as u32));

@@ -6,7 +6,7 @@ use super::Metric;
 use super::enums::LabelEnum;
 use super::label_set::LabelSet;
 use super::lookup::Lookup;
-use crate::options::Encoding;
+use crate::options::{DeclaredName, Encoding};
 use crate::registry::dynamic::DynamicFamily;
 use crate::registry::dynamic::key::Packed;
 
@@ -53,12 +53,12 @@ macro_rules! numbers {
 }
 numbers!(Encoding::Unsigned => u8, u16, u32, u64, usize);
 numbers!(Encoding::Signed => i8, i16, i32, i64, isize);
-numbers!(Encoding::OneOf(&["false", "true"]) => bool);
+numbers!(Encoding::OneOf(&["false", "true"], DeclaredName("")) => bool);
 
 impl<E: LabelEnum> sealed::Value for E {}
 impl<E: LabelEnum> LabelValue for E {
     type Value<'a> = E;
-    const ENCODING: Encoding = Encoding::OneOf(E::VALUES);
+    const ENCODING: Encoding = Encoding::OneOf(E::VALUES, DeclaredName(E::NAME));
     #[inline(always)]
     fn pack<'a>(value: Self::Value<'a>) -> Packed<'a> {
         Packed::number(value.index() as u64)

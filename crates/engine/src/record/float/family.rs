@@ -54,8 +54,8 @@ impl Sealed for FloatHistogram {
 ///
 /// Like a [`Family`](crate::Family), it has a [limit](crate::MetricBuilder::limit), beyond which
 /// new label values share a series labelled `overflow="true"`. A lookup with a value that is too
-/// long, or with the wrong number of values, also returns that series. Series that have no handle
-/// can [expire](crate::MetricBuilder::expire_after).
+/// long, or with the wrong number of values, also returns that series, and the latter logs an
+/// error. Series that have no handle can [expire](crate::MetricBuilder::expire_after).
 ///
 /// ```
 /// let registry = tachometer::Registry::new();
@@ -97,7 +97,7 @@ impl<M: FloatMetric> FloatFamily<M> {
     /// not expire while a handle exists.
     #[inline]
     pub fn at(&self, values: &[impl AsRef<str>]) -> M {
-        let guard = with_packed(values, |values| self.family.acquire(values));
+        let guard = with_packed(values, |values| self.family.acquire(values, None));
         M::from_series(Series(guard, self.bounds))
     }
 

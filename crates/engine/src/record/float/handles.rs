@@ -34,7 +34,7 @@ pub struct FloatCounter {
 
 impl FloatCounter {
     #[inline]
-    pub(super) fn new(guard: SlotGuard) -> Self {
+    pub(crate) fn new(guard: SlotGuard) -> Self {
         FloatCounter::with_route(Route::to(&guard), guard)
     }
 
@@ -75,7 +75,7 @@ impl FloatCounter {
 }
 
 #[cold]
-fn warn_invalid(value: f64) {
+pub(crate) fn warn_invalid(value: f64) {
     static WARNED: AtomicBool = AtomicBool::new(false);
     let advice = "use a gauge for a value that can decrease";
     warn_once(&WARNED, format_args!("a float counter ignored {value}; {advice}"));
@@ -114,7 +114,7 @@ pub struct FloatHistogram {
 
 impl FloatHistogram {
     #[inline]
-    pub(super) fn new(guard: SlotGuard, bounds: &'static Bounds) -> Self {
+    pub(crate) fn new(guard: SlotGuard, bounds: &'static Bounds) -> Self {
         FloatHistogram::with_route(Route::to(&guard), guard, bounds)
     }
 

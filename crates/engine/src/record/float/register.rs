@@ -65,7 +65,7 @@ impl MetricBuilder<'_> {
     }
 
     /// Checks the settings of a float histogram, and sets its bounds.
-    fn with_bounds(self, bounds: &[f64]) -> Result<Self, Error> {
+    pub(crate) fn with_bounds(self, bounds: &[f64]) -> Result<Self, Error> {
         let metric = self.check_float_settings(bounds)?;
         // Calibrate the clock now, so that the first call to `FloatHistogram::time` is not delayed.
         clock::calibrate();
@@ -73,7 +73,7 @@ impl MetricBuilder<'_> {
     }
 
     /// Checks the name, settings and `bounds` of a float metric. `bounds` is empty for a counter.
-    fn check_float_settings(self, bounds: &[f64]) -> Result<Self, Error> {
+    pub(crate) fn check_float_settings(self, bounds: &[f64]) -> Result<Self, Error> {
         let options = &self.options;
         // Each rule is the name of a setting, whether the setting is valid, and the error text.
         let rules = [
@@ -93,7 +93,7 @@ impl MetricBuilder<'_> {
     /// Returns the bounds of a float histogram in a bundle. A bundle declares the bounds with the
     /// `buckets` setting. This method resets that setting, because `check_float_settings` accepts
     /// only `Buckets::Auto`.
-    fn take_bounds(&mut self) -> &'static [f64] {
+    pub(crate) fn take_bounds(&mut self) -> &'static [f64] {
         match (std::mem::replace(&mut self.options.buckets, Buckets::Auto), self.options.unit) {
             (Buckets::Auto, Unit::Seconds) => Buckets::LATENCY,
             (Buckets::Auto, Unit::None | Unit::Ratio) => Buckets::FRACTION,

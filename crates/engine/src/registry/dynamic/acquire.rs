@@ -7,7 +7,7 @@
 //! sweeps see the handle. Even if the handle is dropped before any sweep sees it, a snapshot
 //! includes the handle's updates before the series can expire.
 
-use super::insert::Purpose;
+use super::insert::{Format, Purpose};
 use super::key::Packed;
 use super::{DynamicFamily, Member, hash_of};
 use crate::registry::SlotGuard;
@@ -19,11 +19,11 @@ impl DynamicFamily {
     /// Returns the series of `values`, creating it if necessary. If that fails, returns the
     /// overflow series.
     #[inline]
-    pub(crate) fn acquire(&self, values: &[Packed<'_>]) -> SlotGuard {
+    pub(crate) fn acquire(&self, values: &[Packed<'_>], format: Format<'_>) -> SlotGuard {
         let hash = hash_of(values);
         let guard =
             FastAccess::try_enter().and_then(|access| self.acquire_existing(&access, hash, values));
-        guard.unwrap_or_else(|| self.acquire_slowly(hash, values))
+        guard.unwrap_or_else(|| self.acquire_slowly(hash, values, format))
     }
 
     #[inline(always)]
@@ -51,7 +51,12 @@ impl DynamicFamily {
 
     #[cold]
     #[inline(never)]
-    fn acquire_slowly(&self, hash: u64, values: &[Packed<'_>]) -> SlotGuard {
+    fn acquire_slowly(&self, hash: u64, values: &[Packed<'_>], format: Format<'_>) -> SlotGuard {
+        if values.len() != self.config.label_names.len()
+            && let Some(_busy) = Busy::begin()
+        {
+            self.log_label_count(values);
+        }
         let access = Access::enter();
         if let Some(guard) = self.acquire_existing(&access, hash, values) {
             return guard;
@@ -64,7 +69,7 @@ impl DynamicFamily {
         // Use the overflow series if this thread is already inside the engine, for example because
         // a global allocator records metrics. Adding a member would then deadlock.
         let Some(_busy) = Busy::begin() else { return self.overflow_with_pending_export().clone() };
-        let guard = self.get_or_overflow(values, Purpose::Handle);
+        let guard = self.get_or_overflow(values, format, Purpose::Handle);
         self.export_pending_overflow();
         // `guard` is `None` if the family has ended. Its overflow series is then no longer
         // exported, so the handle's updates are discarded.
@@ -93,7 +98,7 @@ impl DynamicFamily {
         let has_capacity = !self.is_full.load(Ordering::Relaxed) && self.are_valid(values);
         has_capacity
             && Busy::begin()
-                .is_some_and(|_busy| self.get_or_insert(values, Purpose::Update).is_some())
+                .is_some_and(|_busy| self.get_or_insert(values, &[], Purpose::Update).is_some())
     }
 
     /// Whether the update that made the reservation may create the series with `hash`. Returns

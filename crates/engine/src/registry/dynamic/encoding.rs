@@ -4,6 +4,7 @@
 use super::key::Packed;
 use crate::Error;
 use crate::limits::MAX_LABEL_VALUE_BYTES;
+use crate::logging::{Level, log_message};
 use crate::options::Encoding;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -15,9 +16,17 @@ impl Encoding {
         encodings.get(index).copied().unwrap_or(Encoding::Text)
     }
 
+    /// Returns the name that an enum declares for its label, or an empty string.
+    pub(crate) const fn declared_name(self) -> &'static str {
+        match self {
+            Encoding::OneOf(_, name) => name.0,
+            _ => "",
+        }
+    }
+
     /// Checks that the variants of an enum label have distinct texts. `label` is the label's name.
     pub(super) fn check(self, label: &str) -> Result<(), Error> {
-        let Encoding::OneOf(texts) = self else { return Ok(()) };
+        let Encoding::OneOf(texts, _) = self else { return Ok(()) };
         let mut seen = BTreeSet::new();
         match texts.iter().find(|text| !seen.insert(**text)) {
             Some(text) => Err(Error::InvalidSetting {
@@ -33,7 +42,7 @@ impl Encoding {
     /// Whether `value` is valid: an enum index must be in range, and the text must not be too long.
     pub(super) fn is_valid(self, value: Packed<'_>) -> bool {
         let text = match self {
-            Encoding::OneOf(texts) => texts.get(value.as_number() as usize).copied(),
+            Encoding::OneOf(texts, _) => texts.get(value.as_number() as usize).copied(),
             _ => Some(value.as_text()),
         };
         text.is_some_and(|text| text.len() <= MAX_LABEL_VALUE_BYTES)
@@ -42,22 +51,59 @@ impl Encoding {
     /// Formats a [valid](Encoding::is_valid) value as text.
     pub(super) fn format(self, value: Packed<'_>) -> Cow<'_, str> {
         match self {
-            Encoding::Text => value.as_text().into(),
+            Encoding::Text | Encoding::Digest => value.as_text().into(),
             Encoding::Unsigned => value.as_number().to_string().into(),
             Encoding::Signed => value.as_number().cast_signed().to_string().into(),
-            Encoding::OneOf(texts) => texts[value.as_number() as usize].into(),
+            Encoding::OneOf(texts, _) => texts[value.as_number() as usize].into(),
         }
     }
 
     /// The inverse of [`Encoding::format`]. Returns `None` if no value is formatted exactly as
-    /// `text`.
+    /// `text`, and for a digest.
     pub(super) fn parse(self, text: &str) -> Option<Packed<'_>> {
         let number = match self {
             Encoding::Text => return Some(Packed::text(text)),
+            Encoding::Digest => return None,
             Encoding::Unsigned => text.parse().ok()?,
             Encoding::Signed => text.parse::<i64>().ok()?.cast_unsigned(),
-            Encoding::OneOf(texts) => texts.iter().position(|variant| *variant == text)? as u64,
+            Encoding::OneOf(texts, _) => texts.iter().position(|variant| *variant == text)? as u64,
         };
         Some(Packed::number(number)).filter(|value| self.format(*value) == text)
     }
+}
+
+/// Handles a list of label `names` that puts the name that an enum declares on another label.
+///
+/// If the list only exchanges the names of enums, returns it with each name on its own enum. In
+/// any other case the list may be intended, so it is returned unchanged. Both cases are logged.
+pub(super) fn in_declared_order<'a>(
+    metric: &str,
+    names: &[&'a str],
+    encodings: &[Encoding],
+) -> Vec<&'a str> {
+    let declared = |index| Encoding::nth(encodings, index).declared_name();
+    let mut corrected = names.to_vec();
+    let mut misplaced = None;
+    for (index, name) in corrected.iter_mut().enumerate() {
+        let own_name = declared(index);
+        let holder = names.iter().position(|name| *name == own_name);
+        // Two labels of the same enum cannot both have its name.
+        if holder.is_some_and(|holder| declared(holder) != own_name) {
+            *name = own_name;
+            misplaced = Some(own_name);
+        }
+    }
+    let Some(misplaced) = misplaced else { return corrected };
+    let is_exchange = names.iter().all(|name| corrected.contains(name));
+    let outcome = if is_exchange {
+        format!("each enum is exported under its own name; write {corrected:?}")
+    } else {
+        "check that they are in the order of the types".to_owned()
+    };
+    let message = format!(
+        "the labels {names:?} of {metric:?} put {misplaced:?} on another label than the enum of \
+         that name: {outcome}"
+    );
+    log_message(Level::Warn, message);
+    if is_exchange { corrected } else { names.to_vec() }
 }

@@ -2,6 +2,9 @@
 
 use super::key::{Packed, is_key};
 use super::{DynamicFamily, Member, MemberState, Position, hash_of};
+use crate::limits::MAX_LABEL_VALUE_BYTES;
+use crate::logging::{Level, log_message};
+use crate::options::Encoding;
 use crate::registry::SlotGuard;
 use crate::registry::allocation::Allocation;
 use crate::registry::idle::IdleState;
@@ -29,6 +32,10 @@ pub(crate) enum Purpose {
     OwningHandle,
 }
 
+/// Returns the text of each label value, which a key that has a [digest](Encoding::Digest) lacks.
+/// It runs application code, so it is called outside all locks and updates.
+pub(crate) type Format<'a> = Option<&'a dyn Fn() -> Vec<String>>;
+
 /// Creates a series in the slots of `allocation`. `constant_labels` are those of its family, and
 /// must include the labels of `scope`.
 pub(super) fn new_series(
@@ -54,27 +61,54 @@ impl DynamicFamily {
     pub(crate) fn get_or_overflow(
         &self,
         values: &[Packed<'_>],
+        format: Format<'_>,
         purpose: Purpose,
     ) -> Option<SlotGuard> {
-        if self.are_valid(values)
-            && let Some(guard) = self.get_or_insert(values, purpose)
-        {
-            return Some(guard);
+        if self.are_valid(values) {
+            if let Some(guard) = self.get_or_insert(values, &[], purpose) {
+                return Some(guard);
+            }
+            if let Some(format) = format
+                && self.has_digests()
+                && let texts = format()
+                && texts.iter().all(|text| text.len() <= MAX_LABEL_VALUE_BYTES)
+                && let Some(guard) = self.get_or_insert(values, &texts, purpose)
+            {
+                return Some(guard);
+            }
         }
         if self.has_ended() {
             return None;
         }
         self.export_overflow();
-        self.count_overflow(hash_of(values));
+        self.count_overflow(hash_of(values), values);
         Some(self.overflow.clone())
+    }
+
+    /// Logs, once, that a lookup does not have one value for each label.
+    pub(super) fn log_label_count(&self, values: &[Packed<'_>]) {
+        let names = &self.config.label_names;
+        // Relaxed: the flag publishes no other data.
+        if !self.has_logged_label_count.swap(true, Ordering::Relaxed) {
+            let message = format!(
+                "the family {:?} has the labels {names:?}, but a lookup gave the values \
+                 {values:?}; its updates go to the series overflow=\"true\"; give one value for \
+                 each label",
+                self.name()
+            );
+            log_message(Level::Error, message);
+        }
     }
 
     /// Returns the member for `values`. If the member exists, any pending removal is cancelled.
     /// Otherwise it is created if the family has capacity. Returns `None` if the member cannot be
     /// created.
+    ///
+    /// Creating a member whose key has digests needs the `texts` of its values.
     pub(super) fn get_or_insert(
         &self,
         values: &[Packed<'_>],
+        texts: &[String],
         purpose: Purpose,
     ) -> Option<SlotGuard> {
         let creates_handle = matches!(purpose, Purpose::Handle | Purpose::OwningHandle);
@@ -112,8 +146,13 @@ impl DynamicFamily {
             return Some(entry.guard.clone());
         }
 
-        let texts =
-            values.iter().enumerate().map(|(index, value)| self.encoding(index).format(*value));
+        if self.has_digests() && texts.len() != values.len() {
+            return None;
+        }
+        let texts = values.iter().enumerate().map(|(index, value)| match self.encoding(index) {
+            Encoding::Digest => texts[index].as_str().into(),
+            encoding => encoding.format(*value),
+        });
         let own_labels = tables.interner.intern_pairs(&self.own_labels(&Vec::from_iter(texts)));
         let labels = SeriesLabels::new(&self.constant_labels, &own_labels);
         tables.evict(&self.definition.name, labels);

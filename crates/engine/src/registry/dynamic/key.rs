@@ -6,7 +6,7 @@
 //! |---|---|
 //! | 0 to 15 | A text of that length, and padding that depends only on the text. |
 //! | [`LONG`] | The length and the hash of a longer text. The text follows in further fields. |
-//! | [`NUMBER`] | An integer, or the index of an enum's variant. |
+//! | [`NUMBER`] | An integer, the index of an enum's variant, or a digest. |
 //!
 //! A lookup [packs](Packed) each value into two registers. Hashing a value then takes one
 //! multiplication, and checking it takes two comparisons.
@@ -83,6 +83,20 @@ impl<'a> Packed<'a> {
         Packed { words: [NUMBER as u64, number], text: "" }
     }
 
+    /// Packs 120 bits of a digest.
+    #[cfg(feature = "derive")]
+    #[inline(always)]
+    pub(crate) const fn digest([head, tail]: [u64; 2]) -> Self {
+        Packed { words: [head << 8 | NUMBER as u64, tail], text: "" }
+    }
+
+    /// Returns all that distinguishes the value from others.
+    #[cfg(feature = "derive")]
+    #[inline(always)]
+    pub(crate) fn contents(self) -> ([u64; 2], &'a str) {
+        (self.words, self.text)
+    }
+
     /// Returns the text of a value that was packed from a string, and an empty one for a number.
     #[inline(always)]
     pub(super) fn as_text(self) -> &'a str {
@@ -100,7 +114,7 @@ impl<'a> Packed<'a> {
     }
 
     #[inline(always)]
-    fn has_field(self, field: &Field) -> bool {
+    pub(super) fn has_field(self, field: &Field) -> bool {
         // Comparing the arrays would store the words, and stall on loading them as one vector.
         let [head, tail] = words_of(field);
         head == self.words[0] && tail == self.words[1]

@@ -1,5 +1,6 @@
 //! Registers a family with dynamic labels, or finds the existing one.
 
+use super::encoding::in_declared_order;
 use super::insert::new_series;
 use super::{Config, DynamicFamily, NO_REMOVALS};
 use crate::limits::DEFAULT_FAMILY_LIMIT;
@@ -65,6 +66,7 @@ impl DynamicFamily {
         options: Options,
     ) -> Result<Arc<DynamicFamily>, Error> {
         let view = if labels.is_empty() { registry.clone() } else { registry.scope(labels)? };
+        let label_names = &in_declared_order(&definition.name, label_names, options.encodings);
         retry_after_reclaim(|| {
             Self::try_register(registry, &view, definition, label_names, options)
         })
@@ -142,7 +144,11 @@ impl DynamicFamily {
     }
 
     /// Checks that a later registration of the family has the same label names and types.
-    fn check_same_labels(&self, names: &[&str], encodings: &[Encoding]) -> Result<(), Error> {
+    pub(in crate::registry) fn check_same_labels(
+        &self,
+        names: &[&str],
+        encodings: &[Encoding],
+    ) -> Result<(), Error> {
         let has_same_encoding = |index| self.encoding(index) == Encoding::nth(encodings, index);
         if *self.config.label_names == *names && (0..names.len()).all(has_same_encoding) {
             return Ok(());
@@ -215,6 +221,7 @@ impl DynamicFamily {
             pending_removals: AtomicU64::new(NO_REMOVALS),
             is_export_pending: AtomicBool::new(false),
             has_warned: AtomicBool::new(false),
+            has_logged_label_count: AtomicBool::new(false),
             members: Mutex::default(),
             overflow,
             overflowed_hashes: OnceBox::new(),

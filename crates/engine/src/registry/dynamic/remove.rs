@@ -85,6 +85,20 @@ impl DynamicFamily {
 
     /// Drops the members whose series belong to `registration`, which is about to end.
     pub(in crate::registry) fn remove_members_of(&self, registration: &Arc<Registration>) {
+        if self.has_digests() {
+            // The keys cannot be computed from the labels. Search backwards, because a removal
+            // moves the last member into the gap.
+            let mut members = self.lock();
+            for position in (0..members.states.len()).rev() {
+                let entry = &members.states[position];
+                if Arc::ptr_eq(entry.guard.series().0, registration) {
+                    self.is_full.store(false, Ordering::Relaxed);
+                    self.count_removal(entry.member.hash);
+                    members.remove(position, &self.table);
+                }
+            }
+            return;
+        }
         for labels in registration.labels() {
             self.with_values_of(labels, |values| self.take_member(values));
         }

@@ -1,0 +1,33 @@
+//! Tests of the derives. `renamed` is the crate `tachometer`.
+
+// Generated code must compile in an application that has this lint.
+#![forbid(unsafe_code)]
+
+mod families;
+mod globals;
+mod mistakes;
+mod structs;
+mod without_derive;
+
+use renamed::Engine;
+use test_support::counting::CountingAllocator;
+
+#[global_allocator]
+static ALLOCATOR: CountingAllocator = CountingAllocator;
+
+/// Returns the samples of a new snapshot in the text format, sorted.
+fn samples(engine: &Engine) -> Vec<String> {
+    let text = test_support::render_text(engine);
+    let lines = text.lines().filter(|line| !line.starts_with('#'));
+    let mut samples: Vec<String> = lines.map(str::to_owned).collect();
+    samples.sort();
+    samples
+}
+
+#[track_caller]
+fn assert_has(engine: &Engine, expected: &[&str]) {
+    let samples = samples(engine);
+    for line in expected {
+        assert!(samples.iter().any(|sample| sample == line), "no {line} in {samples:#?}");
+    }
+}

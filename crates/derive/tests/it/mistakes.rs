@@ -1,0 +1,77 @@
+//! The compiler's errors for `mistakes.txt`. A comment `//~ TEXT @ CODE` there expects an error on
+//! its line, whose message contains `TEXT` and which points at `CODE`.
+//!
+//! This calls `rustc` on the library that Cargo built for this test, so nothing is built again.
+
+use serde_json::Value;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// Returns the builds of `tachometer` beside this test, the newest first. Some may lack the feature.
+fn libraries(folder: &Path) -> Vec<PathBuf> {
+    let mut paths = Vec::from_iter(folder.read_dir().unwrap().map(|entry| entry.unwrap().path()));
+    paths.retain(|path| {
+        let name = path.file_name().unwrap().to_string_lossy();
+        name.starts_with("libtachometer-") && name.ends_with(".rlib")
+    });
+    paths.sort_by_key(|path| std::cmp::Reverse(path.metadata().unwrap().modified().unwrap()));
+    paths
+}
+
+/// Returns each error's line, the code that it points at, and its text.
+fn errors(source: &Path, library: &Path) -> Vec<(usize, String, String)> {
+    let beside_cargo = Path::new(env!("CARGO")).with_file_name("rustc");
+    let default = if beside_cargo.exists() { beside_cargo.into() } else { "rustc".into() };
+    let output = Command::new(std::env::var_os("RUSTC").unwrap_or(default))
+        .args(["--edition=2021", "--crate-type=lib", "--emit=metadata", "--error-format=json"])
+        .args(["--crate-name=mistakes", "--out-dir", env!("CARGO_TARGET_TMPDIR")])
+        .arg(format!("-Ldependency={}", library.parent().unwrap().display()))
+        .arg(format!("--extern=tachometer={}", library.display()))
+        .arg(source)
+        .env_remove("CARGO_MANIFEST_DIR")
+        .output()
+        .unwrap();
+    let mut errors = Vec::new();
+    for line in String::from_utf8(output.stderr).unwrap().lines() {
+        let error: Value = serde_json::from_str(line).expect(line);
+        let mut spans = error["spans"].as_array().unwrap().iter();
+        if let Some(span) = spans.find(|span| span["is_primary"] == true)
+            && error["level"] == "error"
+        {
+            let number = |key: &str| span[key].as_u64().unwrap() as usize;
+            let text = span["text"][0]["text"].as_str().unwrap_or_default();
+            let code = text.chars().skip(number("column_start") - 1).collect();
+            let message = format!("{} {} {}", error["message"], span["label"], error["children"]);
+            errors.push((number("line_start"), code, message));
+        }
+    }
+    errors
+}
+
+#[test]
+fn each_mistake_is_an_error_that_points_at_it() {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/mistakes.txt");
+    let source = std::fs::read_to_string(&path).unwrap();
+    let import_line = 1 + source.lines().position(|line| line.starts_with("use ")).unwrap();
+    let libraries = libraries(std::env::current_exe().unwrap().parent().unwrap());
+    let mut attempts = libraries.iter().map(|library| errors(&path, library));
+    let errors = attempts
+        .find(|errors| errors.iter().all(|error| error.0 != import_line))
+        .expect("a build of the library has the derives");
+
+    let mut failures = Vec::new();
+    for (number, line) in (1..).zip(source.lines()) {
+        let found = Vec::from_iter(errors.iter().filter(|error| error.0 == number));
+        let is_right = match line.split_once("//~ ").map(|(_, comment)| comment) {
+            None => found.is_empty(),
+            Some(comment) => {
+                let (text, code) = comment.split_once(" @ ").unwrap();
+                found.iter().any(|error| error.1.starts_with(code) && error.2.contains(text))
+            }
+        };
+        if !is_right {
+            failures.push(format!("{number}: {line}\n{found:?}\n"));
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.concat());
+}

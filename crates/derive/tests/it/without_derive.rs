@@ -1,0 +1,83 @@
+//! Mistakes that the derive makes impossible are logged for what they are in the other forms.
+
+use crate::assert_has;
+use renamed::{Buckets, Counter, Registry, TypedFamily, Unit};
+use std::time::Duration;
+use test_support::manual_engine;
+use test_support::process::isolated_stderr;
+
+renamed::labels! {
+    enum Kind("kind") { Vote = "vote" }
+    enum Outcome("result") { Failed = "failed" }
+}
+
+/// Asserts that `body` logs one line for each of `expected`, which contains it.
+fn assert_logs(expected: &[&str], body: impl FnOnce()) {
+    let Some(log) = isolated_stderr(body) else { return };
+    let lines = Vec::from_iter(log.lines().filter(|line| line.starts_with("tachometer: ")));
+    assert_eq!(lines.len(), expected.len(), "{log}");
+    for (line, part) in lines.iter().zip(expected) {
+        assert!(line.contains(part), "{log}");
+    }
+}
+
+#[test]
+fn bounds_in_seconds_without_a_unit_are_logged() {
+    let expected = [r#""fractions" has the bound 0.1"#, "counted 5s as nanoseconds"];
+    assert_logs(&expected, || {
+        let registry = Registry::new();
+        let histogram = |name, unit, bounds| {
+            let metric = registry.metric(name, "Help.").unit(unit);
+            metric.buckets(Buckets::Fixed(bounds)).histogram().unwrap()
+        };
+        histogram("fractions", Unit::None, &[0.1, 1.0]);
+        histogram("fractions", Unit::None, &[0.1, 1.0]);
+        let second = Duration::from_secs(1);
+        histogram("with_unit", Unit::Nanoseconds, &[0.1]).record_duration(second);
+        histogram("named_seconds", Unit::None, &[0.1]).record_duration(second);
+        histogram("large", Unit::None, &[1e9]).record_duration(second);
+        let whole = histogram("whole", Unit::None, &[1.0, 60.0]);
+        whole.record(7);
+        whole.record_duration(Duration::from_nanos(50));
+        whole.record_duration(5 * second);
+        assert_has(&manual_engine(&registry), &["whole_sum 5000000057"]);
+    });
+}
+
+#[test]
+fn enums_whose_names_are_exchanged_are_exported_under_their_own() {
+    let expected = [r#"write ["peer", "kind", "result"]"#, "check that they are in the order"];
+    assert_logs(&expected, || {
+        let registry = Registry::new();
+        let metric = |name| registry.metric(name, "Help.");
+        let exchanged: TypedFamily<Counter, (u64, Kind, Outcome)> =
+            metric("exchanged").typed_family(["peer", "result", "kind"]).unwrap();
+        exchanged.at((2, Kind::Vote, Outcome::Failed)).inc();
+        let doubtful: TypedFamily<Counter, (&str, Kind)> =
+            metric("doubtful").typed_family(["kind", "subkind"]).unwrap();
+        doubtful.at(("raft", Kind::Vote)).inc();
+        let twice: TypedFamily<Counter, (Kind, Kind)> =
+            metric("twice").typed_family(["earlier", "kind"]).unwrap();
+        twice.at((Kind::Vote, Kind::Vote)).inc();
+        let expected = [
+            r#"exchanged{kind="vote",peer="2",result="failed"} 1"#,
+            r#"doubtful{kind="raft",subkind="vote"} 1"#,
+            r#"twice{earlier="vote",kind="vote"} 1"#,
+        ];
+        assert_has(&manual_engine(&registry), &expected);
+    });
+}
+
+#[test]
+fn a_missing_label_value_is_not_logged_as_a_limit() {
+    assert_logs(&[r#"has the labels ["shop", "day"], but a lookup gave the values ["a"]"#], || {
+        let registry = Registry::new();
+        let spent = registry.metric("spent", "Help.").float_counter_family(&["shop", "day"]);
+        let (spent, engine) = (spent.unwrap(), manual_engine(&registry));
+        for _ in 0..2 {
+            spent.at(&["a"]).add(1.0);
+            engine.refresh();
+        }
+        assert_has(&engine, &[r#"spent{overflow="true"} 2"#]);
+    });
+}

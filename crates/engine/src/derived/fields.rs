@@ -1,0 +1,51 @@
+//! The types of metric that a derived struct can have as fields.
+
+use super::description::{DynamicLabels, Handles, Leaf, MetricField, Shape};
+use super::family::{Element, FamilyOf};
+use super::handles::{IntGauge, IntHistogram, Timing};
+use super::labels::Labels;
+use crate::options::Encoding;
+use crate::{
+    BundleField, Counter, EnumFamily, EnumLabels, Family, FloatCounter, FloatHistogram, Gauge,
+    Histogram, LabelEnum, Metric, StateSet, TypedFamily, TypedLabels, UpDownCounter,
+};
+
+/// Implements [`MetricField`] for a [`BundleField`], with the given fields of its [`Leaf`].
+macro_rules! metric_field {
+    ([$($generics:tt)*] $type:ty $(, $field:ident: $value:expr)*) => {
+        #[diagnostic::do_not_recommend]
+        impl<$($generics)*> MetricField for $type {
+            const SHAPE: Shape = Shape::Metric(Leaf { $($field: $value,)* ..Leaf::of::<Self>() });
+            #[inline]
+            fn from_handles(handles: &mut Handles) -> Self {
+                handles.take()
+            }
+            #[inline]
+            fn unregister_all(field: &Self) {
+                field.unregister_field();
+            }
+        }
+    };
+}
+
+const fn typed(names: &'static [&'static str], encodings: &'static [Encoding]) -> DynamicLabels {
+    DynamicLabels { count: encodings.len(), names, encodings }
+}
+
+metric_field!([] Counter);
+metric_field!([] UpDownCounter);
+metric_field!([] Gauge);
+metric_field!([] IntGauge);
+metric_field!([] Histogram);
+metric_field!([] IntHistogram);
+metric_field!([] FloatCounter);
+metric_field!([] FloatHistogram);
+metric_field!([] Timing, is_timing: true);
+metric_field!([S: LabelEnum] StateSet<S>);
+metric_field!([M: Metric, L: EnumLabels] EnumFamily<M, L>);
+metric_field!([M: Metric, const N: usize] Family<M, N>,
+    dynamic_labels: Some(DynamicLabels { count: N, names: &[], encodings: &[] }));
+metric_field!([M: Metric, L: TypedLabels] TypedFamily<M, L>,
+    dynamic_labels: Some(typed(&[], L::ENCODINGS)));
+metric_field!([M: Element, L: Labels] FamilyOf<M, L>,
+    is_timing: M::IS_TIMING, dynamic_labels: Some(typed(L::NAMES, L::ENCODINGS)));

@@ -1,0 +1,158 @@
+//! Structs of metrics in a `static`, which are exported before their first use.
+//!
+//! [`global!`](crate::global) places a function in the section of the executable whose functions
+//! the loader calls before `main`. That function only links a [`Node`] into a list. An engine that
+//! starts on the global registry walks the list, and registers each struct.
+
+use super::metrics::{Metrics, register_or_log};
+use crate::{Error, Registry};
+use once_cell::race::OnceBox;
+use std::fmt;
+use std::ops::Deref;
+use std::sync::{Arc, OnceLock};
+use tachometer_kernel::sync::fork_lock::ForkLock;
+
+/// Declares a `static` that holds a struct of [`Metrics`](crate::Metrics) in
+/// [`Registry::global`](crate::Registry::global).
+///
+/// The struct is registered when an engine starts on that registry, or at its first use if that is
+/// earlier. Its series are therefore exported at zero from the first snapshot. This works on Linux,
+/// Android, the BSDs, illumos, Windows and Apple's systems. Elsewhere, as on WebAssembly, the struct
+/// is registered at its first use.
+///
+/// ```
+/// use tachometer::{Counter, Engine, Metrics};
+///
+/// #[derive(Metrics)]
+/// struct LogMetrics {
+///     /// Entries committed.
+///     commits: Counter,
+/// }
+/// tachometer::global!(static LOG: LogMetrics);
+///
+/// let engine = Engine::builder().start()?;
+/// assert_eq!(engine.refresh().counter("commits_total")?, 0);
+/// LOG.commits.inc();
+/// # Ok::<(), tachometer::Error>(())
+/// ```
+#[macro_export]
+macro_rules! global {
+    ($(#[$attribute:meta])* $vis:vis static $name:ident: $type:ty $(;)?) => {
+        $(#[$attribute])*
+        $vis static $name: $crate::Global<$type> = {
+            extern "C" fn __tachometer_link() {
+                static __TACHOMETER_NODE: $crate::__derive::Node =
+                    $crate::__derive::Node::new(|| $crate::__derive::Node::register(&$name));
+                __TACHOMETER_NODE.link();
+            }
+            // The loader calls each pointer in these sections as a C function.
+            #[used]
+            #[cfg_attr(
+                any(
+                    target_os = "linux", target_os = "android", target_os = "freebsd",
+                    target_os = "netbsd", target_os = "openbsd", target_os = "dragonfly",
+                    target_os = "illumos",
+                ),
+                unsafe(link_section = ".init_array")
+            )]
+            #[cfg_attr(
+                target_vendor = "apple",
+                unsafe(link_section = "__DATA,__mod_init_func,mod_init_funcs")
+            )]
+            #[cfg_attr(windows, unsafe(link_section = ".CRT$XCU"))]
+            static __TACHOMETER_CONSTRUCTOR: extern "C" fn() = __tachometer_link;
+            $crate::__derive::Node::unregistered()
+        };
+    };
+}
+
+/// The type of a `static` that [`global!`](crate::global) declares. It dereferences to the struct.
+///
+/// If another metric has taken one of the struct's names, an error is logged and that field's
+/// updates are not exported. [`Metrics::register`] returns the error instead.
+///
+/// The first use allocates, so a global allocator must record in plain `static` handles.
+///
+/// # Panics
+/// The first use panics if no registry could take one of the metrics, for example because the
+/// process has no storage for another series.
+pub struct Global<T>(OnceBox<T>);
+
+impl<T: Metrics> Global<T> {
+    /// Threads that race here all register the same series, so none has to wait for another.
+    fn register(&self) -> Result<&T, Error> {
+        self.0.get_or_try_init(|| Ok(Box::new(T::from_handles(&mut register_or_log(T::STRUCT)?))))
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn register_or_panic(&self) -> &T {
+        self.register().unwrap_or_else(|error| panic!("`{}`: {error}", T::STRUCT.name))
+    }
+}
+
+impl<T: Metrics> Deref for Global<T> {
+    type Target = T;
+
+    #[inline(always)]
+    fn deref(&self) -> &T {
+        match self.0.get() {
+            Some(metrics) => metrics,
+            None => self.register_or_panic(),
+        }
+    }
+}
+
+impl<T: fmt::Debug> fmt::Debug for Global<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Global").field(&self.0.get()).finish()
+    }
+}
+
+/// The node that was linked last.
+static HEAD: ForkLock<Option<&'static Node>> = ForkLock::new(None);
+
+/// An entry in the list of global structs.
+#[derive(Debug)]
+pub struct Node {
+    register: fn(),
+    next: OnceLock<Option<&'static Node>>,
+}
+
+impl Node {
+    /// Creates a node whose function registers one struct.
+    pub const fn new(register: fn()) -> Node {
+        Node { register, next: OnceLock::new() }
+    }
+
+    /// Adds the node to the list, unless it is already there.
+    pub fn link(&'static self) {
+        let mut head = HEAD.lock();
+        if self.next.set(*head).is_ok() {
+            *head = Some(self);
+        }
+    }
+
+    /// Returns the initial value of a `static`. A method of `Global` would hide one of the struct.
+    pub const fn unregistered<T>() -> Global<T> {
+        Global(OnceBox::new())
+    }
+
+    /// Registers `global`. Any error has been logged.
+    pub fn register<T: Metrics>(global: &Global<T>) {
+        let _ = global.register();
+    }
+}
+
+/// Registers all global structs, if `registry` is a view of the global registry.
+pub(crate) fn register_all(registry: &Registry) {
+    if !Arc::ptr_eq(&registry.inner, &Registry::global().inner) {
+        return;
+    }
+    // Registering runs application code, so the lock is released first.
+    let mut next = *HEAD.lock();
+    while let Some(node) = next {
+        (node.register)();
+        next = node.next.get().copied().flatten();
+    }
+}

@@ -1,0 +1,258 @@
+//! Turns the labels of a [`FamilyOf`](crate::FamilyOf) into the key of a series.
+//!
+//! Integers, enums and strings are their own keys. The key of any other value is a digest of its
+//! `Hash`, so its `Display` runs only when its series is created.
+
+use crate::options::Encoding;
+use crate::registry::dynamic::key::Packed;
+use crate::{LabelEnum, LabelValue};
+use foldhash::SharedSeed;
+use foldhash::quality::SeedableRandomState;
+use std::borrow::Cow;
+use std::fmt::{Display, Write as _};
+use std::hash::{BuildHasher as _, Hash};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4, SocketAddrV6};
+use std::num::NonZero;
+use std::sync::Arc;
+
+/// The labels of a [`FamilyOf`](crate::FamilyOf): a struct that derives `Labels`, one value, or a
+/// tuple of up to six values. Implement it only with the derive.
+///
+/// | Value | Exported as |
+/// |---|---|
+/// | an integer, `bool`, `char`, or an IP or socket address | its `Display` |
+/// | `&'static str`, `String`, `Box<str>`, `Arc<str>`, `Cow<'static, str>` | itself; outside a struct, lookups take any `&str` |
+/// | `Option` of a value | the value, or no label |
+/// | an enum without fields that derives `Labels`, or another [`LabelEnum`] | the text of its variant |
+/// | another enum or a tuple struct that derives `Labels` | its `Display` |
+/// | as a field of a struct, any other type with `Hash` and `Display` | its `Display` |
+///
+/// The last two kinds are told apart by a 120-bit digest of their `Hash`, so that must cover all
+/// that their `Display` shows.
+///
+/// ```
+/// use std::net::IpAddr;
+/// use tachometer::{Counter, FamilyOf, Labels, Metrics};
+///
+/// #[derive(Labels)]
+/// struct Request<'a> { client: IpAddr, table: &'a str }
+///
+/// #[derive(Metrics)]
+/// struct StoreMetrics {
+///     /// Reads.
+///     reads: FamilyOf<Counter, Request<'static>>,
+///     /// Writes.
+///     #[metrics(labels = ["table", "synced"])]
+///     writes: FamilyOf<Counter, (String, bool)>,
+/// }
+///
+/// fn count(store: &StoreMetrics, client: IpAddr, table: &str) {
+///     store.reads.at(Request { client, table }).inc();
+///     store.writes.at((table, true)).inc();
+/// }
+/// ```
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` cannot be the labels of a family",
+    note = "write `#[derive(Labels)]` before a type of your own, or put the type in a struct that has it"
+)]
+pub trait Labels: 'static {
+    /// What a lookup takes: this type, with any lifetime in place of `'static`.
+    type Values<'a>;
+    /// The names of the labels, or nothing if the field must state them.
+    #[doc(hidden)]
+    const NAMES: &'static [&'static str];
+    #[doc(hidden)]
+    const ENCODINGS: &'static [Encoding];
+    #[doc(hidden)]
+    fn key<'k>(values: &'k Self::Values<'_>) -> impl AsRef<[Packed<'k>]>;
+    #[doc(hidden)]
+    fn texts(values: &Self::Values<'_>) -> Vec<String>;
+}
+
+/// The value of one label.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` cannot be the value of a label here",
+    note = "write `#[derive(Labels)]` before a type of your own, or put the type in a struct that has it"
+)]
+pub trait Value {
+    /// What a lookup takes in place of this type. It has the same encoding.
+    type Borrowed<'a>: Value;
+    /// The name of the label, if the type gives one.
+    const NAMES: &'static [&'static str] = &[];
+    /// How the value is stored in a key.
+    const ENCODING: Encoding;
+    /// Returns the value's part of a key.
+    fn label_key(&self) -> Packed<'_>;
+    /// Returns the exported text.
+    fn label_text(&self) -> String;
+}
+
+/// A type whose values can be told apart and exported.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` cannot be the value of a label",
+    label = "implement `Hash` and `Display` for this type",
+    note = "an enum without fields can have `#[derive(Clone, Copy, Labels)]` instead"
+)]
+pub trait Shown: Hash + Display {}
+
+#[diagnostic::do_not_recommend]
+impl<T: Hash + Display + ?Sized> Shown for T {}
+
+/// Returns the key of a value with [`Encoding::Digest`].
+#[inline]
+pub fn digest<T: Shown>(value: &T) -> Packed<'static> {
+    hash_twice(value)
+}
+
+#[inline]
+fn hash_twice(value: &impl Hash) -> Packed<'static> {
+    // Keys are not compared any further. The seeds differ between processes, so that values which
+    // collide cannot be prepared in advance.
+    const SEEDS: [u64; 2] = [0x243F_6A88_85A3_08D3, 0x1319_8A2E_0370_7344];
+    let hash =
+        |seed| SeedableRandomState::with_seed(seed, SharedSeed::global_random()).hash_one(value);
+    Packed::digest([hash(SEEDS[0]), hash(SEEDS[1])])
+}
+
+/// Like `to_string`, but keeps what was written if formatting fails, instead of panicking.
+pub fn text_of<T: Shown>(value: &T) -> String {
+    let mut text = String::new();
+    let _ = write!(text, "{value}");
+    text
+}
+
+impl<E: LabelEnum> Value for E {
+    type Borrowed<'a> = E;
+    const NAMES: &'static [&'static str] = &[E::NAME];
+    const ENCODING: Encoding = <E as LabelValue>::ENCODING;
+    #[inline(always)]
+    fn label_key(&self) -> Packed<'_> {
+        Packed::number(self.index() as u64)
+    }
+    fn label_text(&self) -> String {
+        E::VALUES.get(self.index()).copied().unwrap_or_default().to_owned()
+    }
+}
+
+/// Implements [`Value`] for types that implement `Display`.
+macro_rules! values {
+    ($borrowed:ty, $encoding:expr, |$value:ident| $key:expr => $($type:ty),+) => {$(
+        impl Value for $type {
+            type Borrowed<'a> = $borrowed;
+            const ENCODING: Encoding = $encoding;
+            #[inline(always)]
+            fn label_key(&self) -> Packed<'_> {
+                let $value = self;
+                $key
+            }
+            #[inline]
+            fn label_text(&self) -> String {
+                self.to_string()
+            }
+        }
+    )+};
+}
+values!(Self, <Self as LabelValue>::ENCODING, |value| <Self as LabelValue>::pack(*value)
+    => u8, u16, u32, u64, usize, i8, i16, i32, i64, isize, bool);
+values!(&'a str, Encoding::Text, |value| Packed::text(value)
+    => &str, String, Box<str>, Arc<str>, Cow<'_, str>);
+values!(Self, Encoding::Digest, |value| digest(value)
+    => char, u128, i128, IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4, SocketAddrV6,
+       NonZero<u8>, NonZero<u16>, NonZero<u32>, NonZero<u64>, NonZero<usize>);
+
+impl<V: Value> Value for Option<V> {
+    type Borrowed<'a> = Option<V::Borrowed<'a>>;
+    const NAMES: &'static [&'static str] = V::NAMES;
+    const ENCODING: Encoding = Encoding::Digest;
+    #[inline]
+    fn label_key(&self) -> Packed<'_> {
+        hash_twice(&self.as_ref().map(|value| value.label_key().contents()))
+    }
+    fn label_text(&self) -> String {
+        self.as_ref().map(V::label_text).unwrap_or_default()
+    }
+}
+
+#[diagnostic::do_not_recommend]
+impl<V: Value + 'static> Labels for V {
+    type Values<'a> = V::Borrowed<'a>;
+    const NAMES: &'static [&'static str] = <V as Value>::NAMES;
+    const ENCODINGS: &'static [Encoding] = &[V::ENCODING];
+    #[inline(always)]
+    fn key<'k>(value: &'k Self::Values<'_>) -> impl AsRef<[Packed<'k>]> {
+        [value.label_key()]
+    }
+    fn texts(value: &Self::Values<'_>) -> Vec<String> {
+        vec![value.label_text()]
+    }
+}
+
+macro_rules! tuple {
+    ($($type:ident $index:tt),+) => {
+        impl<$($type: Value + 'static),+> Labels for ($($type,)+) {
+            type Values<'a> = ($($type::Borrowed<'a>,)+);
+            const NAMES: &'static [&'static str] = &[];
+            const ENCODINGS: &'static [Encoding] = &[$($type::ENCODING),+];
+            #[inline(always)]
+            fn key<'k>(values: &'k Self::Values<'_>) -> impl AsRef<[Packed<'k>]> {
+                [$(values.$index.label_key()),+]
+            }
+            fn texts(values: &Self::Values<'_>) -> Vec<String> {
+                vec![$(values.$index.label_text()),+]
+            }
+        }
+    };
+}
+tuple!(A 0, B 1);
+tuple!(A 0, B 1, C 2);
+tuple!(A 0, B 1, C 2, D 3);
+tuple!(A 0, B 1, C 2, D 3, E 4);
+tuple!(A 0, B 1, C 2, D 3, E 4, F 5);
+
+/// Wraps a field of a struct of labels. The compiler prefers its inherent items, which exist if the
+/// field is a [`Value`], to those of [`Fallback`]. A type of another crate thus needs no wrapper.
+#[derive(Debug)]
+pub struct Probe<R>(pub R);
+
+#[allow(missing_docs)]
+impl<'k, V: Value> Probe<&'k V> {
+    pub const ENCODING: Encoding = V::ENCODING;
+
+    #[inline(always)]
+    pub fn label_key(self) -> Packed<'k> {
+        self.0.label_key()
+    }
+
+    pub fn label_text(self) -> String {
+        self.0.label_text()
+    }
+}
+
+/// The items of a [`Probe`] whose field is not a [`Value`].
+#[allow(missing_docs)]
+pub trait Fallback<T> {
+    const ENCODING: Encoding = Encoding::Digest;
+    fn label_key(self) -> Packed<'static>
+    where
+        T: Shown;
+    fn label_text(self) -> String
+    where
+        T: Shown;
+}
+
+impl<T> Fallback<T> for Probe<&T> {
+    #[inline(always)]
+    fn label_key(self) -> Packed<'static>
+    where
+        T: Shown,
+    {
+        digest(self.0)
+    }
+
+    fn label_text(self) -> String
+    where
+        T: Shown,
+    {
+        text_of(self.0)
+    }
+}
