@@ -7,7 +7,7 @@
 //! cargo test --example service --all-features            # tests its metrics
 //! ```
 //!
-//! A program like this needs the `full` feature, and the `testing` feature in its
+//! A program like this needs the features `derive` and `full`, and the `testing` feature in its
 //! `[dev-dependencies]`. The operator configures it with environment variables, or with the file
 //! that `METRICS_CONFIG` names:
 //!
@@ -22,23 +22,26 @@ use std::error::Error;
 use std::time::{Duration, Instant};
 
 use tachometer::rules::RuleFile;
-use tachometer::{Counter, Family, Histogram, Monitor, Registry, Unit, bundle};
+use tachometer::{Counter, FamilyOf, Labels, Metrics, Monitor, Registry, Timing};
 
-// A bundle declares related metrics. Each name starts with the prefix `orders_`, and the part after
-// `=>` describes the metric's panel on the dashboard.
-bundle! {
-    /// The service's order metrics.
-    pub struct OrderMetrics("orders_", "Orders") {
-        /// Orders by shop.
-        pub placed: Family<Counter, 1> = "placed_total", keys(["shop"])
-            => asks("How many orders come, and from where?"), titled("Orders"), headline();
-        /// Orders that were refused.
-        pub refused: Counter = "refused_total"
-            => asks("Are orders refused?"), titled("Refused orders");
-        /// Time from receiving an order to responding.
-        pub duration: Histogram = "duration_seconds", unit(Unit::Nanoseconds)
-            => asks("How long does a shop wait?"), titled("Time to answer"), headline();
-    }
+/// The service's order metrics. Each has a panel on the dashboard.
+#[derive(Metrics)]
+#[metrics(prefix = "orders", title = "Orders")]
+struct OrderMetrics {
+    /// Orders by shop.
+    #[metrics(asks("How many orders come, and from where?"), headline())]
+    placed: FamilyOf<Counter, Origin<'static>>,
+    /// Orders that were refused.
+    refused: Counter,
+    /// Time from receiving an order to responding.
+    #[metrics(asks("How long does a shop wait?"), headline())]
+    duration: Timing,
+}
+
+/// The labels of an order.
+#[derive(Labels)]
+struct Origin<'a> {
+    shop: &'a str,
 }
 
 /// The service's alert, in Prometheus's rule format.
@@ -73,7 +76,7 @@ impl Orders {
             return false;
         }
         std::thread::sleep(Duration::from_millis(2)); // the work
-        self.metrics.placed.at([shop]).inc();
+        self.metrics.placed.at(Origin { shop }).inc();
         true
     }
 }
