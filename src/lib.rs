@@ -332,7 +332,7 @@ struct Families;
 
 #[cfg(doctest)]
 #[doc = include_str!("../docs/timing.md")]
-struct Timing;
+struct Timers;
 
 #[cfg(doctest)]
 #[doc = include_str!("../docs/canary.md")]
