@@ -13,6 +13,7 @@ use std::convert::Infallible;
 use std::error::Error;
 use std::future::{Ready, ready};
 use std::hint::black_box;
+use std::net::Ipv4Addr;
 use std::num::NonZeroU32;
 use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -27,10 +28,11 @@ use tachometer_catalogue::event_store::{EventStoreMetrics, Validation};
 use tachometer_catalogue::hotstuff2::{ByzantineBehavior, HotStuffMetrics, Message, VotePhase};
 use tachometer_catalogue::node::{Flow, NodeMetrics};
 use tachometer_catalogue::raft::{RaftMetrics, Rpc, RpcError};
+use tachometer_derive::{Labels, Metrics};
 use tachometer_engine::{
-    Counter, EnumFamily, Family, Gauge, Histogram, LabelSet, Operation, Operations, Registry,
-    Sampler, StageTimer, Stages, Stamp, StateSet, SummarySettings, TypedFamily, Unit,
-    UpDownCounter, group, labels,
+    Counter, EnumFamily, Family, FamilyOf, Gauge, Histogram, IntGauge, IntHistogram, LabelSet,
+    Metrics as _, Operation, Operations, Registry, Sampler, StageTimer, Stages, Stamp, StateSet,
+    SummarySettings, Timing, TypedFamily, Unit, UpDownCounter, global, group, labels,
 };
 use tower_layer::Layer as _;
 use tower_service::Service;
@@ -62,6 +64,7 @@ pub fn ways() -> Fallible<Vec<Way>> {
         groups,
         families,
         floats,
+        derived,
         operations_and_stages,
         bundles,
         requests,
@@ -349,6 +352,82 @@ fn floats(t: &mut Table) -> Fallible {
     t.add("float_family_clone", once, move |_| black_box(f).clone().at(peer()).add(1.0));
     let f = keep(metric("b_seconds").float_histogram_family(&["peer"], &BOUNDS)?);
     t.add("float_family_histogram", Adds("b_seconds", 1), move |i| f.at(peer()).record(seconds(i)));
+    Ok(())
+}
+
+#[derive(Labels)]
+#[metrics(crate = tachometer_engine)]
+struct Sent {
+    peer: u64,
+    outcome: Outcome,
+}
+
+#[derive(Metrics)]
+#[metrics(crate = tachometer_engine, prefix = "derived")]
+struct Derived {
+    /// A counter.
+    events: Counter,
+    /// A counter that follows a total.
+    followed: Counter,
+    /// A gauge.
+    level: IntGauge,
+    /// Durations.
+    wait: Timing,
+    /// Durations in exact buckets.
+    #[metrics(buckets = BOUNDS)]
+    exact: Timing,
+    /// Integers in exact buckets.
+    #[metrics(buckets = [10.0, 100.0])]
+    size: IntHistogram,
+    /// Counters by a struct of labels.
+    sent: FamilyOf<Counter, Sent>,
+    /// Counters by a value that is hashed.
+    #[metrics(labels = ["client"])]
+    seen: FamilyOf<Counter, Ipv4Addr>,
+    /// Durations by a struct of labels.
+    calls: FamilyOf<Timing, Sent>,
+    /// The same in exact buckets.
+    #[metrics(buckets = BOUNDS)]
+    exact_calls: FamilyOf<Timing, Sent>,
+}
+
+/// The fields of a derived struct, where they differ from the handles above.
+#[inline]
+fn derived(t: &mut Table) -> Fallible {
+    global!(static GLOBAL: Derived);
+    t.registry = Registry::global().clone();
+    t.add("derived_global_counter", Adds("derived_events_total", 1), |_| GLOBAL.events.inc());
+
+    let m = keep(Derived::register(t.new_registry())?);
+    let sent = || black_box(Sent { peer: 2, outcome: Outcome::Failed });
+    let nanos = |i| Duration::from_nanos(value(i));
+    t.add("derived_counter", Adds("derived_events_total", 1), move |_| black_box(m).events.inc());
+    t.add("derived_advance_to", Changes("derived_followed_total"), move |i| {
+        black_box(m).followed.advance_to(i);
+    });
+    t.add("derived_gauge_set", Changes("derived_level"), move |i| black_box(m).level.set(i));
+    t.add("derived_gauge_track", Adds("derived_level", 1), move |_| {
+        let _guard = black_box(m).level.track(5);
+        m.level.inc();
+    });
+    let once = Adds("derived_wait_seconds", 1);
+    t.add("derived_duration", once, move |i| black_box(m).wait.record(nanos(i)));
+    t.add("derived_timer", once, move |_| _ = black_box(m).wait.start().stop());
+    let once = Adds("derived_exact_seconds", 1);
+    t.add("derived_exact_timer", once, move |_| _ = black_box(m).exact.start().stop());
+    t.add("derived_exact_integer", Adds("derived_size", 1), move |i| m.size.record(value(i)));
+    let once = Adds("derived_sent_total", 1);
+    t.add("derived_family", once, move |_| black_box(m).sent.at(sent()).inc());
+    t.add("derived_family_handle", once, move |_| black_box(m).sent.handle(sent()).inc());
+    t.add("derived_family_hashed", Adds("derived_seen_total", 1), move |_| {
+        black_box(m).seen.at(black_box(Ipv4Addr::LOCALHOST)).inc();
+    });
+    t.add("derived_family_timer", Adds("derived_calls_seconds", 1), move |_| {
+        black_box(m).calls.at(sent()).start().stop();
+    });
+    t.add("derived_family_exact", Adds("derived_exact_calls_seconds", 1), move |i| {
+        black_box(m).exact_calls.at(sent()).record(nanos(i));
+    });
     Ok(())
 }
 
@@ -754,29 +833,28 @@ fn tracing_layer(t: &mut Table) -> Fallible {
     let (spans, events) =
         (Adds("tracing_span_duration_seconds", 1), Adds("tracing_events_total", 1));
     let layer = MetricsLayer::builder;
-    let rows: [(_, _, _, fn(), _); 8] = [
-        ("tracing_span_no_layer", Baseline, None, span, 0),
-        ("tracing_span", spans, Some(layer()), span, 1),
-        ("tracing_span_field", spans, Some(layer().field("table")), span, 3),
-        ("tracing_span_busy", spans, Some(layer().busy(true)), span, 1),
-        ("tracing_span_exemplar", spans, Some(layer().exemplars(true)), span, 3),
-        ("tracing_event_no_layer", Baseline, None, event, 0),
-        ("tracing_event", events, Some(layer()), event, 0),
-        ("tracing_event_target", events, Some(layer().targets(true)), event, 0),
+    let rows: [(_, _, _, fn()); 8] = [
+        ("tracing_span_no_layer", Baseline, None, span),
+        ("tracing_span", spans, Some(layer()), span),
+        ("tracing_span_field", spans, Some(layer().field("table")), span),
+        ("tracing_span_busy", spans, Some(layer().busy(true)), span),
+        ("tracing_span_exemplar", spans, Some(layer().exemplars(true)), span),
+        ("tracing_event_no_layer", Baseline, None, event),
+        ("tracing_event", events, Some(layer()), event),
+        ("tracing_event_target", events, Some(layer().targets(true)), event),
     ];
-    for (name, effect, layer, call, allocations) in rows {
+    for (name, effect, layer, call) in rows {
         let (registry, subscriber) = (t.new_registry(), tracing_subscriber::registry());
         let dispatch = keep(match layer {
             Some(layer) => tracing::Dispatch::new(subscriber.with(layer.build(registry)?)),
             // Without any layer, the subscriber never frees a span.
             None => tracing::Dispatch::new(subscriber.with(Identity::new())),
         });
-        let way = t.add_loop(name, effect, move || {
+        t.add_loop(name, effect, move || {
             Box::new(move |numbers| {
                 tracing::dispatcher::with_default(dispatch, || repeat(numbers, |_| call()));
             })
         });
-        way.allocations = allocations;
     }
     Ok(())
 }

@@ -208,6 +208,9 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
     pub fn handle(&self, labels: L::Values<'_>) -> M {
         let SeriesTable { family, bounds, .. } = &self.table;
         let (key, format) = (L::key(&labels), || L::texts(&labels));
+        if let Some(guard) = family.try_acquire(key.as_ref()) {
+            return M::from_series(FoundSeries(guard, bounds));
+        }
         let guard = Busy::begin().and_then(|_busy| {
             let guard = family.get_or_overflow(key.as_ref(), Some(&format), Purpose::Handle);
             family.export_pending_overflow();

@@ -152,9 +152,7 @@ impl<K: AsRef<[&'static str]>> LazyFamily<K> {
     /// creating a series would deadlock, so this returns a handle to the overflow series instead.
     /// That series is shared by all label values that have no series of their own.
     pub(super) fn handle<M: Metric>(&self, values: &[Packed<'_>], purpose: Purpose) -> M {
-        // The other cases change the family's state: a gauge can expire once it has had a handle.
         if purpose == Purpose::Handle
-            && M::KIND != Kind::Gauge
             && let Some(guard) = self.family.get().and_then(|family| family.try_acquire(values))
         {
             return M::handle(RawHandle::bound(guard));

@@ -26,8 +26,12 @@ impl DynamicFamily {
         guard.unwrap_or_else(|| self.acquire_slowly(hash, values, format))
     }
 
-    /// Returns the series of `values` if it exists.
+    /// Returns the series of `values` for a handle, if it exists. Returns `None` for a gauge or a
+    /// float metric, whose mark of use cannot tell the sweep that it has had a handle.
     pub(crate) fn try_acquire(&self, values: &[Packed<'_>]) -> Option<SlotGuard> {
+        if self.updates_touch() {
+            return None;
+        }
         let hash = hash_of(values);
         match FastAccess::try_enter() {
             Some(access) => self.acquire_existing(&access, hash, values),
