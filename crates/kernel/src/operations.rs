@@ -55,6 +55,9 @@ use crate::sync::{AtomicU64, AtomicUsize, Ordering, fence};
 
 /// The number of slots that an operation tries before it consults the hint.
 const SHORT_SEARCH: usize = if cfg!(tachometer_loom) { 0 } else { 16 };
+/// The words of two cache lines, which a CPU fetches together. They keep the outer slots of a table
+/// away from other allocations, unless it is too small to give threads separate lines anyway.
+const PADDING: usize = 16;
 /// The hint of a table in which the last search found no free slot.
 const FULL: usize = usize::MAX;
 /// The value of a free slot. A start time of zero is therefore stored as one.
@@ -67,7 +70,9 @@ const CHECKING: usize = 2;
 /// The operations of one kind that are in progress.
 #[derive(Debug)]
 pub struct Table {
-    slots: Box<[AtomicU64]>,
+    /// The slots, with `padding` unused words on each side.
+    words: Box<[AtomicU64]>,
+    padding: usize,
     /// The number of open operations that found no slot.
     untimed: AtomicUsize,
     /// [`FULL`], or a slot that was free when few others were.
@@ -99,14 +104,22 @@ pub struct Reading {
 impl Table {
     /// Creates a table with at least `capacity` slots.
     pub fn new(capacity: usize) -> Table {
-        let slots = (0..capacity.next_power_of_two()).map(|_| AtomicU64::new(FREE)).collect();
+        let capacity = capacity.next_power_of_two();
+        let padding = if capacity >= PADDING { PADDING } else { 0 };
+        let words = (0..capacity + 2 * padding).map(|_| AtomicU64::new(FREE)).collect();
         let [untimed, hint, state] = [0; 3].map(AtomicUsize::new);
-        Table { slots, untimed, hint, state }
+        Table { words, padding, untimed, hint, state }
+    }
+
+    #[inline(always)]
+    fn slots(&self) -> &[AtomicU64] {
+        &self.words[self.padding..self.words.len() - self.padding]
     }
 
     /// Returns the number of slots.
+    #[inline]
     pub fn capacity(&self) -> usize {
-        self.slots.len()
+        self.slots().len()
     }
 
     /// Opens an operation that started at the time `start`. The slot `preferred`, modulo the
@@ -114,7 +127,7 @@ impl Table {
     #[inline]
     pub fn begin(&self, start: u64, preferred: usize) -> Ticket {
         let start = start.max(FREE + 1);
-        let slot = preferred & (self.slots.len() - 1);
+        let slot = preferred & (self.slots().len() - 1);
         let slot = if self.claim(slot, start) { slot } else { self.claim_any(start) };
         // Loom orders only fences in a sequentially consistent way, and not other accesses.
         if cfg!(tachometer_loom) {
@@ -136,7 +149,7 @@ impl Table {
         // Fibonacci hashing: the multiplier is 2⁶⁴ divided by the golden ratio, and the high bits
         // of the product are the best mixed.
         let first = start.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 40;
-        let slots = self.slots.len();
+        let slots = self.slots().len();
         let mut candidates = (0..slots).map(|step| (first as usize + step) & (slots - 1));
         let claim = |slot: &usize| self.claim(*slot, start);
         // Relaxed, here and below: the hint and the count publish nothing.
@@ -159,7 +172,7 @@ impl Table {
     /// Stores `start` in `slot`. Returns `false`, and does nothing, if the slot is not free.
     #[inline]
     fn claim(&self, slot: usize, start: u64) -> bool {
-        let slot = &self.slots[slot];
+        let slot = &self.slots()[slot];
         // Relaxed: this load only keeps a search from taking exclusive ownership of other
         // operations' cache lines.
         if slot.load(Ordering::Relaxed) != FREE {
@@ -181,7 +194,7 @@ impl Table {
             return;
         }
         // All accesses are relaxed; see the module's documentation.
-        let Some(slot) = self.slots.get(ticket.slot) else {
+        let Some(slot) = self.slots().get(ticket.slot) else {
             self.untimed.fetch_sub(1, Ordering::Relaxed);
             return;
         };
@@ -223,7 +236,7 @@ impl Table {
     /// Returns the start times in the slots.
     fn starts(&self) -> impl Iterator<Item = u64> {
         // Relaxed; see the module's documentation.
-        self.slots.iter().map(|slot| slot.load(Ordering::Relaxed)).filter(|start| *start != FREE)
+        self.slots().iter().map(|slot| slot.load(Ordering::Relaxed)).filter(|start| *start != FREE)
     }
 
     /// Makes the state zero if all slots are free, unless another reader is checking that.
@@ -248,7 +261,7 @@ impl Table {
 impl ResetInChild for Table {
     fn reset_in_child(&self) {
         // Relaxed: the child has one thread.
-        self.slots.iter().for_each(|slot| slot.store(FREE, Ordering::Relaxed));
+        self.slots().iter().for_each(|slot| slot.store(FREE, Ordering::Relaxed));
         self.untimed.store(0, Ordering::Relaxed);
         self.hint.store(0, Ordering::Relaxed);
         self.state.store(0, Ordering::Relaxed);
@@ -269,7 +282,7 @@ mod tests {
             assert_eq!(table.read(), Reading::default());
         }
         // Fill a slot without telling the table.
-        table.slots[1].store(7, Ordering::Relaxed);
+        table.slots()[1].store(7, Ordering::Relaxed);
         assert_eq!(table.read(), Reading::default());
     }
 
@@ -279,7 +292,7 @@ mod tests {
         let mut tickets = Vec::from_iter((1..=4_097).map(|start| table.begin(start, 0)));
         assert_eq!((table.read().timed, table.read().untimed), (4_096, 1));
         // Free a slot without telling the table. Only a long search can find it.
-        table.slots[1_000].store(FREE, Ordering::Relaxed);
+        table.slots()[1_000].store(FREE, Ordering::Relaxed);
         table.end(table.begin(1, 0));
         let _untimed = table.begin(1, 0);
         assert_eq!((table.read().timed, table.read().untimed), (4_095, 2));

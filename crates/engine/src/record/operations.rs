@@ -7,7 +7,7 @@ use crate::registry::collectors::add_weak_collector;
 use crate::time::clock;
 use crate::{Error, Gauge, Registry, Unit};
 use std::cell::Cell;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Once};
 use std::time::Duration;
 use tachometer_kernel::operations::{Table, Ticket};
@@ -46,7 +46,8 @@ use tachometer_kernel::sync::reentrancy::Busy;
 /// The capacity is the number of simultaneous operations whose age is known. It is rounded up to a
 /// power of two, and each unit of capacity takes 8 bytes. Further operations are counted but have
 /// no age, so the reported age of the oldest operation can be too low. A registered tracker logs a
-/// warning the first time that a snapshot finds such an operation.
+/// warning the first time that a snapshot finds such an operation. With a capacity of 16 for each
+/// thread, threads that have one operation each do not slow each other down.
 #[derive(Clone)]
 pub struct Operations(Arc<Owner<Table>>);
 
@@ -126,7 +127,7 @@ impl Operations {
     #[inline]
     pub fn start(&self) -> Operation<'_> {
         let start = clock::ticks();
-        let ticket = self.0.begin(start, preferred_entry());
+        let ticket = self.0.begin(start, preferred_entry(self.0.capacity()));
         Operation { entry: Some((TableRef::Borrowed(&self.0), ticket)), start }
     }
 
@@ -152,21 +153,22 @@ impl Operations {
 
 crate::debug! { Operations {} }
 
-/// Returns the entry of a table, modulo its capacity, that the calling thread tries first.
+/// Returns the entry of a table that the calling thread tries first.
 ///
-/// Threads get their entries in turn. A hash would put two of them into one cache line by chance,
-/// and each would then be several times slower.
+/// Threads are numbered in turn, and the number's bits in reverse order are a position in the
+/// table. Any four consecutive threads are then in different quarters, and so on. A hash would put
+/// two of them into one cache line by chance, and each would be several times slower.
 #[inline]
-fn preferred_entry() -> usize {
-    /// Just over the entries in a cache line. It is odd, so that every entry gets its turn.
-    const DISTANCE: usize = 9;
-    static NEXT: AtomicUsize = AtomicUsize::new(DISTANCE);
-    thread_local!(static ENTRY: Cell<usize> = const { Cell::new(0) });
-    if ENTRY.get() == 0 {
+fn preferred_entry(capacity: usize) -> usize {
+    static NEXT: AtomicU32 = AtomicU32::new(0);
+    thread_local!(static POSITION: Cell<Option<u32>> = const { Cell::new(None) });
+    let position = POSITION.get().unwrap_or_else(|| {
         // Relaxed: the number publishes no other data.
-        ENTRY.set(NEXT.fetch_add(DISTANCE, Ordering::Relaxed));
-    }
-    ENTRY.get()
+        let position = NEXT.fetch_add(1, Ordering::Relaxed).reverse_bits();
+        POSITION.set(Some(position));
+        position
+    });
+    ((u64::from(position) * capacity as u64) >> 32) as usize
 }
 
 /// The table that has an operation.
