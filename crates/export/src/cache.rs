@@ -49,6 +49,10 @@ impl HistogramCache {
         self.reserved_bytes = 0;
     }
 
+    pub(crate) fn heap_bytes(&self) -> usize {
+        self.histograms.capacity() * size_of::<Entry>() + self.reserved_bytes
+    }
+
     /// Appends the cached encoding of the snapshot's histogram at `index`. Returns `false` if
     /// that encoding is stale or missing.
     #[inline]

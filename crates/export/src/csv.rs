@@ -87,10 +87,12 @@ impl Encoder for CsvEncoder {
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         snapshot.columns().request_hdr_buckets();
         let layout = &snapshot.columns().layout;
+        self.rows.reserve(layout, 32, &mut sink.meter)?;
         if self.rows.render_layout(layout, usize::MAX, write_series_name) {
             let name = |bound| format!("le_{bound}");
             self.bucket_names = bound_texts(layout, |kind| kind == Kind::FloatHistogram, name);
         }
+        sink.meter.keep(self.rows.heap_bytes())?;
 
         self.row_start.clear();
         number::write_decimal(&mut self.row_start, snapshot.unix_time().as_nanos(), 1);

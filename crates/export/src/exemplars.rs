@@ -1,8 +1,9 @@
 //! Selects the exemplar for a Prometheus bucket and formats its labels.
 
 use crate::escape::hex;
-use tachometer_engine::Exemplar;
+use crate::number::{write_decimal, write_seconds};
 use tachometer_engine::columns::FamilyLayout;
+use tachometer_engine::{Exemplar, Unit};
 
 /// The name of an exemplar's trace ID label. This label and [`SPAN_ID`], including their values,
 /// take 63 of the 128 characters that OpenMetrics allows for the labels of an exemplar.
@@ -40,4 +41,18 @@ pub(crate) fn hex_ids(exemplar: &Exemplar) -> ([u8; 32], [u8; 16]) {
     hex(&mut trace, &exemplar.trace_id);
     hex(&mut span, &exemplar.span_id);
     (trace, span)
+}
+
+/// Writes `exemplar` as the end of a line of OpenMetrics.
+pub(crate) fn write_exemplar(out: &mut Vec<u8>, exemplar: &Exemplar, unit: Unit) {
+    // Append the labels in one call, because a scrape can contain thousands of exemplars. The IDs
+    // overwrite the dots.
+    let mut text =
+        *b" # {trace_id=\"................................\",span_id=\"................\"} ";
+    hex(&mut text[14..46], &exemplar.trace_id);
+    hex(&mut text[57..73], &exemplar.span_id);
+    out.extend_from_slice(&text);
+    write_decimal(out, exemplar.value.into(), unit.divisor());
+    out.push(b' ');
+    write_seconds(out, exemplar.unix_time);
 }

@@ -23,6 +23,8 @@ mod influx;
 #[cfg(feature = "json")]
 pub mod json;
 pub mod limits;
+mod lines;
+mod meter;
 mod native;
 mod number;
 mod openmetrics;
@@ -33,6 +35,7 @@ mod rejected;
 #[cfg(feature = "remote-write")]
 pub mod remote_write;
 mod rows;
+pub mod scrape;
 mod statsd;
 mod summaries;
 mod template;
@@ -54,6 +57,7 @@ pub use remote_write::{
 pub use statsd::{Datagrams, StatsdEncoder, end_of_lines};
 pub use text::TextEncoder;
 
+use meter::Meter;
 use std::fmt;
 use std::io;
 use std::sync::Arc;
@@ -149,7 +153,12 @@ pub trait Encoder: Send + fmt::Debug {
         writer: &mut dyn io::Write,
     ) -> io::Result<()> {
         buffer.clear();
-        let mut sink = Sink { buffer, writer: Some(writer) };
+        let mut drain = |buffer: &mut Vec<u8>| {
+            writer.write_all(buffer)?;
+            buffer.clear();
+            Ok(())
+        };
+        let mut sink = Sink::drained(buffer, &mut drain, Meter::default());
         self.encode_into(snapshot, &mut sink)?;
         sink.flush()
     }
@@ -237,7 +246,10 @@ impl Encoder for Box<dyn Encoder> {
 pub struct Sink<'a> {
     /// The bytes that have not been flushed yet. Encoders append to this buffer.
     pub buffer: &'a mut Vec<u8>,
-    writer: Option<&'a mut dyn io::Write>,
+    drain: Option<&'a mut scrape::Drain<'a>>,
+    /// The length of the buffer at which it is next flushed.
+    flush_at: usize,
+    meter: Meter<'a>,
 }
 
 impl<'a> Sink<'a> {
@@ -246,7 +258,15 @@ impl<'a> Sink<'a> {
 
     /// Creates a sink that keeps all output in `buffer`.
     pub fn memory(buffer: &'a mut Vec<u8>) -> Self {
-        Sink { buffer, writer: None }
+        Sink { buffer, drain: None, flush_at: usize::MAX, meter: Meter::default() }
+    }
+
+    fn drained(
+        buffer: &'a mut Vec<u8>,
+        drain: &'a mut scrape::Drain<'a>,
+        meter: Meter<'a>,
+    ) -> Self {
+        Sink { flush_at: buffer.len() + Self::FULL, buffer, drain: Some(drain), meter }
     }
 
     /// Flushes the buffer if it is full and the sink has a writer. Call this between series.
@@ -256,14 +276,14 @@ impl<'a> Sink<'a> {
     /// Returns any error from the writer.
     #[inline]
     pub fn pause(&mut self) -> io::Result<()> {
-        if self.buffer.len() < Self::FULL { Ok(()) } else { self.flush() }
+        if self.buffer.len() < self.flush_at { Ok(()) } else { self.flush() }
     }
 
     #[cold]
     fn flush(&mut self) -> io::Result<()> {
-        if let Some(writer) = &mut self.writer {
-            writer.write_all(self.buffer)?;
-            self.buffer.clear();
+        if let Some(drain) = &mut self.drain {
+            drain(self.buffer)?;
+            self.flush_at = self.buffer.len() + Self::FULL;
         }
         Ok(())
     }

@@ -37,11 +37,32 @@ pub(crate) fn write_integer(out: &mut Vec<u8>, value: impl itoa::Integer) {
     out.extend_from_slice(itoa::Buffer::new().format(value).as_bytes());
 }
 
+/// Like [`write_integer`], but faster for the up to eight digits that most counts have.
+#[inline]
+pub(crate) fn write_unsigned(out: &mut Vec<u8>, value: u64) {
+    if value >= 100_000_000 || out.capacity() - out.len() < 8 {
+        return write_integer(out, value);
+    }
+    // Split the number into two, four and then eight lanes of one word, with the leading digits in
+    // the lowest lane. A multiplication and a shift divide all lanes at once, by 100 and then by 10.
+    let fours = (value / 10_000) | ((value % 10_000) << 32);
+    let hundreds = ((fours * 5_243) >> 19) & 0x0000_007f_0000_007f;
+    let pairs = hundreds | ((fours - 100 * hundreds) << 16);
+    let tens = ((pairs * 103) >> 10) & 0x000f_000f_000f_000f;
+    let digits = tens | ((pairs - 10 * tens) << 8);
+
+    let leading_zeros = (digits.trailing_zeros() / 8).min(7);
+    let text = (digits | u64::from_le_bytes(*b"00000000")) >> (8 * leading_zeros);
+    let end = out.len() + 8 - leading_zeros as usize;
+    out.extend_from_slice(&text.to_le_bytes());
+    out.truncate(end);
+}
+
 /// Writes `value / divisor` exactly; the divisor is a power of ten.
 #[inline]
 pub(crate) fn write_decimal(out: &mut Vec<u8>, value: u128, divisor: u64) {
     match u64::try_from(value) {
-        Ok(value) if divisor == 1 => write_integer(out, value),
+        Ok(value) if divisor == 1 => write_unsigned(out, value),
         Ok(value) => {
             write_integer(out, value / divisor);
             write_fraction(out, value % divisor, divisor);

@@ -6,19 +6,20 @@
 mod names;
 mod validity;
 
-use super::escape::{hex, prometheus_value};
-use super::exemplars::latest_in_bucket;
-use super::number::{write_decimal, write_seconds};
-use super::summaries::{Role, Scalar, Summaries, Summary, with_canonical_quantile};
-use super::template::{Number, Template, write_rejected};
+use super::escape::prometheus_value;
+use super::lines::{Lines, LinesBuilder, Pattern, Sample, Value, write_rejected};
+use super::meter::Meter;
+use super::scrape::{Output, Resumable};
+use super::summaries::{Role, Summaries, Summary};
 use super::{Encoder, Sink, rejected};
 use names::{HISTOGRAM_SUFFIXES, Header, Headers, UNKNOWN, totals_beside};
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer_engine::columns::{
     FamilyLayout, Layout, SeriesLayout, SnapshotExt as _, is_histogram,
 };
-use tachometer_engine::{Definition, Exemplar, Kind, Snapshot, Unit};
+use tachometer_engine::{Definition, Snapshot, Unit};
 use tachometer_support::sort;
 
 /// Encodes snapshots in the OpenMetrics 1.0 text format.
@@ -61,11 +62,7 @@ use tachometer_support::sort;
 pub struct OpenMetricsEncoder {
     /// Whether to write `_created` lines.
     writes_created: bool,
-    /// The constant text of the output, with a placeholder for each number.
-    template: Template<Number>,
-    /// The family index of each histogram, for looking up the bucket bounds of its exemplars.
-    /// `None` if the histogram is written without exemplars.
-    histogram_families: Vec<Option<usize>>,
+    lines: Arc<Lines>,
     /// The ID of the layout (set of series) that `summaries` was computed from.
     layout_id: u64,
     summaries: Summaries,
@@ -101,8 +98,7 @@ impl OpenMetricsEncoder {
     pub fn new() -> Self {
         OpenMetricsEncoder {
             writes_created: CREATED_BY_DEFAULT.load(Ordering::Relaxed),
-            template: Template::default(),
-            histogram_families: Vec::new(),
+            lines: Arc::default(),
             layout_id: 0,
             summaries: Summaries::default(),
             invalid_families: Vec::new(),
@@ -117,7 +113,7 @@ impl OpenMetricsEncoder {
     /// separate series.
     pub fn created(mut self, enabled: bool) -> Self {
         self.writes_created = enabled;
-        self.template = Template::default();
+        self.lines = Arc::default();
         self
     }
 }
@@ -129,6 +125,29 @@ impl Encoder for OpenMetricsEncoder {
 
     /// Takes about 12 ns per counter and per histogram line, and about 60 ns per exemplar.
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
+        self.update(snapshot, &mut sink.meter)?;
+        self.lines.write_all(snapshot, sink)?;
+        self.write_tail(sink.buffer, snapshot);
+        Ok(())
+    }
+}
+
+impl Resumable for OpenMetricsEncoder {
+    fn begin(
+        &mut self,
+        snapshot: Arc<Snapshot>,
+        keep: &mut dyn FnMut(usize) -> io::Result<()>,
+    ) -> io::Result<Output> {
+        self.update(&snapshot, &mut Meter(Some(keep)))?;
+        let mut tail = Vec::new();
+        self.write_tail(&mut tail, &snapshot);
+        Ok(Output::new(self.lines.clone(), snapshot, tail))
+    }
+}
+
+impl OpenMetricsEncoder {
+    /// Renders the template for `snapshot`, unless it is current.
+    fn update(&mut self, snapshot: &Snapshot, meter: &mut Meter<'_>) -> io::Result<()> {
         let layout = &snapshot.columns().layout;
         if std::mem::replace(&mut self.layout_id, layout.id) != layout.id {
             self.summaries = Summaries::from_layout(layout);
@@ -136,134 +155,157 @@ impl Encoder for OpenMetricsEncoder {
         // A family's type depends on its values, so render the template again if the set of
         // families with invalid values has changed.
         let find_invalid = || validity::invalid_families(snapshot, &self.summaries);
-        if !find_invalid().eq(self.invalid_families.iter().copied()) {
+        let has_same_types = find_invalid().eq(self.invalid_families.iter().copied());
+        if !has_same_types || self.lines.layout_id != layout.id {
             self.invalid_families = find_invalid().collect();
-            self.template.invalidate();
+            self.render(layout, meter)?;
         }
-        if self.template.clear_if_stale(layout) {
-            self.render(layout);
+        if meter.is_limited() {
+            meter.keep(self.lines.heap_bytes + self.summaries.heap_bytes())?;
         }
+        Ok(())
+    }
 
-        self.template.write(snapshot, sink, |out, number| {
-            if let Number::Bucket(index, bucket) = number
-                && let Some(exemplars) = &snapshot.columns().exemplars[index]
-                && let Some(family) = self.histogram_families[index]
-                && let Some(exemplar) =
-                    latest_in_bucket(exemplars, &layout.families[family], bucket)
-            {
-                write_exemplar(out, &exemplar, snapshot.columns().histograms[index].unit());
+    fn render(&mut self, layout: &Layout, meter: &mut Meter<'_>) -> io::Result<()> {
+        let headers = Headers::choose(layout, &self.summaries, &self.invalid_families);
+        self.rejected_header = headers.rejected;
+        let mut builder = LinesBuilder::new(layout, std::mem::take(&mut self.lines), meter);
+        builder.has_canonical_quantiles = true;
+        let mut renderer = Renderer { builder, writes_created: self.writes_created };
+        for (index, (family, header)) in layout.families.iter().zip(headers.families).enumerate() {
+            let Some(header) = header else { continue };
+            if is_histogram(family.definition.kind) && header.kind == UNKNOWN {
+                renderer.render_histograms_as_unknown(layout, family)?;
+                continue;
             }
-        })?;
+            let pattern = Pattern::new(header_text(&family.definition, &header));
+            match (header.kind, self.summaries.role(index)) {
+                ("summary", Role::Quantiles(summary)) => {
+                    let summary = &self.summaries.all[summary];
+                    renderer.render_summary(pattern, &family.definition, summary)?;
+                }
+                ("histogram", _) => renderer.render_histograms(pattern, family, index)?,
+                _ => renderer.render_scalars(pattern, family, &header)?,
+            }
+        }
+        self.lines = renderer.builder.finish();
+        Ok(())
+    }
+
+    /// Writes what follows the families of the layout.
+    fn write_tail(&self, out: &mut Vec<u8>, snapshot: &Snapshot) {
         if let Some(Header { name, kind }) = &self.rejected_header {
             write_rejected(
-                sink.buffer,
+                out,
                 snapshot,
                 format_args!("# TYPE {name} {kind}\n# HELP {name} {}", rejected::HELP),
             );
         }
-        sink.buffer.extend_from_slice(b"# EOF\n");
-        Ok(())
+        out.extend_from_slice(b"# EOF\n");
     }
 }
 
-impl OpenMetricsEncoder {
-    fn render(&mut self, layout: &Layout) {
-        let headers = Headers::choose(layout, &self.summaries, &self.invalid_families);
-        self.histogram_families = vec![None; layout.histograms];
-        self.rejected_header = headers.rejected;
-        let mut renderer =
-            Renderer { template: &mut self.template, writes_created: self.writes_created };
-        for (index, (family, header)) in layout.families.iter().zip(headers.families).enumerate() {
-            let Some(header) = header else { continue };
-            if is_histogram(family.definition.kind) && header.kind == UNKNOWN {
-                renderer.render_histograms_as_unknown(layout, family);
-                continue;
-            }
-            write_header(&mut renderer.template.bytes, &family.definition, &header);
-            match (header.kind, self.summaries.role(index)) {
-                ("summary", Role::Quantiles(summary)) => {
-                    renderer.render_summary(&header.name, &self.summaries.all[summary]);
-                }
-                ("histogram", _) => {
-                    for series in &family.series {
-                        self.histogram_families[series.value_index] = Some(index);
-                        let definition = &family.definition;
-                        for suffix in HISTOGRAM_SUFFIXES {
-                            renderer.template.push_histogram_lines(definition, series, suffix);
-                        }
-                        renderer.render_created_line(&header.name, series);
-                    }
-                }
-                _ => {
-                    for series in in_output_order(family) {
-                        renderer.render_scalar(&family.definition, &header, series);
-                    }
-                }
-            }
-        }
-    }
-}
-
-/// Renders samples into a template.
-struct Renderer<'a> {
-    template: &'a mut Template<Number>,
+/// Renders families into a template. Where a method takes a `pattern`, that has the header.
+struct Renderer<'a, 'meter> {
+    builder: LinesBuilder<'a, 'meter>,
     writes_created: bool,
 }
 
-impl Renderer<'_> {
-    fn render_scalar(&mut self, definition: &Definition, header: &Header, series: &SeriesLayout) {
+impl Renderer<'_, '_> {
+    fn render_scalars(
+        &mut self,
+        mut pattern: Pattern,
+        family: &FamilyLayout,
+        header: &Header,
+    ) -> io::Result<()> {
+        let Definition { kind, unit, .. } = *family.definition;
         let suffix = match header.kind {
             "counter" => "_total",
             "info" => "_info",
             _ => "",
         };
-        let value = Number::Scalar(series.value_index, definition.kind, definition.unit);
-        let labelled = with_canonical_quantile(definition.kind, series);
-        self.template.push_line(&header.name, suffix, &labelled, None, value);
+        pattern.push_line(&header.name, suffix, Value::Scalar(kind, unit));
         if header.kind == "counter" {
-            self.render_created_line(&header.name, series);
+            self.push_created_line(&mut pattern, &header.name);
         }
+        if header.kind != "stateset" {
+            return self.builder.push_family(pattern, family);
+        }
+        let states = states_in_output_order(family).into_iter();
+        let samples: Vec<Sample<'_>> = states.map(|series| (series, pattern.lines())).collect();
+        self.builder.push(pattern, samples.into_iter())
     }
 
-    fn render_summary(&mut self, name: &str, summary: &Summary) {
-        for point in &summary.points {
-            let quantiles = point.quantiles.iter().map(|(_, quantile)| ("", quantile));
-            let totals = [("_count", &point.count), ("_sum", &point.sum)];
-            for (suffix, sample) in quantiles.chain(totals) {
-                let Scalar { series, kind, unit } = sample;
-                let value = Number::Scalar(series.value_index, *kind, *unit);
-                let labelled = with_canonical_quantile(*kind, series);
-                self.template.push_line(name, suffix, &labelled, None, value);
-            }
-            self.render_created_line(name, &point.count.series);
+    fn render_histograms(
+        &mut self,
+        mut pattern: Pattern,
+        family: &FamilyLayout,
+        index: usize,
+    ) -> io::Result<()> {
+        for suffix in HISTOGRAM_SUFFIXES {
+            pattern.push_histogram_lines(&family.definition, suffix);
         }
+        self.push_created_line(&mut pattern, &family.definition.name);
+        self.builder.push_family(pattern, family)?;
+        self.builder.add_exemplars(index);
+        Ok(())
+    }
+
+    fn render_summary(
+        &mut self,
+        mut pattern: Pattern,
+        Definition { name, kind, unit, .. }: &Definition,
+        summary: &Summary,
+    ) -> io::Result<()> {
+        // The indexes of the lines in the pattern.
+        const QUANTILE: u8 = 0;
+        const COUNT: u8 = 1;
+        const SUM: u8 = 2;
+        const CREATED: u8 = 3;
+        pattern.push_line(name, "", Value::Scalar(*kind, *unit));
+        if let Some(first) = summary.points.first() {
+            pattern.push_line(name, "_count", Value::Scalar(first.count.kind, first.count.unit));
+            pattern.push_line(name, "_sum", Value::Scalar(first.sum.kind, first.sum.unit));
+            self.push_created_line(&mut pattern, name);
+        }
+
+        let mut samples: Vec<Sample<'_>> = Vec::new();
+        for point in &summary.points {
+            for (_, quantile) in &point.quantiles {
+                samples.push((&quantile.series, QUANTILE..COUNT));
+            }
+            samples.push((&point.count.series, COUNT..SUM));
+            samples.push((&point.sum.series, SUM..CREATED));
+            if self.writes_created {
+                samples.push((&point.count.series, CREATED..CREATED + 1));
+            }
+        }
+        self.builder.push(pattern, samples.into_iter())
     }
 
     /// Renders a histogram family as three families of type `unknown`.
-    fn render_histograms_as_unknown(&mut self, layout: &Layout, family: &FamilyLayout) {
-        let FamilyLayout { definition, series, .. } = family;
+    fn render_histograms_as_unknown(
+        &mut self,
+        layout: &Layout,
+        family: &FamilyLayout,
+    ) -> io::Result<()> {
+        let definition = &family.definition;
         for suffix in HISTOGRAM_SUFFIXES {
             let header = Header::new(&format!("{}{suffix}", definition.name), UNKNOWN);
-            write_header(&mut self.template.bytes, definition, &header);
-            for series in series {
-                self.template.push_histogram_lines(definition, series, suffix);
-            }
+            let mut pattern = Pattern::new(header_text(definition, &header));
+            pattern.push_histogram_lines(definition, suffix);
+            self.builder.push_family(pattern, family)?;
             if let Some(totals) = totals_beside(layout, &definition.name, suffix) {
-                for series in &totals.series {
-                    self.render_scalar(&totals.definition, &header, series);
-                }
+                self.render_scalars(Pattern::new(Vec::new()), totals, &header)?;
             }
         }
+        Ok(())
     }
 
-    /// Renders the `_created` line of a series, if it has a start time and such lines are enabled.
-    fn render_created_line(&mut self, name: &str, series: &SeriesLayout) {
-        if self.writes_created
-            && let Some(start) = series.start_time()
-        {
-            self.template.push_series(name, "_created", series, None);
-            write_seconds(&mut self.template.bytes, start);
-            self.template.bytes.push(b'\n');
+    /// Adds the `_created` line, if such lines are enabled.
+    fn push_created_line(&self, pattern: &mut Pattern, name: &str) {
+        if self.writes_created {
+            pattern.push_line(name, "_created", Value::StartTime);
         }
     }
 }
@@ -274,42 +316,28 @@ pub(crate) fn unit_at_end(name: &str, unit: Unit) -> Option<&'static str> {
     unit.suffix().filter(|unit| name.strip_suffix(unit).is_some_and(|stem| stem.ends_with('_')))
 }
 
-fn write_header(out: &mut Vec<u8>, definition: &Definition, Header { name, kind }: &Header) {
-    out.extend_from_slice(format!("# TYPE {name} {kind}\n").as_bytes());
+fn header_text(definition: &Definition, Header { name, kind }: &Header) -> Vec<u8> {
+    let mut out = format!("# TYPE {name} {kind}\n").into_bytes();
     if let Some(unit) = unit_at_end(name, definition.unit) {
         out.extend_from_slice(format!("# UNIT {name} {unit}\n").as_bytes());
     }
     if !definition.help.is_empty() {
         out.extend_from_slice(format!("# HELP {name} ").as_bytes());
         // OpenMetrics escapes help text in the same way as a label value.
-        prometheus_value(out, &definition.help);
+        prometheus_value(&mut out, &definition.help);
         out.push(b'\n');
     }
+    out
 }
 
-/// Returns the series of a family in output order. OpenMetrics requires the states of each state
-/// set to be adjacent, so such series are sorted by their labels other than the state.
-fn in_output_order(family: &FamilyLayout) -> Vec<&SeriesLayout> {
+/// Returns the series of a state set, sorted by their labels other than the state. OpenMetrics
+/// requires the states of each set to be adjacent.
+fn states_in_output_order(family: &FamilyLayout) -> Vec<&SeriesLayout> {
     let mut series: Vec<&SeriesLayout> = family.series.iter().collect();
-    if family.definition.kind == Kind::StateSet {
-        let state_label = &family.definition.name;
-        let is_other = |(name, _): &&(String, String)| name != state_label;
-        sort::sort_by(&mut series, |a, b| {
-            a.labels.iter().filter(is_other).cmp(b.labels.iter().filter(is_other))
-        });
-    }
+    let state_label = &family.definition.name;
+    let is_other = |(name, _): &&(String, String)| name != state_label;
+    sort::sort_by(&mut series, |a, b| {
+        a.labels.iter().filter(is_other).cmp(b.labels.iter().filter(is_other))
+    });
     series
-}
-
-fn write_exemplar(out: &mut Vec<u8>, exemplar: &Exemplar, unit: Unit) {
-    // Append the labels in one call, because a scrape can contain thousands of exemplars. The IDs
-    // overwrite the dots.
-    let mut text =
-        *b" # {trace_id=\"................................\",span_id=\"................\"} ";
-    hex(&mut text[14..46], &exemplar.trace_id);
-    hex(&mut text[57..73], &exemplar.span_id);
-    out.extend_from_slice(&text);
-    write_decimal(out, exemplar.value.into(), unit.divisor());
-    out.push(b' ');
-    write_seconds(out, exemplar.unix_time);
 }

@@ -133,6 +133,7 @@ impl Encoder for ProtobufEncoder {
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         let layout = &snapshot.columns().layout;
         let ProtobufEncoder { template, summaries, family_lengths, cache, writer } = self;
+        template.reserve(layout, 32, &mut sink.meter)?;
         if template.clear_if_stale(layout) {
             *summaries = Summaries::from_layout(layout);
             for (index, family) in layout.families.iter().enumerate() {
@@ -154,6 +155,8 @@ impl Encoder for ProtobufEncoder {
             family_lengths.resize(layout.families.len(), 0);
         }
 
+        let template_bytes = template.heap_bytes() + summaries.heap_bytes();
+        let mut metered_bytes = 0;
         let mut parts = template.parts();
         while let Some((bytes, placeholder)) = parts.next() {
             match placeholder {
@@ -166,6 +169,7 @@ impl Encoder for ProtobufEncoder {
                 Placeholder::Histograms(index) => {
                     let family = &layout.families[index];
                     let length = &mut family_lengths[index];
+                    let (capacity, mut metered) = (sink.buffer.capacity(), Ok(()));
                     *length = sink.buffer.delimited_with_hint(*length, |out| {
                         out.extend_from_slice(bytes);
                         for &SeriesLayout { value_index, .. } in &family.series {
@@ -174,8 +178,18 @@ impl Encoder for ProtobufEncoder {
                             cache.append(snapshot, value_index, out, |out| {
                                 writer.write(out, labels, created, family, value_index, snapshot);
                             });
+                            let growth = next_capacity(out) - capacity;
+                            let bytes = template_bytes + cache.heap_bytes() + growth;
+                            if bytes != metered_bytes {
+                                metered_bytes = bytes;
+                                metered = sink.meter.keep(bytes);
+                                if metered.is_err() {
+                                    return;
+                                }
+                            }
                         }
                     });
+                    metered?;
                 }
                 Placeholder::Summary(summary) => {
                     let summary = &summaries.all[summary];
@@ -192,8 +206,14 @@ impl Encoder for ProtobufEncoder {
             sink.pause()?;
         }
         write_rejected(sink.buffer, snapshot);
-        Ok(())
+        sink.meter.keep(template_bytes + cache.heap_bytes())
     }
+}
+
+/// Returns the capacity that the buffer of a histogram family may have after one more series.
+fn next_capacity(out: &Vec<u8>) -> usize {
+    const SERIES_BYTES: usize = 4096;
+    if out.capacity() - out.len() < SERIES_BYTES { 2 * out.capacity() } else { out.capacity() }
 }
 
 /// Renders a scalar family with its length prefix.

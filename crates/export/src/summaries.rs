@@ -81,6 +81,13 @@ impl Summaries {
         summaries
     }
 
+    pub(crate) fn heap_bytes(&self) -> usize {
+        let point_bytes = |point: &SummaryPoint| {
+            size_of::<SummaryPoint>() + point.quantiles.capacity() * size_of::<(f64, Scalar)>()
+        };
+        self.all.iter().flat_map(|summary| &summary.points).map(point_bytes).sum()
+    }
+
     /// Returns the role of the family with this index.
     pub(crate) fn role(&self, family: usize) -> Role {
         match self.members.get(&family) {

@@ -5,11 +5,9 @@
 //! buffer, with a placeholder wherever a value belongs. Encoding a snapshot then only copies
 //! bytes and formats numbers.
 
-use super::escape::{prometheus_labels, prometheus_value};
-use super::{Sink, number, rejected};
-use std::io::{self, Write as _};
-use tachometer_engine::columns::{Layout, SeriesLayout, SnapshotExt as _};
-use tachometer_engine::{Definition, Kind, Snapshot, Unit};
+use super::meter::Meter;
+use std::io;
+use tachometer_engine::columns::{FamilyLayout, Layout};
 
 /// Constant bytes, with a placeholder of type `P` wherever a value belongs.
 #[derive(Debug)]
@@ -46,6 +44,46 @@ impl<P: Copy> Template<P> {
         self.layout_id = u64::MAX;
     }
 
+    /// If the template is stale and memory is limited, asks `meter` for the memory that rendering
+    /// `layout` will take, and allocates it. The format adds about `series_bytes` to the name and
+    /// labels of a series.
+    pub(crate) fn reserve(
+        &mut self,
+        layout: &Layout,
+        series_bytes: usize,
+        meter: &mut Meter<'_>,
+    ) -> io::Result<()> {
+        /// The quotes and separators, or the tags and lengths, of a label.
+        const LABEL_BYTES: usize = 8;
+        /// The fields of a family other than its help text and its series.
+        const HEADER_BYTES: usize = 128;
+        if self.layout_id == layout.id || !meter.is_limited() {
+            return Ok(());
+        }
+        let header_bytes = |family: &FamilyLayout| family.definition.help.len() + HEADER_BYTES;
+        let mut bytes: usize = layout.families.iter().map(header_bytes).sum();
+        for (definition, series) in layout.series() {
+            bytes += definition.name.len() + series_bytes;
+            for (name, value) in &series.labels {
+                bytes += name.len() + value.len() + LABEL_BYTES;
+            }
+        }
+        // Protobuf has a second placeholder for each histogram, and one for each family.
+        let placeholders = layout.len() + layout.histograms + layout.families.len();
+        self.bytes.clear();
+        self.placeholders.clear();
+        let placeholder_bytes =
+            placeholders.max(self.placeholders.capacity()) * size_of::<(usize, P)>();
+        meter.keep(bytes.max(self.bytes.capacity()) + placeholder_bytes)?;
+        self.bytes.reserve_exact(bytes);
+        self.placeholders.reserve_exact(placeholders);
+        Ok(())
+    }
+
+    pub(crate) fn heap_bytes(&self) -> usize {
+        self.bytes.capacity() + self.placeholders.capacity() * size_of::<(usize, P)>()
+    }
+
     /// Adds a placeholder at the end of the template.
     pub(crate) fn push_placeholder(&mut self, placeholder: P) {
         self.placeholders.push((self.bytes.len(), placeholder));
@@ -63,138 +101,8 @@ impl<P: Copy> Template<P> {
     }
 
     /// Returns the bytes after the last placeholder.
+    #[cfg(feature = "json")]
     pub(crate) fn tail(&self) -> &[u8] {
         &self.bytes[self.placeholders.last().map_or(0, |(offset, _)| *offset)..]
-    }
-}
-
-/// A number in Prometheus text or OpenMetrics output. The first field of each variant is an index
-/// among the snapshot's histograms or scalars.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Number {
-    Scalar(usize, Kind, Unit),
-    /// The index of a histogram and of a bound. The number is the cumulative count at that bound,
-    /// or the total count if the second index is past the last bound.
-    Bucket(usize, usize),
-    Count(usize),
-    Sum(usize),
-}
-
-impl Number {
-    #[inline]
-    pub(crate) fn write(self, out: &mut Vec<u8>, snapshot: &Snapshot) {
-        let count = |index: usize| snapshot.columns().histograms[index].count();
-        match self {
-            Number::Scalar(index, kind, unit) => {
-                number::write_prometheus(out, snapshot.columns().scalars[index], kind, unit);
-            }
-            Number::Bucket(index, bound) => {
-                let cumulative_count = snapshot.columns().cumulative(index).get(bound).copied();
-                number::write_integer(out, cumulative_count.unwrap_or_else(|| count(index)));
-            }
-            Number::Count(index) => number::write_integer(out, count(index)),
-            Number::Sum(index) => {
-                let histogram = &snapshot.columns().histograms[index];
-                match histogram.explicit() {
-                    Some(explicit) => number::write_without_exponent(out, explicit.sum()),
-                    None => number::write_decimal(out, histogram.sum(), histogram.unit().divisor()),
-                }
-            }
-        }
-    }
-}
-
-impl Template<Number> {
-    /// Adds the line `name{labels,le="…"} number`. `suffix` is appended to the name.
-    pub(crate) fn push_line(
-        &mut self,
-        name: &str,
-        suffix: &str,
-        series: &SeriesLayout,
-        le: Option<&str>,
-        number: Number,
-    ) {
-        self.push_series(name, suffix, series, le);
-        self.push_placeholder(number);
-        self.bytes.push(b'\n');
-    }
-
-    /// Adds the lines of a histogram whose names end in `suffix`: `_bucket`, `_count` or `_sum`.
-    pub(crate) fn push_histogram_lines(
-        &mut self,
-        definition: &Definition,
-        series: &SeriesLayout,
-        suffix: &str,
-    ) {
-        let name = &definition.name;
-        let index = series.value_index;
-        match suffix {
-            "_count" => self.push_line(name, suffix, series, None, Number::Count(index)),
-            "_sum" => self.push_line(name, suffix, series, None, Number::Sum(index)),
-            _ => {
-                let bounds = definition.buckets.bounds(definition.unit).iter().copied();
-                for (bucket, bound) in bounds.chain([f64::INFINITY]).enumerate() {
-                    let le = number::canonical_bound(bound);
-                    self.push_line(name, suffix, series, Some(&le), Number::Bucket(index, bucket));
-                }
-            }
-        }
-    }
-
-    /// Adds the part of a line that precedes its number, such as `wait_bucket{le="1.0"} `.
-    pub(crate) fn push_series(
-        &mut self,
-        name: &str,
-        suffix: &str,
-        series: &SeriesLayout,
-        le: Option<&str>,
-    ) {
-        self.bytes.extend_from_slice(name.as_bytes());
-        self.bytes.extend_from_slice(suffix.as_bytes());
-        let labels = series.labels.iter().map(|(k, v)| (k.as_str(), v.as_str()));
-        let mut labels = labels.chain(le.map(|bound| ("le", bound))).peekable();
-        if labels.peek().is_some() {
-            self.bytes.push(b'{');
-            prometheus_labels(&mut self.bytes, labels);
-            self.bytes.push(b'}');
-        }
-        self.bytes.push(b' ');
-    }
-
-    /// Writes the output for `snapshot`, calling `after_number` after each number.
-    #[inline]
-    pub(crate) fn write(
-        &self,
-        snapshot: &Snapshot,
-        sink: &mut Sink<'_>,
-        after_number: impl Fn(&mut Vec<u8>, Number),
-    ) -> io::Result<()> {
-        for (bytes, number) in self.parts() {
-            sink.buffer.extend_from_slice(bytes);
-            number.write(sink.buffer, snapshot);
-            after_number(sink.buffer, number);
-            sink.pause()?;
-        }
-        sink.buffer.extend_from_slice(self.tail());
-        Ok(())
-    }
-}
-
-/// Writes `header`, and then a sample with the number of updates of each `static` handle that could
-/// not be registered. Writes nothing if there is no such handle.
-pub(crate) fn write_rejected(
-    out: &mut Vec<u8>,
-    snapshot: &Snapshot,
-    header: std::fmt::Arguments<'_>,
-) {
-    if snapshot.rejected_records().is_empty() {
-        return;
-    }
-    // Writing to a `Vec` cannot fail.
-    let _ = writeln!(out, "{header}");
-    for (index, (name, count)) in snapshot.rejected_records().iter().enumerate() {
-        let _ = write!(out, "{}{{index=\"{index}\",metric=\"", rejected::NAME);
-        prometheus_value(out, name);
-        let _ = writeln!(out, "\"}} {count}");
     }
 }

@@ -2,12 +2,15 @@
 //! (<https://prometheus.io/docs/instrumenting/exposition_formats/#text-based-format>).
 
 use super::escape::prometheus_help;
+use super::lines::{Lines, LinesBuilder, Pattern, Value, write_rejected};
+use super::meter::Meter;
 use super::rejected::{HELP as REJECTED_HELP, NAME as REJECTED};
+use super::scrape::{Output, Resumable};
 use super::summaries::find_sum_and_count;
-use super::template::{Number, Template, write_rejected};
 use super::{Encoder, Sink};
 use std::collections::HashSet;
 use std::io;
+use std::sync::Arc;
 use tachometer_engine::columns::{
     FamilyLayout, Layout, SnapshotExt as _, is_counter, is_histogram, is_summary,
 };
@@ -31,8 +34,7 @@ use tachometer_engine::{Definition, Snapshot};
 /// ```
 #[derive(Debug, Default)]
 pub struct TextEncoder {
-    /// The constant text of the output, with a placeholder for each number.
-    template: Template<Number>,
+    lines: Arc<Lines>,
 }
 
 impl TextEncoder {
@@ -51,6 +53,16 @@ impl TextEncoder {
     pub fn encode(&mut self, snapshot: &Snapshot, out: &mut Vec<u8>) {
         Encoder::encode(self, snapshot, out);
     }
+
+    /// Renders the template for `layout`, unless it is current.
+    fn update(&mut self, layout: &Layout, meter: &mut Meter<'_>) -> io::Result<()> {
+        if self.lines.layout_id != layout.id {
+            let mut builder = LinesBuilder::new(layout, std::mem::take(&mut self.lines), meter);
+            render_all(&mut builder, layout)?;
+            self.lines = builder.finish();
+        }
+        meter.keep(self.lines.heap_bytes)
+    }
 }
 
 impl Encoder for TextEncoder {
@@ -59,28 +71,43 @@ impl Encoder for TextEncoder {
     }
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
-        let layout = &snapshot.columns().layout;
-        if self.template.clear_if_stale(layout) {
-            render_all(&mut self.template, layout);
-        }
-        self.template.write(snapshot, sink, |_, _| {})?;
-        if layout.family(REJECTED).is_some() {
-            // A second header for the name would be invalid.
-            write_rejected(sink.buffer, snapshot, format_args!(""));
-        } else {
-            write_rejected(
-                sink.buffer,
-                snapshot,
-                format_args!("# HELP {REJECTED} {REJECTED_HELP}\n# TYPE {REJECTED} counter"),
-            );
-        }
+        self.update(&snapshot.columns().layout, &mut sink.meter)?;
+        self.lines.write_all(snapshot, sink)?;
+        write_tail(sink.buffer, snapshot);
         Ok(())
+    }
+}
+
+impl Resumable for TextEncoder {
+    fn begin(
+        &mut self,
+        snapshot: Arc<Snapshot>,
+        keep: &mut dyn FnMut(usize) -> io::Result<()>,
+    ) -> io::Result<Output> {
+        self.update(&snapshot.columns().layout, &mut Meter(Some(keep)))?;
+        let mut tail = Vec::new();
+        write_tail(&mut tail, &snapshot);
+        Ok(Output::new(self.lines.clone(), snapshot, tail))
+    }
+}
+
+/// Writes what follows the families of the layout.
+fn write_tail(out: &mut Vec<u8>, snapshot: &Snapshot) {
+    if snapshot.columns().layout.family(REJECTED).is_some() {
+        // A second header for the name would be invalid.
+        write_rejected(out, snapshot, format_args!(""));
+    } else {
+        write_rejected(
+            out,
+            snapshot,
+            format_args!("# HELP {REJECTED} {REJECTED_HELP}\n# TYPE {REJECTED} counter"),
+        );
     }
 }
 
 /// Renders the families in order, except that the sum and the count of a summary follow its
 /// quantiles.
-fn render_all(template: &mut Template<Number>, layout: &Layout) {
+fn render_all(builder: &mut LinesBuilder<'_, '_>, layout: &Layout) -> io::Result<()> {
     let families = &layout.families;
     let sum_and_count_of = |family| find_sum_and_count(families, family).into_iter().flatten();
     let sums_and_counts: HashSet<usize> = families.iter().flat_map(sum_and_count_of).collect();
@@ -88,14 +115,14 @@ fn render_all(template: &mut Template<Number>, layout: &Layout) {
         if sums_and_counts.contains(&index) {
             continue;
         }
-        if !is_sample_of_another(&family.definition.name, layout) {
-            render_header(template, &family.definition);
-        }
-        render_samples(template, family);
+        let has_header = !is_sample_of_another(&family.definition.name, layout);
+        let header = if has_header { header(&family.definition) } else { Vec::new() };
+        render_family(builder, header, family)?;
         for sum_or_count in sum_and_count_of(family) {
-            render_samples(template, &families[sum_or_count]);
+            render_family(builder, Vec::new(), &families[sum_or_count])?;
         }
     }
+    Ok(())
 }
 
 /// Whether `name` is that of a sample of a histogram or summary. Strict parsers take a header with
@@ -109,29 +136,32 @@ fn is_sample_of_another(name: &str, layout: &Layout) -> bool {
     })
 }
 
-fn render_header(template: &mut Template<Number>, definition: &Definition) {
+fn header(definition: &Definition) -> Vec<u8> {
     let kind = match definition.kind {
         _ if is_summary(definition) => "summary",
         kind if is_counter(kind) => "counter",
         kind if is_histogram(kind) => "histogram",
         _ => "gauge",
     };
-    let bytes = &mut template.bytes;
-    bytes.extend_from_slice(format!("# HELP {} ", definition.name).as_bytes());
-    prometheus_help(bytes, &definition.help);
-    bytes.extend_from_slice(format!("\n# TYPE {} {kind}\n", definition.name).as_bytes());
+    let mut header = format!("# HELP {} ", definition.name).into_bytes();
+    prometheus_help(&mut header, &definition.help);
+    header.extend_from_slice(format!("\n# TYPE {} {kind}\n", definition.name).as_bytes());
+    header
 }
 
-fn render_samples(template: &mut Template<Number>, family: &FamilyLayout) {
+fn render_family(
+    builder: &mut LinesBuilder<'_, '_>,
+    header: Vec<u8>,
+    family: &FamilyLayout,
+) -> io::Result<()> {
     let definition = &family.definition;
-    for series in &family.series {
-        if is_histogram(definition.kind) {
-            for suffix in ["_bucket", "_sum", "_count"] {
-                template.push_histogram_lines(definition, series, suffix);
-            }
-        } else {
-            let value = Number::Scalar(series.value_index, definition.kind, definition.unit);
-            template.push_line(&definition.name, "", series, None, value);
+    let mut pattern = Pattern::new(header);
+    if is_histogram(definition.kind) {
+        for suffix in ["_bucket", "_sum", "_count"] {
+            pattern.push_histogram_lines(definition, suffix);
         }
+    } else {
+        pattern.push_line(&definition.name, "", Value::Scalar(definition.kind, definition.unit));
     }
+    builder.push_family(pattern, family)
 }

@@ -72,6 +72,9 @@ pub struct JsonEncoder {
     hdr: HdrV2,
 }
 
+/// The memory of the compressor of histograms.
+const COMPRESSOR_BYTES: usize = 416 << 10;
+
 /// An `f64` represents every integer up to this one exactly.
 const MAX_EXACT_INTEGER: u64 = 1 << 53;
 
@@ -92,12 +95,14 @@ impl Encoder for JsonEncoder {
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         snapshot.columns().request_hdr_buckets();
+        self.template.reserve(&snapshot.columns().layout, 64, &mut sink.meter)?;
         if self.template.clear_if_stale(&snapshot.columns().layout) {
             for (index, family) in snapshot.columns().layout.families.iter().enumerate() {
                 self.template.bytes.extend_from_slice(if index == 0 { b"\n" } else { b",\n" });
                 render_family(&mut self.template, family);
             }
         }
+        sink.meter.keep(self.template.heap_bytes() + COMPRESSOR_BYTES)?;
 
         write!(
             sink.buffer,

@@ -67,3 +67,15 @@ fn bounds_use_the_canonical_openmetrics_format() {
         assert_eq!(canonical_bound(bound), text);
     }
 }
+
+#[test]
+fn unsigned_integers_match_the_standard_library() {
+    // Every value of each half of eight digits, and the neighbours of each power of ten.
+    let halves = (0..10_000).flat_map(|half| [half, half * 10_000, half * 10_000 + 9_999]);
+    let powers = (0..20).map(|exponent| 10_u64.pow(exponent));
+    for value in halves.chain(powers.flat_map(|power| [power - 1, power, power + 1])) {
+        let mut out = Vec::with_capacity(32);
+        write_unsigned(&mut out, value);
+        assert_eq!(out, value.to_string().as_bytes());
+    }
+}

@@ -26,6 +26,7 @@ mod remote_write;
 mod start_times;
 mod statsd;
 mod text_parser;
+mod text_templates;
 
 use test_support::counting::CountingAllocator;
 
