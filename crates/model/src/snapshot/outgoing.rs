@@ -316,22 +316,36 @@ impl SnapshotPreparer {
             return (Arc::new(now.with_columns(columns)), false);
         }
 
-        let mut families = Vec::with_capacity(source.layout.families.len());
-        for FamilyLayout { definition, bounds, series } in &source.layout.families {
-            let mut family = FamilyDraft::new(definition, bounds, series.iter().cloned().collect());
-            if is_internal_counter(definition) {
-                remove_zero_series(&mut family, &source.scalars);
+        // Without constant labels and removed series, only the internal counters change. The other
+        // families share their series with the source.
+        let is_mostly_shared = removed_series.is_empty() && self.constant.is_empty();
+        let mut families = Vec::new();
+        let mut drafts = Vec::new();
+        for family in &source.layout.families {
+            let FamilyLayout { definition, bounds, series } = family;
+            if is_mostly_shared && !is_internal_counter(definition) {
+                families.push(family.clone());
+                continue;
             }
-            if !family.series.is_empty() {
-                families.push(family);
+            let mut draft = FamilyDraft::new(definition, bounds, series.iter().cloned().collect());
+            if is_internal_counter(definition) {
+                remove_zero_series(&mut draft, &source.scalars);
+            }
+            if draft.series.is_empty() {
+                continue;
+            }
+            if is_mostly_shared {
+                families.push(draft.finish(&self.constant));
+            } else {
+                drafts.push(draft);
             }
         }
         let mut has_deferred = false;
         for removed in removed_series.accumulating.values().chain(removed_series.gauges.values()) {
-            has_deferred |= removed.insert_into(&mut families, &mut columns, is_final);
+            has_deferred |= removed.insert_into(&mut drafts, &mut columns, is_final);
         }
 
-        let families = families.into_iter().map(|family| family.finish(&self.constant)).collect();
+        families.extend(drafts.into_iter().map(|draft| draft.finish(&self.constant)));
         let scalars = columns.scalars.len();
         let histograms = columns.histograms.len();
         columns.layout = Arc::new(Layout { families, scalars, histograms, ..Layout::unique() });
