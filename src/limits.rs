@@ -59,7 +59,7 @@
 //!
 //! | Limit | At the limit | Reported in |
 //! |---|---|---|
-//! | [`DEFAULT_REQUESTS_BYTES`] of memory for all queries and responses, or what a [`Budget`](crate::Budget) allows | Cached scrape responses are dropped, and then requests get status 503. One share is reserved for rules, and one for scrapes. | `tachometer_http_requests_total{code="503"}`, `tachometer_kept_bytes` |
+//! | [`DEFAULT_REQUESTS_BYTES`] of memory for all queries and responses, or what a [`Budget`](crate::Budget) allows | The caches of scrapes are dropped, and then requests get status 503. One share is reserved for rules, and one for scrapes. | `tachometer_http_requests_total{code="503"}`, `tachometer_kept_bytes` |
 //! | [`MIN_BUDGET_MEMORY`], [`MIN_BUDGET_PROCESSOR`] | The budget is rejected. | An error |
 //! | A budget of CPU time | Queries wait. Then rules are evaluated and history rows are stored less often, but at least every [`LONGEST_STEP`]. | `/stats`, `tachometer_processor_seconds_total` |
 //! | [`MAX_CONFIG_BYTES`] per configuration file, [`MAX_SECRET_BYTES`] per file with a secret, [`MAX_PEM_BYTES`] per PEM file | The file is rejected. | An error |

@@ -149,15 +149,16 @@ fn to_response(answer: Answer) -> Response {
             response.headers_mut().append(name, value);
         }
     }
-    *response.body_mut() = Body::from(Bytes::from_owner(SharedBody(answer.into_body())));
+    *response.body_mut() = Body::from(Bytes::from_owner(SharedBody(answer)));
     response
 }
 
-/// Shares a body between responses without copying it.
-struct SharedBody(Arc<Vec<u8>>);
+/// Shares a body between responses without copying it, and keeps it in the memory budget until it
+/// has been sent.
+struct SharedBody(Answer);
 
 impl AsRef<[u8]> for SharedBody {
     fn as_ref(&self) -> &[u8] {
-        &self.0
+        self.0.body()
     }
 }

@@ -10,7 +10,7 @@ use super::Listener;
 #[cfg(feature = "promql")]
 use super::api::QueryConfig;
 use super::config::{Config, is_plain_path};
-use super::formats::OPENMETRICS;
+use super::formats::{FormatEncoder, OPENMETRICS};
 use super::network::Network;
 #[cfg(feature = "tls")]
 use std::path::Path;
@@ -82,8 +82,11 @@ impl ListenerBuilder {
     /// Prometheus 2 and 3 store each of these lines as a separate series unless started with
     /// `--enable-feature=created-timestamp-zero-ingestion`. Turn them off if your server does not
     /// use that flag.
-    pub fn created(self, enabled: bool) -> Self {
-        self.format(OPENMETRICS, move || Box::new(OpenMetricsEncoder::new().created(enabled)))
+    pub fn created(mut self, enabled: bool) -> Self {
+        let encoder = move || Box::new(OpenMetricsEncoder::new().created(enabled));
+        let result =
+            self.config.formats.add(OPENMETRICS, move || FormatEncoder::Resumable(encoder()));
+        self.keep_first_error(result)
     }
 
     /// Adds a custom format for clients that list `media_type` in their `Accept` header, replacing
@@ -93,12 +96,13 @@ impl ListenerBuilder {
     /// value does not receive this format.
     ///
     /// If the encoder panics, the scrape receives status 500, and the next one uses a new encoder.
+    /// The memory budget counts the output once it is complete, but not the encoder itself.
     pub fn format(
         mut self,
         media_type: &str,
         encoder: impl Fn() -> Box<dyn Encoder> + Send + Sync + 'static,
     ) -> Self {
-        let result = self.config.formats.add(media_type, encoder);
+        let result = self.config.formats.add(media_type, move || FormatEncoder::Custom(encoder()));
         self.keep_first_error(result)
     }
 

@@ -2,8 +2,7 @@
 //!
 //! gzip is always available, because scrapers request it by default and it shrinks a scrape
 //! response to a tenth of its size. zstd is faster but needs a C compiler, so it is a separate
-//! feature. Both codings use their fastest level, because compression runs on the thread that
-//! serves all clients.
+//! feature.
 
 use crate::reply::Reply;
 use std::io::Write as _;
@@ -49,12 +48,8 @@ impl Coding {
             || (self == Coding::Gzip && name.eq_ignore_ascii_case("x-gzip"))
     }
 
-    /// Compresses `body` as fast as possible. Returns `None` if the encoder runs out of memory.
-    pub(super) fn compress(self, body: &[u8]) -> Option<Vec<u8>> {
-        self.compress_at(body, 1)
-    }
-
-    /// Like [`compress`](Self::compress), at a `level` from 1 (fastest) to 9 (smallest).
+    /// Compresses `body` at a `level` from 1 (fastest) to 9 (smallest). Returns `None` if the
+    /// encoder runs out of memory.
     pub(super) fn compress_at(self, body: &[u8], level: u8) -> Option<Vec<u8>> {
         // Reserve space for a typical compression ratio.
         let output = Vec::with_capacity(body.len() / 8);

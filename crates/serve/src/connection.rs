@@ -255,10 +255,20 @@ impl<S: Stream + ?Sized> Connection<S> {
 
     fn send_response(&mut self, now: Instant) -> Progress {
         match self.outbox.send(&mut self.stream) {
-            Ok(()) if self.outbox.load_next_chunk() => return Progress::Again,
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::WouldBlock => return Progress::Waiting,
             Err(_) => return Progress::Ended,
+        }
+
+        match self.outbox.load_next_chunk() {
+            Ok(true) => return Progress::Again,
+            Ok(false) => {}
+            Err(error) => {
+                let reason =
+                    format!("a response was cut short: {error}; see /stats for the budget");
+                self.service.metrics.report_failed_scrape(&reason);
+                return Progress::Ended;
+            }
         }
 
         if self.outbox.scrape_id.is_some() {

@@ -358,6 +358,8 @@ impl EventLoop {
             Some(batch) => {
                 // Take a fresh snapshot if any of the requests needs one.
                 batch.key.options.allow_cached &= key.options.allow_cached;
+                batch.key.delivery.needs_length |= key.delivery.needs_length;
+                batch.key.delivery.is_shared = true;
                 batch.connections.push(id);
             }
             None => self.scrapes.push(ScrapeBatch { key, connections: vec![id] }),
@@ -367,7 +369,12 @@ impl EventLoop {
     /// Responds to the pending scrapes from one snapshot. Batches beyond the render limit wait for
     /// the next iteration.
     fn respond_to_scrapes(&mut self) {
-        let count = self.scrapes.len().min(self.service.config.limits.renders);
+        let mut count = self.scrapes.len().min(self.service.config.limits.renders);
+        if count > 0 && self.is_encoding_a_stream() {
+            // That response waits for this thread rather than for its client, so it is too early to
+            // tell which clients are slow. It ends or blocks soon.
+            count = count.min(MAX_HTTP_PAGES.saturating_sub(self.scrapes_in_flight().len()));
+        }
         if count == 0 {
             return;
         }
@@ -388,15 +395,27 @@ impl EventLoop {
         }
     }
 
-    /// Frees capacity for `additional` scrape responses, by closing the connections whose clients
-    /// are still reading the oldest responses. At most `MAX_HTTP_PAGES` distinct responses may be
-    /// in flight at once.
-    fn evict_oldest_scrapes(&mut self, additional: usize) {
+    /// Whether a streamed scrape continues in the next iteration.
+    fn is_encoding_a_stream(&self) -> bool {
+        let mut runnable = self.runnable_ids.iter().filter_map(|id| self.connections.get(id));
+        runnable.any(|connection| connection.outbox.is_streaming_scrape())
+    }
+
+    /// Returns the IDs of the distinct scrape responses that are being sent, oldest first.
+    fn scrapes_in_flight(&self) -> Vec<u64> {
         let connections = self.connections.values();
         let mut in_flight: Vec<u64> =
             connections.filter_map(|connection| connection.outbox.scrape_in_flight()).collect();
         sort(&mut in_flight);
         in_flight.dedup();
+        in_flight
+    }
+
+    /// Frees capacity for `additional` scrape responses, by closing the connections whose clients
+    /// are still reading the oldest responses. At most `MAX_HTTP_PAGES` distinct responses may be
+    /// in flight at once.
+    fn evict_oldest_scrapes(&mut self, additional: usize) {
+        let in_flight = self.scrapes_in_flight();
         let excess = (in_flight.len() + additional).saturating_sub(MAX_HTTP_PAGES);
         for oldest in in_flight.into_iter().take(excess) {
             for id in self.ids_where(|reader| reader.outbox.scrape_in_flight() == Some(oldest)) {

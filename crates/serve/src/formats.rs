@@ -5,12 +5,34 @@ use std::sync::Arc;
 use tachometer_engine::Error;
 #[cfg(feature = "json")]
 use tachometer_export::JsonEncoder;
+use tachometer_export::scrape::Resumable;
 use tachometer_export::{CsvEncoder, Encoder, OpenMetricsEncoder, ProtobufEncoder, TextEncoder};
 
 /// The media type of the built-in OpenMetrics format.
 pub(super) const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0";
 
-type NewEncoder = fn() -> Box<dyn Encoder>;
+/// The encoder of a format.
+pub(super) enum FormatEncoder {
+    /// Reports its memory, and its output can be streamed.
+    Resumable(Box<dyn Resumable>),
+    /// Reports its memory.
+    BuiltIn(Box<dyn Encoder>),
+    /// Belongs to the application.
+    Custom(Box<dyn Encoder>),
+}
+
+impl FormatEncoder {
+    pub(super) fn content_type(&self) -> &str {
+        match self {
+            FormatEncoder::Resumable(encoder) => encoder.content_type(),
+            FormatEncoder::BuiltIn(encoder) | FormatEncoder::Custom(encoder) => {
+                encoder.content_type()
+            }
+        }
+    }
+}
+
+type NewEncoder = fn() -> FormatEncoder;
 
 /// The media type and encoder of each built-in format. The first format is the default, for clients
 /// that have no preference or accept none of the formats.
@@ -18,16 +40,16 @@ type NewEncoder = fn() -> Box<dyn Encoder>;
 /// Media type parameters distinguish versions. For example, `text/plain; version=0.0.4` matches a
 /// request for `text/plain`, but not a request for `text/plain; version=1.0.0`.
 const BUILT_IN: &[(&str, NewEncoder)] = &[
-    ("text/plain; version=0.0.4", || Box::new(TextEncoder::new())),
-    (OPENMETRICS, || Box::new(OpenMetricsEncoder::new())),
+    ("text/plain; version=0.0.4", || FormatEncoder::Resumable(Box::new(TextEncoder::new()))),
+    (OPENMETRICS, || FormatEncoder::Resumable(Box::new(OpenMetricsEncoder::new()))),
     (
         "application/vnd.google.protobuf; proto=io.prometheus.client.MetricFamily; \
          encoding=delimited",
-        || Box::new(ProtobufEncoder::new()),
+        || FormatEncoder::BuiltIn(Box::new(ProtobufEncoder::new())),
     ),
     #[cfg(feature = "json")]
-    ("application/json", || Box::new(JsonEncoder::new())),
-    ("text/csv", || Box::new(CsvEncoder::new())),
+    ("application/json", || FormatEncoder::BuiltIn(Box::new(JsonEncoder::new()))),
+    ("text/csv", || FormatEncoder::BuiltIn(Box::new(CsvEncoder::new()))),
 ];
 
 #[derive(Clone)]
@@ -35,7 +57,7 @@ struct Format {
     /// The media type as it was written.
     text: String,
     media: MediaType,
-    new_encoder: Arc<dyn Fn() -> Box<dyn Encoder> + Send + Sync>,
+    new_encoder: Arc<dyn Fn() -> FormatEncoder + Send + Sync>,
 }
 
 tachometer_engine::debug! { Format { text } }
@@ -58,7 +80,7 @@ impl Formats {
     pub(super) fn add(
         &mut self,
         text: &str,
-        encoder: impl Fn() -> Box<dyn Encoder> + Send + Sync + 'static,
+        encoder: impl Fn() -> FormatEncoder + Send + Sync + 'static,
     ) -> Result<(), Error> {
         let media = MediaType::parse(text).ok_or_else(|| Error::InvalidSetting {
             setting: "format",
@@ -80,7 +102,7 @@ impl Formats {
     }
 
     /// Creates an encoder for the format at `index`.
-    pub(super) fn encoder(&self, index: usize) -> Box<dyn Encoder> {
+    pub(super) fn encoder(&self, index: usize) -> FormatEncoder {
         (self.0[index].new_encoder)()
     }
 
@@ -109,11 +131,12 @@ mod tests {
     #[test]
     fn custom_format_is_added_or_replaces_a_built_in_one() {
         let mut formats = Formats::default();
-        formats.add("application/x-own", || Box::new(TextEncoder::new())).unwrap();
+        let custom = || FormatEncoder::Custom(Box::new(TextEncoder::new()));
+        formats.add("application/x-own", custom).unwrap();
         assert_eq!(formats.choose("application/x-own"), BUILT_IN.len());
-        formats.add("text/plain;version=\"0.0.4\"", || Box::new(TextEncoder::new())).unwrap();
+        formats.add("text/plain;version=\"0.0.4\"", custom).unwrap();
         assert_eq!(formats.0.len(), BUILT_IN.len() + 1);
-        let error = formats.add("text", || Box::new(TextEncoder::new())).unwrap_err();
+        let error = formats.add("text", custom).unwrap_err();
         assert!(error.to_string().contains("\"text\" is not a media type"), "{error}");
     }
 }

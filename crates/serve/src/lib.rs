@@ -16,7 +16,8 @@
 //! In each iteration, the event loop first reads from all clients and then takes one
 //! snapshot for all pending scrapes. A hundred simultaneous scrapes cost one snapshot, plus one
 //! encoding pass per format and content encoding. Each scrape still receives a snapshot that was
-//! started after its request arrived.
+//! started after its request arrived. Large uncompressed text is the exception: it is encoded for
+//! each client as that client reads.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
@@ -119,8 +120,8 @@ impl fmt::Display for Address {
 /// request headers select the format and the content encoding (gzip, or zstd if that feature is
 /// enabled). The default is the Prometheus text format. Three response headers describe the
 /// snapshot: `X-Tachometer-Generation`, `X-Tachometer-Age-Seconds` (its age according to the
-/// engine's clock) and `X-Tachometer-Complete`. Scrapes that arrive together share one snapshot and
-/// one encoded response. See the `tachometer::serve` module for the other endpoints.
+/// engine's clock) and `X-Tachometer-Complete`. Scrapes that arrive together share one snapshot. A
+/// large text response is encoded while it is sent, in the chunked transfer coding. See the `tachometer::serve` module for the other endpoints.
 ///
 /// The listener does not keep the engine running. Once the engine is stopped or dropped, scrapes
 /// receive status 503. Dropping the listener stops it.

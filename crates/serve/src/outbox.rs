@@ -5,6 +5,7 @@ use crate::events::PREAMBLE;
 use crate::metrics::Code;
 use crate::reply::{Body, Chunks, Reply};
 use crate::request::RequestInfo;
+use crate::scrape::{Charge, ScrapeStream};
 use std::fmt::Write as _;
 use std::io::{self, ErrorKind, Write};
 use std::sync::Arc;
@@ -14,6 +15,8 @@ use tachometer_engine::resources::Reservation;
 /// Bodies up to this size, in bytes, are copied into the head's buffer. The body of a scrape is
 /// always shared instead, whatever its size.
 const MAX_INLINE_BYTES: usize = 16 << 10;
+/// The most that the chunked transfer coding adds to a chunk: 16 digits and two line ends.
+const CHUNK_FRAME_BYTES: usize = 20;
 
 /// Data that has yet to be sent to a client.
 #[derive(Default)]
@@ -26,22 +29,29 @@ pub(crate) struct Outbox {
     shared_body: Option<Arc<Vec<u8>>>,
     /// The chunks that have yet to be generated.
     chunks: Option<Chunks>,
+    /// The same for a scrape. Unless it has a length, it is sent in the chunked transfer coding.
+    scrape: Option<Box<ScrapeStream>>,
     /// The number of bytes of `buffer` and `shared_body` that have been sent.
     sent_bytes: usize,
     /// This response's share of the memory budget for requests.
     _reservation: Option<Arc<Reservation>>,
+    _charge: Option<Arc<Charge>>,
 }
 
 impl Outbox {
     /// Buffers a complete response to the request that `request_info` describes.
-    pub(crate) fn new(reply: Reply, request_info: RequestInfo) -> Outbox {
+    pub(crate) fn new(mut reply: Reply, request_info: RequestInfo) -> Outbox {
         // Omit `Content-Length` from a 304 response. The header would have to give the length of
         // the unmodified file, not of the empty body.
-        let length = (reply.code != Code::NotModified).then(|| reply.body.length());
+        let length = reply.body.length().filter(|_| reply.code != Code::NotModified);
+        if reply.body.length().is_none() {
+            reply = reply.with_header("Transfer-Encoding", "chunked");
+        }
         let mut outbox = Outbox {
             buffer: format_head(&reply, length, request_info.keep_alive),
             scrape_id: reply.scrape_id,
             _reservation: reply.reservation,
+            _charge: reply.charge,
             ..Outbox::default()
         };
 
@@ -52,6 +62,7 @@ impl Outbox {
             }
             Body::Bytes(bytes) => outbox.shared_body = Some(bytes),
             Body::Streaming { chunks, .. } => outbox.chunks = Some(chunks),
+            Body::Scrape(stream) => outbox.scrape = Some(stream),
         }
         outbox
     }
@@ -65,15 +76,41 @@ impl Outbox {
 
     /// Returns the ID of the encoded snapshot that this response keeps in memory, if any.
     pub(crate) fn scrape_in_flight(&self) -> Option<u64> {
-        self.shared_body.as_ref().and(self.scrape_id)
+        self.scrape_id.filter(|_| self.shared_body.is_some() || self.is_streaming_scrape())
+    }
+
+    pub(crate) fn is_streaming_scrape(&self) -> bool {
+        self.scrape.is_some()
     }
 
     /// Generates the next chunk, or returns `false` if there is none. The caller sends the chunk in
     /// a later iteration of the event loop, so that other clients are served in between.
-    pub(crate) fn load_next_chunk(&mut self) -> bool {
-        let Some(chunk) = self.chunks.as_mut().and_then(Iterator::next) else { return false };
-        self.buffer = chunk;
-        true
+    ///
+    /// After an error, the caller must close the connection. The response then lacks its last chunk
+    /// or some of its length, so the client does not take it for complete.
+    pub(crate) fn load_next_chunk(&mut self) -> io::Result<bool> {
+        let Some(stream) = &mut self.scrape else {
+            let Some(chunk) = self.chunks.as_mut().and_then(Iterator::next) else {
+                return Ok(false);
+            };
+            self.buffer = chunk;
+            return Ok(true);
+        };
+        let is_chunked = stream.length().is_none();
+        let chunk = stream.next_chunk()?;
+        self.buffer.reserve_exact(chunk.len() + CHUNK_FRAME_BYTES);
+        if is_chunked {
+            // An empty chunk ends the body.
+            write!(self.buffer, "{:x}\r\n", chunk.len())?;
+            self.buffer.extend_from_slice(chunk);
+            self.buffer.extend_from_slice(b"\r\n");
+        } else {
+            self.buffer.extend_from_slice(chunk);
+        }
+        if chunk.is_empty() {
+            self.scrape = None;
+        }
+        Ok(!self.buffer.is_empty())
     }
 
     /// Sends all buffered data. Returns `WouldBlock` if the client has to read first.

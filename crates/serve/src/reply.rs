@@ -1,6 +1,7 @@
 //! HTTP responses, before they are written to a connection.
 
 use crate::metrics::Code;
+use crate::scrape::{Charge, ScrapeStream};
 use std::sync::Arc;
 use tachometer_engine::resources::Reservation;
 
@@ -12,6 +13,8 @@ pub(crate) struct Reply {
     /// The memory that is reserved for the body in the budget for requests. The reservation is held
     /// until the body has been sent.
     pub(crate) reservation: Option<Arc<Reservation>>,
+    /// The same for the whole body of a scrape.
+    pub(crate) charge: Option<Arc<Charge>>,
     /// If this is the response to a scrape, the ID of the body. Responses that share a body have
     /// the same ID.
     pub(crate) scrape_id: Option<u64>,
@@ -25,6 +28,8 @@ pub(crate) enum Body {
         length: usize,
         chunks: Chunks,
     },
+    /// A scrape that is encoded while it is sent. Only a listener's connection asks for one.
+    Scrape(Box<ScrapeStream>),
 }
 
 pub(crate) type Chunks = Box<dyn Iterator<Item = Vec<u8>> + Send>;
@@ -36,10 +41,12 @@ impl From<String> for Body {
 }
 
 impl Body {
-    pub(crate) fn length(&self) -> usize {
+    /// Returns the length, or `None` if it is known only at the end.
+    pub(crate) fn length(&self) -> Option<usize> {
         match self {
-            Body::Bytes(bytes) => bytes.len(),
-            Body::Streaming { length, .. } => *length,
+            Body::Bytes(bytes) => Some(bytes.len()),
+            Body::Streaming { length, .. } => Some(*length),
+            Body::Scrape(stream) => stream.length(),
         }
     }
 
@@ -54,6 +61,7 @@ impl Body {
                 }
                 Arc::new(bytes)
             }
+            Body::Scrape(_) => unreachable!("the request did not allow a stream"),
         }
     }
 }
@@ -61,7 +69,14 @@ impl Body {
 impl Reply {
     /// Creates a response without headers.
     pub(crate) fn new(code: Code, body: impl Into<Body>) -> Reply {
-        Reply { code, headers: Vec::new(), body: body.into(), reservation: None, scrape_id: None }
+        Reply {
+            code,
+            headers: Vec::new(),
+            body: body.into(),
+            reservation: None,
+            charge: None,
+            scrape_id: None,
+        }
     }
 
     /// Creates a response with live data, which must not be cached.

@@ -6,7 +6,7 @@ use crate::config::Config;
 use crate::dispatch::ApiCall;
 use crate::metrics::{Code, PathLabel};
 use crate::reply::Reply;
-use crate::scrape::ScrapeKey;
+use crate::scrape::{Delivery, ScrapeKey};
 use crate::{negotiation, query_string};
 use tachometer_support::limits::{MAX_HTTP_FORM_BYTES, MAX_HTTP_HEADERS};
 
@@ -114,6 +114,9 @@ pub(crate) fn parse(bytes: &[u8], config: &Config) -> Parsed {
 
     let (mut request_info, mut route) = request.route(config);
     request_info.keep_alive = request.keeps_alive(is_http_10);
+    if let Route::Scrape(key) = &mut route {
+        key.delivery = Delivery { can_stream: true, needs_length: is_http_10, is_shared: false };
+    }
     let reads_body = request.method == "POST" && matches!(route, Route::Call(_));
     let mut len = head_len;
     match request.body_len() {
@@ -217,6 +220,7 @@ impl Request<'_> {
                     .map_err(|error| Reply::error(Code::BadRequest, &error))?,
                 format: config.formats.choose(&self.joined_header("accept")),
                 coding: self.coding()?,
+                delivery: Delivery::default(),
             }),
             _ => Route::Index,
         })

@@ -5,6 +5,7 @@ use crate::dispatch::CancelToken;
 use crate::metrics::{Code, PathLabel};
 use crate::reply::Reply;
 use crate::request::{Request, Route};
+use crate::scrape::Charge;
 use crate::service::Service;
 use std::sync::Arc;
 use std::time::Instant;
@@ -59,11 +60,18 @@ pub struct Answer {
     body: Arc<Vec<u8>>,
     /// The body's share of the memory budget for requests.
     _reservation: Option<Arc<Reservation>>,
+    _charge: Option<Arc<Charge>>,
 }
 
 impl Answer {
-    pub(crate) fn new(Reply { code, headers, body, reservation, .. }: Reply) -> Answer {
-        Answer { code, headers, body: body.into_bytes(), _reservation: reservation }
+    pub(crate) fn new(Reply { code, headers, body, reservation, charge, .. }: Reply) -> Answer {
+        Answer {
+            code,
+            headers,
+            body: body.into_bytes(),
+            _reservation: reservation,
+            _charge: charge,
+        }
     }
 
     /// Returns the HTTP status code.

@@ -1,22 +1,38 @@
 //! Scrape responses. A snapshot is encoded once per format and content coding (such as gzip), and
-//! shared by all scrapers.
+//! shared by all scrapers. A large response in a text format is instead a [`stream`], which encodes
+//! the snapshot as the client reads. All of this takes its [`memory`] from the budget for requests.
+
+mod compressor;
+mod memory;
+mod stream;
+
+pub(crate) use memory::Charge;
+pub(crate) use stream::ScrapeStream;
 
 use crate::coding::Coding;
 use crate::config::Config;
-use crate::formats::Formats;
-use crate::metrics::Code;
-use crate::query_string::ScrapeOptions;
-use crate::reply::{Body, Reply};
+use crate::formats::{FormatEncoder, Formats};
+use crate::query_string::{Filter, ScrapeOptions};
+use compressor::Compressor;
+use memory::{Buffer, ScrapeMemory};
 use std::collections::HashMap;
+use std::io::{self, Write as _};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Instant;
+use stream::StreamSource;
 use tachometer_engine::Snapshot;
-use tachometer_engine::columns::{LabelSums, RemovedSeries, SnapshotPreparer};
-use tachometer_engine::resources::{Cache, Reservation, register_cache};
+use tachometer_engine::columns::{
+    HistogramExt as _, LabelSums, RemovedSeries, SeriesLayout, SnapshotExt as _, SnapshotPreparer,
+};
+use tachometer_engine::resources::{Cache, register_cache};
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_export::Encoder;
+use tachometer_export::Sink;
+use tachometer_export::scrape::{self, Drain, Output};
 use tachometer_support::sync::Mutex;
+
+/// Text that is longer than this, before compression and without its values, is streamed.
+const MAX_BUFFERED_BYTES: usize = 4 << 20;
 
 /// A snapshot, and the time at which it was taken.
 pub(super) struct TimedSnapshot {
@@ -30,6 +46,19 @@ pub(super) struct ScrapeKey {
     pub(super) format: usize,
     pub(super) coding: Coding,
     pub(super) options: ScrapeOptions,
+    pub(super) delivery: Delivery,
+}
+
+/// How a response can reach its clients. The default is a whole body.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Delivery {
+    /// Whether the body may be produced while it is sent.
+    pub(super) can_stream: bool,
+    /// Whether a client has no chunked encoding. Without a length, it could not tell whether the
+    /// body was cut short.
+    pub(super) needs_length: bool,
+    /// Whether several clients wait for the response.
+    pub(super) is_shared: bool,
 }
 
 impl ScrapeKey {
@@ -38,50 +67,47 @@ impl ScrapeKey {
         (self.format, self.coding) == (other.format, other.coding)
             && self.options.filter == other.options.filter
     }
+
+    /// Whether `output` is better streamed than buffered. Compressing takes most of a scrape's time
+    /// and leaves a tenth of its size, so it is not repeated for another client or for a length.
+    fn prefers_stream(&self, output: &Output) -> bool {
+        let Delivery { can_stream, needs_length, is_shared } = self.delivery;
+        let would_compress_again = self.coding != Coding::Identity && (needs_length || is_shared);
+        can_stream && output.constant_len() > MAX_BUFFERED_BYTES && !would_compress_again
+    }
 }
 
-/// An encoded snapshot. Clones share the bytes.
+/// An encoded snapshot. Clones share the body.
 #[derive(Clone)]
 pub(super) struct Scrape {
     /// Unique within a listener, and greater for later responses.
-    id: u64,
-    pub(super) bytes: Arc<Vec<u8>>,
-    content_type: Arc<str>,
+    pub(super) id: u64,
+    pub(super) body: ScrapeBody,
+    pub(super) content_type: Arc<str>,
     pub(super) coding: Coding,
     /// The snapshot's sequence number.
     pub(super) generation: u64,
     /// The result of [`Snapshot::is_complete`].
-    is_complete: bool,
+    pub(super) is_complete: bool,
     /// When the snapshot was taken.
-    taken_at: Instant,
-    /// The memory that is reserved for `bytes` in the budget for requests.
-    reservation: Arc<Reservation>,
+    pub(super) taken_at: Instant,
 }
 
-#[derive(Debug)]
+#[derive(Clone)]
+pub(super) enum ScrapeBody {
+    Whole(Arc<Vec<u8>>, Arc<Charge>),
+    Streamed(Arc<StreamSource>),
+}
+
+#[derive(Clone, Copy, Debug)]
 pub(super) enum ScrapeError {
     EngineStopped,
     BudgetExhausted,
     EncoderPanicked,
 }
 
-impl Scrape {
-    pub(super) fn reply(&self) -> Reply {
-        let age = self.taken_at.elapsed().as_secs_f64();
-        let body = Body::Bytes(self.bytes.clone());
-        let mut reply = Reply::uncached(Code::Ok, &self.content_type, body)
-            .with_header("Vary", "Accept, Accept-Encoding")
-            .with_header("X-Tachometer-Generation", self.generation.to_string())
-            .with_header("X-Tachometer-Age-Seconds", format!("{age:.6}"))
-            .with_header("X-Tachometer-Complete", self.is_complete.to_string());
-        reply.reservation = Some(self.reservation.clone());
-        reply.scrape_id = Some(self.id);
-        self.coding.add_header(reply)
-    }
-}
-
-/// Encodes snapshots and caches the last response for each format and coding. Scrapes of the same
-/// snapshot share its bytes, and the buffer is reused once no connection is sending it.
+/// Encodes snapshots, and caches the last whole response for each format and coding. Scrapes of the
+/// same snapshot share its bytes, and the buffer is reused once no connection is sending it.
 ///
 /// Filtered responses are not cached. They use a temporary encoder, because the shared encoder
 /// would lose its cached state for the series that the filter excludes.
@@ -90,24 +116,35 @@ pub(super) struct ScrapeRenderer {
     /// Prepares a snapshot for encoding, by omitting the self-monitoring counters that are still
     /// zero.
     preparer: SnapshotPreparer,
-    /// Keyed by format index. Each encoder is created on first use.
-    encoders: HashMap<usize, Box<dyn Encoder>>,
+    /// The application's encoders, by format index. They may have state that cannot be recomputed,
+    /// so they are not in the cache.
+    custom_encoders: HashMap<usize, ChargedEncoder>,
     /// Omits and sums series as the listener's settings specify, if they change any.
     sums: Option<LabelSums>,
     cache: Arc<ScrapeCache>,
+    memory: ScrapeMemory,
     /// The number of responses rendered so far, which is also the ID of the latest one.
     pub(super) render_count: u64,
 }
 
-/// The last response for each format and coding. Cleared when another request needs the memory.
+/// An encoder, and the charge for its template. A stream keeps that template and the charge alive.
+struct ChargedEncoder {
+    encoder: FormatEncoder,
+    charge: Arc<Charge>,
+}
+
+/// What is kept for the next scrape. Cleared when another request needs the memory.
 #[derive(Default)]
 struct ScrapeCache {
-    entries: Mutex<HashMap<(usize, Coding), Scrape>>,
+    responses: Mutex<HashMap<(usize, Coding), Scrape>>,
+    /// The built-in encoders, by format index. Each is created on first use.
+    encoders: Mutex<HashMap<usize, ChargedEncoder>>,
 }
 
 impl Cache for ScrapeCache {
     fn release(&self) {
-        self.entries.lock().clear();
+        self.responses.lock().clear();
+        self.encoders.lock().clear();
     }
 }
 
@@ -120,9 +157,10 @@ impl ScrapeRenderer {
         ScrapeRenderer {
             formats: config.formats.clone(),
             preparer: SnapshotPreparer::default(),
-            encoders: HashMap::new(),
+            custom_encoders: HashMap::new(),
             sums: LabelSums::with_filter(engine, &config.sum_over, filter),
             cache,
+            memory: ScrapeMemory::default(),
             render_count: 0,
         }
     }
@@ -137,100 +175,227 @@ impl ScrapeRenderer {
             Some(sums) => sums.combine(&input.snapshot),
             None => input.snapshot.clone(),
         };
-        let summed = TimedSnapshot { snapshot, taken_at: input.taken_at };
-        self.render_with_coding(key.coding, &summed, key)
-    }
-
-    /// Returns the response for `key`, from the cache if possible. `coding` takes the place of
-    /// `key.coding`, because a compressed response is made from the uncompressed one.
-    fn render_with_coding(
-        &mut self,
-        coding: Coding,
-        input: &TimedSnapshot,
-        key: &ScrapeKey,
-    ) -> Result<Scrape, ScrapeError> {
         let is_cacheable = key.options.filter.is_empty();
         if is_cacheable
-            && let Some(cached) = self.cache.entries.lock().get(&(key.format, coding))
-            && cached.generation == input.snapshot.generation()
+            && let Some(cached) = self.cache.responses.lock().get(&(key.format, key.coding))
+            && cached.generation == snapshot.generation()
         {
             return Ok(Scrape { taken_at: input.taken_at, ..cached.clone() });
         }
 
-        let scrape = if coding == Coding::Identity {
-            // Custom encoders are application code and may panic. The panic hook reports the panic.
-            let encoded = catch_unwind(AssertUnwindSafe(|| self.encode(input, key)));
-            encoded.unwrap_or(Err(ScrapeError::EncoderPanicked))?
-        } else {
-            let uncompressed = self.render_with_coding(Coding::Identity, input, key)?;
-            let Some(compressed) = coding.compress(&uncompressed.bytes) else {
-                return Ok(uncompressed);
-            };
-            let (bytes, reservation) = reserve_memory(compressed)?;
-            Scrape { id: self.render_count + 1, bytes, coding, reservation, ..uncompressed }
-        };
-
+        // Custom encoders are application code and may panic. The panic hook reports the panic.
+        let encoded = catch_unwind(AssertUnwindSafe(|| self.encode(&snapshot, key)));
+        let (content_type, body) = encoded
+            .map_err(|_| ScrapeError::EncoderPanicked)?
+            .map_err(|_| ScrapeError::BudgetExhausted)?;
         self.render_count += 1;
-        if is_cacheable {
-            self.cache.entries.lock().insert((key.format, coding), scrape.clone());
+        let scrape = Scrape {
+            id: self.render_count,
+            body,
+            content_type,
+            coding: key.coding,
+            generation: snapshot.generation(),
+            is_complete: snapshot.is_complete(),
+            taken_at: input.taken_at,
+        };
+        if is_cacheable && matches!(scrape.body, ScrapeBody::Whole(..)) {
+            self.cache.responses.lock().insert((key.format, key.coding), scrape.clone());
         }
         Ok(scrape)
     }
 
-    fn encode(&mut self, input: &TimedSnapshot, key: &ScrapeKey) -> Result<Scrape, ScrapeError> {
-        let TimedSnapshot { snapshot, taken_at } = input;
-        let filter = &key.options.filter;
-        let (bytes, content_type) = if filter.is_empty() {
-            // Take the encoder out of the map while it runs. A panic could corrupt the encoder's
-            // state, and this way the panic also drops the encoder.
-            let encoder = self.encoders.remove(&key.format);
-            let mut encoder = encoder.unwrap_or_else(|| self.formats.encoder(key.format));
-            let mut bytes = self.take_buffer(key.format);
-            // A scrape includes no removed series, so the last argument (`is_final`) has no effect.
-            let (prepared, _) = self.preparer.prepare(snapshot, &RemovedSeries::default(), false);
-            encoder.encode(&prepared, &mut bytes);
-            let content_type = encoder.content_type().into();
-            self.encoders.insert(key.format, encoder);
-            (bytes, content_type)
-        } else {
-            let filtered = snapshot.filtered(|name, labels| filter.matches(name, labels));
-            let mut encoder = self.formats.encoder(key.format);
-            (encoder.to_vec(&filtered), encoder.content_type().into())
-        };
+    /// Returns the content type and the body. Fails if the budget refuses their memory.
+    fn encode(
+        &mut self,
+        snapshot: &Arc<Snapshot>,
+        key: &ScrapeKey,
+    ) -> io::Result<(Arc<str>, ScrapeBody)> {
+        let mut charge = self.memory.empty_charge();
+        if !key.options.filter.is_empty() {
+            let filtered = filter_within_budget(snapshot, &key.options.filter, &mut charge)?;
+            let mut encoder = self.new_encoder(key.format);
+            let out = Buffer::new(&self.memory);
+            let body = encoder.encode(Arc::new(filtered), charge, key, out, &self.memory)?;
+            return Ok((encoder.encoder.content_type().into(), body));
+        }
 
-        let (bytes, reservation) = reserve_memory(bytes)?;
-        Ok(Scrape {
-            id: self.render_count + 1,
-            bytes,
-            content_type,
-            coding: Coding::Identity,
-            generation: snapshot.generation(),
-            is_complete: snapshot.is_complete(),
-            taken_at: *taken_at,
-            reservation,
-        })
+        // Take the encoder out of its map while it runs. A panic or a refusal could leave it in an
+        // invalid state, and this way either also drops it.
+        let cached = self.cache.encoders.lock().remove(&key.format);
+        let kept = cached.or_else(|| self.custom_encoders.remove(&key.format));
+        let mut encoder = kept.unwrap_or_else(|| self.new_encoder(key.format));
+        // A scrape includes no removed series, so the last argument (`is_final`) has no effect.
+        let (prepared, _) = self.preparer.prepare(snapshot, &RemovedSeries::default(), false);
+        let body = encoder.encode(prepared, charge, key, self.take_buffer(key), &self.memory);
+        let content_type = encoder.encoder.content_type().into();
+        if let FormatEncoder::Custom(_) = encoder.encoder {
+            self.custom_encoders.insert(key.format, encoder);
+        } else if body.is_ok() {
+            self.cache.encoders.lock().insert(key.format, encoder);
+        }
+        Ok((content_type, body?))
     }
 
-    /// Removes the previous uncompressed response in `format` from the cache, and returns an empty
-    /// buffer that is large enough for that response.
-    fn take_buffer(&self, format: usize) -> Vec<u8> {
-        let previous = self.cache.entries.lock().remove(&(format, Coding::Identity));
-        let Some(previous) = previous else { return Vec::new() };
-        // The old buffer cannot be reused while a connection is still sending it.
-        let mut bytes = Arc::try_unwrap(previous.bytes)
-            .unwrap_or_else(|shared| Vec::with_capacity(shared.len()));
-        bytes.clear();
-        bytes
+    fn new_encoder(&self, format: usize) -> ChargedEncoder {
+        let charge = Arc::new(self.memory.empty_charge());
+        ChargedEncoder { encoder: self.formats.encoder(format), charge }
+    }
+
+    /// Removes the previous response for `key` from the cache, and returns an empty buffer. That is
+    /// the response's own, unless a connection is still sending it.
+    fn take_buffer(&self, key: &ScrapeKey) -> Buffer {
+        let previous = self.cache.responses.lock().remove(&(key.format, key.coding));
+        if let Some(Scrape { body: ScrapeBody::Whole(bytes, charge), .. }) = previous
+            && let (Some(mut bytes), Some(charge)) =
+                (Arc::into_inner(bytes), Arc::into_inner(charge))
+        {
+            bytes.clear();
+            return Buffer { bytes, charge };
+        }
+        Buffer::new(&self.memory)
     }
 }
 
-/// Reserves memory for `bytes` in the budget for requests. Returns the bytes and the reservation.
-fn reserve_memory(mut bytes: Vec<u8>) -> Result<(Arc<Vec<u8>>, Arc<Reservation>), ScrapeError> {
-    // Keep only a little spare capacity: a sixteenth of the length, plus 4 KiB. The buffer is
-    // reused for the next response, which is rarely much longer.
-    bytes.shrink_to(bytes.len() + bytes.len() / 16 + 4096);
-    let mut reservation = Reservation::default();
-    // The second argument is the priority of a scrape.
-    reservation.grow_to(bytes.capacity(), 4).map_err(|_| ScrapeError::BudgetExhausted)?;
-    Ok((Arc::new(bytes), Arc::new(reservation)))
+impl ChargedEncoder {
+    /// Encodes `snapshot` into `out`, or as a stream. `snapshot_charge` is for what this scrape has
+    /// copied of the snapshot.
+    fn encode(
+        &mut self,
+        snapshot: Arc<Snapshot>,
+        mut snapshot_charge: Charge,
+        key: &ScrapeKey,
+        mut out: Buffer,
+        memory: &ScrapeMemory,
+    ) -> io::Result<ScrapeBody> {
+        let charge = &mut self.charge;
+        let mut keep = |bytes: usize| -> io::Result<()> {
+            if let Some(charge) = Arc::get_mut(charge) {
+                charge.resize(bytes)?;
+            } else if charge.bytes() != bytes {
+                // A stream still has the previous template, and keeps the charge for that.
+                *charge = Arc::new(memory.charge(bytes)?);
+            }
+            Ok(())
+        };
+        match &mut self.encoder {
+            FormatEncoder::Resumable(encoder) => {
+                let output = encoder.begin(snapshot.clone(), &mut keep)?;
+                if key.prefers_stream(&output) {
+                    drop(out);
+                } else {
+                    let whole = buffer_output(output.clone(), key.coding, out, memory);
+                    // If the budget has no room for the whole body, it may have for a stream.
+                    if whole.is_ok() || !key.delivery.can_stream {
+                        return whole;
+                    }
+                }
+                snapshot_charge.resize(snapshot_charge.bytes() + values_bytes(&snapshot))?;
+                let charges = (self.charge.clone(), snapshot_charge);
+                StreamSource::new(output, key.coding, key.delivery.needs_length, memory, charges)
+                    .map(ScrapeBody::Streamed)
+            }
+            FormatEncoder::BuiltIn(encoder) => {
+                let piece_capacity = Sink::FULL + Sink::FULL / 4;
+                buffer_pieces(key.coding, out, piece_capacity, memory, &mut |buffer, drain| {
+                    scrape::write(&mut **encoder, &snapshot, buffer, drain, &mut keep)
+                })
+            }
+            // The application's encoder can be charged only afterwards, and only for its output.
+            FormatEncoder::Custom(encoder) if key.coding == Coding::Identity => {
+                encoder.encode(&snapshot, &mut out.bytes);
+                whole_body(out, 0)
+            }
+            FormatEncoder::Custom(encoder) => {
+                let text = encoder.to_vec(&snapshot);
+                let _charge = memory.charge(text.len())?;
+                let mut compressor = Compressor::new(key.coding, out, memory)?;
+                compressor.write_all(&text)?;
+                whole_body(compressor.finish()?, 0)
+            }
+        }
+    }
+}
+
+/// Writes all of `output` to `out`.
+fn buffer_output(
+    mut output: Output,
+    coding: Coding,
+    mut out: Buffer,
+    memory: &ScrapeMemory,
+) -> io::Result<ScrapeBody> {
+    if coding == Coding::Identity {
+        let expected = output.constant_len() + output.constant_len() / 16;
+        out.reserve(expected + output.piece_capacity())?;
+    }
+    buffer_pieces(coding, out, output.piece_capacity(), memory, &mut |buffer, drain| {
+        while !output.append_piece(buffer) {
+            drain(buffer)?;
+        }
+        drain(buffer)
+    })
+}
+
+/// Appends the pieces of a response to a buffer, and drains it after each.
+type WritePieces<'a> = dyn FnMut(&mut Vec<u8>, &mut Drain<'_>) -> io::Result<()> + 'a;
+
+/// Collects what `write` produces in `out`, and asks the budget before each piece.
+fn buffer_pieces(
+    coding: Coding,
+    mut out: Buffer,
+    piece_capacity: usize,
+    memory: &ScrapeMemory,
+    write: &mut WritePieces<'_>,
+) -> io::Result<ScrapeBody> {
+    if coding == Coding::Identity {
+        out.reserve(piece_capacity)?;
+        write(&mut out.bytes, &mut |bytes| out.charge.reserve(bytes, piece_capacity))?;
+        return whole_body(out, piece_capacity);
+    }
+    let mut piece = Buffer::with_capacity(memory, piece_capacity)?;
+    let mut compressor = Compressor::new(coding, out, memory)?;
+    write(&mut piece.bytes, &mut |bytes| {
+        piece.charge.resize(bytes.capacity())?;
+        compressor.write_all(bytes)?;
+        bytes.clear();
+        Ok(())
+    })?;
+    whole_body(compressor.finish()?, 0)
+}
+
+fn whole_body(mut buffer: Buffer, piece_capacity: usize) -> io::Result<ScrapeBody> {
+    // Keep only a little spare capacity: a sixteenth of the length, 4 KiB and room for a piece. The
+    // buffer is reused for the next response, which is rarely much longer.
+    let len = buffer.bytes.len();
+    buffer.bytes.shrink_to(len + len / 16 + 4096 + piece_capacity);
+    buffer.settle()?;
+    Ok(ScrapeBody::Whole(Arc::new(buffer.bytes), Arc::new(buffer.charge)))
+}
+
+/// Copies the series that match `filter`, and adds their memory to `charge`.
+fn filter_within_budget(
+    snapshot: &Snapshot,
+    filter: &Filter,
+    charge: &mut Charge,
+) -> io::Result<Snapshot> {
+    let mut charged = Ok(());
+    let filtered = snapshot.filtered(|name, labels| {
+        if charged.is_err() || !filter.matches(name, labels) {
+            return false;
+        }
+        charged = charge.resize(charge.bytes() + size_of::<SeriesLayout>());
+        charged.is_ok()
+    });
+    charged.map(|()| filtered)
+}
+
+/// Returns the memory of the values of `snapshot`. Newer snapshots may share them at first, but
+/// need not for long.
+fn values_bytes(snapshot: &Snapshot) -> usize {
+    /// A histogram's entries in the columns, and the counts of the buckets that it exports.
+    const ROW_BYTES: usize = 384;
+    let columns = snapshot.columns();
+    let buckets = columns.histograms.iter().map(|histogram| histogram.counts().heap_bytes());
+    size_of_val(&columns.scalars[..])
+        + columns.histograms.len() * ROW_BYTES
+        + buckets.sum::<usize>()
 }

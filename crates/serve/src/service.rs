@@ -6,9 +6,11 @@ use crate::config::Config;
 use crate::dispatch::{CancelToken, Dispatcher};
 use crate::events::EventStream;
 use crate::metrics::{Code, ListenerMetrics, PathLabel};
-use crate::reply::Reply;
+use crate::reply::{Body, Reply};
 use crate::request::Route;
-use crate::scrape::{Scrape, ScrapeError, ScrapeKey, ScrapeRenderer, TimedSnapshot};
+use crate::scrape::{
+    Scrape, ScrapeBody, ScrapeError, ScrapeKey, ScrapeRenderer, ScrapeStream, TimedSnapshot,
+};
 use crate::{configure, health, json, stats};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -104,10 +106,10 @@ impl Service {
 
     /// Returns the response to one scrape request, and reports any failure.
     pub(crate) fn scrape_reply(&self, scrape: &Result<Scrape, ScrapeError>) -> Reply {
-        match scrape {
-            Ok(scrape) => {
+        match scrape.as_ref().map_err(|error| *error).and_then(successful_reply) {
+            Ok(reply) => {
                 self.metrics.totals.scrapes.fetch_add(1, Ordering::Relaxed);
-                scrape.reply()
+                reply
             }
             Err(ScrapeError::EngineStopped) => {
                 Reply::error(Code::Unavailable, "the metrics engine of this process was stopped")
@@ -164,4 +166,24 @@ impl Service {
         }
         Reply::uncached(Code::Ok, "text/html", html + "</ul>\n")
     }
+}
+
+/// Returns the response with `scrape` for one client. A stream takes memory of its own.
+fn successful_reply(scrape: &Scrape) -> Result<Reply, ScrapeError> {
+    let (body, charge) = match &scrape.body {
+        ScrapeBody::Whole(bytes, charge) => (Body::Bytes(bytes.clone()), Some(charge.clone())),
+        ScrapeBody::Streamed(source) => {
+            let stream = ScrapeStream::open(source.clone());
+            (Body::Scrape(Box::new(stream.map_err(|_| ScrapeError::BudgetExhausted)?)), None)
+        }
+    };
+    let age = scrape.taken_at.elapsed().as_secs_f64();
+    let mut reply = Reply::uncached(Code::Ok, &scrape.content_type, body)
+        .with_header("Vary", "Accept, Accept-Encoding")
+        .with_header("X-Tachometer-Generation", scrape.generation.to_string())
+        .with_header("X-Tachometer-Age-Seconds", format!("{age:.6}"))
+        .with_header("X-Tachometer-Complete", scrape.is_complete.to_string());
+    reply.charge = charge;
+    reply.scrape_id = Some(scrape.id);
+    Ok(scrape.coding.add_header(reply))
 }

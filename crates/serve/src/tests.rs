@@ -5,7 +5,7 @@ use crate::coding::Coding;
 use crate::connection::{Connection, Progress};
 use crate::query_string::ScrapeOptions;
 use crate::request::Route;
-use crate::scrape::{ScrapeKey, ScrapeRenderer, TimedSnapshot};
+use crate::scrape::{Delivery, ScrapeBody, ScrapeKey, ScrapeRenderer, TimedSnapshot};
 use crate::service::Service;
 use crate::transport::Stream;
 use std::io::{self, ErrorKind, Read, Write};
@@ -191,7 +191,12 @@ fn scrape_is_rendered_once_per_format_coding_and_snapshot() {
     let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
     let service = service();
     let mut renderer = ScrapeRenderer::new(&service.engine, &service.config);
-    let key = |coding| ScrapeKey { format: 0, coding, options: ScrapeOptions::default() };
+    let key = |coding| ScrapeKey {
+        format: 0,
+        coding,
+        options: ScrapeOptions::default(),
+        delivery: Delivery::default(),
+    };
     let now = Instant::now();
     for generation in 1..=3 {
         let snapshot = TimedSnapshot { snapshot: engine.refresh(), taken_at: now };
@@ -209,8 +214,12 @@ fn scrape_is_rendered_once_per_format_coding_and_snapshot() {
     let render_count = renderer.render_count;
     let options = super::query_string::parse("name[]=none").unwrap();
     let filtered = ScrapeKey { options, ..key(Coding::Identity) };
-    assert!(renderer.render(&snapshot, &filtered).unwrap().bytes.is_empty());
-    assert!(!renderer.render(&snapshot, &key(Coding::Identity)).unwrap().bytes.is_empty());
+    let mut length = |key: &ScrapeKey| match renderer.render(&snapshot, key).unwrap().body {
+        ScrapeBody::Whole(bytes, _) => bytes.len(),
+        ScrapeBody::Streamed(_) => panic!("a small response is not streamed"),
+    };
+    assert_eq!(length(&filtered), 0);
+    assert_ne!(length(&key(Coding::Identity)), 0);
     assert_eq!(renderer.render_count, render_count + 1);
 }
 

@@ -16,7 +16,7 @@ fn dashboard_download_stays_within_its_size_limit() {
             reply.headers.iter().map(|(name, value)| name.len() + value.len() + 4).sum::<usize>()
         };
         // 100 bytes cover the status line and the headers that the listener adds.
-        replies.map(|reply| reply.body.length() + header_bytes(&reply) + 100).sum()
+        replies.map(|reply| reply.body.length().unwrap() + header_bytes(&reply) + 100).sum()
     };
     let (plain, gzip) = (size(Coding::Identity), size(Coding::Gzip));
     // The lower bound checks that the files were counted at all.

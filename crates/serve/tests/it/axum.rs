@@ -1,9 +1,12 @@
 //! The axum router responds like the listener.
 
+use crate::http::fixture::register_long_text;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tachometer::{Engine, Listener, ManualClock, Registry, serve};
+use tachometer_engine::resources::MemoryUsage;
 use test_support::http::client::{Client, Response, get};
+use test_support::run_isolated;
 use tokio::runtime::Runtime;
 
 fn engine() -> (Registry, Engine) {
@@ -115,4 +118,20 @@ fn slow_scrape_does_not_block_the_application() {
     // The first scrape takes one snapshot. The scrapes that arrived meanwhile normally share one or
     // a few more.
     assert!(engine.snapshot().generation() <= 10);
+}
+
+#[test]
+fn a_large_response_counts_in_the_budget_until_it_is_sent() {
+    run_isolated(|| {
+        let (registry, engine) = engine();
+        register_long_text(&registry, 16);
+        let (_runtime, address) = start_server(serve::router(&engine).unwrap());
+        let mut slow = Client::connect(address);
+        slow.send("GET /metrics HTTP/1.1\r\nHost: test\r\n\r\n");
+        slow.wait_for_first_bytes();
+        // This takes the first response's place in the cache.
+        let second = get(address, "/metrics");
+        assert!(MemoryUsage::now().parts[2].1 > 2 * second.body.len());
+        assert!(slow.read_response().body == second.body);
+    });
 }

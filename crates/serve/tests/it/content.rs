@@ -1,7 +1,7 @@
 //! How a scraper chooses the format, the content coding (compression), the series and the
 //! freshness of a response. The tests use a real listener.
 
-use std::io::Read as _;
+use crate::http::fixture::decompress;
 use std::time::Duration;
 use tachometer::limits::MAX_HTTP_FILTERS;
 use tachometer::serve::Responder;
@@ -43,19 +43,6 @@ impl Fixture {
         assert_eq!(response.status, 200, "{path}: {}", String::from_utf8_lossy(&bytes));
         String::from_utf8(bytes).unwrap()
     }
-}
-
-fn decompress(response: &Response, bytes: &[u8]) -> Vec<u8> {
-    let mut plain = Vec::new();
-    match response.header("Content-Encoding") {
-        None => plain.extend_from_slice(bytes),
-        Some("gzip") => {
-            flate2::read::GzDecoder::new(bytes).read_to_end(&mut plain).unwrap();
-        }
-        Some("zstd") => plain = zstd::stream::decode_all(bytes).unwrap(),
-        Some(other) => panic!("{other}"),
-    }
-    plain
 }
 
 #[test]

@@ -188,7 +188,7 @@ fn a_failed_poll_is_reported() {
 #[test]
 fn cached_scrapes_are_evicted_for_rules_queries_and_other_scrapes() {
     run_isolated(|| {
-        // Requests get 4 MiB. Two cached responses fill the 3 MiB that scrapes may use.
+        // Requests get 4 MiB. A cached response and its template fill the 3 MiB that scrapes may use.
         Budget::new().memory(8 << 20).apply().unwrap();
         let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
         let engine = manual_engine_with_clock(&registry(1_350), &clock);
@@ -204,7 +204,6 @@ fn cached_scrapes_are_evicted_for_rules_queries_and_other_scrapes() {
         };
         let fill_cache = || {
             scrape("text/plain");
-            scrape("application/openmetrics-text");
             assert_eq!(json(&responder, "/stats")["memory"]["requests"]["bytes"], 3 << 20);
         };
         fill_cache();
@@ -216,7 +215,7 @@ fn cached_scrapes_are_evicted_for_rules_queries_and_other_scrapes() {
         assert_eq!(rule["health"], "ok");
         assert_eq!(rules.read(|rules| rules.count(AlertState::Firing)), 1);
         fill_cache();
-        scrape("application/json");
+        scrape("application/openmetrics-text");
     });
 }
 

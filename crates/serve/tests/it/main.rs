@@ -20,6 +20,7 @@ mod memory;
 
 mod process;
 mod rules;
+mod scrape_memory;
 mod slowest;
 mod sums;
 mod tls;

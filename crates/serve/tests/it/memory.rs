@@ -12,9 +12,9 @@ use test_support::loopback::NEVER;
 use test_support::run_isolated;
 
 /// The number of bytes that are currently allocated.
-static ALLOCATED: AtomicUsize = AtomicUsize::new(0);
+pub static ALLOCATED: AtomicUsize = AtomicUsize::new(0);
 /// The highest value of `ALLOCATED` since a test last reset `PEAK`.
-static PEAK: AtomicUsize = AtomicUsize::new(0);
+pub static PEAK: AtomicUsize = AtomicUsize::new(0);
 
 struct CountingAllocator;
 

@@ -1,5 +1,6 @@
 //! The listener with TLS: curl, misbehaving clients and configuration errors.
 
+use crate::http::fixture::register_long_text;
 use rustls::pki_types::{CertificateDer, ServerName, pem::PemObject as _};
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -10,6 +11,7 @@ use tachometer::{Engine, Listener, ManualClock, Registry};
 use test_support::http::client::Client;
 use test_support::http::tools;
 use test_support::loopback::uninterrupted;
+use test_support::render_text;
 
 fn engine() -> Engine {
     let registry = Registry::new();
@@ -86,6 +88,20 @@ fn curl_scrapes_over_tls() {
     // Several requests share one connection.
     let many = [&["--fail", "--cacert", trusted][..], &[&*url; 5]].concat();
     assert_eq!(tools::curl_text(&many).matches("\nevents_total 7\n").count(), 5);
+}
+
+#[test]
+#[ignore = "needs openssl and curl"]
+fn curl_reads_a_streamed_scrape_over_tls() {
+    let fixture = fixture("tls-stream");
+    register_long_text(fixture.engine.registry(), 5);
+    let expected = render_text(&fixture.engine);
+    let url = format!("https://{}/metrics", fixture.address);
+    let trusted = fixture.certificate.to_str().unwrap();
+    for option in ["--http1.1", "--http1.0", "--compressed"] {
+        let scrape = tools::curl_text(&["--fail", "--no-alpn", "--cacert", trusted, option, &url]);
+        assert!(scrape == expected, "{option}");
+    }
 }
 
 #[test]

@@ -80,24 +80,33 @@ impl Client {
     /// Reads the next response. Returns `None` if the connection closes before the response ends.
     pub fn try_read_response(&mut self) -> Option<Response> {
         let mut response = self.next_head()?;
-        let len = response.header("Content-Length").expect("a length").parse().unwrap();
-        while self.unread.len() < len {
-            if !self.read_more() {
-                return None;
-            }
-        }
-        response.body = String::from_utf8(self.take_unread(len)).unwrap();
+        response.body = String::from_utf8(self.next_body(&response)?).unwrap();
         Some(response)
     }
 
     /// Reads the next response, whose body may be binary.
     pub fn read_binary_response(&mut self) -> (Response, Vec<u8>) {
         let response = self.read_head();
-        let len = response.header("Content-Length").expect("a length").parse().unwrap();
-        while self.unread.len() < len {
-            assert!(self.read_more(), "the connection ended within the body");
+        let body = self.next_body(&response).expect("the connection ended within the body");
+        (response, body)
+    }
+
+    /// Reads the body of `response`, or returns `None` if the connection closes first.
+    fn next_body(&mut self, response: &Response) -> Option<Vec<u8>> {
+        if response.header("Transfer-Encoding") != Some("chunked") {
+            let len = response.header("Content-Length").expect("a length").parse().unwrap();
+            return self.next_bytes(len);
         }
-        (response, self.take_unread(len))
+        let mut body = Vec::new();
+        loop {
+            let line = self.next_text_through(b"\r\n")?;
+            let len = usize::from_str_radix(line.trim_end(), 16).expect("the size of a chunk");
+            let chunk = self.next_bytes(len + 2)?;
+            body.extend_from_slice(chunk.strip_suffix(b"\r\n").expect("the end of a chunk"));
+            if len == 0 {
+                return Some(body);
+            }
+        }
     }
 
     /// Reads the next response without a body, as for a `HEAD` request.
@@ -107,15 +116,7 @@ impl Client {
 
     /// Reads the status line and the headers, or returns `None` if the connection closes first.
     fn next_head(&mut self) -> Option<Response> {
-        let end = loop {
-            if let Some(offset) = self.unread.windows(4).position(|w| w == b"\r\n\r\n") {
-                break offset + 4;
-            }
-            if !self.read_more() {
-                return None;
-            }
-        };
-        let head = String::from_utf8(self.unread.drain(..end).collect()).unwrap();
+        let head = self.next_text_through(b"\r\n\r\n")?;
         // The status code follows `HTTP/1.1 `.
         Some(Response { status: head[9..12].parse().unwrap(), head, body: String::new() })
     }
@@ -136,10 +137,31 @@ impl Client {
         std::mem::take(&mut self.unread)
     }
 
-    /// Removes the first `len` unread bytes. Unlike `Vec::drain`, this is fast in debug builds.
-    fn take_unread(&mut self, len: usize) -> Vec<u8> {
+    /// Reads up to and including `delimiter`, or returns `None` if the connection closes first.
+    fn next_text_through(&mut self, delimiter: &[u8]) -> Option<String> {
+        loop {
+            if let Some(offset) = self.unread.windows(delimiter.len()).position(|w| w == delimiter)
+            {
+                return Some(
+                    String::from_utf8(self.next_bytes(offset + delimiter.len())?).unwrap(),
+                );
+            }
+            if !self.read_more() {
+                return None;
+            }
+        }
+    }
+
+    /// Reads `len` bytes, or returns `None` if the connection closes first.
+    fn next_bytes(&mut self, len: usize) -> Option<Vec<u8>> {
+        while self.unread.len() < len {
+            if !self.read_more() {
+                return None;
+            }
+        }
+        // Unlike `Vec::drain`, this is fast in debug builds.
         let rest = self.unread.split_off(len);
-        std::mem::replace(&mut self.unread, rest)
+        Some(std::mem::replace(&mut self.unread, rest))
     }
 
     /// Appends more bytes to `unread`. Returns `false` at the end of the stream.

@@ -1,5 +1,6 @@
 //! The fixture for tests of the HTTP listener.
 
+use std::io::Read as _;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tachometer::limits::HTTP_IDLE_TIMEOUT;
@@ -61,6 +62,30 @@ impl Fixture {
         assert_eq!(response.status, 200, "{response:?}");
         response
     }
+}
+
+/// Registers histograms whose text has about this many megabytes, a nineteenth of it distinct
+/// labels. Two series at a time differ only in the label `part`.
+pub fn register_long_text(registry: &Registry, megabytes: usize) {
+    for number in 0..52 * megabytes {
+        let metric = registry.metric("sizes", "Sizes.").label("part", (number % 2).to_string());
+        let histogram = metric.label("text", format!("{:01000}", number / 2)).histogram().unwrap();
+        histogram.record_with_exemplar(number as u64, [1; 16], [2; 8]);
+    }
+}
+
+/// Removes the content coding of `response` from its body.
+pub fn decompress(response: &Response, bytes: &[u8]) -> Vec<u8> {
+    let mut plain = Vec::new();
+    match response.header("Content-Encoding") {
+        None => plain.extend_from_slice(bytes),
+        Some("gzip") => {
+            flate2::read::GzDecoder::new(bytes).read_to_end(&mut plain).unwrap();
+        }
+        Some("zstd") => plain = zstd::stream::decode_all(bytes).unwrap(),
+        Some(other) => panic!("{other}"),
+    }
+    plain
 }
 
 /// Serializes the tests that need many file descriptors.

@@ -2,9 +2,10 @@
 //!
 //! Long timeouts and the request limit are tested without sockets, in `src/tests.rs`.
 
-mod fixture;
+pub mod fixture;
 mod lifecycle;
 mod overload;
 
 mod requests;
 mod scrapes;
+mod streams;
