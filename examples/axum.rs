@@ -3,7 +3,8 @@
 //! optional argument sets the address to listen on.
 
 use axum::{Router, routing::get};
-use tachometer::{Counter, Engine, Histogram, Listener, Unit};
+use tachometer::facade::tower::HttpLayer;
+use tachometer::{Counter, Engine, Histogram, Listener, Registry, Unit};
 
 static HELLOS: Counter = Counter::new("hellos_total", "Greetings given.");
 static DURATION: Histogram =
@@ -21,6 +22,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let engine = Engine::builder().label("service", "hello").start()?;
     let metrics = Listener::builder().prefix("/internal").router(&engine)?;
     let app = Router::new().route("/hello", get(hello)).merge(metrics);
+    let app = app.layer(HttpLayer::new(Registry::global())?);
 
     let listener = tokio::net::TcpListener::bind(&address).await?;
     println!("http://{}/internal/metrics", listener.local_addr()?);

@@ -63,3 +63,8 @@ pub mod tracing;
 mod usage;
 
 pub use trace::{TraceContext, exemplars_from};
+
+/// The examples of the guide to HTTP and gRPC servers.
+#[cfg(all(doctest, feature = "axum", feature = "tonic"))]
+#[doc = include_str!("../../../docs/http.md")]
+struct Servers;

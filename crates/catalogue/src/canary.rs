@@ -31,6 +31,7 @@ pub(crate) fn service() -> Service {
             failed: r#"canary_requests_total{result="error"}"#,
             late: Late::Counters(r#"canary_requests_total{result="late"}"#),
             hanging: Hanging::Counters(r#"canary_requests_total{result="hanging"}"#),
+            cancelled: None,
         },
         page: ("CanaryUnserved", "A canary is not served"),
         warning: ("CanaryDegraded", "Some requests of a canary are not served"),

@@ -4,20 +4,20 @@
 //! The layer's other metrics, such as `http_requests_total`, are not in the bundle. Many programs export
 //! those names with other labels and types, and a fleet must neither drop nor judge their series.
 
-use crate::served::{Hanging, Judges as _, Late, RequestSeries, Service, description};
+use crate::served::{Cancelled, Hanging, Judges as _, Late, RequestSeries, Service, description};
 use tachometer_engine::limits::DEFAULT_FAMILY_LIMIT;
 use tachometer_engine::{Counter, Family, UpDownCounter, bundle};
 
-/// A route has a series for each of three results.
-pub(crate) const OUTCOME_LIMIT: usize = 3 * DEFAULT_FAMILY_LIMIT;
+/// A route has a series for each of four results.
+pub(crate) const OUTCOME_LIMIT: usize = 4 * DEFAULT_FAMILY_LIMIT;
 
 bundle! {
     /// How the routes of an HTTP or gRPC service serve their clients.
     #[non_exhaustive]
     pub struct HttpMetrics("http_", "HTTP") {
         "Routes":
-        /// Requests by `result`: `ok`, `error`, or `late` for the route's latency. The mistakes of clients and
-        /// their early cancellations are left out.
+        /// Requests by `result`: `ok`, `error`, `late` for the route's latency, or `cancelled` before that. The
+        /// mistakes of clients are left out.
         pub outcomes: Family<Counter, 3> = "route_outcomes_total", keys(["method", "route", "result"]), limit(OUTCOME_LIMIT)
             => asks("Which routes serve their clients?"), titled("Outcomes of HTTP requests"), headline(), judges(service());
         /// Requests that still have no response after their route's latency. A route without one has no series.
@@ -35,6 +35,10 @@ fn service() -> Service {
             failed: r#"http_route_outcomes_total{result="error"}"#,
             late: Late::Counters(r#"http_route_outcomes_total{result="late"}"#),
             hanging: Hanging::Gauges("http_route_requests_overdue".to_owned()),
+            cancelled: Some(Cancelled {
+                requests: r#"http_route_outcomes_total{result="cancelled"}"#,
+                answered: r#"http_route_outcomes_total{result="ok"}"#,
+            }),
         },
         page: ("HttpClientsUnserved", "The clients of an HTTP route are not served"),
         warning: ("HttpClientsDegraded", "Some clients of an HTTP route are not served"),

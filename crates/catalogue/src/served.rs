@@ -1,8 +1,9 @@
 //! The rule that decides whether the clients of a service are served. It is the same for a Raft group, an
 //! HTTP route and a canary, and it knows no cause. This module is only for the other tachometer crates.
 //!
-//! A request *suffers* if it fails, is late or hangs. For each operation by itself, recording rules take the
-//! share of such requests on all nodes. A large share pages, and a small one that lasts warns.
+//! A request *suffers* if it fails, is late or hangs, or if it is cancelled like nearly all others. For each
+//! operation by itself, recording rules take the share of such requests on all nodes. A large share pages, and
+//! a small one that lasts warns.
 
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Series, Severity};
@@ -17,6 +18,11 @@ pub use crate::raft::counts::{PROMOTED_REPLICAS, raft_group_bundles, unserved_gr
 pub const OUTAGE_SHARE: f64 = 0.5;
 /// The share of the last minute that warns.
 const WARNING_SHARE: f64 = 0.01;
+
+/// The cancellations in a window that are too few to be steady.
+const FEW_CANCELLED: u32 = 5;
+/// The cancellations that one answer explains. A client that hedges cancels a few requests for each.
+pub const CANCELLED_PER_ANSWER: u32 = 20;
 
 /// The page needs suffering both in the last 15 s and before them. One interruption is in both windows for
 /// as long as it lasted, so one that is shorter than this does not page, whatever its share.
@@ -39,6 +45,16 @@ pub struct RequestSeries {
     pub(crate) failed: &'static str,
     pub(crate) late: Late,
     pub(crate) hanging: Hanging,
+    pub(crate) cancelled: Option<Cancelled>,
+}
+
+/// Selects the counters that tell whether the clients give up on an operation.
+#[derive(Clone, Debug)]
+pub(crate) struct Cancelled {
+    /// These are among the ended requests.
+    pub requests: &'static str,
+    /// The requests that were served or refused as a mistake. A redirect is no answer.
+    pub answered: &'static str,
 }
 
 /// Where the late requests are counted.
@@ -86,7 +102,17 @@ impl RequestSeries {
         // Less than half a request is an error of rounding or extrapolation.
         let ways = ways
             .map(|(how, count)| format!(r#"label_replace({count} > 0.5, "how", "{how}", "", "")"#));
-        format!("sum without ({}, {nodes}) ({})", self.outcome, ways.join(" or "))
+        let sum = |counts: String| format!("sum without ({}, {nodes}) ({counts})", self.outcome);
+        let mut suffering = sum(ways.join(" or "));
+        // These are summed first, because the node that serves a hedged request is another one.
+        if let Some(Cancelled { requests, answered }) = self.cancelled {
+            suffering += &format!(
+                r#" or label_replace({} > {FEW_CANCELLED} + {CANCELLED_PER_ANSWER} * {}, "how", "cancelled", "", "")"#,
+                sum(increase(requests)),
+                sum(increase(answered)),
+            );
+        }
+        suffering
     }
 
     /// Returns the requests that have ended in `window`, or hang.
@@ -99,8 +125,8 @@ impl RequestSeries {
     }
 }
 
-/// Returns the share of `all` requests that are `suffering`. A slow redirect is late without having ended, so
-/// the quotient can exceed 1.
+/// Returns the share of `all` requests that are `suffering`. A slow redirect is late without having ended, and
+/// a request can be both late and cancelled, so the quotient can exceed 1.
 pub fn share(suffering: &str, all: &str) -> String {
     format!("clamp_max(sum without (how) ({suffering}) / {all}, 1)")
 }

@@ -9,11 +9,13 @@ use axum::body::{Body, Bytes};
 use axum::extract::{Request, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, StatusCode, header::HeaderName};
+use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::any;
 use std::sync::Arc;
 use tachometer_engine::{Engine, Error};
 use tachometer_support::limits::MAX_HTTP_FORM_BYTES;
+use tachometer_support::own_requests;
 
 /// Returns an axum router with the endpoints of a [`Listener`](crate::Listener). Requires the
 /// `axum` feature.
@@ -95,8 +97,16 @@ impl ListenerBuilder {
         for path in paths {
             router = router.route(&format!("{}{path}", config.prefix), any(handle_request));
         }
-        Ok(router.with_state(responder))
+        Ok(router.route_layer(from_fn(mark_as_own)).with_state(responder))
     }
+}
+
+/// Keeps an `HttpLayer` from judging the request. A page for the 503 of `/health` would never end.
+async fn mark_as_own(request: Request, next: Next) -> Response {
+    own_requests::begin();
+    let mut response = next.run(request).await;
+    response.extensions_mut().insert(own_requests::OwnResponse);
+    response
 }
 
 async fn handle_request(State(responder): State<Responder>, request: Request) -> Response {

@@ -8,6 +8,7 @@ mod future;
 pub mod input;
 pub mod labels;
 pub mod limits;
+pub mod own_requests;
 pub mod rows;
 pub mod sort;
 pub mod sorted_map;

@@ -27,7 +27,7 @@ pub enum Reply {
     /// forwarded the request reports it.
     Ignored,
     /// The client has stopped waiting. That is no failure, but the request is late if the client has waited
-    /// for longer than the expected latency.
+    /// for longer than the expected latency. The group is unserved if nearly all requests end like this.
     Cancelled,
 }
 
@@ -200,6 +200,11 @@ impl Drop for PendingRequest {
         let duration_ns = (now - *arrived).ns();
         let group = tachometer_engine::group();
         wiring.request_results[position][self.reply as usize].add_in(&group, 1);
+        match self.reply {
+            Reply::Served | Reply::Ignored => sampling.note_answer(kind),
+            Reply::Cancelled => sampling.note_cancellation(kind),
+            Reply::Failed | Reply::Redirected => {}
+        }
         match self.reply {
             Reply::Served if sampling.is_plain(duration_ns) => {
                 sampling.histogram(kind).record_in(&group, duration_ns, 1);

@@ -126,6 +126,22 @@ impl Sampling {
         }
     }
 
+    /// Tells it that a client has its answer.
+    #[inline]
+    pub fn note_answer(&self, kind: Kind) {
+        if let Some(symptoms) = &self.symptoms {
+            symptoms.on_answered(kind);
+        }
+    }
+
+    /// Tells it that a client has given up.
+    #[cold]
+    pub fn note_cancellation(&self, kind: Kind) {
+        if let Some(symptoms) = &self.symptoms {
+            symptoms.on_cancelled(kind);
+        }
+    }
+
     /// Tells it of operations that may be late.
     #[cold]
     pub fn note(&self, kind: Kind, duration_ns: u64, count: u64) {

@@ -5,7 +5,8 @@
 use super::arrivals::Arrivals;
 use super::sampling::{KINDS, Kind};
 use super::tally::Tally;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
+use tachometer_catalogue::served::CANCELLED_PER_ANSWER;
 use tachometer_support::thresholds::Latencies;
 
 /// The kinds whose arrivals are counted.
@@ -22,6 +23,8 @@ pub(crate) struct Symptoms {
     pub suffered: Tally,
     /// The bits of the expected latency in seconds. Relaxed: it publishes nothing.
     latency: AtomicU64,
+    /// The writes and the reads that were cancelled since one was answered. Relaxed: they publish nothing.
+    cancelled: [AtomicU32; 2],
     pub late: [Tally; KINDS],
     pub failed: [Tally; KINDS],
 }
@@ -51,6 +54,24 @@ impl Symptoms {
         };
         if duration_ns as f64 > limit * 1e9 {
             self.late[kind as usize].add(count);
+            self.suffered.add(1);
+        }
+    }
+
+    #[inline]
+    pub fn on_answered(&self, kind: Kind) {
+        let cancelled = &self.cancelled[usize::from(kind == Kind::ReadRequest)];
+        // Load first, so that the threads keep sharing the cache line.
+        if cancelled.load(Relaxed) != 0 {
+            cancelled.store(0, Relaxed);
+        }
+    }
+
+    /// Counts a request as late if so many in a row were cancelled that the group may be unserved.
+    pub fn on_cancelled(&self, kind: Kind) {
+        let cancelled = &self.cancelled[usize::from(kind == Kind::ReadRequest)];
+        if cancelled.fetch_add(1, Relaxed) >= CANCELLED_PER_ANSWER {
+            self.late[kind as usize].add(1);
             self.suffered.add(1);
         }
     }

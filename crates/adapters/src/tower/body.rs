@@ -1,9 +1,8 @@
 //! Wraps a response body of any type, to record the request when the body ends.
 
 use super::HttpLayer;
-use super::request::{InFlightRequest, Phase, Streaming, count_unready};
+use super::request::{Phase, Streaming, count_unready};
 use super::service::HttpFuture;
-use bytes::Buf as _;
 use http::{Request, Response};
 use http_body::{Body, Frame, SizeHint};
 use pin_project_lite::pin_project;
@@ -42,12 +41,12 @@ where
 
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
         let result = ready!(self.inner.poll_ready(context));
-        Poll::Ready(result.inspect_err(|_| count_unready(&self.layer.metrics)))
+        Poll::Ready(result.inspect_err(|_| count_unready(&self.layer)))
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {
-        let in_flight = InFlightRequest::begin(&self.layer, &request);
-        BodyFuture { head: HttpFuture::new(self.inner.call(request), in_flight) }
+        let head = HttpFuture::start(&self.layer, request, |request| self.inner.call(request));
+        BodyFuture { head }
     }
 }
 
@@ -115,18 +114,11 @@ impl<B: Body> Body for FollowedBody<B> {
             Poll::Pending => return polled,
             Poll::Ready(None) => streaming.end(None),
             Poll::Ready(Some(Err(_))) => streaming.in_flight.end("error"),
-            Poll::Ready(Some(Ok(frame))) => {
-                // A data frame ends the request only if the frame completes the body: it reaches
-                // the `Content-Length`, or the body reports its end. Trailers always end the
-                // request.
-                if let Some(data) = frame.data_ref()
-                    && !streaming.count_bytes(data.remaining())
-                    && !this.inner.is_end_stream()
-                {
-                    return polled;
-                }
-                streaming.end(frame.trailers_ref());
-            }
+            Poll::Ready(Some(Ok(frame))) => match frame.data_ref() {
+                Some(data) if streaming.ends_with(data, this.inner.is_end_stream()) => {}
+                Some(_) => return polled,
+                None => streaming.end(frame.trailers_ref()),
+            },
         }
         *this.streaming = None;
         polled

@@ -1,5 +1,4 @@
-//! Tracks the boxed bodies of axum and tonic to their end, without changing the type of the
-//! response.
+//! Tracks the boxed bodies of axum and tonic, without changing the type of a request or a response.
 //!
 //! [`HttpService`](super::HttpService) accepts any body type and returns the same one, so it cannot
 //! wrap bodies in general. The body types of axum and tonic are an exception, because a wrapped
@@ -8,25 +7,30 @@
 use super::body::FollowedBody;
 use super::request::InFlightRequest;
 use http::Response;
+use http_body::{Body, Frame, SizeHint};
 use std::any::TypeId;
-use std::task::Context;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Poll};
 
-/// If the body of `response` has axum's or tonic's type, arranges for `in_flight` to be recorded
-/// when that body ends. Otherwise returns `in_flight`, which the caller must then end.
+/// If the body of `response` has axum's or tonic's type, takes `in_flight` and arranges for it to be
+/// recorded when that body ends. Otherwise the caller must end it.
+#[inline]
 #[cfg_attr(not(feature = "axum"), allow(unused_variables))]
 pub(super) fn track_body<R>(
-    mut response: Response<R>,
-    mut in_flight: Option<InFlightRequest>,
+    response: &mut Response<R>,
+    in_flight: &mut Option<InFlightRequest>,
     context: &mut Context<'_>,
-) -> (Response<R>, Option<InFlightRequest>) {
+) {
     #[cfg(feature = "axum")]
-    if let Some(response) = cast(&mut response)
+    if let Some(response) = cast(response)
         && let Some(in_flight) = in_flight.take()
     {
         axum_body::track_body(response, in_flight, context);
     }
     #[cfg(feature = "tonic")]
-    if let Some(response) = cast::<R, tonic::body::Body>(&mut response)
+    if let Some(response) = cast::<_, Response<tonic::body::Body>>(response)
         && let Some(streaming) =
             in_flight.take().and_then(|in_flight| in_flight.start_streaming(response))
     {
@@ -34,7 +38,68 @@ pub(super) fn track_body<R>(
         let body = FollowedBody { inner, streaming: Some(streaming) };
         *response.body_mut() = tonic::body::Body::new(body);
     }
-    (response, in_flight)
+}
+
+/// If a request has a `body` of axum's or tonic's type, returns a flag that is set if that body fails.
+#[inline]
+pub(super) fn watch_upload<B>(body: &mut B) -> Option<Arc<AtomicBool>> {
+    #[cfg(feature = "axum")]
+    if let Some(body) = cast(body) {
+        // `Body::new` wraps an error again.
+        return Upload::watch(body, axum::Error::into_inner, axum::body::Body::new);
+    }
+    #[cfg(feature = "tonic")]
+    if let Some(body) = cast(body) {
+        return Upload::watch(body, |status: tonic::Status| status, tonic::body::Body::new);
+    }
+    None
+}
+
+/// The body of a request. It fails if the client leaves before it has sent all of it.
+struct Upload<B: Body, E> {
+    body: B,
+    has_failed: Arc<AtomicBool>,
+    unwrap_error: fn(B::Error) -> E,
+}
+
+impl<B: Body + Default, E> Upload<B, E> {
+    #[inline]
+    fn watch(
+        body: &mut B,
+        unwrap_error: fn(B::Error) -> E,
+        boxed: fn(Self) -> B,
+    ) -> Option<Arc<AtomicBool>> {
+        if body.is_end_stream() {
+            return None;
+        }
+        let flag = Arc::<AtomicBool>::default();
+        *body =
+            boxed(Upload { body: std::mem::take(body), has_failed: flag.clone(), unwrap_error });
+        Some(flag)
+    }
+}
+
+impl<B: Body + Unpin, E> Body for Upload<B, E> {
+    type Data = B::Data;
+    type Error = E;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<B::Data>, E>>> {
+        Pin::new(&mut self.body).poll_frame(context).map_err(|error| {
+            self.has_failed.store(true, Ordering::Relaxed);
+            (self.unwrap_error)(error)
+        })
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
 }
 
 /// Marks a type that contains no lifetime, not even `'static`. [`cast`] is only sound for such
@@ -44,15 +109,17 @@ trait WithoutLifetimes: 'static {}
 impl WithoutLifetimes for axum::body::Body {}
 #[cfg(feature = "tonic")]
 impl WithoutLifetimes for tonic::body::Body {}
+impl<B: WithoutLifetimes> WithoutLifetimes for Response<B> {}
 
-/// Returns `response` as a `Response<B>` if `R` is `B`. Unlike `Any::downcast_mut`, this does not
-/// require `R: 'static`.
+/// Returns `value` as a `U` if `T` is `U`. Unlike `Any::downcast_mut`, this does not require
+/// `T: 'static`.
+#[inline]
 #[allow(unsafe_code)]
-fn cast<R, B: WithoutLifetimes>(response: &mut Response<R>) -> Option<&mut Response<B>> {
-    (typeid::of::<R>() == TypeId::of::<B>()).then(|| {
-        // SAFETY: equal ids mean that `R` and `B` differ at most in lifetimes. `B` has none, so
+fn cast<T, U: WithoutLifetimes>(value: &mut T) -> Option<&mut U> {
+    (typeid::of::<T>() == TypeId::of::<U>()).then(|| {
+        // SAFETY: equal ids mean that `T` and `U` differ at most in lifetimes. `U` has none, so
         // they are the same type.
-        unsafe { &mut *std::ptr::from_mut(response).cast::<Response<B>>() }
+        unsafe { &mut *std::ptr::from_mut(value).cast::<U>() }
     })
 }
 
@@ -81,11 +148,12 @@ mod axum_body {
             body.first_poll =
                 Some(Pin::new(&mut body.rest).poll_frame(context)).filter(Poll::is_ready);
         }
-        *response.body_mut() = match body.first_data() {
-            Some(data) if body.rest.is_end_stream() => {
-                streaming.count_bytes(data.len());
-                streaming.end(None);
-                Body::from(data.clone())
+        let is_whole = body.first_data().is_some() && body.rest.is_end_stream();
+        *response.body_mut() = match body.first_poll {
+            Some(Poll::Ready(Some(Ok(frame)))) if is_whole => {
+                let data = frame.into_data().unwrap_or_default();
+                streaming.ends_with(&data, true);
+                Body::from(data)
             }
             _ => Body::new(FollowedBody { inner: body, streaming: Some(streaming) }),
         };

@@ -27,7 +27,8 @@
 //! The raw path is not used as a label. A request without a route template has
 //! `route="unmatched"`, and a non-standard method has `method="other"`. Templates beyond the
 //! [family limit](tachometer_engine::limits::DEFAULT_FAMILY_LIMIT) share the series
-//! `overflow="true"`.
+//! `overflow="true"`. Routes that have only had 4xx responses can take a fifth of that limit. Further
+//! ones have `method="other"` and `route="other"` until they get another status.
 //!
 //! An error from the service's `poll_ready` counts as a failed request without a duration. The
 //! request is not known yet, so it has `method="other"` and `route="unready"`.
@@ -43,15 +44,21 @@
 //! # Alerts
 //!
 //! The last two series form the [HTTP bundle](tachometer_catalogue::http). Each method and route
-//! pages if a large share of its requests fail, are late or hang, and warns if a small share lasts.
-//! A request has the first of these results that applies:
+//! pages if a large share of its requests fail, are late or hang, or if nearly all are cancelled. It warns
+//! if a small share lasts. A request is counted at the head of its response, with the first of these
+//! results that applies:
 //!
 //! | `result` | Request |
 //! |---|---|
-//! | `error` | It has a 5xx status, or the service or the body fails or panics |
-//! | `late` | The head of its response, or its cancellation, comes after the route's [latency](HttpLayer::latency). It stays late if its body fails afterwards |
-//! | not counted | It has a 4xx status, calls an unknown gRPC method, or is cancelled before the head |
-//! | `ok` | Any other, including a stream that its client closes |
+//! | not counted | It is for a route [without alerts](HttpLayer::without_alerts) or for tachometer's own router, comes from a canary, or calls an unknown gRPC method |
+//! | `error` | It has a 5xx status, or the service fails or panics |
+//! | `late` | It has the status 408, or its head or its cancellation comes after the route's [latency](HttpLayer::latency) or at its `grpc-timeout` |
+//! | `cancelled` | It is dropped before the head, or fails after its upload has broken off |
+//! | not counted | It has another 4xx status. Nor are the route's next 20 cancellations, because it does answer |
+//! | `ok` | Any other. If its body fails later, that also counts as an `error` |
+//!
+//! If a request passes two layers with the same series, the outer one counts it. That needs both to run
+//! in one task.
 //!
 //! # Bodies
 //!
@@ -60,27 +67,32 @@
 //! other type, use [`HttpLayer::follow_bodies`]; otherwise the request ends when the response head
 //! (the status and headers) is ready. If a body is dropped without having been read, an HTTP
 //! request is counted with the status of its response, and a gRPC call is counted as cancelled.
+//! The layer sees that an upload has broken off only if the request's body has one of the two types.
 //!
 //! # gRPC
 //!
 //! The layer reads `grpc-status` from the headers and the trailers. The `status` label is the HTTP
 //! equivalent of the code, such as 503 for `UNAVAILABLE` and 404 for `NOT_FOUND`, so an alert on
 //! `status=~"5.."` covers gRPC too. A gRPC response that ends without a status counts as `UNKNOWN`.
-//! [`HttpLayer::grpc_routes`] labels calls with their method.
+//! A call that is dropped without a response, after nine tenths of its `grpc-timeout`, counts as
+//! `DEADLINE_EXCEEDED`. [`HttpLayer::grpc_methods`] labels calls with their method.
 //!
 //! # Cost
 //!
-//! A request costs two clock reads, an allocation for the route template, and lookups of about ten
-//! nanoseconds each. A route's latency adds a clock read and a reference count, but no lock.
-//! Tracking an axum or tonic body adds one allocation. Exemplars add the parsing of a header and a
-//! few nanoseconds for recording.
+//! A request costs two clock reads and four lookups. After the first request to its route, it takes no
+//! lock, and writes no memory that threads share unless it is cancelled. A route's latency adds a clock
+//! read. A response with an axum or tonic body adds one allocation, and a request with one adds two.
+//! Exemplars add the parsing of a header and a few nanoseconds for recording.
 
 mod body;
 #[cfg(any(feature = "axum", feature = "tonic"))]
 mod boxed;
 mod grpc;
+mod nesting;
 mod request;
+mod route;
 mod routes;
+mod series;
 mod service;
 
 pub use body::{BodyFuture, BodyLayer, BodyService, FollowedBody};
@@ -89,7 +101,9 @@ pub use service::{HttpFuture, HttpService};
 use super::TraceContext;
 use http::{Extensions, HeaderMap, Method};
 use request::method_label;
-use routes::Routes;
+use route::{Stated, TimedRoute};
+use routes::{Routes, Settings};
+use series::{Durations, JudgedSeries, Series};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_catalogue::event_store::{ControlPlaneMetrics, EventStoreMetrics};
@@ -118,35 +132,14 @@ pub fn traceparent(headers: &HeaderMap, _: &Extensions) -> Option<TraceContext> 
 /// Clones record into the same series.
 #[derive(Clone)]
 pub struct HttpLayer {
-    metrics: Arc<HttpMetrics>,
+    routes: Arc<Routes>,
     route: RouteOf,
     trace: Option<TraceOf>,
     grpc_routes: bool,
+    grpc_methods: bool,
 }
 
 tachometer_engine::debug! { HttpLayer {} }
-
-#[derive(Clone)]
-struct HttpMetrics {
-    /// Labelled by method, route and status.
-    requests: Family<Counter, 3>,
-    durations: Durations,
-    in_flight: Option<UpDownCounter>,
-    /// Labelled by method, route and the reason for the drop.
-    dropped: Family<Counter, 3>,
-    /// Labelled by route and gRPC status code.
-    grpc: Option<Family<Counter, 2>>,
-    /// The series that alerts read.
-    routes: Option<Routes>,
-}
-
-/// The duration histograms. Both variants have the method and the route as labels, and `ByStatus`
-/// also has the status.
-#[derive(Clone)]
-enum Durations {
-    ByStatus(Family<Histogram, 3>),
-    ByRoute(Family<Histogram, 2>),
-}
 
 impl HttpLayer {
     /// Creates a layer that records into `registry`.
@@ -163,13 +156,15 @@ impl HttpLayer {
         let help = "Requests whose future was dropped before it produced a response.";
         let dropped = registry.metric("http_requests_dropped_total", help);
         let grpc = registry.metric("http_grpc_responses_total", "gRPC calls by status code.");
-        Ok(Self::with_metrics(HttpMetrics {
-            requests: registry.metric("http_requests_total", "Completed requests.").family(keys)?,
-            durations: Durations::ByStatus(durations.unit(Unit::Nanoseconds).family(keys)?),
+        let requests =
+            registry.metric("http_requests_total", "Completed requests.").family(keys)?;
+        let durations = Durations::ByStatus(durations.unit(Unit::Nanoseconds).family(keys)?);
+        Ok(Self::with_series(Series {
             in_flight: Some(in_flight),
             dropped: dropped.family(["method", "route", "reason"])?,
             grpc: Some(grpc.family(["route", "code"])?),
-            routes: Some(Routes::of_service(registry)?),
+            judged: Some(JudgedSeries::of_service(registry)?),
+            ..Series::new(requests, durations)
         }))
     }
 
@@ -197,20 +192,14 @@ impl HttpLayer {
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     pub fn recording(requests: &Family<Counter, 3>, durations: &Family<Histogram, 2>) -> HttpLayer {
-        Self::with_metrics(HttpMetrics {
-            requests: requests.clone(),
-            durations: Durations::ByRoute(durations.clone()),
-            in_flight: None,
-            dropped: requests.clone(),
-            grpc: None,
-            routes: None,
-        })
+        Self::with_series(Series::new(requests.clone(), Durations::ByRoute(durations.clone())))
     }
 
     /// Uses `in_flight` to count the requests that have started and not finished.
-    pub fn in_flight(mut self, in_flight: &UpDownCounter) -> HttpLayer {
-        Arc::make_mut(&mut self.metrics).in_flight = Some(in_flight.clone());
-        self
+    pub fn in_flight(self, in_flight: &UpDownCounter) -> HttpLayer {
+        self.with(|settings| {
+            Arc::make_mut(&mut settings.series).in_flight = Some(in_flight.clone())
+        })
     }
 
     /// Creates a layer that records into the HTTP series of an event store, as
@@ -222,35 +211,38 @@ impl HttpLayer {
     pub fn event_store(store: &EventStoreMetrics) -> HttpLayer {
         Self::recording(&store.http_requests, &store.http_request_duration)
             .in_flight(&store.http_requests_in_flight)
-            .with_routes("http_requests_total", Routes::of_event_store)
+            .judged("http_requests_total", JudgedSeries::of_event_store)
+            .with(|settings| settings.has_ingests = true)
     }
 
     /// Like [`HttpLayer::event_store`], for a control plane. No route has a latency by default.
     pub fn control_plane(control: &ControlPlaneMetrics) -> HttpLayer {
         Self::recording(&control.http_requests, &control.http_request_duration)
-            .with_routes("control_plane_http_requests_total", Routes::of_control_plane)
+            .judged("control_plane_http_requests_total", JudgedSeries::of_control_plane)
     }
 
     /// Calls `register` with the registry and the prefix of the requests, which their bundle declares
     /// as `declared_name`.
-    fn with_routes(
-        mut self,
+    fn judged(
+        self,
         declared_name: &str,
-        register: fn(&Registry, &str) -> Result<Routes, Error>,
+        register: fn(&Registry, &str) -> Result<JudgedSeries, Error>,
     ) -> HttpLayer {
-        let metrics = Arc::make_mut(&mut self.metrics);
-        if let Some((registry, name)) = origin_of(&metrics.requests)
-            && let Some(prefix) = name.strip_suffix(declared_name)
-        {
-            match register(&registry, prefix) {
-                Ok(routes) => metrics.routes = Some(routes),
-                Err(error) => {
-                    let message = format!("the late requests of {name} are not counted: {error}");
-                    log_message(Level::Warn, message);
+        self.with(|settings| {
+            let series = Arc::make_mut(&mut settings.series);
+            if let Some((registry, name)) = origin_of(&series.requests)
+                && let Some(prefix) = name.strip_suffix(declared_name)
+            {
+                match register(&registry, prefix) {
+                    Ok(judged) => series.judged = Some(judged),
+                    Err(error) => {
+                        let message =
+                            format!("the late requests of {name} are not counted: {error}");
+                        log_message(Level::Warn, message);
+                    }
                 }
             }
-        }
-        self
+        })
     }
 
     /// States within which time `route` responds to `method`. A request is late if the head of its
@@ -258,7 +250,8 @@ impl HttpLayer {
     /// take any time.
     ///
     /// `route` is the exact value of the label, such as `/users/{id}`. Only the ingests of an event
-    /// store have a latency by default, which `None` removes. Give none to a long poll or a large upload.
+    /// store have a latency by default. `None` states that the route may take any time, as a long poll or a
+    /// large upload does. Its errors still count, but its cancellations and deadlines do not.
     ///
     /// ```
     /// use http::Method;
@@ -271,30 +264,62 @@ impl HttpLayer {
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     pub fn latency(
-        mut self,
+        self,
         method: Method,
         route: &str,
         latency: impl Into<Option<Duration>>,
     ) -> HttpLayer {
-        if let Some(routes) = &mut Arc::make_mut(&mut self.metrics).routes {
-            routes.set_latency(method_label(&method), route, latency.into());
-        } else {
+        let Some(judged) = &self.routes.settings.series.judged else {
             let message = format!(
                 "the latency of {method} {route} has no effect, because its layer has no series for \
                  late requests; create the layer with HttpLayer::new, event_store or control_plane"
             );
             log_message(Level::Warn, message);
-        }
-        self
+            return self;
+        };
+        let method = method_label(&method);
+        let stated = match latency.into() {
+            Some(latency) => Stated::Latency(TimedRoute::register(judged, method, route, latency)),
+            None => Stated::AnyTime,
+        };
+        self.with(|settings| settings.state(Some(method), route, stated))
     }
 
-    fn with_metrics(metrics: HttpMetrics) -> HttpLayer {
+    /// Leaves each method of `route` out of the [alerts](self#alerts). Its requests are still counted
+    /// and timed. Use this for a health check, whose 503 would otherwise page, or for a long poll.
+    ///
+    /// `route` is the exact value of the label. The routes of tachometer's own router need no such call.
+    ///
+    /// ```
+    /// use tachometer::{Registry, facade::tower::HttpLayer};
+    /// let layer = HttpLayer::new(&Registry::new())?.without_alerts("/ready");
+    /// # let _ = layer;
+    /// # Ok::<(), tachometer::Error>(())
+    /// ```
+    pub fn without_alerts(self, route: &str) -> HttpLayer {
+        self.with(|settings| settings.state(None, route, Stated::Unjudged))
+    }
+
+    fn with_series(series: Series) -> HttpLayer {
+        let settings =
+            Settings { series: Arc::new(series), stated: Default::default(), has_ingests: false };
         HttpLayer {
-            metrics: Arc::new(metrics),
+            routes: Routes::new(settings),
             route: default_route,
             trace: None,
             grpc_routes: false,
+            grpc_methods: false,
         }
+    }
+
+    /// Changes the settings, and forgets the routes that were made from the old ones.
+    fn with(self, change: impl FnOnce(&mut Settings)) -> HttpLayer {
+        let mut settings = match Arc::try_unwrap(self.routes) {
+            Ok(routes) => routes.settings,
+            Err(shared) => shared.settings.clone(),
+        };
+        change(&mut settings);
+        HttpLayer { routes: Routes::new(settings), ..self }
     }
 
     /// Returns a layer that tracks response bodies of any type to their end. It changes the body
@@ -307,13 +332,13 @@ impl HttpLayer {
         /// Sets the function that finds a request's route template, such as `/users/{id}`. The
         /// function must return values from a fixed set, because each value creates series.
         route(route: RouteOf) => route;
-        /// Uses the path of a gRPC call, `/package.Service/Method`, as its route if it has no
-        /// template. Off by default.
+        /// Makes each gRPC method a route, under tonic's server and in an axum router. The route is the
+        /// path of the call, `/package.Service/Method`, also with gRPC-Web. Off by default.
         ///
-        /// A call to an unknown path normally ends with `UNIMPLEMENTED`, and then keeps the route
-        /// `unmatched`. A call that fails before routing, such as in authentication, has another
-        /// status. If your service can fail in this way, a client can create a series for any path
-        /// that it sends, up to the family limit.
+        /// A call to an unknown path ends with `UNIMPLEMENTED`, and has the route `unmatched`.
+        grpc_methods(enabled: bool) => grpc_methods;
+        /// Like [`HttpLayer::grpc_methods`], but only for a call without a route template, and not for
+        /// gRPC-Web. In an axum router, the methods of a service therefore share one route.
         grpc_routes(enabled: bool) => grpc_routes;
         /// Records each request's duration with its trace as an
         /// [exemplar](tachometer_engine::Exemplar), if the trace is sampled. Off by default.

@@ -1,23 +1,24 @@
 //! Tracks one request from the call to its end, and records how it ended.
 
-use super::grpc::{self, Code};
-use super::routes::{Deadline, Outcome};
-use super::{Durations, HttpLayer, HttpMetrics, TraceContext};
-use http::header::CONTENT_LENGTH;
+use super::grpc::{self, Code, Protocol};
+use super::nesting::{self, Running};
+use super::route::{Key, OTHER, Stated, UNMATCHED, UNREADY, has_wildcard};
+use super::routes::RouteRef;
+use super::series::{Durations, Outcome, Series};
+use super::{HttpLayer, TraceContext};
+use http::header::{CONTENT_LENGTH, USER_AGENT};
 use http::{HeaderMap, Method, Request, Response, StatusCode};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tachometer_engine::adapter::{TimerInstant, record_duration_with_exemplar};
-use tachometer_engine::{Histogram, Lookup};
+use tachometer_engine::adapter::record_duration_with_exemplar;
+use tachometer_engine::adapter::refs::Ref;
+use tachometer_engine::{Counter, Family, Histogram, LabelSet, Lookup, Stamp};
+use tachometer_support::own_requests::{self, CANARY_AGENT, OwnResponse};
 
-/// The `route` label of a request that has no route template, such as `/users/{id}`.
-const UNMATCHED: &str = "unmatched";
-
-/// The `route` label of a request that the layer never sees, because `poll_ready` has failed.
-const UNREADY: &str = "unready";
-
-/// The `method` label of a method that is not standard, or not known.
-const OTHER_METHOD: &str = "other";
+/// The percentage of its `grpc-timeout` after which a cancelled call has exceeded its deadline. The client's
+/// timer starts before the call arrives.
+const DEADLINE_PERCENT: u64 = 90;
 
 /// How far a request has come, which determines what is recorded if it is dropped.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -34,170 +35,286 @@ pub(super) enum Phase {
 }
 
 /// How much is known of a request's [`Outcome`].
+#[derive(Clone, Copy, PartialEq)]
 enum Verdict {
     /// The client waits for the head of the response.
-    Open(Option<Deadline>),
-    /// A good head came in time, but the body can still fail.
-    ServedSoFar,
-    Counted,
+    Open,
+    /// It was counted as served. If its body fails, that is counted too.
+    Served,
+    Final,
 }
 
 /// A request in flight.
 pub(super) struct InFlightRequest {
-    metrics: Arc<HttpMetrics>,
-    method: &'static str,
-    route: Box<str>,
-    /// Whether `route` is the path of a gRPC call.
-    is_grpc_path: bool,
+    route: RouteRef,
+    /// The request can be overdue for as long as it has this.
+    waiting: Option<Ref<()>>,
+    started_at: Stamp,
+    /// The `grpc-timeout`, or `u64::MAX`.
+    timeout_ns: u64,
     trace: Option<TraceContext>,
-    started_at: TimerInstant,
+    /// Set once the body of the request has failed. Relaxed: whatever passes the error on also orders this.
+    pub(super) has_upload_failed: Option<Arc<AtomicBool>>,
+    /// Whether it comes from a canary, or is for one of tachometer's endpoints.
+    is_own: bool,
     pub(super) phase: Phase,
     verdict: Verdict,
 }
 
 impl InFlightRequest {
-    pub(super) fn begin<B>(layer: &HttpLayer, request: &Request<B>) -> InFlightRequest {
-        let template = (layer.route)(request.extensions());
-        let is_grpc_path =
-            template.is_none() && layer.grpc_routes && grpc::is_grpc(request.headers());
-        let route = if is_grpc_path { request.uri().path() } else { template.unwrap_or(UNMATCHED) };
-        let trace =
-            layer.trace.and_then(|trace_of| trace_of(request.headers(), request.extensions()));
-        let metrics = layer.metrics.clone();
-        if let Some(in_flight) = &metrics.in_flight {
+    /// Returns `None` if an outer layer counts the request.
+    #[inline]
+    pub(super) fn begin<B>(layer: &HttpLayer, request: &Request<B>) -> Option<InFlightRequest> {
+        let headers = request.headers();
+        let protocol = Protocol::of(headers);
+        let route = nesting::unless_counted(layer.routes.find(key_of(layer, request, protocol)))?;
+        if let Some(in_flight) = &route.series.in_flight {
             in_flight.inc();
         }
-        let method = method_label(request.method());
-        let deadline = metrics.routes.as_ref().and_then(|routes| routes.start(method, route));
-        InFlightRequest {
-            metrics,
-            method,
-            started_at: TimerInstant::now(),
-            route: route.into(),
-            is_grpc_path,
-            trace,
+        let timeout_ns = if protocol == Protocol::Http { None } else { grpc::timeout_ns(headers) };
+        let agent = headers.get(USER_AGENT);
+        let mut in_flight = InFlightRequest {
+            route,
+            waiting: None,
+            started_at: Stamp::now(),
+            timeout_ns: timeout_ns.unwrap_or(u64::MAX),
+            trace: layer.trace.and_then(|trace_of| trace_of(headers, request.extensions())),
+            has_upload_failed: None,
+            is_own: agent.is_some_and(|it| it.as_bytes().starts_with(CANARY_AGENT.as_bytes())),
             phase: Phase::InService,
-            verdict: Verdict::Open(deadline),
+            verdict: Verdict::Open,
+        };
+        in_flight.start_waiting();
+        Some(in_flight)
+    }
+
+    #[inline]
+    fn start_waiting(&mut self) {
+        self.waiting = match &self.route.stated {
+            Some(Stated::Latency(timed)) if !self.is_own => Some(timed.open.start()),
+            _ => None,
+        };
+    }
+
+    /// Calls `service`, which is the code that produces the head of the response.
+    #[inline]
+    pub(super) fn run<T>(request: &mut Option<Self>, service: impl FnOnce() -> T) -> T {
+        let Some(request) = request else { return service() };
+        request.phase = Phase::InService;
+        let (running, own_before) = (Running::begin(&request.route), own_requests::begun());
+        let result = service();
+        request.phase = Phase::Waiting;
+        if let Some(route) = running.end() {
+            request.route = route;
+            request.start_waiting();
         }
+        if own_requests::begun() != own_before {
+            (request.is_own, request.waiting) = (true, None);
+        }
+        result
+    }
+
+    /// Returns the gRPC status in the head of `response`.
+    #[inline]
+    fn read_head<R>(&mut self, response: &Response<R>) -> Option<Code> {
+        self.is_own |= response.extensions().get::<OwnResponse>().is_some();
+        Code::from_headers(response.headers())
     }
 
     /// Ends the request with the status in the head of its response.
+    #[inline]
     pub(super) fn end_at_head<R>(&mut self, response: &Response<R>) {
-        match Code::from_headers(response.headers()) {
-            Some(code) if response.status().is_success() => self.end_grpc_call(code),
-            _ => self.end(response.status().as_str()),
+        let code = self.read_head(response);
+        self.end_with(response.status(), code);
+    }
+
+    #[inline]
+    fn end_with(&mut self, status: StatusCode, code: Option<Code>) {
+        match code {
+            Some(code) if status.is_success() => self.end_grpc_call(code),
+            _ => self.end(status.as_str()),
         }
     }
 
-    /// Returns the state for tracking the body of `response`. If the head already determines the
-    /// outcome, or the body is empty, ends the request instead and returns `None`.
+    /// Counts the outcome that the head of `response` shows, and returns the state for tracking its body.
+    /// If the head is the whole response, ends the request instead and returns `None`.
+    #[inline]
     pub(super) fn start_streaming<R: http_body::Body>(
         mut self,
         response: &Response<R>,
     ) -> Option<Streaming> {
         let (status, headers) = (response.status(), response.headers());
-        let is_grpc = status.is_success() && grpc::is_grpc(headers);
-        let has_no_body = self.method == "HEAD"
+        let code = self.read_head(response);
+        let has_no_body = self.route.method == "HEAD"
             || status.is_informational()
             || matches!(status, StatusCode::NO_CONTENT | StatusCode::NOT_MODIFIED);
-        if has_no_body || Code::from_headers(headers).is_some() {
-            self.end_at_head(response);
+        if has_no_body || code.is_some() {
+            self.end_with(status, code);
             return None;
         }
-        match self.outcome(status.as_str()) {
-            Outcome::Served => self.verdict = Verdict::ServedSoFar,
-            outcome => self.count_once(outcome),
-        }
-        self.phase = if is_grpc { Phase::Waiting } else { Phase::Unread(status) };
+        let protocol = if status.is_success() { Protocol::of(headers) } else { Protocol::Http };
         let remaining_bytes =
             headers.get(CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse().ok());
-        let mut streaming = Streaming { in_flight: self, status, is_grpc, remaining_bytes };
+        let mut streaming = Streaming { in_flight: self, status, protocol, remaining_bytes };
         if response.body().is_end_stream() {
             streaming.end(None);
             return None;
         }
+        streaming.in_flight.count(Outcome::of_status(status.as_str()));
+        streaming.in_flight.phase =
+            if protocol == Protocol::Grpc { Phase::Waiting } else { Phase::Unread(status) };
         Some(streaming)
     }
 
     /// Records the request as completed, with `status` as its label value.
     pub(super) fn end(&mut self, status: &str) {
-        self.metrics.requests.at([self.method, &self.route, status]).inc();
-        self.record_duration_and_finish(status);
+        let outcome = Outcome::of_status(status);
+        if self.is_blamed_on_upload(outcome) {
+            return self.end_as_dropped("cancelled");
+        }
+        self.count(outcome);
+        self.record(status, |series| &series.requests);
+    }
+
+    fn end_as_dropped(&mut self, reason: &str) {
+        self.count(Outcome::of_status(reason));
+        self.record(reason, |series| &series.dropped);
     }
 
     fn end_grpc_call(&mut self, code: Code) {
-        // Clients can send any path, so an unknown gRPC method must not create a series.
-        if self.is_grpc_path && code == Code::UNIMPLEMENTED {
-            self.route = UNMATCHED.into();
+        let outcome = Outcome::of_status(code.http_status());
+        if self.is_blamed_on_upload(outcome) {
+            return self.end_as_dropped("cancelled");
         }
-        // This is gRPC's 404, although its status is 501.
-        if code == Code::UNIMPLEMENTED && &*self.route == UNMATCHED {
-            self.count_once(Outcome::Ignored);
-        }
-        if let Some(calls) = &self.metrics.grpc {
-            calls.at([&self.route, code.name()]).inc();
-        }
-        self.end(code.http_status());
-    }
-
-    /// Returns the outcome of the request if it ends now with `status`.
-    fn outcome(&self, status: &str) -> Outcome {
-        let outcome = Outcome::of_status(status);
-        match &self.verdict {
-            _ if outcome == Outcome::Failed => outcome,
-            Verdict::Open(Some(deadline)) if self.started_at.elapsed() > deadline.latency => {
-                Outcome::Late
+        if code == Code::UNIMPLEMENTED {
+            // Clients can send any path, so an unknown gRPC method must not create a series.
+            if self.route.is_path {
+                self.route.rename(UNMATCHED);
             }
-            // That is how an endless stream ends.
-            Verdict::ServedSoFar if status == "cancelled" => Outcome::Served,
-            _ => outcome,
-        }
-    }
-
-    fn count_once(&mut self, outcome: Outcome) {
-        if matches!(self.verdict, Verdict::Counted) {
-            return;
-        }
-        self.verdict = Verdict::Counted;
-        if let Some(routes) = &self.metrics.routes {
-            routes.count(self.method, &self.route, outcome);
-        }
-    }
-
-    fn record_duration_and_finish(&mut self, status: &str) {
-        self.count_once(self.outcome(status));
-        let (method, route) = (self.method, &*self.route);
-        let duration = self.started_at.elapsed();
-        match &self.metrics.durations {
-            Durations::ByStatus(family) => {
-                self.record(family.at([method, route, status]), duration)
+            // This is gRPC's 404, although its status is 501.
+            if self.route.is_unmatched || has_wildcard(&self.route.name) {
+                self.count(Outcome::Unjudged);
+                self.verdict = Verdict::Final;
             }
-            Durations::ByRoute(family) => self.record(family.at([method, route]), duration),
         }
+        self.count(outcome);
+        if let Some(calls) = &self.route.series.grpc {
+            calls.at([&self.route.name, code.name()]).inc();
+        }
+        self.record(code.http_status(), |series| &series.requests);
+    }
+
+    /// Whether the request has failed after its client had left in the middle of an upload.
+    #[inline]
+    fn is_blamed_on_upload(&self, outcome: Outcome) -> bool {
+        outcome == Outcome::Failed
+            && self.has_upload_failed.as_ref().is_some_and(|it| it.load(Ordering::Relaxed))
+    }
+
+    /// Counts what the client has experienced, unless that is known already. `outcome` ignores the time.
+    #[inline]
+    fn count(&mut self, outcome: Outcome) {
+        let outcome = if self.is_blamed_on_upload(outcome) { Outcome::Cancelled } else { outcome };
+        let is_news = match self.verdict {
+            Verdict::Open => true,
+            Verdict::Served => outcome == Outcome::Failed,
+            Verdict::Final => false,
+        };
+        if is_news {
+            let outcome = self.judge(outcome);
+            self.verdict =
+                if outcome == Outcome::Served { Verdict::Served } else { Verdict::Final };
+            self.waiting = None;
+            self.route.settle(outcome);
+            self.route.count(outcome);
+        }
+    }
+
+    /// Applies what is stated about the route, and the client's deadline.
+    #[inline]
+    fn judge(&self, outcome: Outcome) -> Outcome {
+        let stated = &self.route.stated;
+        if self.is_own || matches!(stated, Some(Stated::Unjudged)) {
+            return if outcome == Outcome::Mistake { outcome } else { Outcome::Unjudged };
+        }
+        let latency = match (stated, outcome) {
+            (_, Outcome::Failed | Outcome::Unjudged) => return outcome,
+            (Some(Stated::AnyTime), Outcome::Cancelled) => return Outcome::Unjudged,
+            (Some(Stated::AnyTime), _) => return outcome,
+            (Some(Stated::Latency(timed)), _) => timed.latency,
+            _ if self.timeout_ns == u64::MAX => return outcome,
+            _ => Duration::MAX,
+        };
+        let elapsed_ns = self.started_at.elapsed_ns();
+        let deadline_ns = if outcome == Outcome::Cancelled {
+            self.earliest_deadline_ns()
+        } else {
+            self.timeout_ns
+        };
+        let is_late = elapsed_ns >= deadline_ns || Duration::from_nanos(elapsed_ns) > latency;
+        if is_late { Outcome::Late } else { outcome }
+    }
+
+    fn earliest_deadline_ns(&self) -> u64 {
+        self.timeout_ns / 100 * DEADLINE_PERCENT
+    }
+
+    /// Counts the request in one of the `counters`, and records its duration.
+    #[inline]
+    fn record(&mut self, status: &str, counters: fn(&Series) -> &Family<Counter, 3>) {
         self.phase = Phase::Ended;
-        if let Some(in_flight) = &self.metrics.in_flight {
+        let duration = Duration::from_nanos(self.started_at.elapsed_ns());
+        let route = &*self.route;
+        let labels = LabelSet::new([route.method, &route.name, status]);
+        counters(&route.series).at_set(&labels).inc();
+        match &route.series.durations {
+            Durations::ByStatus(family) => self.record_duration(family.at_set(&labels), duration),
+            Durations::ByRoute(family) => {
+                self.record_duration(family.at([route.method, &route.name]), duration)
+            }
+        }
+        if let Some(in_flight) = &route.series.in_flight {
             in_flight.dec();
         }
     }
 
-    fn record<const N: usize>(&self, durations: Lookup<'_, Histogram, N>, duration: Duration) {
+    #[inline]
+    fn record_duration<const N: usize>(
+        &self,
+        series: Lookup<'_, Histogram, N>,
+        duration: Duration,
+    ) {
         match self.trace.and_then(TraceContext::exemplar) {
-            Some(ids) => record_duration_with_exemplar(durations, duration, ids),
-            None => durations.record_duration(duration),
+            Some(ids) => record_duration_with_exemplar(series, duration, ids),
+            None => series.record_duration(duration),
+        }
+    }
+
+    #[cold]
+    fn end_by_drop(&mut self) {
+        match self.phase {
+            Phase::Ended => {}
+            Phase::Unread(status) => self.end(status.as_str()),
+            Phase::InService => self.end_as_dropped("panicked"),
+            // tonic enforces a deadline outside all layers, by dropping the call.
+            Phase::Waiting
+                if self.verdict == Verdict::Open
+                    && self.started_at.elapsed_ns() >= self.earliest_deadline_ns() =>
+            {
+                self.count(Outcome::Cancelled);
+                self.end_grpc_call(Code::DEADLINE_EXCEEDED);
+            }
+            Phase::Waiting => self.end_as_dropped("cancelled"),
         }
     }
 }
 
 impl Drop for InFlightRequest {
+    #[inline]
     fn drop(&mut self) {
-        let reason = match self.phase {
-            Phase::Ended => return,
-            Phase::Unread(status) => return self.end(status.as_str()),
-            Phase::InService => "panicked",
-            Phase::Waiting => "cancelled",
-        };
-        self.metrics.dropped.at([self.method, &self.route, reason]).inc();
-        self.record_duration_and_finish(reason);
+        if self.phase != Phase::Ended {
+            self.end_by_drop();
+        }
     }
 }
 
@@ -205,18 +322,28 @@ impl Drop for InFlightRequest {
 pub(super) struct Streaming {
     pub(super) in_flight: InFlightRequest,
     status: StatusCode,
-    is_grpc: bool,
+    protocol: Protocol,
     /// How many bytes of the `Content-Length` are still to come.
     remaining_bytes: Option<u64>,
 }
 
 impl Streaming {
-    /// Counts `bytes` of the body. Returns `true` if the body has reached its `Content-Length`, in
-    /// which case a server drops the body without polling again. Returns `false` for a gRPC call,
-    /// whose trailers are still to come.
-    pub(super) fn count_bytes(&mut self, bytes: usize) -> bool {
-        self.remaining_bytes = self.remaining_bytes.map(|rest| rest.saturating_sub(bytes as u64));
-        self.remaining_bytes == Some(0) && !self.is_grpc
+    /// Ends the request and returns `true` if `data` completes the body. That is so if it `is_last`, holds
+    /// the trailers of gRPC-Web, or reaches the `Content-Length`, after which a server does not poll again.
+    #[inline]
+    pub(super) fn ends_with(&mut self, data: &impl bytes::Buf, is_last: bool) -> bool {
+        let bytes = data.remaining() as u64;
+        self.remaining_bytes = self.remaining_bytes.map(|rest| rest.saturating_sub(bytes));
+        if let Some(code) = self.protocol.code_in_body(data.chunk()) {
+            self.in_flight.end_grpc_call(code);
+            return true;
+        }
+        // The trailers of a gRPC call are still to come.
+        let ends = is_last || (self.remaining_bytes == Some(0) && self.protocol != Protocol::Grpc);
+        if ends {
+            self.end(None);
+        }
+        ends
     }
 
     /// Ends the request at the end of its body.
@@ -224,7 +351,7 @@ impl Streaming {
         match trailers.and_then(Code::from_headers) {
             Some(code) if self.status.is_success() => self.in_flight.end_grpc_call(code),
             // A gRPC call without a status counts as `UNKNOWN`, because clients treat it as failed.
-            _ if self.is_grpc => self.in_flight.end_grpc_call(Code::UNKNOWN),
+            _ if self.protocol == Protocol::Grpc => self.in_flight.end_grpc_call(Code::UNKNOWN),
             _ if self.remaining_bytes.is_some_and(|rest| rest > 0) => self.in_flight.end("error"),
             _ => self.in_flight.end(self.status.as_str()),
         }
@@ -233,14 +360,29 @@ impl Streaming {
 
 /// Counts an error of `poll_ready` as a failed request. It has no duration, because it never began.
 #[cold]
-pub(super) fn count_unready(metrics: &HttpMetrics) {
-    metrics.requests.at([OTHER_METHOD, UNREADY, "error"]).inc();
-    if let Some(routes) = &metrics.routes {
-        routes.count(OTHER_METHOD, UNREADY, Outcome::Failed);
+pub(super) fn count_unready(layer: &HttpLayer) {
+    let series = &layer.routes.settings.series;
+    series.requests.at([OTHER, UNREADY, "error"]).inc();
+    if let Some(judged) = &series.judged {
+        judged.create(OTHER, UNREADY);
+        judged.count(OTHER, UNREADY, Outcome::Failed);
     }
 }
 
+#[inline]
+fn key_of<'a, B>(layer: &HttpLayer, request: &'a Request<B>, protocol: Protocol) -> Key<'a> {
+    let template = (layer.route)(request.extensions());
+    let is_path = if layer.grpc_methods {
+        protocol != Protocol::Http && template.is_none_or(has_wildcard)
+    } else {
+        layer.grpc_routes && protocol == Protocol::Grpc && template.is_none()
+    };
+    let name = if is_path { request.uri().path() } else { template.unwrap_or(UNMATCHED) };
+    Key { method: method_label(request.method()), name, is_path }
+}
+
 /// Returns the value of the `method` label.
+#[inline]
 pub(super) fn method_label(method: &Method) -> &'static str {
     match *method {
         Method::GET => "GET",
@@ -252,6 +394,6 @@ pub(super) fn method_label(method: &Method) -> &'static str {
         Method::OPTIONS => "OPTIONS",
         Method::CONNECT => "CONNECT",
         Method::TRACE => "TRACE",
-        _ => OTHER_METHOD,
+        _ => OTHER,
     }
 }

@@ -1,182 +1,218 @@
-//! Records how each route serves its clients: the outcomes of its requests, and how many are overdue.
+//! The routes that a layer knows. A request refers to one of them, so it copies no label and writes no
+//! shared count.
+//!
+//! A route is listed once its first request has an outcome. Clients choose the method of a request and the
+//! path of a gRPC call, so only some routes can be listed for a mistake.
 
-use crate::overdue::Open;
+use super::route::{Key, OTHER, Route, Stated, TimedRoute, UNREADY};
+use super::series::{Outcome, Series};
 use foldhash::fast::RandomState;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::collections::HashMap;
+use std::ops::Deref;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
-use tachometer_catalogue::event_store::{RouteMetrics, stated_latency};
-use tachometer_catalogue::http::HttpMetrics;
-use tachometer_engine::adapter::refs::Ref;
-use tachometer_engine::adapter::{add_weak_collector, giving_way};
+use tachometer_catalogue::event_store::stated_latency;
+use tachometer_engine::adapter::refs::{Owner, Ref};
 use tachometer_engine::diagnostics::{Level, log_message};
-use tachometer_engine::{Counter, Error, Family, Registry, UpDownCounter, WeakRegistry};
 
-type HashMap<K, V> = std::collections::HashMap<K, V, RandomState>;
+/// The routes that are listed for a mistake number at most the family limit divided by this.
+const MISTAKEN_DIVISOR: usize = 5;
 
-/// The number of routes that can get their latency from the event store's bundle.
-const MAX_INGEST_ROUTES: usize = 16;
+/// The bits of a hash that choose a branch of the tree.
+const BRANCH_BITS: u32 = 3;
 
-/// What a request has meant for its client.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Outcome {
-    Served,
-    Failed,
-    Late,
-    /// The client has made a mistake, or has given up early.
-    Ignored,
+/// What the routes of a layer are made from.
+#[derive(Clone)]
+pub(super) struct Settings {
+    pub(super) series: Arc<Series>,
+    /// By route, and then by method. `None` stands for each method.
+    pub(super) stated: HashMap<String, Vec<(Option<&'static str>, Stated)>, RandomState>,
+    /// Whether the ingests of an event store have a latency by default.
+    pub(super) has_ingests: bool,
 }
 
-/// The outcomes that are counted, with their label `result`.
-const RESULTS: [(Outcome, &str); 3] =
-    [(Outcome::Served, "ok"), (Outcome::Failed, "error"), (Outcome::Late, "late")];
+impl Settings {
+    /// The last statement that applies wins.
+    fn stated(&self, key: Key<'_>) -> Option<Stated> {
+        let mut statements = self.stated.get(key.name)?.iter().rev();
+        let found = statements.find(|(method, _)| method.is_none_or(|it| it == key.method))?;
+        Some(found.1.clone())
+    }
 
-impl Outcome {
-    /// Returns the outcome of a request that was within its route's latency, from its label `status`.
-    pub(super) fn of_status(status: &str) -> Outcome {
-        match status.as_bytes() {
-            [b'5', ..] | b"error" | b"panicked" => Outcome::Failed,
-            // A timeout layer answers with this, so it is seldom the client's mistake.
-            b"408" => Outcome::Late,
-            [b'4', ..] | b"cancelled" => Outcome::Ignored,
-            _ => Outcome::Served,
+    /// Replaces what was stated about `method`, or about each method, of `route`.
+    pub(super) fn state(&mut self, method: Option<&'static str>, route: &str, stated: Stated) {
+        let statements = self.stated.entry(route.to_owned()).or_default();
+        statements.retain(|(earlier, _)| method.is_some() && *earlier != method);
+        statements.push((method, stated));
+    }
+}
+
+/// A tree that only grows. A route takes the first free place on the path that its hash spells.
+#[derive(Default)]
+struct Tree([Place; 1 << BRANCH_BITS]);
+
+type Place = OnceLock<Box<(Owner<Route>, Tree)>>;
+
+impl Tree {
+    /// Returns the route of `key`, or else the free place for it.
+    #[inline]
+    fn search(&self, hash: u64, key: Key<'_>) -> Result<&Owner<Route>, &Place> {
+        let (mut tree, mut path) = (self, hash);
+        loop {
+            let place = &tree.0[path as usize % tree.0.len()];
+            let Some((route, branches)) = place.get().map(Box::deref) else { return Err(place) };
+            if route.hash == hash && route.method == key.method && *route.name == *key.name {
+                return Ok(route);
+            }
+            (tree, path) = (branches, path.rotate_right(BRANCH_BITS));
         }
     }
 }
 
-/// The series and the latencies of a layer's routes.
-#[derive(Clone)]
-pub(super) struct Routes {
-    registry: WeakRegistry,
-    outcomes: Family<Counter, 3>,
-    overdue: Family<UpDownCounter, 2>,
-    /// What the user has stated, by method and route.
-    stated: HashMap<&'static str, HashMap<String, Option<Arc<TimedRoute>>>>,
-    /// Only an event store has these.
-    ingests: Option<Arc<Ingests>>,
-}
-
-/// The routes on which an event store ingests. Each takes the first free place at its first request.
+/// Room for a number of routes. Its atomics are relaxed, because they publish nothing.
 #[derive(Default)]
-struct Ingests {
-    routes: [OnceLock<(String, Arc<TimedRoute>)>; MAX_INGEST_ROUTES],
+struct Room {
+    taken: AtomicUsize,
     has_warned: AtomicBool,
 }
 
+impl Room {
+    /// Takes one of `limit` places. If there is none, logs `warning` once.
+    fn take(&self, limit: usize, warning: impl FnOnce() -> String) -> bool {
+        let next = |taken| (taken < limit).then_some(taken + 1);
+        let is_taken = self.taken.fetch_update(Relaxed, Relaxed, next).is_ok();
+        if !is_taken && !self.has_warned.swap(true, Relaxed) {
+            log_message(Level::Warn, warning());
+        }
+        is_taken
+    }
+}
+
+pub(super) struct Routes {
+    pub(super) settings: Settings,
+    listed: Tree,
+    mistaken: Room,
+    /// For all other routes, except those that the user has named.
+    others: Room,
+}
+
 impl Routes {
-    fn new(
-        registry: &Registry,
-        outcomes: Family<Counter, 3>,
-        overdue: Family<UpDownCounter, 2>,
-    ) -> Routes {
-        let registry = registry.downgrade();
-        Routes { registry, outcomes, overdue, stated: HashMap::default(), ingests: None }
+    pub(super) fn new(settings: Settings) -> Arc<Routes> {
+        let (listed, mistaken, others) = Default::default();
+        Arc::new(Routes { settings, listed, mistaken, others })
     }
 
-    pub(super) fn of_service(registry: &Registry) -> Result<Routes, Error> {
-        let metrics = HttpMetrics::register(&giving_way(registry))?;
-        Ok(Routes::new(registry, metrics.outcomes, metrics.overdue))
+    #[inline]
+    pub(super) fn find(self: &Arc<Self>, key: Key<'_>) -> RouteRef {
+        match self.listed.search(key.hash(&self.settings.series), key) {
+            Ok(route) => RouteRef::Listed(route.take_ref()),
+            Err(_) => self.find_unlisted(key),
+        }
     }
 
-    pub(super) fn of_event_store(registry: &Registry, prefix: &str) -> Result<Routes, Error> {
-        let metrics = RouteMetrics::register_as(&giving_way(registry), prefix, |metric| metric)?;
-        let routes = Routes::new(registry, metrics.outcomes, metrics.overdue);
-        Ok(Routes { ingests: Some(Arc::default()), ..routes })
+    #[cold]
+    fn find_unlisted(self: &Arc<Self>, key: Key<'_>) -> RouteRef {
+        let Settings { series, has_ingests, .. } = &self.settings;
+        if let Some(stated) = self.settings.stated(key) {
+            return self.list(key, || Some(stated.clone()));
+        }
+        if *has_ingests
+            && let Some(judged) = &series.judged
+            && let Some(latency) = stated_latency(key.method, key.name)
+            && self.has_room(key)
+        {
+            let register = || TimedRoute::register(judged, key.method, key.name, latency);
+            return self.list(key, || Some(Stated::Latency(register())));
+        }
+        RouteRef::Unlisted(Box::new(Route::new(series, key, None)), Some(self.clone()))
     }
 
-    pub(super) fn of_control_plane(registry: &Registry, prefix: &str) -> Result<Routes, Error> {
-        let metrics = RouteMetrics::register_as(&giving_way(registry), prefix, |metric| metric)?;
-        Ok(Routes::new(registry, metrics.control_plane_outcomes, metrics.control_plane_overdue))
+    fn has_room(&self, key: Key<'_>) -> bool {
+        let limit = self.settings.series.family_limit;
+        self.others.take(limit, || {
+            format!(
+                "an HTTP layer has over {limit} routes, so {} {:?} and further ones cost more and have \
+                 no latency by default; use route templates, or raise family_limit",
+                key.method, key.name
+            )
+        })
     }
 
-    pub(super) fn set_latency(
-        &mut self,
-        method: &'static str,
-        route: &str,
-        latency: Option<Duration>,
-    ) {
-        let timed = latency.map(|latency| self.timed_route(method, route, latency));
-        self.stated.entry(method).or_default().insert(route.to_owned(), timed);
+    fn list(&self, key: Key<'_>, stated: impl Fn() -> Option<Stated>) -> RouteRef {
+        let series = &self.settings.series;
+        // Another thread can take the free place first.
+        loop {
+            match self.listed.search(key.hash(series), key) {
+                Ok(route) => return RouteRef::Listed(route.take_ref()),
+                Err(place) => place.get_or_init(|| {
+                    Box::new((Owner::new(Route::new(series, key, stated())), Tree::default()))
+                }),
+            };
+        }
     }
 
-    /// Starts a request. Returns `None` if its route has no latency.
-    pub(super) fn start(&self, method: &str, route: &str) -> Option<Deadline> {
-        let timed = match self.stated.get(method).and_then(|routes| routes.get(route)) {
-            Some(stated) => stated.as_deref()?,
-            None => self.ingest_route(method, route)?,
+    /// Returns the route under which a request to an unlisted one is recorded, if that is another.
+    #[cold]
+    fn admit(&self, route: &Route, outcome: Outcome) -> Option<RouteRef> {
+        let (key, series) = (route.key(), &self.settings.series);
+        if let Ok(listed) = self.listed.search(route.hash, key) {
+            return Some(RouteRef::Listed(listed.take_ref()));
+        }
+        if outcome != Outcome::Mistake {
+            return self.has_room(key).then(|| self.list(key, || None));
+        }
+        // Without any outcome, the layer would look like one that brings no alerts.
+        if let Some(judged) = &series.judged {
+            judged.create(OTHER, UNREADY);
+        }
+        let limit = series.family_limit / MISTAKEN_DIVISOR;
+        let warning = || {
+            format!(
+                "over {limit} routes of an HTTP layer have only had the mistakes of clients, so such \
+                 requests to {} {:?} and further routes have the method and the route \"{OTHER}\"; \
+                 raise family_limit to tell them apart",
+                key.method, key.name
+            )
         };
-        Some(Deadline { latency: timed.latency, _open: timed.open.start() })
-    }
-
-    /// Counts a request. The route gets all of its series, because a rule cannot see the increase that
-    /// creates one.
-    pub(super) fn count(&self, method: &str, route: &str, outcome: Outcome) {
-        for (counted, result) in RESULTS {
-            self.outcomes.at([method, route, result]).add(u64::from(outcome == counted));
-        }
-    }
-
-    fn ingest_route(&self, method: &str, route: &str) -> Option<&TimedRoute> {
-        let ingests = self.ingests.as_ref()?;
-        let latency = stated_latency(method, route)?;
-        for place in &ingests.routes {
-            let (owner, timed) =
-                place.get_or_init(|| (route.to_owned(), self.timed_route(method, route, latency)));
-            if owner == route {
-                return Some(timed);
-            }
-        }
-        if !ingests.has_warned.swap(true, Ordering::Relaxed) {
-            let message = format!(
-                "the event store ingests on over {MAX_INGEST_ROUTES} routes, so {route:?} and further \
-                 ones have no latency; use route templates, or state it with HttpLayer::latency"
-            );
-            log_message(Level::Warn, message);
-        }
-        None
-    }
-
-    fn timed_route(&self, method: &str, route: &str, latency: Duration) -> Arc<TimedRoute> {
-        self.count(method, route, Outcome::Ignored);
-        let timed = Arc::new(TimedRoute {
-            latency,
-            open: Open::new(()),
-            overdue: self.overdue.member([method, route]),
-            reported: AtomicI64::new(0),
-        });
-        if let Some(registry) = self.registry.upgrade() {
-            let _ = add_weak_collector(&registry, &timed, |timed| {
-                timed.report(timed.open.overdue(timed.latency).count as i64);
-            });
-        }
-        timed
+        let has_room = route.is_unmatched || self.mistaken.take(limit, warning);
+        let other = Key { method: OTHER, name: OTHER, is_path: false };
+        Some(self.list(if has_room { key } else { other }, || None))
     }
 }
 
-/// A route that has a latency.
-struct TimedRoute {
-    latency: Duration,
-    open: Open<()>,
-    /// Other layers may add their requests to the same series.
-    overdue: UpDownCounter,
-    /// This route's part of `overdue`.
-    reported: AtomicI64,
+/// The route of one request.
+pub(super) enum RouteRef {
+    Listed(Ref<Route>),
+    /// With the routes that have yet to decide whether to list it.
+    Unlisted(Box<Route>, Option<Arc<Routes>>),
 }
 
-impl TimedRoute {
-    fn report(&self, overdue: i64) {
-        self.overdue.add(overdue - self.reported.swap(overdue, Ordering::Relaxed));
+impl RouteRef {
+    /// Decides under which route the request is recorded, once its outcome is known.
+    #[inline]
+    pub(super) fn settle(&mut self, outcome: Outcome) {
+        if let RouteRef::Unlisted(route, routes) = self
+            && let Some(admitted) = routes.take().and_then(|routes| routes.admit(route, outcome))
+        {
+            *self = admitted;
+        }
+    }
+
+    /// Gives the request another route, which is not listed.
+    pub(super) fn rename(&mut self, name: &str) {
+        let key = Key { method: self.method, name, is_path: false };
+        *self = RouteRef::Unlisted(Box::new(Route::new(&self.series, key, None)), None);
     }
 }
 
-impl Drop for TimedRoute {
-    fn drop(&mut self) {
-        self.report(0);
-    }
-}
+impl Deref for RouteRef {
+    type Target = Route;
 
-/// A request that waits for the head of its response. It can be overdue until this is dropped.
-pub(super) struct Deadline {
-    pub(super) latency: Duration,
-    _open: Ref<()>,
+    #[inline]
+    fn deref(&self) -> &Route {
+        match self {
+            RouteRef::Listed(route) => route,
+            RouteRef::Unlisted(route, _) => route,
+        }
+    }
 }

@@ -34,12 +34,11 @@ where
 
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
         let result = ready!(self.inner.poll_ready(context));
-        Poll::Ready(result.inspect_err(|_| count_unready(&self.layer.metrics)))
+        Poll::Ready(result.inspect_err(|_| count_unready(&self.layer)))
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {
-        let in_flight = InFlightRequest::begin(&self.layer, &request);
-        HttpFuture::new(self.inner.call(request), in_flight)
+        HttpFuture::start(&self.layer, request, |request| self.inner.call(request))
     }
 }
 
@@ -53,13 +52,24 @@ pin_project! {
 }
 
 impl<F> HttpFuture<F> {
-    pub(super) fn new(inner: F, mut in_flight: InFlightRequest) -> Self {
-        in_flight.phase = Phase::Waiting;
-        HttpFuture { inner, in_flight: Some(in_flight) }
+    /// Begins to record `request`, and passes it to the inner service with `call`.
+    #[inline]
+    pub(super) fn start<B>(
+        layer: &HttpLayer,
+        #[allow(unused_mut, reason = "only some features watch uploads")] mut request: Request<B>,
+        call: impl FnOnce(Request<B>) -> F,
+    ) -> Self {
+        let mut in_flight = InFlightRequest::begin(layer, &request);
+        #[cfg(any(feature = "axum", feature = "tonic"))]
+        if let Some(in_flight) = &mut in_flight {
+            in_flight.has_upload_failed = super::boxed::watch_upload(request.body_mut());
+        }
+        HttpFuture { inner: InFlightRequest::run(&mut in_flight, || call(request)), in_flight }
     }
 
     /// Polls the inner service for the head (the status and headers) of the response. On success,
     /// also returns the request, which the caller must end. On error, records a failed request.
+    #[inline]
     pub(super) fn poll_head<T, E>(
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -67,17 +77,8 @@ impl<F> HttpFuture<F> {
     where
         F: Future<Output = Result<T, E>>,
     {
-        // The phase determines how the request is counted if it is dropped: as panicked while the
-        // inner future is being polled, and as cancelled afterwards.
         let this = self.project();
-        if let Some(in_flight) = this.in_flight.as_mut() {
-            in_flight.phase = Phase::InService;
-        }
-        let polled = this.inner.poll(context);
-        if let Some(in_flight) = this.in_flight.as_mut() {
-            in_flight.phase = Phase::Waiting;
-        }
-        let result = ready!(polled);
+        let result = ready!(InFlightRequest::run(this.in_flight, || this.inner.poll(context)));
         let mut in_flight = this.in_flight.take();
         if result.is_err()
             && let Some(in_flight) = &mut in_flight
@@ -102,11 +103,12 @@ where
     type Output = F::Output;
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
-        let (response, in_flight) = ready!(self.poll_head(context))?;
+        #[allow(unused_mut, reason = "only some features track bodies")]
+        let (mut response, mut in_flight) = ready!(self.poll_head(context))?;
         #[cfg(any(feature = "axum", feature = "tonic"))]
-        let (response, in_flight) = super::boxed::track_body(response, in_flight, context);
+        super::boxed::track_body(&mut response, &mut in_flight, context);
         // If the body cannot be tracked, the request ends now.
-        if let Some(mut in_flight) = in_flight {
+        if let Some(in_flight) = &mut in_flight {
             in_flight.end_at_head(&response);
         }
         Poll::Ready(Ok(response))

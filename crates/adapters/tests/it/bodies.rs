@@ -19,10 +19,12 @@ enum Step {
     Data(&'static str),
     /// Trailers with this `grpc-status`.
     Status(&'static str),
+    /// The trailers of gRPC-Web, with this length and text.
+    WebTrailers(u8, &'static str),
     Fail,
     Hang,
 }
-use Step::{Data, Fail, Hang, Status};
+use Step::{Data, Fail, Hang, Status, WebTrailers};
 
 /// A body that performs one step per poll. The second field is the exact size that the body
 /// reports, if any.
@@ -42,6 +44,9 @@ impl http_body::Body for Scripted {
             Some(Status(code)) => {
                 let status = ("grpc-status".parse().unwrap(), code.parse().unwrap());
                 Some(Ok(Frame::trailers(HeaderMap::from_iter([status]))))
+            }
+            Some(WebTrailers(length, text)) => {
+                Some(Ok(Frame::data([&[0x80, 0, 0, 0, length], text.as_bytes()].concat().into())))
             }
             Some(Fail) => Some(Err(io::Error::other("the disk is gone"))),
             Some(Hang) => return Poll::Pending,
@@ -98,8 +103,10 @@ async fn respond(layer: &HttpLayer, body: Body) -> Response<Body> {
 async fn the_outcome_of_a_request_depends_on_how_its_body_ends() {
     let plain = ("content-type", "text/plain");
     let grpc = ("content-type", "application/grpc+proto");
+    let web = ("content-type", "application/grpc-web+proto");
+    let web_text = ("content-type", "application/grpc-web-text");
     // Each case has a response header, the body's script, the number of polls, and the outcome.
-    let cases: [(_, &[Step], usize, &str); 13] = [
+    let cases: [(_, &[Step], usize, &str); 17] = [
         (plain, &[Data("a"), Data("b")], 3, "200"),
         (plain, &[Data("a"), Fail], 2, "error"),
         (plain, &[Data("a"), Hang], 2, "cancelled"),
@@ -115,6 +122,10 @@ async fn the_outcome_of_a_request_depends_on_how_its_body_ends() {
         (grpc, &[Data("a")], 2, "500"),
         (grpc, &[Data("a")], 0, "cancelled"),
         (("content-type", "application/grpc-web"), &[Data("a")], 2, "200"),
+        (web, &[Data("a"), WebTrailers(16, "grpc-status:14\r\n")], 2, "503"),
+        (web, &[Data("a"), WebTrailers(21, "a:b\r\ngrpc-status: 0\r\n")], 2, "200"),
+        (web, &[WebTrailers(9, "grpc-status:14\r\n")], 2, "200"),
+        (web_text, &[Data("YQ=="), Data("gAAAABBncnBjLXN0YXR1czoxNA0K")], 2, "503"),
     ];
     for ((name, value), steps, polls, expected) in cases {
         let response = |size| {
@@ -149,6 +160,24 @@ async fn a_request_with_an_in_memory_body_ends_before_the_body_is_read() {
     let response = respond(&layer, Body::from("whole")).await;
     assert_eq!(outcome(&engine), "200");
     assert_eq!(to_bytes(response.into_body(), 99).await.unwrap(), "whole");
+}
+
+#[tokio::test]
+async fn a_failure_after_a_broken_upload_is_a_cancellation() {
+    async fn upload<B: http_body::Body + Unpin>(body: B) -> String {
+        let (engine, layer) = set_up();
+        let service = service_fn(async |request: Request<B>| {
+            poll_and_drop(request.into_body(), 2);
+            Response::builder().header("grpc-status", 2).body(())
+        });
+        layer.layer(service).oneshot(Request::new(body)).await.unwrap();
+        outcome(&engine)
+    }
+    for (last, expected) in [(Fail, "cancelled"), (Data("b"), "500")] {
+        let body = || Scripted([Data("a"), last].into(), None);
+        assert_eq!(upload(Body::new(body())).await, expected);
+        assert_eq!(upload(tonic::body::Body::new(body())).await, expected);
+    }
 }
 
 #[tokio::test]

@@ -16,7 +16,7 @@ use tower::service_fn;
 
 /// A codec for messages of one byte, so that no generated code is needed.
 #[derive(Clone, Copy)]
-struct ByteCodec;
+pub(crate) struct ByteCodec;
 
 impl Codec for ByteCodec {
     type Encode = u8;

@@ -28,6 +28,7 @@ mod raft_stages;
 mod ready_loop;
 mod repeated;
 mod routes;
+mod servers;
 mod start_times;
 #[cfg(target_os = "linux")]
 mod starvation;

@@ -34,6 +34,7 @@ enum Fate {
     Cancelled,
     EndlessBody,
     BrokenBody,
+    GrpcSuccess,
     UnknownGrpcMethod,
 }
 
@@ -47,6 +48,7 @@ fn respond(fate: Fate) -> Result<Response<Body>, ()> {
             head.body(Body::from_stream(stream::pending::<Result<Bytes, String>>()))
         }
         Fate::BrokenBody => head.body(Body::from_stream(stream::iter([Err::<Bytes, _>("broken")]))),
+        Fate::GrpcSuccess => head.header("grpc-status", 0).body(Body::empty()),
         Fate::UnknownGrpcMethod => head.header("grpc-status", 12).body(Body::empty()),
     };
     Ok(response.unwrap())
@@ -152,7 +154,7 @@ impl Process {
 }
 
 #[test]
-fn each_request_has_one_outcome() {
+fn each_request_counts_as_its_client_experiences_it() {
     run_isolated(|| {
         with_process(|process| {
             let (in_time, late) = (SECOND, SECOND + Duration::from_nanos(1));
@@ -162,12 +164,12 @@ fn each_request_has_one_outcome() {
                 (in_time, Fate::Status(404), "none"),
                 (in_time, Fate::Status(408), "late"),
                 (in_time, Fate::Status(429), "none"),
-                (in_time, Fate::Cancelled, "none"),
+                (in_time, Fate::Cancelled, "cancelled"),
                 (in_time, Fate::UnknownGrpcMethod, "none"),
                 (in_time, Fate::Status(503), "error"),
                 (in_time, Fate::Error, "error"),
                 (in_time, Fate::Panic, "error"),
-                (in_time, Fate::BrokenBody, "error"),
+                (in_time, Fate::BrokenBody, "ok, then error"),
                 (late, Fate::Status(503), "error"),
                 (late, Fate::Status(200), "late"),
                 (late, Fate::Status(204), "late"),
@@ -187,10 +189,10 @@ fn each_request_has_one_outcome() {
                 process.clock.advance(2 * SECOND);
                 drop(reading);
                 let snapshot = process.monitor.engine().refresh();
-                for result in ["ok", "error", "late"] {
+                for result in ["ok", "error", "late", "cancelled"] {
                     let labels = [("case", &*case), ("result", result)];
                     let count = snapshot.counter_with("http_route_outcomes_total", &labels);
-                    assert_eq!(count, Ok(u64::from(result == expected)), "{labels:?}");
+                    assert_eq!(count, Ok(u64::from(expected.contains(result))), "{labels:?}");
                 }
             }
         });
@@ -202,6 +204,7 @@ fn a_suffering_route_pages_beside_a_busy_one_and_says_how() {
     run_isolated(|| {
         let faults = [
             (0, Fate::Panic, "failing"),
+            (0, Fate::Cancelled, "cancelled"),
             (2, Fate::Cancelled, "late"),
             (u32::MAX, Fate::Status(200), "hanging"),
         ];
@@ -265,17 +268,19 @@ fn a_service_that_fails_to_become_ready_pages() {
 }
 
 #[test]
-fn mistakes_early_cancellations_streams_and_long_polls_are_quiet() {
+fn mistakes_streams_long_polls_and_health_checks_are_quiet() {
     run_isolated(|| {
         for (route, wait, fate) in [
             (INGEST, 0, Fate::Status(422)),
-            (INGEST, 0, Fate::Cancelled),
+            ("/ready", 0, Fate::Status(503)),
+            ("/ready", 10, Fate::Cancelled),
             (INGEST, 0, Fate::EndlessBody),
             ("/api/v1/compactions", 10, Fate::Status(200)),
             ("/poll/events", 10, Fate::Cancelled),
         ] {
             with_process(|process| {
                 let layer = process.store_layer().latency(Method::POST, "/poll/events", None);
+                let layer = layer.without_alerts("/ready");
                 assert_eq!(
                     process.post(&layer, route, wait, fate),
                     Fired::new(),
@@ -283,6 +288,55 @@ fn mistakes_early_cancellations_streams_and_long_polls_are_quiet() {
                 );
             });
         }
+    });
+}
+
+#[test]
+fn cancellations_are_quiet_if_they_are_few_or_others_are_answered() {
+    run_isolated(|| {
+        for case in ["hedged", "beside mistakes", "few", "one burst"] {
+            with_process(|process| {
+                let [losing, winning] = ["a", "b"].map(|node| {
+                    HttpLayer::new(&process.registry.scope([("node", node)]).unwrap()).unwrap()
+                });
+                let fired = process.run(130, |second| {
+                    let (cancelled, answer) = match case {
+                        "hedged" => (4, Some((&winning, 200))),
+                        "beside mistakes" => (4, Some((&losing, 401))),
+                        "few" => (u32::from(second % 4 == 0), None),
+                        _ => (if second == 20 { 100 } else { 0 }, None),
+                    };
+                    for _ in 0..cancelled {
+                        Call::start(&losing, Method::GET, "/").meet(Fate::Cancelled);
+                    }
+                    if let Some((layer, status)) = answer {
+                        Call::start(layer, Method::GET, "/").meet(Fate::Status(status));
+                    }
+                });
+                assert_eq!(fired, Fired::new(), "{case}");
+            });
+        }
+    });
+}
+
+#[test]
+fn mistakes_leave_room_for_real_routes() {
+    run_isolated(|| {
+        with_process(|process| {
+            let layer = HttpLayer::new(&process.registry).unwrap();
+            for page in 0..1_100 {
+                let route = format!("/{page}").leak();
+                Call::start(&layer, Method::PUT, route).meet(Fate::Status(405));
+            }
+            assert!(process.unchecked().starts_with("In 1 HTTP service, no route is seen"));
+            let fired = process.post(&layer, "/orders", 0, Fate::Status(500));
+            let text = "100% of the recent requests to POST /orders were failing.";
+            assert_eq!(fired, only("HttpClientsUnserved", text));
+            Call::start(&layer, Method::POST, "/orders").meet(Fate::Status(404));
+            let snapshot = process.monitor.engine().refresh();
+            let count = |route| snapshot.counter_with("http_requests_total", &[("route", route)]);
+            assert_eq!(["/199", "other", "/orders"].map(count), [Ok(1), Ok(900), Ok(31 * 45 + 1)]);
+        });
     });
 }
 
@@ -403,6 +457,15 @@ fn what_cannot_be_judged_is_unchecked() {
             let _layer = layer.latency(Method::GET, "/misspelt", SECOND);
             assert!(process.unchecked().starts_with("In 1 HTTP service, a route has a latency"));
         });
+        for (route, is_shared) in [("unmatched", true), ("/a.B/{*rest}", true), ("/a.B/C", false)] {
+            with_process(|process| {
+                let layer = HttpLayer::new(&process.registry).unwrap();
+                Call::start(&layer, Method::POST, route).meet(Fate::UnknownGrpcMethod);
+                assert!(!process.unchecked().contains("grpc_methods"));
+                Call::start(&layer, Method::POST, route).meet(Fate::GrpcSuccess);
+                assert_eq!(process.unchecked().contains("grpc_methods"), is_shared, "{route}");
+            });
+        }
         with_process(|process| {
             let control = ControlPlaneMetrics::register(&process.registry).unwrap();
             let layer = HttpLayer::control_plane(&control);

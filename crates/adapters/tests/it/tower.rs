@@ -162,6 +162,57 @@ async fn the_route_label_is_the_template_of_an_axum_router() {
     assert_eq!(in_flight(&now), 0);
 }
 
+#[tokio::test]
+async fn nested_layers_count_once_and_keep_the_latency_that_either_has() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let layer = |registry| HttpLayer::new(registry).unwrap();
+    let scope = registry.scope([("server", "b")]).unwrap();
+    let timed = layer(&registry).latency(http::Method::GET, "unmatched", Duration::ZERO);
+    let respond = service_fn(async |_: Request<()>| {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+        Ok::<_, Infallible>(Response::new(()))
+    });
+    let service = (layer(&scope), layer(&registry), timed).layer(respond);
+    service.oneshot(request("GET", "/")).await.unwrap();
+    let now = engine.refresh();
+    assert_eq!(now.counter("http_requests_total"), Ok(2));
+    let count = |result| now.counter_with("http_route_outcomes_total", &[("result", result)]);
+    assert_eq!(["ok", "late"].map(count), [Ok(1), Ok(1)]);
+}
+
+#[tokio::test]
+async fn own_routes_are_not_judged_even_if_cancelled_or_spawned() {
+    use axum::{body::Body, middleware::Next, middleware::from_fn};
+    use futures_util::{FutureExt as _, stream};
+    let (engine, layer) = set_up();
+    // With this prefix, the endpoints wait for the body of a POST.
+    let own = tachometer::Listener::builder().prefix("/api/v1/own").router(&engine).unwrap();
+    let post = |body| Request::post("/api/v1/own/health").body(body).unwrap();
+    let endless = Body::from_stream(stream::pending::<Result<String, String>>());
+    assert!(own.clone().layer(layer.clone()).oneshot(post(endless)).now_or_never().is_none());
+
+    let spawn = from_fn(async |request, next: Next| tokio::spawn(next.run(request)).await.unwrap());
+    let health = Request::get("/api/v1/own/health").body(Body::empty()).unwrap();
+    own.layer(spawn).layer(layer).oneshot(health).await.unwrap();
+    let now = engine.refresh();
+    assert_eq!(now.histogram("http_request_duration_seconds").unwrap().count(), 2);
+    assert_eq!(now.counter("http_route_outcomes_total"), Ok(0));
+}
+
+#[test]
+fn a_request_to_a_known_route_does_not_allocate() {
+    use futures_util::FutureExt as _;
+    let layer = set_up().1.latency(http::Method::GET, "unmatched", Duration::from_secs(60));
+    let respond = |_: Request<()>| std::future::ready(Ok::<_, Infallible>(Response::new(())));
+    let service = layer.layer(service_fn(respond));
+    for method in ["GET", "PUT"] {
+        let [first, second] = [(); 2].map(|()| service.clone().oneshot(request(method, "/")));
+        first.now_or_never().unwrap().unwrap();
+        assert_eq!(test_support::counting::allocations(|| drop(second.now_or_never())), 0);
+    }
+}
+
 /// The layer can record into the HTTP metrics of a ready-made bundle, even though that bundle calls
 /// the route label `endpoint`.
 #[tokio::test]

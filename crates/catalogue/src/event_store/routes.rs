@@ -3,7 +3,7 @@
 //! A route is judged by the outcomes that `HttpLayer` records, or else by the statuses of its requests.
 
 use crate::http::OUTCOME_LIMIT;
-use crate::served::{Hanging, Late, RequestSeries, Service, description};
+use crate::served::{Cancelled, Hanging, Late, RequestSeries, Service, description};
 use std::time::Duration;
 use tachometer_engine::{Counter, Family, UpDownCounter, bundle};
 
@@ -33,8 +33,8 @@ bundle! {
     #[non_exhaustive]
     pub struct RouteMetrics("allsource_", "Event store routes") {
         "Store":
-        /// Requests by `result`: `ok`, `error`, or `late` for the route's latency. The mistakes of clients and
-        /// their early cancellations are left out.
+        /// Requests by `result`: `ok`, `error`, `late` for the route's latency, or `cancelled` before that. The
+        /// mistakes of clients are left out.
         pub outcomes: Family<Counter, 3> =
             "http_route_outcomes_total", keys(["method", "endpoint", "result"]), limit(OUTCOME_LIMIT)
             => asks("Which endpoints serve their clients?"), titled("Outcomes of requests");
@@ -75,6 +75,10 @@ pub(super) fn store() -> Service {
                 "}",
             )),
             hanging: Hanging::Gauges("allsource_http_route_requests_overdue".to_owned()),
+            cancelled: Some(Cancelled {
+                requests: r#"allsource_http_route_outcomes_total{result="cancelled"}"#,
+                answered: r#"allsource_http_route_outcomes_total{result="ok"}"#,
+            }),
         },
         page: ("HttpErrors", "HTTP requests are failing"),
         warning: ("EventStoreClientsDegraded", "Some clients of the event store are not served"),
@@ -106,6 +110,10 @@ pub(super) fn control_plane() -> Service {
             hanging: Hanging::Gauges(
                 "allsource_control_plane_http_route_requests_overdue".to_owned(),
             ),
+            cancelled: Some(Cancelled {
+                requests: r#"allsource_control_plane_http_route_outcomes_total{result="cancelled"}"#,
+                answered: r#"allsource_control_plane_http_route_outcomes_total{result="ok"}"#,
+            }),
         },
         page: ("ControlPlaneClientsUnserved", "The clients of the control plane are not served"),
         warning: (

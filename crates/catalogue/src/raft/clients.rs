@@ -1,6 +1,6 @@
 //! A Raft group as a [service](crate::served) whose writes and reads are judged.
 
-use crate::served::{Hanging, Late, RequestSeries, Service, description};
+use crate::served::{Cancelled, Hanging, Late, RequestSeries, Service, description};
 use tachometer_support::thresholds::DEFAULT_LATENCY;
 
 /// The recording rule that counts each node's late requests.
@@ -23,6 +23,10 @@ pub(crate) fn service() -> Service {
             hanging: Hanging::Gauges(format!(
                 "raft_requests_overdue > 0 unless raft_requests_overdue_age_seconds <= {DEFAULT_LATENCY}"
             )),
+            cancelled: Some(Cancelled {
+                requests: r#"raft_requests_total{result="cancelled"}"#,
+                answered: r#"raft_requests_total{result=~"ok|ignored"}"#,
+            }),
         },
         page: ("RaftClientsUnserved", "The clients of the Raft group are not served"),
         warning: ("RaftClientsDegraded", "Some clients of the Raft group are not served"),

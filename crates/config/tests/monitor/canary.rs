@@ -163,6 +163,7 @@ fn an_attempt_moves_on_to_the_leader_and_the_next_begins_there() {
     let request = &leader.requests()[0];
     assert!(request.head.starts_with("PUT /kv?key=canary "), "{request:?}");
     assert_eq!((&*request.body, request.header("authorization")), ("alive", Some("Bearer key")));
+    assert_eq!(request.header("user-agent"), Some("tachometer-canary"));
 }
 
 #[test]

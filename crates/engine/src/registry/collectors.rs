@@ -78,7 +78,7 @@ impl Registry {
         let mut tables = self.inner.lock();
         let (callback, scope) = (Callback::Collector(name, call), self.scope.clone());
         let id = tables.collectors.push(|id| CollectorHook { id, callback, owner, scope });
-        self.contents(&mut tables.scopes).collectors.push(id);
+        self.contents(&mut tables.scopes).collectors.insert(id, ());
         self.inner.had_collectors.store(true, Ordering::Relaxed);
         Collector { registry: Arc::downgrade(&self.inner), id }
     }
@@ -166,7 +166,7 @@ impl RegistryInner {
         let _removed = self.with_tables(|tables| {
             let hook = tables.collectors.remove(id)?;
             let scope = tables.scopes.remove_from(&hook.scope, |contents| {
-                contents.collectors.retain(|other| *other != id);
+                contents.collectors.remove(&id);
             });
             Some((hook, scope))
         });

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, Hash};
 use std::sync::{Arc, Weak};
 use tachometer_model::layout::Labels;
+use tachometer_support::sorted_map::SortedMap;
 
 /// The values that are [attached](super::attached::attached) to one scope. Each entry is
 /// `((type, key), value)`, and the entries are sorted by type and key.
@@ -26,7 +27,7 @@ pub(super) struct ScopeContents {
     /// The families with dynamic labels.
     pub(super) families: Vec<Arc<DynamicFamily>>,
     /// Keys in the registry's list of collectors.
-    pub(super) collectors: Vec<u64>,
+    pub(super) collectors: SortedMap<u64, ()>,
     pub(super) attached: AttachedValues,
 }
 

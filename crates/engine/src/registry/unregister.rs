@@ -87,7 +87,7 @@ impl Registry {
                     tables.end(&registration, removed);
                 }
                 let hooks =
-                    contents.collectors.iter().filter_map(|id| tables.collectors.remove(*id));
+                    contents.collectors.keys().filter_map(|id| tables.collectors.remove(*id));
                 removed.hooks.extend(hooks);
                 removed.scopes.push(contents);
             }

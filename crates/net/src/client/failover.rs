@@ -6,6 +6,7 @@ use crate::url::Url;
 use std::collections::VecDeque;
 use std::time::Duration;
 use tachometer_engine::Error;
+use tachometer_support::own_requests::CANARY_AGENT;
 
 /// The largest response that is read. A larger one is a failure.
 const MAX_RESPONSE_BYTES: usize = 16 << 20;
@@ -65,7 +66,7 @@ impl Failover {
 
 fn ask(client: &Client, method: &Method, body: &[u8], timeout: Duration) -> Result<(), Refusal> {
     let refusal = |reason| Refusal { reason, leader: None };
-    let response = client.send(method.clone(), "", &[], body, timeout);
+    let response = client.send(method.clone(), "", &[("user-agent", CANARY_AGENT)], body, timeout);
     let mut response = response.map_err(|failure| refusal(failure.message))?;
     match response.status() {
         200..300 => {

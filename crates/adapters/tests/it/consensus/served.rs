@@ -122,7 +122,7 @@ fn a_request_is_late_or_hangs_only_beyond_the_expected_latency() {
     run_isolated(|| {
         let cases = [
             (Reply::Served, 9, None),
-            (Reply::Cancelled, 9, None),
+            (Reply::Cancelled, 9, Some("cancelled")),
             (Reply::Cancelled, 11, Some("late")),
             (Reply::Served, 1_000, Some("hanging")),
         ];
@@ -134,6 +134,27 @@ fn a_request_is_late_or_hangs_only_beyond_the_expected_latency() {
                 Some(how) => assert!(fired[PAGE].description.contains(how), "{fired:?}"),
                 None => assert_eq!(sentences(&fired), []),
             }
+        }
+    });
+}
+
+#[test]
+fn early_cancellations_page_only_if_hardly_any_request_is_answered() {
+    run_isolated(|| {
+        for (other, pages) in
+            [(Reply::Redirected, true), (Reply::Served, false), (Reply::Ignored, false)]
+        {
+            let fired = run(shipped(), |clients| {
+                clients.write(
+                    10,
+                    if clients.second < 30 { Reply::Served } else { Reply::Cancelled },
+                    0,
+                );
+                clients.write(1, other, 0);
+            });
+            let page = (PAGE, "100% of the recent writes were cancelled.");
+            assert_eq!(sentences(&fired), Vec::from_iter(pages.then_some(page)), "{other:?}");
+            assert!(!pages || fired[PAGE].seconds[0] <= 30 + 45, "{fired:?}");
         }
     });
 }

@@ -230,7 +230,7 @@ fn unanswered(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, QueryError> 
         |results| Traffic { without: format!("result, {nodes}"), ..of_group(results) };
     let gaps = [
         (
-            of_group("ok|error").has_ceased(&of_group("ok")),
+            of_group("ok|error|cancelled").has_ceased(&of_group("ok")),
             "steady requests have ceased on all nodes",
         ),
         (

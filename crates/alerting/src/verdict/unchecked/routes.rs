@@ -6,7 +6,7 @@ use crate::verdict::Run;
 use tachometer_query::QueryError;
 
 /// The labels in which the series of one service differ.
-const WITHIN_SERVICE: &str = "method, route, endpoint, status, result, projection, overflow";
+const WITHIN_SERVICE: &str = "method, route, endpoint, status, code, result, projection, overflow";
 
 /// The counters of all requests, each with the name of its kind of service. A control plane may rightly be idle.
 const COUNTERS: [(&str, &str); 2] = [
@@ -26,7 +26,7 @@ struct Gap {
     text: &'static str,
 }
 
-const GAPS: [Gap; 10] = [
+const GAPS: [Gap; 11] = [
     Gap {
         // Other programs have one of the layer's common names, but seldom both with these labels.
         has: r#"http_route_outcomes_total or http_route_requests_overdue
@@ -42,6 +42,14 @@ const GAPS: [Gap; 10] = [
         service: "HTTP service",
         text: "no route is seen to have a latency, so requests that are late or hang are not checked. \
                State one with HttpLayer::latency, and let the scraper keep http_route_requests_overdue.",
+    },
+    Gap {
+        // The braces of axum's wildcard are left out of the pattern, because they would need escapes.
+        has: r#"http_grpc_responses_total{route=~"unmatched|.*/.[*].*", code!="UNIMPLEMENTED"}"#,
+        lacks: None,
+        service: "gRPC service",
+        text: "the methods share one route, so one that fails can hide behind a busy one. Call \
+               HttpLayer::grpc_methods(true).",
     },
     Gap {
         has: "allsource_events_ingested_total > 0 or allsource_http_requests_total",

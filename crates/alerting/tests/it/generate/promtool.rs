@@ -53,10 +53,12 @@ fn promtool_accepts_the_generated_files() {
 fn unit_tests(bundle: &Bundle) -> String {
     let mut file = format!("rule_files: [{}.yml]\nevaluation_interval: 5s\ntests:\n", bundle.id());
     for alert in bundle.alerts() {
-        let found = SCENARIOS.iter().find(|scenario| scenario.alert == alert.name);
-        let Scenario { fires, silent, .. } =
-            found.unwrap_or_else(|| panic!("{} is not tested", alert.name));
-        for (input, expected) in [(fires, "[{labels: '{}', value: 1}]"), (silent, "[]")] {
+        let mut inputs = Vec::new();
+        for Scenario { fires, silent, .. } in SCENARIOS.iter().filter(|it| it.alert == alert.name) {
+            inputs.extend([(fires, "[{labels: '{}', value: 1}]"), (silent, "[]")]);
+        }
+        assert!(!inputs.is_empty(), "{} is not tested", alert.name);
+        for (input, expected) in inputs {
             file += "- interval: 5s\n  input_series:\n";
             for (series, values) in *input {
                 writeln!(file, "  - {{series: '{series}', values: '{values}'}}").unwrap();

@@ -272,6 +272,12 @@ scenarios! {
         {"http_route_outcomes_total{route=\"/b\",result=\"ok\"}" "0+900x200"}
         / {"http_route_outcomes_total{route=\"/a\",result=\"ok\"}" "0+97x200"}
         {"http_route_outcomes_total{route=\"/a\",result=\"late\"}" "0+3x200"};
+    "HttpClientsUnserved":
+        {"http_route_outcomes_total{instance=\"a\",route=\"/a\",result=\"ok\"}" "0x200"}
+        {"http_route_outcomes_total{instance=\"a\",route=\"/a\",result=\"cancelled\"}" "0+30x200"}
+        / {"http_route_outcomes_total{instance=\"a\",route=\"/a\",result=\"ok\"}" "0x200"}
+        {"http_route_outcomes_total{instance=\"a\",route=\"/a\",result=\"cancelled\"}" "0+30x200"}
+        {"http_route_outcomes_total{instance=\"b\",route=\"/a\",result=\"ok\"}" "0+10x200"};
     "HttpClientsDegraded":
         {"http_route_outcomes_total{route=\"/a\",result=\"ok\"}" "0+97x200"}
         {"http_route_outcomes_total{route=\"/a\",result=\"late\"}" "0+3x200"}

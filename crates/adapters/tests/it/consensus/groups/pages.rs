@@ -43,6 +43,13 @@ fn rare_requests_that_all_fail() {
 }
 
 #[test]
+fn requests_that_are_all_cancelled_early() {
+    assert_pages("RaftClientsUnserved", 60, |leader, _| {
+        (0..10).for_each(|_| leader.requests.start_write().reply(Reply::Cancelled));
+    });
+}
+
+#[test]
 fn a_leader_that_hangs_again_and_again() {
     assert_pages("RaftOftenUnavailable", 80, |leader, second| match second % 13 {
         0 => _ = leader.node.turn_began(),

@@ -1,0 +1,150 @@
+//! One method and route: what the user has stated about it, and how its outcomes are counted.
+
+use super::series::{JudgedSeries, Outcome, Series};
+use crate::overdue::Open;
+use std::hash::BuildHasher as _;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering::Relaxed};
+use std::time::Duration;
+use tachometer_catalogue::served::CANCELLED_PER_ANSWER;
+use tachometer_engine::UpDownCounter;
+use tachometer_engine::adapter::add_weak_collector;
+
+/// The `route` label of a request that has no route template, such as `/users/{id}`.
+pub(super) const UNMATCHED: &str = "unmatched";
+
+/// The `route` label of a request that the layer never sees, because `poll_ready` has failed.
+pub(super) const UNREADY: &str = "unready";
+
+/// The label of a method that is not standard or not known, and of a route that gets no series.
+pub(super) const OTHER: &str = "other";
+
+/// The route of a request.
+#[derive(Clone, Copy)]
+pub(super) struct Key<'a> {
+    pub(super) method: &'static str,
+    pub(super) name: &'a str,
+    /// Whether `name` is the path of a gRPC call, which the client has chosen.
+    pub(super) is_path: bool,
+}
+
+impl Key<'_> {
+    #[inline]
+    pub(super) fn hash(self, series: &Series) -> u64 {
+        series.identity.0.hash_one((self.method, self.name))
+    }
+}
+
+/// What the user has stated about a route.
+#[derive(Clone)]
+pub(super) enum Stated {
+    Latency(Arc<TimedRoute>),
+    /// It may take any time, so a client that gives up has not suffered.
+    AnyTime,
+    Unjudged,
+}
+
+/// Its atomics are relaxed, because they publish nothing.
+pub(super) struct Route {
+    pub(super) series: Arc<Series>,
+    pub(super) method: &'static str,
+    pub(super) name: Box<str>,
+    pub(super) is_path: bool,
+    pub(super) is_unmatched: bool,
+    pub(super) hash: u64,
+    pub(super) stated: Option<Stated>,
+    has_outcome_series: AtomicBool,
+    /// How many more cancellations the last mistake of a client excuses.
+    excused: AtomicU32,
+}
+
+impl Route {
+    pub(super) fn new(series: &Arc<Series>, key: Key<'_>, stated: Option<Stated>) -> Route {
+        Route {
+            series: series.clone(),
+            method: key.method,
+            name: key.name.into(),
+            is_path: key.is_path,
+            is_unmatched: key.name == UNMATCHED,
+            hash: key.hash(series),
+            stated,
+            has_outcome_series: AtomicBool::new(false),
+            excused: AtomicU32::new(0),
+        }
+    }
+
+    pub(super) fn key(&self) -> Key<'_> {
+        Key { method: self.method, name: &self.name, is_path: self.is_path }
+    }
+
+    #[inline]
+    pub(super) fn count(&self, outcome: Outcome) {
+        let Some(judged) = &self.series.judged else { return };
+        // A route that answers the mistakes of its clients is not unserved. The rule cannot tell, because
+        // mistakes have no series.
+        if outcome == Outcome::Mistake {
+            if self.excused.load(Relaxed) != CANCELLED_PER_ANSWER {
+                self.excused.store(CANCELLED_PER_ANSWER, Relaxed);
+            }
+            return;
+        }
+        // A request that is not judged creates them too. Otherwise the rule of an event store would judge
+        // its route by status.
+        if !self.has_outcome_series.load(Relaxed) {
+            judged.create(self.method, &self.name);
+            self.has_outcome_series.store(true, Relaxed);
+        }
+        let use_excuse = || self.excused.fetch_update(Relaxed, Relaxed, |n| n.checked_sub(1));
+        if outcome != Outcome::Cancelled || use_excuse().is_err() {
+            judged.count(self.method, &self.name, outcome);
+        }
+    }
+}
+
+/// Whether a route template matches any rest of a path, as that of a gRPC service in axum does.
+pub(super) fn has_wildcard(template: &str) -> bool {
+    template.contains("{*")
+}
+
+/// The latency of a route, and the requests that wait for the head of their response.
+pub(super) struct TimedRoute {
+    pub(super) latency: Duration,
+    pub(super) open: Open<()>,
+    /// Other layers may add their requests to the same series.
+    overdue: UpDownCounter,
+    /// This route's part of `overdue`.
+    reported: AtomicI64,
+}
+
+impl TimedRoute {
+    pub(super) fn register(
+        judged: &JudgedSeries,
+        method: &str,
+        route: &str,
+        latency: Duration,
+    ) -> Arc<TimedRoute> {
+        judged.create(method, route);
+        let timed = Arc::new(TimedRoute {
+            latency,
+            open: Open::new(()),
+            overdue: judged.overdue.member([method, route]),
+            reported: AtomicI64::new(0),
+        });
+        if let Some(registry) = judged.registry.upgrade() {
+            let _ = add_weak_collector(&registry, &timed, |timed| {
+                timed.report(timed.open.overdue(timed.latency).count as i64);
+            });
+        }
+        timed
+    }
+
+    fn report(&self, overdue: i64) {
+        self.overdue.add(overdue - self.reported.swap(overdue, Relaxed));
+    }
+}
+
+impl Drop for TimedRoute {
+    fn drop(&mut self) {
+        self.report(0);
+    }
+}

@@ -1,0 +1,146 @@
+//! The series that a layer records in.
+
+use foldhash::fast::RandomState;
+use std::sync::Arc;
+use tachometer_catalogue::event_store::RouteMetrics;
+use tachometer_catalogue::http::HttpMetrics;
+use tachometer_engine::adapter::{attached, configured_family_limit, giving_way, origin_of};
+use tachometer_engine::limits::DEFAULT_FAMILY_LIMIT;
+use tachometer_engine::{
+    Counter, Error, Family, Histogram, MetricBuilder, Registry, UpDownCounter, WeakRegistry,
+};
+
+/// What a request has meant for its client.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Outcome {
+    Served,
+    Failed,
+    Late,
+    /// The client has given up early.
+    Cancelled,
+    /// The client has made a mistake.
+    Mistake,
+    /// The request says nothing about the clients of its route.
+    Unjudged,
+}
+
+/// The label `result` of the first outcomes. The others are not counted.
+const RESULTS: [&str; 4] = ["ok", "error", "late", "cancelled"];
+
+impl Outcome {
+    /// Returns the outcome of a request that was in time, from its label `status`.
+    #[inline]
+    pub(super) fn of_status(status: &str) -> Outcome {
+        match status.as_bytes() {
+            [b'5', ..] | b"error" | b"panicked" => Outcome::Failed,
+            // A timeout layer answers with this, so it is seldom the client's mistake.
+            b"408" => Outcome::Late,
+            b"499" | b"cancelled" => Outcome::Cancelled,
+            [b'4', ..] => Outcome::Mistake,
+            _ => Outcome::Served,
+        }
+    }
+}
+
+#[derive(Clone)]
+pub(super) struct Series {
+    /// Labelled by method, route and status.
+    pub(super) requests: Family<Counter, 3>,
+    pub(super) durations: Durations,
+    pub(super) in_flight: Option<UpDownCounter>,
+    /// Labelled by method, route and the reason for the drop.
+    pub(super) dropped: Family<Counter, 3>,
+    /// Labelled by route and gRPC status code.
+    pub(super) grpc: Option<Family<Counter, 2>>,
+    pub(super) judged: Option<JudgedSeries>,
+    pub(super) identity: Arc<Identity>,
+    /// The registry's limit on the series of a family.
+    pub(super) family_limit: usize,
+}
+
+/// All layers that count their requests in one family share this, so its address tells them from others.
+/// They hash their routes with it.
+#[derive(Default)]
+pub(super) struct Identity(pub(super) RandomState);
+
+/// The duration histograms. Both variants have the method and the route as labels, and `ByStatus`
+/// also has the status.
+#[derive(Clone)]
+pub(super) enum Durations {
+    ByStatus(Family<Histogram, 3>),
+    ByRoute(Family<Histogram, 2>),
+}
+
+impl Series {
+    /// Returns series that count dropped requests among `requests`, and have nothing optional.
+    pub(super) fn new(requests: Family<Counter, 3>, durations: Durations) -> Series {
+        let (identity, family_limit) = match origin_of(&requests) {
+            Some((registry, name)) => {
+                (attached(&registry, name, Identity::default), configured_family_limit(&registry))
+            }
+            None => (Arc::default(), DEFAULT_FAMILY_LIMIT),
+        };
+        let dropped = requests.clone();
+        let (in_flight, grpc, judged) = (None, None, None);
+        Series { requests, durations, in_flight, dropped, grpc, judged, identity, family_limit }
+    }
+}
+
+/// The series that alerts read.
+#[derive(Clone)]
+pub(super) struct JudgedSeries {
+    pub(super) registry: WeakRegistry,
+    outcomes: Family<Counter, 3>,
+    pub(super) overdue: Family<UpDownCounter, 2>,
+}
+
+impl JudgedSeries {
+    pub(super) fn of_service(registry: &Registry) -> Result<JudgedSeries, Error> {
+        let HttpMetrics { outcomes, overdue, .. } =
+            HttpMetrics::register_as(&giving_way(registry), "http_", raise_limit(registry))?;
+        Ok(JudgedSeries { registry: registry.downgrade(), outcomes, overdue })
+    }
+
+    pub(super) fn of_event_store(registry: &Registry, prefix: &str) -> Result<JudgedSeries, Error> {
+        let RouteMetrics { outcomes, overdue, .. } =
+            RouteMetrics::register_as(&giving_way(registry), prefix, raise_limit(registry))?;
+        Ok(JudgedSeries { registry: registry.downgrade(), outcomes, overdue })
+    }
+
+    pub(super) fn of_control_plane(
+        registry: &Registry,
+        prefix: &str,
+    ) -> Result<JudgedSeries, Error> {
+        let RouteMetrics {
+            control_plane_outcomes: outcomes, control_plane_overdue: overdue, ..
+        } = RouteMetrics::register_as(&giving_way(registry), prefix, raise_limit(registry))?;
+        Ok(JudgedSeries { registry: registry.downgrade(), outcomes, overdue })
+    }
+
+    /// Gives a route all of its series, because a rule cannot see the increase that creates one.
+    #[cold]
+    pub(super) fn create(&self, method: &str, route: &str) {
+        for result in RESULTS {
+            self.outcomes.at([method, route, result]).add(0);
+        }
+    }
+
+    #[inline]
+    pub(super) fn count(&self, method: &str, route: &str, outcome: Outcome) {
+        if let Some(result) = RESULTS.get(outcome as usize) {
+            self.outcomes.at([method, route, result]).inc();
+        }
+    }
+}
+
+/// The bundles have room for the default number of routes. This makes room for the configured one.
+fn raise_limit(registry: &Registry) -> impl for<'a> Fn(MetricBuilder<'a>) -> MetricBuilder<'a> {
+    let routes = configured_family_limit(registry);
+    move |metric| {
+        if routes > DEFAULT_FAMILY_LIMIT {
+            metric.limit(routes.saturating_mul(RESULTS.len()))
+        } else {
+            metric
+        }
+    }
+}
