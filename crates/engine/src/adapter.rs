@@ -16,6 +16,7 @@ pub use crate::record::current_trace::{
     TraceIds, current_trace, has_trace_source, set_trace_source,
 };
 pub use crate::record::family::dynamic::origin_of;
+pub use crate::record::family::kept::Kept;
 pub use crate::record::family::lookup::record_duration_with_exemplar;
 pub use crate::record::lease::{Lease, LeasedBuckets};
 pub use crate::record::outlet::{CounterOutlet, HistogramOutlet};

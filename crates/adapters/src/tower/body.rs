@@ -1,7 +1,7 @@
 //! Wraps a response body of any type, to record the request when the body ends.
 
 use super::HttpLayer;
-use super::request::{Phase, Streaming, count_unready};
+use super::request::{Phase, Streaming, count_unready, start_streaming};
 use super::service::HttpFuture;
 use http::{Request, Response};
 use http_body::{Body, Frame, SizeHint};
@@ -72,8 +72,11 @@ where
     type Output = Result<Response<FollowedBody<R>>, E>;
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        let (response, in_flight) = ready!(self.project().head.poll_head(context))?;
-        let streaming = in_flight.and_then(|in_flight| in_flight.start_streaming(&response));
+        let mut streaming = None;
+        let polled = self.project().head.poll_head(context, |response, in_flight, _| {
+            streaming = start_streaming(in_flight, response);
+        });
+        let response = ready!(polled)?;
         Poll::Ready(Ok(response.map(|inner| FollowedBody { inner, streaming })))
     }
 }
@@ -104,20 +107,22 @@ impl<B: Body> Body for FollowedBody<B> {
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<B::Data>, B::Error>>> {
         let mut this = self.project();
-        let Some(streaming) = this.streaming else { return this.inner.poll_frame(context) };
+        let Some(Streaming { in_flight, progress }) = this.streaming else {
+            return this.inner.poll_frame(context);
+        };
         // The phase determines how the request is counted if it is dropped: as panicked while the
         // inner body is being polled, and as cancelled afterwards.
-        streaming.in_flight.phase = Phase::InService;
+        in_flight.phase = Phase::InService;
         let polled = this.inner.as_mut().poll_frame(context);
-        streaming.in_flight.phase = Phase::Waiting;
+        in_flight.phase = Phase::Waiting;
         match &polled {
             Poll::Pending => return polled,
-            Poll::Ready(None) => streaming.end(None),
-            Poll::Ready(Some(Err(_))) => streaming.in_flight.end("error"),
+            Poll::Ready(None) => progress.end(in_flight, None),
+            Poll::Ready(Some(Err(_))) => in_flight.end("error"),
             Poll::Ready(Some(Ok(frame))) => match frame.data_ref() {
-                Some(data) if streaming.ends_with(data, this.inner.is_end_stream()) => {}
+                Some(data) if progress.ends_with(in_flight, data, this.inner.is_end_stream()) => {}
                 Some(_) => return polled,
-                None => streaming.end(frame.trailers_ref()),
+                None => progress.end(in_flight, frame.trailers_ref()),
             },
         }
         *this.streaming = None;

@@ -14,30 +14,29 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 
-/// If the body of `response` has axum's or tonic's type, takes `in_flight` and arranges for it to be
-/// recorded when that body ends. Otherwise the caller must end it.
+/// Ends `in_flight`, or arranges for it to be recorded when the body of `response` ends. Returns `false`
+/// instead if that body has neither axum's nor tonic's type.
 #[inline]
 #[cfg_attr(not(feature = "axum"), allow(unused_variables))]
 pub(super) fn track_body<R>(
     response: &mut Response<R>,
     in_flight: &mut Option<InFlightRequest>,
     context: &mut Context<'_>,
-) {
+) -> bool {
     #[cfg(feature = "axum")]
-    if let Some(response) = cast(response)
-        && let Some(in_flight) = in_flight.take()
-    {
+    if let Some(response) = cast(response) {
         axum_body::track_body(response, in_flight, context);
+        return true;
     }
     #[cfg(feature = "tonic")]
-    if let Some(response) = cast::<_, Response<tonic::body::Body>>(response)
-        && let Some(streaming) =
-            in_flight.take().and_then(|in_flight| in_flight.start_streaming(response))
-    {
-        let inner = std::mem::take(response.body_mut());
-        let body = FollowedBody { inner, streaming: Some(streaming) };
-        *response.body_mut() = tonic::body::Body::new(body);
+    if let Some(response) = cast::<_, Response<tonic::body::Body>>(response) {
+        if let streaming @ Some(_) = super::request::start_streaming(in_flight, response) {
+            let inner = std::mem::take(response.body_mut());
+            *response.body_mut() = tonic::body::Body::new(FollowedBody { inner, streaming });
+        }
+        return true;
     }
+    false
 }
 
 /// If a request has a `body` of axum's or tonic's type, returns a flag that is set if that body fails.
@@ -126,6 +125,7 @@ fn cast<T, U: WithoutLifetimes>(value: &mut T) -> Option<&mut U> {
 #[cfg(feature = "axum")]
 mod axum_body {
     use super::{Context, FollowedBody, InFlightRequest, Response};
+    use crate::tower::request::Phase;
     use axum::BoxError;
     use axum::body::{Body, Bytes};
     use http_body::{Body as _, Frame, SizeHint};
@@ -138,24 +138,31 @@ mod axum_body {
     /// recognize such a body, the first frame is read ahead if the size of the body is known.
     pub(super) fn track_body(
         response: &mut Response<Body>,
-        in_flight: InFlightRequest,
+        in_flight: &mut Option<InFlightRequest>,
         context: &mut Context<'_>,
     ) {
-        let Some(mut streaming) = in_flight.start_streaming(response) else { return };
-        let rest = std::mem::take(response.body_mut());
-        let mut body = ReadAhead { first_poll: None, size: rest.size_hint(), rest };
-        if body.size.exact().is_some() {
-            body.first_poll =
-                Some(Pin::new(&mut body.rest).poll_frame(context)).filter(Poll::is_ready);
-        }
-        let is_whole = body.first_data().is_some() && body.rest.is_end_stream();
-        *response.body_mut() = match body.first_poll {
-            Some(Poll::Ready(Some(Ok(frame)))) if is_whole => {
+        let Some(request) = in_flight else { return };
+        let Some(mut progress) = request.expect_body(response) else { return };
+        let body = response.body_mut();
+        let size = body.size_hint();
+        request.phase = Phase::InService;
+        let first_poll = if size.exact().is_some() {
+            Pin::new(&mut *body).poll_frame(context)
+        } else {
+            Poll::Pending
+        };
+        *body = match first_poll {
+            Poll::Ready(Some(Ok(frame))) if frame.is_data() && body.is_end_stream() => {
                 let data = frame.into_data().unwrap_or_default();
-                streaming.ends_with(&data, true);
+                progress.ends_with(request, &data, true);
                 Body::from(data)
             }
-            _ => Body::new(FollowedBody { inner: body, streaming: Some(streaming) }),
+            first_poll => {
+                let first_poll = Some(first_poll).filter(Poll::is_ready);
+                let inner = ReadAhead { first_poll, size, rest: std::mem::take(body) };
+                let streaming = in_flight.take().map(|request| request.into_streaming(progress));
+                Body::new(FollowedBody { inner, streaming })
+            }
         };
     }
 
@@ -167,15 +174,6 @@ mod axum_body {
         /// The size of the whole body, including the frame in `first_poll`.
         size: SizeHint,
         rest: Body,
-    }
-
-    impl ReadAhead {
-        fn first_data(&self) -> Option<&Bytes> {
-            match &self.first_poll {
-                Some(Poll::Ready(Some(Ok(frame)))) => frame.data_ref(),
-                _ => None,
-            }
-        }
     }
 
     impl http_body::Body for ReadAhead {

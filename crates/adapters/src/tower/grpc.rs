@@ -3,9 +3,9 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::HeaderMap;
-use http::header::{CONTENT_TYPE, HeaderName};
+use http::header::HeaderName;
 
-static STATUS: HeaderName = HeaderName::from_static("grpc-status");
+pub(super) static STATUS: HeaderName = HeaderName::from_static("grpc-status");
 static TIMEOUT: HeaderName = HeaderName::from_static("grpc-timeout");
 
 /// The first byte of the frame in which gRPC-Web sends its trailers.
@@ -51,7 +51,7 @@ impl Code {
         Some(Code::parse(headers.get(&STATUS)?.as_bytes()))
     }
 
-    fn parse(value: &[u8]) -> Code {
+    pub(super) fn parse(value: &[u8]) -> Code {
         let number = str::from_utf8(value).ok().and_then(|text| text.parse().ok());
         number.filter(|number| *number < CODES.len()).map_or(Code::UNKNOWN, Code)
     }
@@ -78,10 +78,8 @@ pub(super) enum Protocol {
 
 impl Protocol {
     #[inline]
-    pub(super) fn of(headers: &HeaderMap) -> Protocol {
-        let value = headers.get(CONTENT_TYPE);
-        let Some(rest) = value.and_then(|it| it.as_bytes().strip_prefix(b"application/grpc"))
-        else {
+    pub(super) fn of(content_type: &[u8]) -> Protocol {
+        let Some(rest) = content_type.strip_prefix(b"application/grpc") else {
             return Protocol::Http;
         };
         match rest.split(|byte| matches!(byte, b'+' | b';')).next() {

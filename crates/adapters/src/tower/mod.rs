@@ -79,15 +79,15 @@
 //!
 //! # Cost
 //!
-//! A request costs two clock reads and four lookups. After the first request to its route, it takes no
-//! lock, and writes no memory that threads share unless it is cancelled. A route's latency adds a clock
-//! read. A response with an axum or tonic body adds one allocation, and a request with one adds two.
+//! A request costs two clock reads and the lookup of its route. It takes a lock only to create a series.
+//! A response with an axum or tonic body adds one allocation, and a request with one adds two.
 //! Exemplars add the parsing of a header and a few nanoseconds for recording.
 
 mod body;
 #[cfg(any(feature = "axum", feature = "tonic"))]
 mod boxed;
 mod grpc;
+mod head;
 mod nesting;
 mod request;
 mod route;

@@ -1,12 +1,12 @@
 //! Tracks one request from the call to its end, and records how it ended.
 
-use super::grpc::{self, Code, Protocol};
+use super::grpc::{Code, Protocol};
+use super::head::{RequestHead, ResponseHead};
 use super::nesting::{self, Running};
 use super::route::{Key, OTHER, Stated, UNMATCHED, UNREADY, has_wildcard};
 use super::routes::RouteRef;
-use super::series::{Durations, Outcome, Series};
+use super::series::{Durations, Outcome};
 use super::{HttpLayer, TraceContext};
-use http::header::{CONTENT_LENGTH, USER_AGENT};
 use http::{HeaderMap, Method, Request, Response, StatusCode};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,7 +14,7 @@ use std::time::Duration;
 use tachometer_engine::adapter::record_duration_with_exemplar;
 use tachometer_engine::adapter::refs::Ref;
 use tachometer_engine::{Counter, Family, Histogram, LabelSet, Lookup, Stamp};
-use tachometer_support::own_requests::{self, CANARY_AGENT, OwnResponse};
+use tachometer_support::own_requests::{self, OwnResponse};
 
 /// The percentage of its `grpc-timeout` after which a cancelled call has exceeded its deadline. The client's
 /// timer starts before the call arrives.
@@ -66,34 +66,22 @@ impl InFlightRequest {
     #[inline]
     pub(super) fn begin<B>(layer: &HttpLayer, request: &Request<B>) -> Option<InFlightRequest> {
         let headers = request.headers();
-        let protocol = Protocol::of(headers);
+        let RequestHead { protocol, timeout_ns, is_from_canary } = RequestHead::read(headers);
         let route = nesting::unless_counted(layer.routes.find(key_of(layer, request, protocol)))?;
         if let Some(in_flight) = &route.series.in_flight {
             in_flight.inc();
         }
-        let timeout_ns = if protocol == Protocol::Http { None } else { grpc::timeout_ns(headers) };
-        let agent = headers.get(USER_AGENT);
-        let mut in_flight = InFlightRequest {
+        Some(InFlightRequest {
+            waiting: if is_from_canary { None } else { route.start_waiting() },
             route,
-            waiting: None,
             started_at: Stamp::now(),
             timeout_ns: timeout_ns.unwrap_or(u64::MAX),
             trace: layer.trace.and_then(|trace_of| trace_of(headers, request.extensions())),
             has_upload_failed: None,
-            is_own: agent.is_some_and(|it| it.as_bytes().starts_with(CANARY_AGENT.as_bytes())),
+            is_own: is_from_canary,
             phase: Phase::InService,
             verdict: Verdict::Open,
-        };
-        in_flight.start_waiting();
-        Some(in_flight)
-    }
-
-    #[inline]
-    fn start_waiting(&mut self) {
-        self.waiting = match &self.route.stated {
-            Some(Stated::Latency(timed)) if !self.is_own => Some(timed.open.start()),
-            _ => None,
-        };
+        })
     }
 
     /// Calls `service`, which is the code that produces the head of the response.
@@ -105,8 +93,8 @@ impl InFlightRequest {
         let result = service();
         request.phase = Phase::Waiting;
         if let Some(route) = running.end() {
+            request.waiting = if request.is_own { None } else { route.start_waiting() };
             request.route = route;
-            request.start_waiting();
         }
         if own_requests::begun() != own_before {
             (request.is_own, request.waiting) = (true, None);
@@ -114,17 +102,16 @@ impl InFlightRequest {
         result
     }
 
-    /// Returns the gRPC status in the head of `response`.
     #[inline]
-    fn read_head<R>(&mut self, response: &Response<R>) -> Option<Code> {
+    fn read_head<R>(&mut self, response: &Response<R>) -> ResponseHead {
         self.is_own |= response.extensions().get::<OwnResponse>().is_some();
-        Code::from_headers(response.headers())
+        ResponseHead::read(response.headers())
     }
 
     /// Ends the request with the status in the head of its response.
     #[inline]
     pub(super) fn end_at_head<R>(&mut self, response: &Response<R>) {
-        let code = self.read_head(response);
+        let code = self.read_head(response).code;
         self.end_with(response.status(), code);
     }
 
@@ -136,34 +123,37 @@ impl InFlightRequest {
         }
     }
 
-    /// Counts the outcome that the head of `response` shows, and returns the state for tracking its body.
-    /// If the head is the whole response, ends the request instead and returns `None`.
+    /// Returns the state for tracking the body of `response`. If the head is the whole response, ends the
+    /// request instead.
     #[inline]
-    pub(super) fn start_streaming<R: http_body::Body>(
-        mut self,
+    pub(super) fn expect_body<R: http_body::Body>(
+        &mut self,
         response: &Response<R>,
-    ) -> Option<Streaming> {
-        let (status, headers) = (response.status(), response.headers());
-        let code = self.read_head(response);
+    ) -> Option<Progress> {
+        let (status, head) = (response.status(), self.read_head(response));
         let has_no_body = self.route.method == "HEAD"
             || status.is_informational()
             || matches!(status, StatusCode::NO_CONTENT | StatusCode::NOT_MODIFIED);
-        if has_no_body || code.is_some() {
-            self.end_with(status, code);
+        if has_no_body || head.code.is_some() {
+            self.end_with(status, head.code);
             return None;
         }
-        let protocol = if status.is_success() { Protocol::of(headers) } else { Protocol::Http };
-        let remaining_bytes =
-            headers.get(CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse().ok());
-        let mut streaming = Streaming { in_flight: self, status, protocol, remaining_bytes };
+        let protocol = if status.is_success() { head.protocol } else { Protocol::Http };
+        let progress = Progress { status, protocol, remaining_bytes: head.length };
         if response.body().is_end_stream() {
-            streaming.end(None);
+            progress.end(self, None);
             return None;
         }
-        streaming.in_flight.count(Outcome::of_status(status.as_str()));
-        streaming.in_flight.phase =
+        Some(progress)
+    }
+
+    /// Counts the outcome that the head of the response shows, because its body may take any time.
+    pub(super) fn into_streaming(mut self, progress: Progress) -> Streaming {
+        let Progress { status, protocol, .. } = progress;
+        self.count(Outcome::of_status(status.as_str()), self.started_at.elapsed_ns());
+        self.phase =
             if protocol == Protocol::Grpc { Phase::Waiting } else { Phase::Unread(status) };
-        Some(streaming)
+        Streaming { in_flight: self, progress }
     }
 
     /// Records the request as completed, with `status` as its label value.
@@ -172,13 +162,17 @@ impl InFlightRequest {
         if self.is_blamed_on_upload(outcome) {
             return self.end_as_dropped("cancelled");
         }
-        self.count(outcome);
-        self.record(status, |series| &series.requests);
+        let elapsed_ns = self.started_at.elapsed_ns();
+        self.count(outcome, elapsed_ns);
+        self.record_completed(status, elapsed_ns);
     }
 
+    #[cold]
     fn end_as_dropped(&mut self, reason: &str) {
-        self.count(Outcome::of_status(reason));
-        self.record(reason, |series| &series.dropped);
+        let elapsed_ns = self.started_at.elapsed_ns();
+        self.count(Outcome::of_status(reason), elapsed_ns);
+        self.record(&self.route.series.dropped, reason, elapsed_ns);
+        self.finish();
     }
 
     fn end_grpc_call(&mut self, code: Code) {
@@ -186,6 +180,7 @@ impl InFlightRequest {
         if self.is_blamed_on_upload(outcome) {
             return self.end_as_dropped("cancelled");
         }
+        let elapsed_ns = self.started_at.elapsed_ns();
         if code == Code::UNIMPLEMENTED {
             // Clients can send any path, so an unknown gRPC method must not create a series.
             if self.route.is_path {
@@ -193,15 +188,15 @@ impl InFlightRequest {
             }
             // This is gRPC's 404, although its status is 501.
             if self.route.is_unmatched || has_wildcard(&self.route.name) {
-                self.count(Outcome::Unjudged);
+                self.count(Outcome::Unjudged, elapsed_ns);
                 self.verdict = Verdict::Final;
             }
         }
-        self.count(outcome);
+        self.count(outcome, elapsed_ns);
         if let Some(calls) = &self.route.series.grpc {
             calls.at([&self.route.name, code.name()]).inc();
         }
-        self.record(code.http_status(), |series| &series.requests);
+        self.record_completed(code.http_status(), elapsed_ns);
     }
 
     /// Whether the request has failed after its client had left in the middle of an upload.
@@ -213,7 +208,7 @@ impl InFlightRequest {
 
     /// Counts what the client has experienced, unless that is known already. `outcome` ignores the time.
     #[inline]
-    fn count(&mut self, outcome: Outcome) {
+    fn count(&mut self, outcome: Outcome, elapsed_ns: u64) {
         let outcome = if self.is_blamed_on_upload(outcome) { Outcome::Cancelled } else { outcome };
         let is_news = match self.verdict {
             Verdict::Open => true,
@@ -221,7 +216,7 @@ impl InFlightRequest {
             Verdict::Final => false,
         };
         if is_news {
-            let outcome = self.judge(outcome);
+            let outcome = self.judge(outcome, elapsed_ns);
             self.verdict =
                 if outcome == Outcome::Served { Verdict::Served } else { Verdict::Final };
             self.waiting = None;
@@ -232,7 +227,7 @@ impl InFlightRequest {
 
     /// Applies what is stated about the route, and the client's deadline.
     #[inline]
-    fn judge(&self, outcome: Outcome) -> Outcome {
+    fn judge(&self, outcome: Outcome, elapsed_ns: u64) -> Outcome {
         let stated = &self.route.stated;
         if self.is_own || matches!(stated, Some(Stated::Unjudged)) {
             return if outcome == Outcome::Mistake { outcome } else { Outcome::Unjudged };
@@ -245,7 +240,6 @@ impl InFlightRequest {
             _ if self.timeout_ns == u64::MAX => return outcome,
             _ => Duration::MAX,
         };
-        let elapsed_ns = self.started_at.elapsed_ns();
         let deadline_ns = if outcome == Outcome::Cancelled {
             self.earliest_deadline_ns()
         } else {
@@ -259,21 +253,35 @@ impl InFlightRequest {
         self.timeout_ns / 100 * DEADLINE_PERCENT
     }
 
-    /// Counts the request in one of the `counters`, and records its duration.
     #[inline]
-    fn record(&mut self, status: &str, counters: fn(&Series) -> &Family<Counter, 3>) {
-        self.phase = Phase::Ended;
-        let duration = Duration::from_nanos(self.started_at.elapsed_ns());
-        let route = &*self.route;
+    fn record_completed(&mut self, status: &str, elapsed_ns: u64) {
+        match self.route.handles(status) {
+            Some((requests, durations)) if self.trace.is_none() => {
+                requests.inc();
+                durations.record_duration(Duration::from_nanos(elapsed_ns));
+            }
+            _ => self.record(&self.route.series.requests, status, elapsed_ns),
+        }
+        self.finish();
+    }
+
+    /// Counts the request in `counters`, and records its duration.
+    fn record(&self, counters: &Family<Counter, 3>, status: &str, elapsed_ns: u64) {
+        let (route, duration) = (&*self.route, Duration::from_nanos(elapsed_ns));
         let labels = LabelSet::new([route.method, &route.name, status]);
-        counters(&route.series).at_set(&labels).inc();
+        counters.at_set(&labels).inc();
         match &route.series.durations {
             Durations::ByStatus(family) => self.record_duration(family.at_set(&labels), duration),
             Durations::ByRoute(family) => {
                 self.record_duration(family.at([route.method, &route.name]), duration)
             }
         }
-        if let Some(in_flight) = &route.series.in_flight {
+    }
+
+    #[inline]
+    fn finish(&mut self) {
+        self.phase = Phase::Ended;
+        if let Some(in_flight) = &self.route.series.in_flight {
             in_flight.dec();
         }
     }
@@ -301,7 +309,7 @@ impl InFlightRequest {
                 if self.verdict == Verdict::Open
                     && self.started_at.elapsed_ns() >= self.earliest_deadline_ns() =>
             {
-                self.count(Outcome::Cancelled);
+                self.count(Outcome::Cancelled, self.started_at.elapsed_ns());
                 self.end_grpc_call(Code::DEADLINE_EXCEEDED);
             }
             Phase::Waiting => self.end_as_dropped("cancelled"),
@@ -321,41 +329,63 @@ impl Drop for InFlightRequest {
 /// A request whose response body is being read.
 pub(super) struct Streaming {
     pub(super) in_flight: InFlightRequest,
+    pub(super) progress: Progress,
+}
+
+/// How far the body of a response has come.
+#[derive(Clone, Copy)]
+pub(super) struct Progress {
     status: StatusCode,
     protocol: Protocol,
     /// How many bytes of the `Content-Length` are still to come.
     remaining_bytes: Option<u64>,
 }
 
-impl Streaming {
-    /// Ends the request and returns `true` if `data` completes the body. That is so if it `is_last`, holds
+impl Progress {
+    /// Ends `request` and returns `true` if `data` completes the body. That is so if it `is_last`, holds
     /// the trailers of gRPC-Web, or reaches the `Content-Length`, after which a server does not poll again.
     #[inline]
-    pub(super) fn ends_with(&mut self, data: &impl bytes::Buf, is_last: bool) -> bool {
+    pub(super) fn ends_with(
+        &mut self,
+        request: &mut InFlightRequest,
+        data: &impl bytes::Buf,
+        is_last: bool,
+    ) -> bool {
         let bytes = data.remaining() as u64;
         self.remaining_bytes = self.remaining_bytes.map(|rest| rest.saturating_sub(bytes));
         if let Some(code) = self.protocol.code_in_body(data.chunk()) {
-            self.in_flight.end_grpc_call(code);
+            request.end_grpc_call(code);
             return true;
         }
         // The trailers of a gRPC call are still to come.
         let ends = is_last || (self.remaining_bytes == Some(0) && self.protocol != Protocol::Grpc);
         if ends {
-            self.end(None);
+            self.end(request, None);
         }
         ends
     }
 
-    /// Ends the request at the end of its body.
-    pub(super) fn end(&mut self, trailers: Option<&HeaderMap>) {
+    /// Ends `request` at the end of its body.
+    #[inline]
+    pub(super) fn end(self, request: &mut InFlightRequest, trailers: Option<&HeaderMap>) {
         match trailers.and_then(Code::from_headers) {
-            Some(code) if self.status.is_success() => self.in_flight.end_grpc_call(code),
+            Some(code) if self.status.is_success() => request.end_grpc_call(code),
             // A gRPC call without a status counts as `UNKNOWN`, because clients treat it as failed.
-            _ if self.protocol == Protocol::Grpc => self.in_flight.end_grpc_call(Code::UNKNOWN),
-            _ if self.remaining_bytes.is_some_and(|rest| rest > 0) => self.in_flight.end("error"),
-            _ => self.in_flight.end(self.status.as_str()),
+            _ if self.protocol == Protocol::Grpc => request.end_grpc_call(Code::UNKNOWN),
+            _ if self.remaining_bytes.is_some_and(|rest| rest > 0) => request.end("error"),
+            _ => request.end(self.status.as_str()),
         }
     }
+}
+
+/// Takes `request` to track the body of `response`, unless the head ends it.
+pub(super) fn start_streaming<R: http_body::Body>(
+    request: &mut Option<InFlightRequest>,
+    response: &Response<R>,
+) -> Option<Streaming> {
+    let mut request = request.take()?;
+    let progress = request.expect_body(response)?;
+    Some(request.into_streaming(progress))
 }
 
 /// Counts an error of `poll_ready` as a failed request. It has no duration, because it never began.

@@ -1,14 +1,15 @@
 //! One method and route: what the user has stated about it, and how its outcomes are counted.
 
-use super::series::{JudgedSeries, Outcome, Series};
+use super::series::{Durations, JudgedSeries, Outcome, Series};
 use crate::overdue::Open;
 use std::hash::BuildHasher as _;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_catalogue::served::CANCELLED_PER_ANSWER;
-use tachometer_engine::UpDownCounter;
-use tachometer_engine::adapter::add_weak_collector;
+use tachometer_engine::adapter::refs::Ref;
+use tachometer_engine::adapter::{Kept, add_weak_collector};
+use tachometer_engine::{Counter, Histogram, UpDownCounter};
 
 /// The `route` label of a request that has no route template, such as `/users/{id}`.
 pub(super) const UNMATCHED: &str = "unmatched";
@@ -18,6 +19,9 @@ pub(super) const UNREADY: &str = "unready";
 
 /// The label of a method that is not standard or not known, and of a route that gets no series.
 pub(super) const OTHER: &str = "other";
+
+/// The statuses for which a route keeps handles. Requests with others look their series up.
+const KEPT_STATUSES: usize = 4;
 
 /// The route of a request.
 #[derive(Clone, Copy)]
@@ -56,6 +60,20 @@ pub(super) struct Route {
     has_outcome_series: AtomicBool,
     /// How many more cancellations the last mistake of a client excuses.
     excused: AtomicU32,
+    /// Only a route that outlives its request has these.
+    handles: Option<Handles>,
+}
+
+#[derive(Default)]
+struct Handles {
+    served: OnceLock<Option<Kept<Counter>>>,
+    statuses: [OnceLock<Box<StatusHandles>>; KEPT_STATUSES],
+}
+
+struct StatusHandles {
+    status: [u8; 3],
+    requests: Option<Kept<Counter>>,
+    durations: Option<Kept<Histogram>>,
 }
 
 impl Route {
@@ -70,7 +88,46 @@ impl Route {
             stated,
             has_outcome_series: AtomicBool::new(false),
             excused: AtomicU32::new(0),
+            handles: None,
         }
+    }
+
+    pub(super) fn keeping_handles(self) -> Route {
+        Route { handles: Some(Handles::default()), ..self }
+    }
+
+    /// Starts a request, which can be overdue until the result is dropped.
+    #[inline]
+    pub(super) fn start_waiting(&self) -> Option<Ref<()>> {
+        let Some(Stated::Latency(timed)) = &self.stated else { return None };
+        Some(timed.open.start())
+    }
+
+    /// Returns the series of the requests with `status` and of their durations, if it keeps them.
+    #[inline]
+    pub(super) fn handles(&self, status: &str) -> Option<(&Counter, &Histogram)> {
+        // The other kind belongs to the application, and a handle would keep it from forgetting a series.
+        let Durations::ByStatus(durations) = &self.series.durations else { return None };
+        let digits: [u8; 3] = status.as_bytes().try_into().ok()?;
+        for place in &self.handles.as_ref()?.statuses {
+            let kept = place.get_or_init(|| {
+                let labels = [self.method, &self.name, status];
+                let requests = Kept::new(&self.series.requests, labels);
+                let durations = Kept::new(durations, labels);
+                Box::new(StatusHandles { status: digits, requests, durations })
+            });
+            if kept.status == digits {
+                let requests = kept.requests.as_ref()?.get(&self.series.requests)?;
+                return Some((requests, kept.durations.as_ref()?.get(durations)?));
+            }
+        }
+        None
+    }
+
+    #[inline]
+    fn served(&self, judged: &JudgedSeries) -> Option<&Counter> {
+        let keep = || Kept::new(&judged.outcomes, [self.method, &self.name, "ok"]);
+        self.handles.as_ref()?.served.get_or_init(keep).as_ref()?.get(&judged.outcomes)
     }
 
     pub(super) fn key(&self) -> Key<'_> {
@@ -95,7 +152,11 @@ impl Route {
             self.has_outcome_series.store(true, Relaxed);
         }
         let use_excuse = || self.excused.fetch_update(Relaxed, Relaxed, |n| n.checked_sub(1));
-        if outcome != Outcome::Cancelled || use_excuse().is_err() {
+        if outcome == Outcome::Served
+            && let Some(served) = self.served(judged)
+        {
+            served.inc();
+        } else if outcome != Outcome::Cancelled || use_excuse().is_err() {
             judged.count(self.method, &self.name, outcome);
         }
     }

@@ -145,7 +145,8 @@ impl Routes {
             match self.listed.search(key.hash(series), key) {
                 Ok(route) => return RouteRef::Listed(route.take_ref()),
                 Err(place) => place.get_or_init(|| {
-                    Box::new((Owner::new(Route::new(series, key, stated())), Tree::default()))
+                    let route = Route::new(series, key, stated()).keeping_handles();
+                    Box::new((Owner::new(route), Tree::default()))
                 }),
             };
         }

@@ -90,7 +90,7 @@ impl Series {
 #[derive(Clone)]
 pub(super) struct JudgedSeries {
     pub(super) registry: WeakRegistry,
-    outcomes: Family<Counter, 3>,
+    pub(super) outcomes: Family<Counter, 3>,
     pub(super) overdue: Family<UpDownCounter, 2>,
 }
 
@@ -125,7 +125,6 @@ impl JudgedSeries {
         }
     }
 
-    #[inline]
     pub(super) fn count(&self, method: &str, route: &str, outcome: Outcome) {
         if let Some(result) = RESULTS.get(outcome as usize) {
             self.outcomes.at([method, route, result]).inc();

@@ -68,24 +68,25 @@ impl<F> HttpFuture<F> {
     }
 
     /// Polls the inner service for the head (the status and headers) of the response. On success,
-    /// also returns the request, which the caller must end. On error, records a failed request.
+    /// calls `on_head`, which must end or take the request. On error, records a failed request.
     #[inline]
     pub(super) fn poll_head<T, E>(
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
-    ) -> Poll<Result<(T, Option<InFlightRequest>), E>>
+        on_head: impl FnOnce(&mut T, &mut Option<InFlightRequest>, &mut Context<'_>),
+    ) -> Poll<Result<T, E>>
     where
         F: Future<Output = Result<T, E>>,
     {
         let this = self.project();
-        let result = ready!(InFlightRequest::run(this.in_flight, || this.inner.poll(context)));
-        let mut in_flight = this.in_flight.take();
-        if result.is_err()
-            && let Some(in_flight) = &mut in_flight
-        {
-            in_flight.end("error");
+        let mut polled = InFlightRequest::run(this.in_flight, || this.inner.poll(context));
+        match (&mut polled, &mut *this.in_flight) {
+            (Poll::Pending, _) | (_, None) => return polled,
+            (Poll::Ready(Ok(response)), in_flight) => on_head(response, in_flight, context),
+            (Poll::Ready(Err(_)), Some(in_flight)) => in_flight.end("error"),
         }
-        Poll::Ready(result.map(|response| (response, in_flight)))
+        *this.in_flight = None;
+        polled
     }
 }
 
@@ -103,14 +104,15 @@ where
     type Output = F::Output;
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
-        #[allow(unused_mut, reason = "only some features track bodies")]
-        let (mut response, mut in_flight) = ready!(self.poll_head(context))?;
-        #[cfg(any(feature = "axum", feature = "tonic"))]
-        super::boxed::track_body(&mut response, &mut in_flight, context);
-        // If the body cannot be tracked, the request ends now.
-        if let Some(in_flight) = &mut in_flight {
-            in_flight.end_at_head(&response);
-        }
-        Poll::Ready(Ok(response))
+        self.poll_head(context, |response, in_flight, _context| {
+            #[cfg(any(feature = "axum", feature = "tonic"))]
+            if super::boxed::track_body(response, in_flight, _context) {
+                return;
+            }
+            // The body cannot be tracked, so the request ends now.
+            if let Some(in_flight) = in_flight {
+                in_flight.end_at_head(response);
+            }
+        })
     }
 }

@@ -201,6 +201,33 @@ async fn own_routes_are_not_judged_even_if_cancelled_or_spawned() {
 }
 
 #[test]
+fn series_can_be_removed_and_can_expire_under_a_layer() {
+    use futures_util::FutureExt as _;
+    use tachometer::{Counter, Family, ManualClock};
+    for expires in [false, true] {
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+        let engine = test_support::manual_engine_with_clock(&registry, &clock);
+        let metric = registry.metric("http_requests_total", "Completed requests.");
+        let metric = if expires { metric.expire_after(Duration::from_secs(1)) } else { metric };
+        let requests: Family<Counter, 3> = metric.family(["method", "route", "status"]).unwrap();
+        let respond = service_fn(async |_: Request<()>| Ok::<_, Infallible>(Response::new(())));
+        let service = HttpLayer::new(&registry).unwrap().layer(respond);
+        for _ in 0..2 {
+            service.clone().oneshot(request("GET", "/")).now_or_never().unwrap().unwrap();
+            assert_eq!(engine.refresh().counter("http_requests_total"), Ok(1));
+            if !expires {
+                requests.clear();
+            }
+            for _ in 0..10 {
+                clock.advance(Duration::from_secs(1));
+                engine.refresh();
+            }
+            assert!(engine.refresh().counter("http_requests_total").is_err(), "{expires}");
+        }
+    }
+}
+
+#[test]
 fn a_request_to_a_known_route_does_not_allocate() {
     use futures_util::FutureExt as _;
     let layer = set_up().1.latency(http::Method::GET, "unmatched", Duration::from_secs(60));

@@ -65,6 +65,11 @@ impl<M: Metric, const N: usize> Family<M, N> {
         Family { inner: LazyFamily::from_registered(family, [""; N]), metric: PhantomData }
     }
 
+    #[inline]
+    pub(super) fn dynamic(&self) -> &DynamicFamily {
+        self.inner.family()
+    }
+
     /// Selects the series with the label values `values`, for an immediate update. The values must
     /// be in the order of the family's labels.
     #[inline(always)]

@@ -7,6 +7,7 @@
 
 pub(crate) mod dynamic;
 pub(crate) mod enums;
+pub(crate) mod kept;
 pub(crate) mod label_set;
 mod lazy;
 pub(crate) mod lookup;

@@ -110,6 +110,24 @@ impl DynamicFamily {
         Some(f(&values.collect::<Option<Vec<_>>>()?))
     }
 
+    /// Returns the number of explicit removals. It rises before a member leaves the table.
+    #[inline]
+    pub(crate) fn removal_count(&self) -> u32 {
+        self.removals.count()
+    }
+
+    /// Like [`Self::removal_count`], but waits until those members have left the table.
+    pub(crate) fn finished_removals(&self) -> u32 {
+        let _setup = tachometer_kernel::locks::setup();
+        let _members = self.lock();
+        self.removals.count()
+    }
+
+    /// Whether all label values so far have their own series, which does not expire.
+    pub(crate) fn keeps_all_members(&self) -> bool {
+        self.config.expire_after.is_none() && !self.is_overflow_exported.load(Ordering::Relaxed)
+    }
+
     /// Records an explicit removal. Call this before removing the member from the table.
     pub(super) fn count_removal(&self, hash: u64) {
         // The hash lets a running timer find out whether its series was removed or has expired.

@@ -315,7 +315,9 @@ impl Display for Unexplained {
                     list(nodes)
                 )
             }
-            Self::PastRequests => write!(f, "Requests have lately failed or been late"),
+            Self::PastRequests => {
+                write!(f, "Requests have lately failed or been late, or nearly all were cancelled")
+            }
             Self::Canary => write!(
                 f,
                 "A canary has lately not been served, although the group now has a leader \
