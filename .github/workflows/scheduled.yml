@@ -47,11 +47,17 @@ jobs:
       - run: .ci/prometheus miri
 
   advisories:
+    strategy:
+      fail-fast: false
+      matrix:
+        # Each has a lock file of its own.
+        manifest: [Cargo.toml, rivals/Cargo.toml]
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v4
       - uses: EmbarkStudios/cargo-deny-action@v2
         with:
           rust-version: "1.95"
+          manifest-path: ${{ matrix.manifest }}
           arguments: --workspace
           command: check advisories
