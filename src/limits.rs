@@ -46,6 +46,7 @@
 //! | [`METRICS_THREAD_HANDLES`] cached per thread (`metrics` feature) | The macro looks the handle up in the recorder's table, which is slower. | – |
 //! | 10,000 expired counters that were set with `absolute` (`metrics` feature) | The oldest total is forgotten, so that counter's next value is a baseline. | The log |
 //! | An adapter's limit of series per metric, by default [`DEFAULT_FAMILY_LIMIT`] | Further label sets share the series `overflow="true"`, or are dropped if they are observed by a callback. | `tachometer_facade_refused_total{reason="limit"}` |
+//! | A fifth of the family limit for the routes of an `HttpLayer` that have only had 4xx responses | Such requests to further routes have `route="other"`. | A log line |
 //! | The capacity of an [`Operations`](crate::Operations), or 32 operations of one kind in a Raft node | Further operations are counted, but their age is unknown. | The log, and a count above the capacity |
 //! | [`MAX_STAGES`] of an operation | [`Stages::new`](crate::Stages::new) fails. | An error |
 //! | [`SLOWEST_OPERATIONS`] per metric and snapshot | Faster operations are only recorded in the metrics. | – |

@@ -45,8 +45,7 @@ where
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {
-        let head = HttpFuture::start(&self.layer, request, |request| self.inner.call(request));
-        BodyFuture { head }
+        BodyFuture { head: HttpFuture::start(&self.layer, &mut self.inner, request) }
     }
 }
 

@@ -31,7 +31,7 @@ fn series_of(route: &Route) -> usize {
 }
 
 /// Returns `route`, unless an outer layer counts its request.
-#[inline]
+#[inline(always)]
 pub(super) fn unless_counted(route: RouteRef) -> Option<RouteRef> {
     let Some(outer) = OUTER.get() else { return Some(route) };
     // With another route, this is a request that the handler makes itself.

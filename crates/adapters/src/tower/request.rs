@@ -44,6 +44,13 @@ enum Verdict {
     Final,
 }
 
+/// Exists while the wrapped service's code is running.
+pub(super) struct InService {
+    running: Running,
+    /// How many of tachometer's own requests the thread had begun.
+    own_requests: u64,
+}
+
 /// A request in flight.
 pub(super) struct InFlightRequest {
     route: RouteRef,
@@ -63,7 +70,7 @@ pub(super) struct InFlightRequest {
 
 impl InFlightRequest {
     /// Returns `None` if an outer layer counts the request.
-    #[inline]
+    #[inline(always)]
     pub(super) fn begin<B>(layer: &HttpLayer, request: &Request<B>) -> Option<InFlightRequest> {
         let headers = request.headers();
         let RequestHead { protocol, timeout_ns, is_from_canary } = RequestHead::read(headers);
@@ -84,22 +91,24 @@ impl InFlightRequest {
         })
     }
 
-    /// Calls `service`, which is the code that produces the head of the response.
+    /// Called before the code that produces the head of the response runs. A closure around that code
+    /// would copy each request and response.
     #[inline]
-    pub(super) fn run<T>(request: &mut Option<Self>, service: impl FnOnce() -> T) -> T {
-        let Some(request) = request else { return service() };
-        request.phase = Phase::InService;
-        let (running, own_before) = (Running::begin(&request.route), own_requests::begun());
-        let result = service();
-        request.phase = Phase::Waiting;
-        if let Some(route) = running.end() {
-            request.waiting = if request.is_own { None } else { route.start_waiting() };
-            request.route = route;
+    pub(super) fn enter_service(&mut self) -> InService {
+        self.phase = Phase::InService;
+        InService { running: Running::begin(&self.route), own_requests: own_requests::begun() }
+    }
+
+    #[inline]
+    pub(super) fn leave_service(&mut self, entered: InService) {
+        self.phase = Phase::Waiting;
+        if let Some(route) = entered.running.end() {
+            self.waiting = if self.is_own { None } else { route.start_waiting() };
+            self.route = route;
         }
-        if own_requests::begun() != own_before {
-            (request.is_own, request.waiting) = (true, None);
+        if own_requests::begun() != entered.own_requests {
+            (self.is_own, self.waiting) = (true, None);
         }
-        result
     }
 
     #[inline]

@@ -38,7 +38,7 @@ where
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {
-        HttpFuture::start(&self.layer, request, |request| self.inner.call(request))
+        HttpFuture::start(&self.layer, &mut self.inner, request)
     }
 }
 
@@ -52,19 +52,24 @@ pin_project! {
 }
 
 impl<F> HttpFuture<F> {
-    /// Begins to record `request`, and passes it to the inner service with `call`.
-    #[inline]
+    /// Begins to record `request`, and passes it to `service`.
+    #[inline(always)]
     pub(super) fn start<B>(
         layer: &HttpLayer,
+        service: &mut impl tower_service::Service<Request<B>, Future = F>,
         #[allow(unused_mut, reason = "only some features watch uploads")] mut request: Request<B>,
-        call: impl FnOnce(Request<B>) -> F,
     ) -> Self {
         let mut in_flight = InFlightRequest::begin(layer, &request);
         #[cfg(any(feature = "axum", feature = "tonic"))]
         if let Some(in_flight) = &mut in_flight {
             in_flight.has_upload_failed = super::boxed::watch_upload(request.body_mut());
         }
-        HttpFuture { inner: InFlightRequest::run(&mut in_flight, || call(request)), in_flight }
+        let entered = in_flight.as_mut().map(InFlightRequest::enter_service);
+        let inner = service.call(request);
+        if let (Some(in_flight), Some(entered)) = (&mut in_flight, entered) {
+            in_flight.leave_service(entered);
+        }
+        HttpFuture { inner, in_flight }
     }
 
     /// Polls the inner service for the head (the status and headers) of the response. On success,
@@ -79,11 +84,14 @@ impl<F> HttpFuture<F> {
         F: Future<Output = Result<T, E>>,
     {
         let this = self.project();
-        let mut polled = InFlightRequest::run(this.in_flight, || this.inner.poll(context));
-        match (&mut polled, &mut *this.in_flight) {
-            (Poll::Pending, _) | (_, None) => return polled,
-            (Poll::Ready(Ok(response)), in_flight) => on_head(response, in_flight, context),
-            (Poll::Ready(Err(_)), Some(in_flight)) => in_flight.end("error"),
+        let Some(in_flight) = this.in_flight else { return this.inner.poll(context) };
+        let entered = in_flight.enter_service();
+        let mut polled = this.inner.poll(context);
+        in_flight.leave_service(entered);
+        match &mut polled {
+            Poll::Pending => return Poll::Pending,
+            Poll::Ready(Ok(response)) => on_head(response, this.in_flight, context),
+            Poll::Ready(Err(_)) => in_flight.end("error"),
         }
         *this.in_flight = None;
         polled
