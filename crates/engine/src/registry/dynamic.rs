@@ -195,6 +195,8 @@ struct MemberState {
     /// Set by [`DynamicFamily::forget`]. The series is then removed as soon as it has no handle and
     /// no new update. A lookup clears this flag.
     is_forgotten: bool,
+    /// Whether a timer has kept the series from expiring, and was still running at the last sweep.
+    has_timers: bool,
     /// The series was registered outside the family.
     is_adopted: bool,
     /// The series was added after the family had overflowed, so the overflow series may have some

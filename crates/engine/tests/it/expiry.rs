@@ -503,3 +503,15 @@ fn a_handle_that_no_snapshot_has_seen_restarts_the_idle_time() {
     }
     assert_eq!(values_of(&fixture.expire_idle(), "jobs_total"), BTreeMap::new());
 }
+
+#[test]
+fn the_idle_time_begins_when_a_long_timer_is_discarded() {
+    let fixture = Fixture::new();
+    let timer = fixture.family::<Histogram>("wait", 10).handle(["a"]).start_owned();
+    fixture.expire_idle();
+    timer.discard();
+    for _ in 0..4 {
+        assert_eq!(values_of(&fixture.snapshot_after(IDLE_TIMEOUT / 5), "wait").len(), 1);
+    }
+    assert_eq!(values_of(&fixture.expire_idle(), "wait"), BTreeMap::new());
+}

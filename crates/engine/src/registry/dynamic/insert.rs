@@ -219,6 +219,7 @@ impl DynamicFamily {
             had_handle: creates_handle,
             is_owned_by_handles,
             is_forgotten: false,
+            has_timers: false,
             is_adopted,
             was_added_after_overflow: self.is_overflow_exported.load(Ordering::Relaxed),
         });

@@ -141,11 +141,15 @@ impl DynamicFamily {
         };
         let expire_after = if must_keep_value { None } else { self.config.expire_after };
         let is_immediate = entry.is_owned_by_handles || entry.is_forgotten;
-        let is_due = |idle| {
-            let is_idle = is_immediate || expire_after.is_some_and(|limit| idle >= limit);
-            is_idle && !entry.guard.has_timers()
-        };
-        entry.idle.step(context, is_updated && !was_skipped || had_handle, is_due)
+        // Looking for timers asks each thread, so it begins only when the series is due. From then
+        // on, a timer counts as a handle.
+        entry.has_timers = entry.has_timers && entry.guard.has_timers();
+        let was_used = is_updated && !was_skipped || had_handle || entry.has_timers;
+        entry.idle.step(context, was_used, |idle| {
+            let is_due = is_immediate || expire_after.is_some_and(|limit| idle >= limit);
+            entry.has_timers = is_due && entry.guard.has_timers();
+            is_due && !entry.has_timers
+        })
     }
 
     /// Removes the `expired` members, unless they were looked up or removed since they were found
