@@ -891,8 +891,7 @@ fn http_layer(t: &mut Table) -> Fallible {
     let routed = |layer: HttpLayer| layer.route(|_| Some(ROUTE));
     let add = |t: &mut Table, name: &str, effect, layer| {
         let layer = routed(layer);
-        t.add_per_thread(name, effect, move || requests_to(layer.layer(EmptyService)))
-            .allocations = 1;
+        t.add_per_thread(name, effect, move || requests_to(layer.layer(EmptyService)));
     };
     let once = Adds("http_requests_total", 1);
     t.add_per_thread("http_no_layer", Baseline, || requests_to(EmptyService));
@@ -905,8 +904,7 @@ fn http_layer(t: &mut Table) -> Fallible {
     let layer = HttpLayer::event_store(keep(EventStoreMetrics::register(t.new_registry())?));
     add(t, "http_layer_event_store", Adds("allsource_http_requests_total", 1), layer);
     let layer = routed(new_layer(t)?).follow_bodies();
-    t.add_per_thread("http_layer_bodies", once, move || requests_to(layer.layer(EmptyService)))
-        .allocations = 1;
+    t.add_per_thread("http_layer_bodies", once, move || requests_to(layer.layer(EmptyService)));
     Ok(())
 }
 
