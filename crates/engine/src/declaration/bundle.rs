@@ -3,6 +3,7 @@
 use super::alert::Alert;
 use super::prefix::Rename;
 use super::series::{self, Series};
+use std::sync::Arc;
 
 /// The declaration of a bundle. It is returned by the `declaration` and `declaration_as` functions
 /// that [`bundle!`](crate::bundle) generates.
@@ -39,6 +40,22 @@ impl Bundle {
         let title = if title.is_empty() { declared_prefix.trim_end_matches('_') } else { title };
         let title = title.to_owned();
         Bundle { name, title, help: series::single_line(help), prefix: prefix.to_owned(), series }
+    }
+
+    /// Whether both have the same name, prefix, series, panels and alerts.
+    pub(crate) fn declares_the_same_as(&self, other: &Bundle) -> bool {
+        self.name == other.name && self.prefix == other.prefix && self.series == other.series
+    }
+
+    /// Adds a number to the title if one of `others` has the same prefix and [ID](Bundle::id), so
+    /// that each gets its own rule group and its own part of the dashboard.
+    pub(crate) fn numbered_among(mut self, others: &[Arc<Bundle>]) -> Bundle {
+        let (title, mut number) = (self.title.clone(), 1);
+        while others.iter().any(|other| other.prefix == self.prefix && other.id() == self.id()) {
+            number += 1;
+            self.title = format!("{title} {number}");
+        }
+        self
     }
 
     /// Returns the name of the bundle's struct, such as `RaftMetrics`.

@@ -6,7 +6,7 @@ use super::text::Text;
 use crate::declaration::{Bundle, Series};
 use crate::logging::{Level, log_message};
 use crate::options::Options;
-use crate::registry::declare_bundle;
+use crate::registry::declare_once;
 use crate::{Buckets, Error, Kind, MetricBuilder, Registry, Unit};
 use std::collections::BTreeSet;
 use tachometer_kernel::sync::fork_lock::ForkLock;
@@ -166,9 +166,8 @@ pub(super) fn register_or_log(owner: &'static Struct) -> Result<Handles, Error> 
 }
 
 fn add_declaration(owner: &'static Struct, registry: &Registry) {
-    if !registry.inner.with_tables(|tables| tables.has_bundle(owner.name, owner.prefix)) {
-        declare_bundle(registry, &declare(owner, &Text::of(&[owner.prefix]), ""));
-    }
+    let source = (std::ptr::from_ref(owner).addr(), owner.prefix);
+    declare_once(registry, source, || declare(owner, &Text::of(&[owner.prefix]), ""));
 }
 
 /// Returns the declaration of `owner` under `prefix`, with its own series in `section`.

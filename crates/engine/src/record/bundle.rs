@@ -8,7 +8,7 @@ use super::family::Metric;
 use super::family::enums::{EnumLabels, LabelEnum};
 use super::state_set::StateSet;
 use crate::declaration::{Bundle, Label};
-use crate::registry::declare_bundle;
+use crate::registry::declare_once;
 use crate::{
     Counter, EnumFamily, Error, Family, FloatCounter, FloatHistogram, Gauge, Histogram, Kind,
     Registry, TypedFamily, TypedLabels, UpDownCounter,
@@ -166,7 +166,7 @@ pub struct Field {
 pub struct Fields(std::vec::IntoIter<Box<dyn Any>>);
 
 impl Fields {
-    /// Registers the `fields` of the bundle `name` under `prefix`.
+    /// Registers the `fields` of a bundle under `prefix`.
     ///
     /// `declaration` builds the bundle's declaration, with its panels and alerts. It costs about
     /// as much as the registration, so it is called only if the registry does not have the
@@ -176,7 +176,7 @@ impl Fields {
     /// See [`MetricBuilder::counter`].
     pub fn register(
         registry: &Registry,
-        (name, prefix): (&str, &str),
+        (_name, prefix): (&str, &str),
         declaration: fn(&str) -> Bundle,
         adjust: &dyn for<'a> Fn(MetricBuilder<'a>) -> MetricBuilder<'a>,
         fields: &[Field],
@@ -194,9 +194,7 @@ impl Fields {
             let metric = (field.configure)(registry.metric(full_name, field.comment.trim()));
             handles.push((field.register)(adjust(metric))?);
         }
-        if !registry.inner.with_tables(|tables| tables.has_bundle(name, prefix)) {
-            declare_bundle(registry, &bundle);
-        }
+        declare_once(registry, (declaration as usize, prefix), || Bundle::clone(&bundle));
         Ok(Fields(handles.into_iter()))
     }
 

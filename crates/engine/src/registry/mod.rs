@@ -186,7 +186,8 @@ impl Registry {
     }
 
     /// Returns the declarations of the registered bundles, in registration order. Each appears once
-    /// per prefix, regardless of how many scopes use it.
+    /// per prefix, regardless of how many scopes use it. If different bundles have the same prefix
+    /// and title, the later ones get a number, as in `Metrics 2`.
     pub fn bundles(&self) -> Vec<Arc<Bundle>> {
         self.inner.with_tables(|tables| tables.bundles.clone())
     }
@@ -251,10 +252,30 @@ pub fn declare_bundle(registry: &Registry, bundle: &Bundle) {
         return;
     }
     registry.inner.with_tables(|tables| {
-        if !tables.has_bundle(bundle.name(), bundle.prefix()) {
-            tables.bundles.push(Arc::new(bundle.clone()));
+        if !tables.bundles.iter().any(|listed| listed.declares_the_same_as(bundle)) {
+            let bundle = bundle.clone().numbered_among(&tables.bundles);
+            tables.bundles.push(Arc::new(bundle));
         }
     });
+}
+
+/// Calls [`declare_bundle`], but builds the declaration only once for each `source` and `prefix`.
+///
+/// `source` is the address of the function or constant that the declaration is built from. The
+/// compiler may give that several addresses, which only builds the declaration again.
+pub(crate) fn declare_once(
+    registry: &Registry,
+    (source, prefix): (usize, &str),
+    declaration: impl FnOnce() -> Bundle,
+) {
+    let is_declared = registry.inner.with_tables(|tables| {
+        tables.bundle_sources.iter().any(|known| known.0 == source && known.1 == prefix)
+    });
+    if !is_declared {
+        declare_bundle(registry, &declaration());
+        let known = (source, prefix.to_owned());
+        registry.inner.with_tables(|tables| tables.bundle_sources.push(known));
+    }
 }
 
 /// Returns the names of all registered metrics and the names that their samples use, such as

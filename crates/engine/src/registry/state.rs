@@ -132,6 +132,8 @@ pub(crate) struct Tables {
     pub(super) last_snapshot: Option<(u64, Arc<Snapshot>)>,
     /// The descriptions of the bundles that are registered here.
     pub(super) bundles: Vec<Arc<crate::declaration::Bundle>>,
+    /// The source and the prefix of each call of [`declare_once`](super::declare_once).
+    pub(super) bundle_sources: Vec<(usize, String)>,
     /// A random ID that distinguishes this registry's counts from those of another registry or
     /// process.
     pub(super) random_id: Option<u64>,
@@ -215,10 +217,6 @@ impl Tables {
     /// Whether an engine runs on the registry in this process.
     pub(super) fn has_engine(&self) -> bool {
         self.engine_fork_generation == Some(locks::forks())
-    }
-
-    pub(crate) fn has_bundle(&self, name: &str, prefix: &str) -> bool {
-        self.bundles.iter().any(|bundle| (bundle.name(), bundle.prefix()) == (name, prefix))
     }
 
     /// Checks that `definition` does not conflict with a registered family.

@@ -34,10 +34,15 @@ impl Api {
     /// Lists all bundles without duplicates, starting with the bundles in the engine's registry.
     pub(super) fn bundles(&self) -> Value {
         let registered = self.engine.registry().map(|registry| registry.bundles());
-        let bundles = registered.iter().flatten().chain(&self.bundles);
-        let mut seen_keys = HashSet::new();
-        let distinct =
-            bundles.filter(|bundle| seen_keys.insert((bundle.name(), bundle.prefix().to_owned())));
+        let registered = registered.iter().flatten();
+        // Structs in different modules can have the same name and prefix.
+        let key = |bundle: &Bundle| {
+            let series = bundle.series().iter().map(|series| series.full_name().to_owned());
+            (bundle.name(), bundle.prefix().to_owned(), Vec::from_iter(series))
+        };
+        let mut seen_keys: HashSet<_> = registered.clone().map(|bundle| key(bundle)).collect();
+        let configured = self.bundles.iter().filter(|bundle| seen_keys.insert(key(bundle)));
+        let distinct = registered.chain(configured);
         let bounds = |alert: &str, declared: Bound| {
             self.rules.as_ref().map_or(declared, |rules| rules.bound(alert, declared))
         };
