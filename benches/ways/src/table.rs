@@ -413,6 +413,7 @@ fn derived(t: &mut Table) -> Fallible {
     let once = Adds("derived_wait_seconds", 1);
     t.add("derived_duration", once, move |i| black_box(m).wait.record(nanos(i)));
     t.add("derived_timer", once, move |_| _ = black_box(m).wait.start().stop());
+    t.add("derived_time_future", once, move |_| poll(black_box(m).wait.time_future(async {})));
     let once = Adds("derived_exact_seconds", 1);
     t.add("derived_exact_timer", once, move |_| _ = black_box(m).exact.start().stop());
     t.add("derived_exact_integer", Adds("derived_size", 1), move |i| m.size.record(value(i)));

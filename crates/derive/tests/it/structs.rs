@@ -7,6 +7,8 @@ use renamed::{
     IntHistogram, Labels, Metrics, Registry, StateSet, Timing, TypedFamily, Unit, Unregister,
     exponential_buckets, linear_buckets,
 };
+use std::pin::Pin;
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use test_support::{manual_engine, render_text};
 
@@ -248,4 +250,70 @@ fn a_counter_follows_a_total_from_many_threads() {
     });
     counter.advance_to(7);
     assert_eq!(counter.value(), 5_000);
+}
+
+#[test]
+fn structs_with_the_same_name_are_distinct_bundles() {
+    let registry = Registry::new();
+    for shard in ["1", "2"] {
+        let scope = registry.scope([("shard", shard)]).unwrap();
+        {
+            #[derive(Metrics)]
+            struct Errors {
+                #[metrics(alert(Alert::when("NetDown", "net_total > 0")))]
+                net: Counter,
+            }
+            Errors::register(&scope).unwrap().net.inc();
+        }
+        {
+            #[derive(Metrics)]
+            struct Errors {
+                #[metrics(alert(Alert::when("DiskDown", "disk_total > 0")))]
+                disk: Counter,
+            }
+            Errors::register(&scope).unwrap().disk.inc();
+        }
+        {
+            // Only its alert differs from the last one.
+            #[derive(Metrics)]
+            struct Errors {
+                #[metrics(alert(Alert::when("DiskGone", "disk_total > 1")))]
+                disk: Counter,
+            }
+            Errors::register(&scope).unwrap().disk.inc();
+        }
+    }
+    let bundles = registry.bundles();
+    let alerts = bundles.iter().flat_map(|bundle| bundle.alerts());
+    let expressions = Vec::from_iter(alerts.map(Alert::expression));
+    assert_eq!(expressions, ["net_total > 0", "disk_total > 0", "disk_total > 1"]);
+    // The ID names the rule group and the part of the dashboard.
+    let ids = Vec::from_iter(bundles.iter().map(|bundle| bundle.id()));
+    assert_eq!(ids, ["errors", "errors_2", "errors_3"]);
+}
+
+#[test]
+fn a_timed_future_records_once_if_it_was_polled() {
+    for (name, is_exact) in [("log_apply_seconds", false), ("log_sync_seconds", true)] {
+        let registry = Registry::new();
+        let engine = manual_engine(&registry);
+        let log = Log::register(&registry).unwrap();
+        let timing = if is_exact { &log.sync } else { &log.apply };
+        let assert_count = |count: u32| assert_has(&engine, &[&format!("{name}_count {count}")]);
+        let unpolled = timing.time_future(async {});
+        let mut cancelled = Box::pin(timing.time_future(std::future::pending::<()>()));
+        let mut finished: Pin<Box<dyn Future<Output = u8> + Send>> =
+            Box::pin(timing.time_future(async { 7 }));
+        drop((log, unpolled));
+
+        let context = &mut Context::from_waker(Waker::noop());
+        assert!(cancelled.as_mut().poll(context).is_pending());
+        assert_count(0);
+        drop(cancelled);
+        assert_count(1);
+        assert_eq!(finished.as_mut().poll(context), Poll::Ready(7));
+        assert_count(2);
+        drop(finished);
+        assert_count(2);
+    }
 }

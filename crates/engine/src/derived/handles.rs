@@ -2,6 +2,7 @@
 
 use crate::declaration::Label;
 use crate::options::Options;
+use crate::record::owned_timer::{FutureSeries, KeptSeries, TimedFuture};
 use crate::{
     Buckets, BundleField, Counter, Error, FloatHistogram, Gauge, Histogram, Kind, MetricBuilder,
     Stamp, Unit,
@@ -244,6 +245,42 @@ impl Timing {
         let result = f();
         stopwatch.stop();
         result
+    }
+
+    /// Returns a future that runs `future` and records the time from the first poll until
+    /// completion or cancellation.
+    ///
+    /// A future that is never polled records nothing. The returned future does not borrow this
+    /// handle, so it can be spawned. With `buckets`, it holds a clone of the handle.
+    ///
+    /// ```
+    /// # async fn example(fetch: tachometer::Timing) {
+    /// let body = fetch.time_future(async { "the response" }).await;
+    /// # }
+    /// ```
+    #[inline]
+    pub fn time_future<F: Future>(&self, future: F) -> impl Future<Output = F::Output> + use<F> {
+        let series = match &self.0 {
+            TimingStorage::Nanoseconds(handle) => KeptTiming::Nanoseconds(KeptSeries::of(handle)),
+            TimingStorage::Exact(handle) => KeptTiming::Exact(handle.clone()),
+        };
+        TimedFuture::new(future, series)
+    }
+}
+
+/// The series of a [`Timing`], as a timed future keeps it.
+enum KeptTiming {
+    Nanoseconds(KeptSeries),
+    Exact(FloatHistogram),
+}
+
+impl FutureSeries for KeptTiming {
+    #[inline(always)]
+    fn record_elapsed(&self, nanos: u64) {
+        match self {
+            KeptTiming::Nanoseconds(series) => series.record_elapsed(nanos),
+            KeptTiming::Exact(histogram) => record_exactly(histogram, nanos),
+        }
     }
 }
 

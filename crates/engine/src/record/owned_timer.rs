@@ -26,7 +26,7 @@ pub struct OwnedTimer {
 /// One of the two references keeps the series from expiring, and its slot from being reused. A
 /// `static` needs neither.
 #[derive(Debug)]
-struct KeptSeries {
+pub(crate) struct KeptSeries {
     histogram: HistogramRef<'static>,
     /// A reference that only the thread counts.
     _local: Option<SlotRef>,
@@ -36,7 +36,7 @@ struct KeptSeries {
 
 impl KeptSeries {
     #[inline(always)]
-    fn of(handle: &Histogram) -> KeptSeries {
+    pub(crate) fn of(handle: &Histogram) -> KeptSeries {
         let HistogramRef { slot, scale, .. } = handle.as_ref();
         let (mut local, mut shared) = (None, None);
         if handle.raw().has_guard() {
@@ -159,43 +159,60 @@ impl Histogram {
     /// ```
     #[inline]
     pub fn time_future<F: Future>(&self, future: F) -> impl Future<Output = F::Output> + use<F> {
-        TimedFuture { future, histogram: Some(KeptSeries::of(self)), start: None }
+        TimedFuture::new(future, KeptSeries::of(self))
+    }
+}
+
+/// A series that a [`TimedFuture`] keeps, and records in.
+pub(crate) trait FutureSeries {
+    fn record_elapsed(&self, nanos: u64);
+}
+
+impl FutureSeries for KeptSeries {
+    #[inline(always)]
+    fn record_elapsed(&self, nanos: u64) {
+        self.histogram.record_nanos(nanos, 1);
     }
 }
 
 pin_project_lite::pin_project! {
     /// The future of [`Histogram::time_future`]. It is written by hand because an `async` block
     /// would store `future` twice, and so be larger.
-    struct TimedFuture<F> {
+    pub(crate) struct TimedFuture<F, S: FutureSeries> {
         #[pin]
         future: F,
         // `None` once the time has been recorded.
-        histogram: Option<KeptSeries>,
+        histogram: Option<S>,
         // `None` until the first poll.
         start: Option<Stamp>,
     }
 
-    impl<F> PinnedDrop for TimedFuture<F> {
+    impl<F, S: FutureSeries> PinnedDrop for TimedFuture<F, S> {
         fn drop(this: Pin<&mut Self>) {
             this.finish();
         }
     }
 }
 
-impl<F> TimedFuture<F> {
+impl<F, S: FutureSeries> TimedFuture<F, S> {
+    #[inline(always)]
+    pub(crate) fn new(future: F, series: S) -> Self {
+        TimedFuture { future, histogram: Some(series), start: None }
+    }
+
     /// Records the time since the first poll, unless the future was never polled or its time has
     /// already been recorded.
     #[inline]
     fn finish(self: Pin<&mut Self>) {
         let this = self.project();
         if let (Some(start), Some(kept)) = (*this.start, this.histogram.as_ref()) {
-            kept.histogram.record_nanos(start.elapsed_ns(), 1);
+            kept.record_elapsed(start.elapsed_ns());
             *this.histogram = None;
         }
     }
 }
 
-impl<F: Future> Future for TimedFuture<F> {
+impl<F: Future, S: FutureSeries> Future for TimedFuture<F, S> {
     type Output = F::Output;
 
     #[inline]
