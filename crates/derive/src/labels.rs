@@ -73,15 +73,13 @@ fn label_set(input: &DeriveInput, fields: &FieldsNamed) -> Result<TokenStream> {
         texts.push(quote_spanned!(span=> #probe.label_text()));
     }
 
-    let types = fields.named.iter().map(|field| &field.ty);
+    let types = Vec::from_iter(fields.named.iter().map(|field| &field.ty));
     let (name, values) = (&input.ident, type_with(input, quote!('__a)));
     let (generics, arguments, _) = input.generics.split_for_impl();
-    Ok(quote! {
-        const _: () = {
-            use #private::Fallback as _;
-
+    let implement = |labels: TokenStream, values: TokenStream| {
+        quote! {
             #[automatically_derived]
-            impl #generics #library::Labels for #name #arguments where Self: 'static {
+            impl #generics #library::Labels for #labels where Self: 'static {
                 type Values<'__a> = #values;
                 const NAMES: &'static [&'static str] = &[#(#names),*];
                 const ENCODINGS: &'static [#private::Encoding] =
@@ -96,6 +94,16 @@ fn label_set(input: &DeriveInput, fields: &FieldsNamed) -> Result<TokenStream> {
                     ::std::vec![#(#texts),*]
                 }
             }
+        }
+    };
+    // A lookup that took either form would lose coercions and clear errors, so the family chooses.
+    let by_reference = implement(quote!(&'static #name #arguments), quote!(&'__a #values));
+    let by_value = implement(quote!(#name #arguments), values);
+    Ok(quote! {
+        const _: () = {
+            use #private::{Fallback as _, OptionFallback as _};
+            #by_value
+            #by_reference
         };
     })
 }

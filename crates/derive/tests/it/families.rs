@@ -1,6 +1,6 @@
 //! Labels and `FamilyOf`.
 
-use crate::{assert_has, samples};
+use crate::{assert_has, assert_logs, samples};
 use renamed::{
     Counter, FamilyOf, FloatCounter, FloatHistogram, Gauge, Histogram, IntGauge, IntHistogram,
     Labels, Metrics, Registry, Timing, UpDownCounter,
@@ -215,4 +215,66 @@ fn a_stopwatch_does_not_bring_back_a_removed_series() {
         stopwatch.stop();
     }
     assert_eq!(samples(&manual_engine(&registry)), [""; 0]);
+}
+
+#[test]
+fn a_struct_is_looked_up_by_reference_without_allocating() {
+    #[derive(Labels)]
+    struct Table {
+        name: String,
+    }
+    #[derive(Metrics)]
+    struct Store {
+        reads: FamilyOf<Counter, &'static Table>,
+    }
+    let registry = Registry::new();
+    let store = Store::register(&registry).unwrap();
+    let table = Table { name: "orders".to_owned() };
+    store.reads.at(&table).inc();
+    assert_eq!(allocations(|| store.reads.at(&table).inc()), 0);
+    assert_eq!(samples(&manual_engine(&registry)), [r#"reads_total{name="orders"} 2"#]);
+}
+
+#[test]
+fn a_type_of_another_crate_can_be_optional() {
+    #[derive(Labels)]
+    struct View {
+        leader: Option<PeerId>,
+    }
+    #[derive(Metrics)]
+    struct Views {
+        views: FamilyOf<Counter, View>,
+    }
+    let registry = Registry::new();
+    let views = Views::register(&registry).unwrap().views;
+    for peer in [None, Some(1), Some(2), Some(1)] {
+        views.at(View { leader: peer.map(|peer| vote(peer).peer) }).inc();
+    }
+    assert_eq!(FORMATTED.take(), 2);
+    let expected =
+        ["views_total 1", r#"views_total{leader="n1"} 2"#, r#"views_total{leader="n2"} 1"#];
+    assert_eq!(samples(&manual_engine(&registry)), expected);
+}
+
+#[test]
+fn values_that_hash_differently_and_look_alike_are_logged_once() {
+    let expected = r#""sent_total" are all exported as ["n1", "request_vote"]"#;
+    assert_logs(&[expected], || {
+        let registry = Registry::new();
+        let peers = Peers::register(&registry).unwrap();
+        // A series that was registered outside its family has only one key.
+        let outside = registry.metric("queued", "").label("peer", "n1");
+        outside.label("type", "request_vote").up_down_counter().unwrap().inc();
+        peers.queued.at(vote(1)).inc();
+        for hidden in 0..3 {
+            let mut message = vote(1);
+            message.peer.0[0] = hidden;
+            peers.sent.at(message).inc();
+        }
+        let expected = [
+            r#"queued{peer="n1",type="request_vote"} 2"#,
+            r#"sent_total{peer="n1",type="request_vote"} 3"#,
+        ];
+        assert_has(&manual_engine(&registry), &expected);
+    });
 }

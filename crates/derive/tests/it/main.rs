@@ -11,6 +11,7 @@ mod without_derive;
 
 use renamed::Engine;
 use test_support::counting::CountingAllocator;
+use test_support::process::isolated_stderr;
 
 #[global_allocator]
 static ALLOCATOR: CountingAllocator = CountingAllocator;
@@ -29,5 +30,15 @@ fn assert_has(engine: &Engine, expected: &[&str]) {
     let samples = samples(engine);
     for line in expected {
         assert!(samples.iter().any(|sample| sample == line), "no {line} in {samples:#?}");
+    }
+}
+
+/// Asserts that `body` logs one line for each of `expected`, which contains it.
+fn assert_logs(expected: &[&str], body: impl FnOnce()) {
+    let Some(log) = isolated_stderr(body) else { return };
+    let lines = Vec::from_iter(log.lines().filter(|line| line.starts_with("tachometer: ")));
+    assert_eq!(lines.len(), expected.len(), "{log}");
+    for (line, part) in lines.iter().zip(expected) {
+        assert!(line.contains(part), "{log}");
     }
 }

@@ -1,24 +1,13 @@
 //! Mistakes that the derive makes impossible are logged for what they are in the other forms.
 
-use crate::assert_has;
+use crate::{assert_has, assert_logs};
 use renamed::{Buckets, Counter, Registry, TypedFamily, Unit};
 use std::time::Duration;
 use test_support::manual_engine;
-use test_support::process::isolated_stderr;
 
 renamed::labels! {
     enum Kind("kind") { Vote = "vote" }
     enum Outcome("result") { Failed = "failed" }
-}
-
-/// Asserts that `body` logs one line for each of `expected`, which contains it.
-fn assert_logs(expected: &[&str], body: impl FnOnce()) {
-    let Some(log) = isolated_stderr(body) else { return };
-    let lines = Vec::from_iter(log.lines().filter(|line| line.starts_with("tachometer: ")));
-    assert_eq!(lines.len(), expected.len(), "{log}");
-    for (line, part) in lines.iter().zip(expected) {
-        assert!(line.contains(part), "{log}");
-    }
 }
 
 #[test]
@@ -80,4 +69,29 @@ fn a_missing_label_value_is_not_logged_as_a_limit() {
         }
         assert_has(&engine, &[r#"spent{overflow="true"} 2"#]);
     });
+}
+
+#[test]
+fn bundles_with_the_same_name_and_prefix_are_both_listed() {
+    let registry = Registry::new();
+    {
+        renamed::bundle! {
+            /// The network.
+            struct Errors("app_") {
+                /// Errors.
+                net: Counter = "net_total";
+            }
+        }
+        Errors::register(&registry).unwrap().net.inc();
+    }
+    renamed::bundle! {
+        /// The disk.
+        struct Errors("app_") {
+            /// Errors.
+            disk: Counter = "disk_total";
+        }
+    }
+    Errors::register(&registry).unwrap().disk.inc();
+    let ids = Vec::from_iter(registry.bundles().iter().map(|bundle| bundle.id()));
+    assert_eq!(ids, ["app", "app_2"]);
 }

@@ -197,6 +197,9 @@ impl<M: Element, L: Labels> BundleField for FamilyOf<M, L> {
 
 impl<M: Element, L: Labels> FamilyOf<M, L> {
     /// Selects the series with `labels`, for an immediate update.
+    ///
+    /// To avoid cloning strings, give the struct of [`Labels`] `&'a str` fields, or declare the
+    /// family with `&'static MyLabels`, so that this takes a reference.
     #[inline(always)]
     pub fn at<'a>(&'a self, labels: L::Values<'a>) -> LookupOf<'a, M, L> {
         let reservation = SeriesReservation::NONE;

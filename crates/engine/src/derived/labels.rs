@@ -27,8 +27,12 @@ use std::sync::Arc;
 /// | another enum or a tuple struct that derives `Labels` | its `Display` |
 /// | as a field of a struct, any other type with `Hash` and `Display` | its `Display` |
 ///
-/// The last two kinds are told apart by a 120-bit digest of their `Hash`, so that must cover all
-/// that their `Display` shows.
+/// The last two kinds are told apart by a 120-bit digest of their `Hash`, which must agree with
+/// their `Display`. Values that hash alike share a series. Values that only look alike also share
+/// one, but each counts towards the family's limit, and a warning is logged.
+///
+/// A lookup takes a struct by value, so give it `&'a str` fields to avoid cloning a `String`. To look
+/// up a struct that you keep, declare `FamilyOf<Counter, &'static MyLabels>` and call `at(&labels)`.
 ///
 /// ```
 /// use std::net::IpAddr;
@@ -91,6 +95,7 @@ pub trait Value {
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be the value of a label",
     label = "implement `Hash` and `Display` for this type",
+    note = "if the type is of another crate, implement them for a tuple struct that wraps it",
     note = "an enum without fields can have `#[derive(Clone, Copy, Labels)]` instead"
 )]
 pub trait Shown: Hash + Display {}
@@ -228,10 +233,39 @@ impl<'k, V: Value> Probe<&'k V> {
     }
 }
 
-/// The items of a [`Probe`] whose field is not a [`Value`].
+/// The items of a [`Probe`] whose field is not a [`Value`]. The methods take a reference, so that
+/// the compiler prefers those of [`OptionFallback`].
 #[allow(missing_docs)]
 pub trait Fallback<T> {
     const ENCODING: Encoding = Encoding::Digest;
+    fn label_key(&self) -> Packed<'static>
+    where
+        T: Shown;
+    fn label_text(&self) -> String
+    where
+        T: Shown;
+}
+
+impl<T> Fallback<T> for Probe<&T> {
+    #[inline(always)]
+    fn label_key(&self) -> Packed<'static>
+    where
+        T: Shown,
+    {
+        digest(self.0)
+    }
+
+    fn label_text(&self) -> String
+    where
+        T: Shown,
+    {
+        text_of(self.0)
+    }
+}
+
+/// The methods of a [`Probe`] whose field is an `Option` of a type that is not a [`Value`].
+#[allow(missing_docs)]
+pub trait OptionFallback<T> {
     fn label_key(self) -> Packed<'static>
     where
         T: Shown;
@@ -240,19 +274,19 @@ pub trait Fallback<T> {
         T: Shown;
 }
 
-impl<T> Fallback<T> for Probe<&T> {
+impl<T> OptionFallback<T> for Probe<&Option<T>> {
     #[inline(always)]
     fn label_key(self) -> Packed<'static>
     where
         T: Shown,
     {
-        digest(self.0)
+        hash_twice(self.0)
     }
 
     fn label_text(self) -> String
     where
         T: Shown,
     {
-        text_of(self.0)
+        self.0.as_ref().map(text_of).unwrap_or_default()
     }
 }

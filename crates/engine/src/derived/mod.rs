@@ -28,7 +28,7 @@ pub mod generated {
     pub use super::check::{Export, check, count, exports};
     pub use super::description::{Field, Handles, MetricField, Shape, Struct};
     pub use super::global::Node;
-    pub use super::labels::{Fallback, Probe, Value, digest, text_of};
+    pub use super::labels::{Fallback, OptionFallback, Probe, Value, digest, text_of};
     pub use crate::options::Encoding;
     pub use crate::registry::dynamic::key::Packed;
 }

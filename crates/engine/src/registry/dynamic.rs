@@ -85,6 +85,8 @@ pub(crate) struct DynamicFamily {
     has_warned: AtomicBool,
     /// Whether a lookup with the wrong number of label values was logged.
     has_logged_label_count: AtomicBool,
+    /// Whether two keys with the same text were logged.
+    has_logged_shared_text: AtomicBool,
     members: Mutex<MemberList>,
     /// Receives the updates of label values that cannot become members, or all updates if the
     /// family was rejected.

@@ -74,6 +74,7 @@ impl DynamicFamily {
                 && texts.iter().all(|text| text.len() <= MAX_LABEL_VALUE_BYTES)
                 && let Some(guard) = self.get_or_insert(values, &texts, purpose)
             {
+                self.log_shared_text(&guard, hash_of(values), &texts);
                 return Some(guard);
             }
         }
@@ -83,6 +84,32 @@ impl DynamicFamily {
         self.export_overflow();
         self.count_overflow(hash_of(values), values);
         Some(self.overflow.clone())
+    }
+
+    /// Logs, once, if `series`, which the key with `hash` has just got, also has another key.
+    fn log_shared_text(&self, series: &SlotGuard, hash: u64, texts: &[String]) {
+        let (registration, has_logged) = (series.registration(), &self.has_logged_shared_text);
+        // Relaxed: the flag publishes no other data.
+        if !registration.has(Flag::Adopted) || has_logged.load(Ordering::Relaxed) {
+            return;
+        }
+        let has_other_key = {
+            let _setup = locks::setup();
+            let members = self.lock();
+            members.states.iter().any(|other| {
+                other.member.hash != hash && Arc::ptr_eq(other.guard.registration(), registration)
+            })
+        };
+        if has_other_key && !has_logged.swap(true, Ordering::Relaxed) {
+            let message = format!(
+                "different label values of the family {:?} are all exported as {texts:?}; they \
+                 share a series, but each counts towards the limit of {}; make the labels' `Hash` \
+                 cover only what their `Display` shows, and use `None` for an empty value",
+                self.name(),
+                self.config.limit
+            );
+            log_message(Level::Warn, message);
+        }
     }
 
     /// Logs, once, that a lookup does not have one value for each label.

@@ -222,6 +222,7 @@ impl DynamicFamily {
             is_export_pending: AtomicBool::new(false),
             has_warned: AtomicBool::new(false),
             has_logged_label_count: AtomicBool::new(false),
+            has_logged_shared_text: AtomicBool::new(false),
             members: Mutex::default(),
             overflow,
             overflowed_hashes: OnceBox::new(),
