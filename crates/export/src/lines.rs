@@ -91,6 +91,15 @@ impl Lines {
         true
     }
 
+    /// Replaces an expanded template with its compact form. Returns whether it was expanded.
+    pub(crate) fn shrink(lines: &mut Arc<Lines>) -> bool {
+        let Some(expanded) = &lines.expanded else { return false };
+        let heap_bytes = lines.heap_bytes - expanded.heap_bytes();
+        let sections = lines.sections.clone();
+        *lines = Arc::new(Lines { sections, expanded: None, heap_bytes, ..**lines });
+        true
+    }
+
     fn expand(&mut self) {
         let (mut text, mut numbers) = (Vec::with_capacity(self.constant_len), Vec::new());
         for (section, family) in &self.sections {
@@ -105,12 +114,17 @@ impl Lines {
         }
         debug_assert_eq!(text.len(), self.constant_len);
         numbers.shrink_to_fit();
-        self.heap_bytes += text.capacity() + size_of_val(&numbers[..]);
-        self.expanded = Some(Expanded { text, numbers });
+        let expanded = Expanded { text, numbers };
+        self.heap_bytes += expanded.heap_bytes();
+        self.expanded = Some(expanded);
     }
 }
 
 impl Expanded {
+    fn heap_bytes(&self) -> usize {
+        self.text.capacity() + size_of_val(&self.numbers[..])
+    }
+
     /// Like [`Lines::write`]. `next` is the index of the next number.
     fn write(
         &self,

@@ -143,6 +143,10 @@ impl Resumable for OpenMetricsEncoder {
         self.write_tail(&mut tail, &snapshot);
         Ok(Output::new(self.lines.clone(), snapshot, tail))
     }
+
+    fn shrink(&mut self) -> bool {
+        Lines::shrink(&mut self.lines)
+    }
 }
 
 impl OpenMetricsEncoder {

@@ -27,6 +27,10 @@ pub trait Resumable: Encoder {
         snapshot: Arc<Snapshot>,
         keep: &mut dyn FnMut(usize) -> io::Result<()>,
     ) -> io::Result<Output>;
+
+    /// Frees the memory that only saves time, and returns whether there was any. The next call of
+    /// [`begin`](Self::begin) reports what is left.
+    fn shrink(&mut self) -> bool;
 }
 
 /// The rest of the output for one snapshot. It does not depend on later uses of its encoder. A

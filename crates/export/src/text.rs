@@ -89,6 +89,10 @@ impl Resumable for TextEncoder {
         write_tail(&mut tail, &snapshot);
         Ok(Output::new(self.lines.clone(), snapshot, tail))
     }
+
+    fn shrink(&mut self) -> bool {
+        Lines::shrink(&mut self.lines)
+    }
 }
 
 /// Writes what follows the families of the layout.

@@ -18,7 +18,7 @@ use memory::{Buffer, ScrapeMemory};
 use std::collections::HashMap;
 use std::io::{self, Write as _};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Instant;
 use stream::StreamSource;
 use tachometer_engine::Snapshot;
@@ -68,12 +68,12 @@ impl ScrapeKey {
             && self.options.filter == other.options.filter
     }
 
-    /// Whether `output` is better streamed than buffered. Compressing takes most of a scrape's time
-    /// and leaves a tenth of its size, so it is not repeated for another client or for a length.
-    fn prefers_stream(&self, output: &Output) -> bool {
+    /// Whether large text is better streamed than buffered. Compressing takes most of a scrape's
+    /// time and leaves a tenth of its size, so it is not repeated for a batch or for a length.
+    fn prefers_stream(&self) -> bool {
         let Delivery { can_stream, needs_length, is_shared } = self.delivery;
         let would_compress_again = self.coding != Coding::Identity && (needs_length || is_shared);
-        can_stream && output.constant_len() > MAX_BUFFERED_BYTES && !would_compress_again
+        can_stream && !would_compress_again
     }
 }
 
@@ -122,9 +122,30 @@ pub(super) struct ScrapeRenderer {
     /// Omits and sums series as the listener's settings specify, if they change any.
     sums: Option<LabelSums>,
     cache: Arc<ScrapeCache>,
+    /// The last streamed response for each format and coding.
+    streams: HashMap<(usize, Coding), SharedStream>,
+    /// The generation of the last unfiltered snapshot, and the charge that its streams share.
+    values_charge: (u64, Weak<Charge>),
     memory: ScrapeMemory,
     /// The number of responses rendered so far, which is also the ID of the latest one.
     pub(super) render_count: u64,
+}
+
+/// A streamed response, which further clients can join for as long as one is reading it.
+struct SharedStream {
+    id: u64,
+    generation: u64,
+    content_type: Arc<str>,
+    source: Weak<StreamSource>,
+}
+
+/// What one response is encoded from.
+struct Input<'a> {
+    snapshot: Arc<Snapshot>,
+    /// The charge for the snapshot's layout, if a filter has copied it.
+    layout_charge: Arc<Charge>,
+    /// The charge for the snapshot's values, while a stream keeps them alive.
+    values_charge: &'a mut Weak<Charge>,
 }
 
 /// An encoder, and the charge for its template. A stream keeps that template and the charge alive.
@@ -160,6 +181,8 @@ impl ScrapeRenderer {
             custom_encoders: HashMap::new(),
             sums: LabelSums::with_filter(engine, &config.sum_over, filter),
             cache,
+            streams: HashMap::new(),
+            values_charge: (0, Weak::new()),
             memory: ScrapeMemory::default(),
             render_count: 0,
         }
@@ -184,13 +207,19 @@ impl ScrapeRenderer {
         }
 
         // Custom encoders are application code and may panic. The panic hook reports the panic.
-        let encoded = catch_unwind(AssertUnwindSafe(|| self.encode(&snapshot, key)));
-        let (content_type, body) = encoded
+        let encoded = catch_unwind(AssertUnwindSafe(|| -> io::Result<_> {
+            if is_cacheable && let Some(joined) = self.join_stream(snapshot.generation(), key) {
+                return Ok(joined);
+            }
+            let (content_type, body) = self.encode(&snapshot, key)?;
+            self.render_count += 1;
+            Ok((self.render_count, content_type, body))
+        }));
+        let (id, content_type, body) = encoded
             .map_err(|_| ScrapeError::EncoderPanicked)?
             .map_err(|_| ScrapeError::BudgetExhausted)?;
-        self.render_count += 1;
         let scrape = Scrape {
-            id: self.render_count,
+            id,
             body,
             content_type,
             coding: key.coding,
@@ -198,10 +227,34 @@ impl ScrapeRenderer {
             is_complete: snapshot.is_complete(),
             taken_at: input.taken_at,
         };
-        if is_cacheable && matches!(scrape.body, ScrapeBody::Whole(..)) {
-            self.cache.responses.lock().insert((key.format, key.coding), scrape.clone());
+        match &scrape.body {
+            _ if !is_cacheable => {}
+            ScrapeBody::Whole(..) => {
+                self.cache.responses.lock().insert((key.format, key.coding), scrape.clone());
+            }
+            ScrapeBody::Streamed(source) => {
+                let stream = SharedStream {
+                    id,
+                    generation: scrape.generation,
+                    content_type: scrape.content_type.clone(),
+                    source: Arc::downgrade(source),
+                };
+                self.streams.insert((key.format, key.coding), stream);
+            }
         }
         Ok(scrape)
+    }
+
+    /// Returns the ID, content type and body of a response that is being streamed, if it suits `key`
+    /// and the budget has room for another client.
+    fn join_stream(&self, generation: u64, key: &ScrapeKey) -> Option<(u64, Arc<str>, ScrapeBody)> {
+        let stream = self.streams.get(&(key.format, key.coding))?;
+        if stream.generation != generation || !key.prefers_stream() {
+            return None;
+        }
+        let source = stream.source.upgrade()?;
+        source.prepare(key.delivery.needs_length).ok()?;
+        Some((stream.id, stream.content_type.clone(), ScrapeBody::Streamed(source)))
     }
 
     /// Returns the content type and the body. Fails if the budget refuses their memory.
@@ -215,7 +268,12 @@ impl ScrapeRenderer {
             let filtered = filter_within_budget(snapshot, &key.options.filter, &mut charge)?;
             let mut encoder = self.new_encoder(key.format);
             let out = Buffer::new(&self.memory);
-            let body = encoder.encode(Arc::new(filtered), charge, key, out, &self.memory)?;
+            let input = Input {
+                snapshot: Arc::new(filtered),
+                layout_charge: Arc::new(charge),
+                values_charge: &mut Weak::new(),
+            };
+            let body = encoder.encode(input, key, out, &self.memory)?;
             return Ok((encoder.encoder.content_type().into(), body));
         }
 
@@ -226,7 +284,16 @@ impl ScrapeRenderer {
         let mut encoder = kept.unwrap_or_else(|| self.new_encoder(key.format));
         // A scrape includes no removed series, so the last argument (`is_final`) has no effect.
         let (prepared, _) = self.preparer.prepare(snapshot, &RemovedSeries::default(), false);
-        let body = encoder.encode(prepared, charge, key, self.take_buffer(key), &self.memory);
+        if self.values_charge.0 != snapshot.generation() {
+            self.values_charge = (snapshot.generation(), Weak::new());
+        }
+        let out = self.take_buffer(key);
+        let input = Input {
+            snapshot: prepared,
+            layout_charge: Arc::new(charge),
+            values_charge: &mut self.values_charge.1,
+        };
+        let body = encoder.encode(input, key, out, &self.memory);
         let content_type = encoder.encoder.content_type().into();
         if let FormatEncoder::Custom(_) = encoder.encoder {
             self.custom_encoders.insert(key.format, encoder);
@@ -257,47 +324,32 @@ impl ScrapeRenderer {
 }
 
 impl ChargedEncoder {
-    /// Encodes `snapshot` into `out`, or as a stream. `snapshot_charge` is for what this scrape has
-    /// copied of the snapshot.
+    /// Encodes `input` into `out`, or as a stream.
     fn encode(
         &mut self,
-        snapshot: Arc<Snapshot>,
-        mut snapshot_charge: Charge,
+        mut input: Input<'_>,
         key: &ScrapeKey,
         mut out: Buffer,
         memory: &ScrapeMemory,
     ) -> io::Result<ScrapeBody> {
+        let snapshot = input.snapshot.clone();
         let charge = &mut self.charge;
-        let mut keep = |bytes: usize| -> io::Result<()> {
-            if let Some(charge) = Arc::get_mut(charge) {
-                charge.resize(bytes)?;
-            } else if charge.bytes() != bytes {
-                // A stream still has the previous template, and keeps the charge for that.
-                *charge = Arc::new(memory.charge(bytes)?);
-            }
-            Ok(())
-        };
         match &mut self.encoder {
-            FormatEncoder::Resumable(encoder) => {
-                let output = encoder.begin(snapshot.clone(), &mut keep)?;
-                if key.prefers_stream(&output) {
-                    drop(out);
-                } else {
-                    let whole = buffer_output(output.clone(), key.coding, out, memory);
-                    // If the budget has no room for the whole body, it may have for a stream.
-                    if whole.is_ok() || !key.delivery.can_stream {
-                        return whole;
-                    }
+            FormatEncoder::Resumable(encoder) => loop {
+                let keep = &mut |bytes| charge_template(charge, bytes, memory);
+                let output = encoder.begin(snapshot.clone(), keep)?;
+                let body = buffer_or_stream(output, charge, &mut input, key, out, memory);
+                // What only makes the encoder faster must not take the room of the response.
+                if body.is_ok() || !encoder.shrink() {
+                    return body;
                 }
-                snapshot_charge.resize(snapshot_charge.bytes() + values_bytes(&snapshot))?;
-                let charges = (self.charge.clone(), snapshot_charge);
-                StreamSource::new(output, key.coding, key.delivery.needs_length, memory, charges)
-                    .map(ScrapeBody::Streamed)
-            }
+                out = Buffer::new(memory);
+            },
             FormatEncoder::BuiltIn(encoder) => {
                 let piece_capacity = Sink::FULL + Sink::FULL / 4;
                 buffer_pieces(key.coding, out, piece_capacity, memory, &mut |buffer, drain| {
-                    scrape::write(&mut **encoder, &snapshot, buffer, drain, &mut keep)
+                    let keep = &mut |bytes| charge_template(charge, bytes, memory);
+                    scrape::write(&mut **encoder, &snapshot, buffer, drain, keep)
                 })
             }
             // The application's encoder can be charged only afterwards, and only for its output.
@@ -313,6 +365,53 @@ impl ChargedEncoder {
                 whole_body(compressor.finish()?, 0)
             }
         }
+    }
+}
+
+/// Changes the charge for an encoder's template to `bytes`.
+fn charge_template(
+    charge: &mut Arc<Charge>,
+    bytes: usize,
+    memory: &ScrapeMemory,
+) -> io::Result<()> {
+    if let Some(charge) = Arc::get_mut(charge) {
+        charge.resize(bytes)?;
+    } else if charge.bytes() != bytes {
+        // A stream still has the previous template, and keeps the charge for that.
+        *charge = Arc::new(memory.charge(bytes)?);
+    }
+    Ok(())
+}
+
+/// Returns `output` as a whole body or as a stream. If the budget refuses the better form, tries
+/// the other. Either can be the smaller, because a stream keeps the snapshot's values alive.
+fn buffer_or_stream(
+    output: Output,
+    template_charge: &Arc<Charge>,
+    input: &mut Input<'_>,
+    key: &ScrapeKey,
+    out: Buffer,
+    memory: &ScrapeMemory,
+) -> io::Result<ScrapeBody> {
+    let mut stream = || -> io::Result<ScrapeBody> {
+        let values_charge = match input.values_charge.upgrade() {
+            Some(charge) => charge,
+            None => Arc::new(memory.charge(values_bytes(&input.snapshot))?),
+        };
+        *input.values_charge = Arc::downgrade(&values_charge);
+        let charges = [template_charge.clone(), values_charge, input.layout_charge.clone()];
+        let source = StreamSource::new(output.clone(), key.coding, memory, charges);
+        source.prepare(key.delivery.needs_length)?;
+        Ok(ScrapeBody::Streamed(source))
+    };
+    let buffer = |out| buffer_output(output.clone(), key.coding, out, memory);
+    if key.prefers_stream() && output.constant_len() > MAX_BUFFERED_BYTES {
+        drop(out);
+        stream().or_else(|_| buffer(Buffer::new(memory)))
+    } else if key.delivery.can_stream {
+        buffer(out).or_else(|_| stream())
+    } else {
+        buffer(out)
     }
 }
 

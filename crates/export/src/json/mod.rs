@@ -68,8 +68,8 @@ pub struct JsonEncoder {
     /// The constant text, with a placeholder for each value. A placeholder holds the value's kind
     /// and its index among the snapshot's histograms or scalars.
     template: Template<(Kind, usize)>,
-    /// Compresses the buckets of histograms, reusing its buffers.
-    hdr: HdrV2,
+    /// Compresses the buckets of histograms, reusing its buffers. `None` if there are no histograms.
+    hdr: Option<HdrV2>,
 }
 
 /// The memory of the compressor of histograms.
@@ -102,7 +102,13 @@ impl Encoder for JsonEncoder {
                 render_family(&mut self.template, family);
             }
         }
-        sink.meter.keep(self.template.heap_bytes() + COMPRESSOR_BYTES)?;
+        let mut kept_bytes = self.template.heap_bytes();
+        if snapshot.columns().histograms.is_empty() {
+            self.hdr = None;
+        } else {
+            kept_bytes += COMPRESSOR_BYTES;
+        }
+        sink.meter.keep(kept_bytes)?;
 
         write!(
             sink.buffer,
@@ -121,7 +127,8 @@ impl Encoder for JsonEncoder {
                 Kind::Counter => write_integer(out, snapshot.columns().scalars[index]),
                 Kind::UpDownCounter => write_integer(out, snapshot.columns().scalars[index] as i64),
                 kind if is_histogram(kind) => {
-                    write_histogram(out, &snapshot.columns().histograms[index], &mut self.hdr);
+                    let hdr = self.hdr.get_or_insert_default();
+                    write_histogram(out, &snapshot.columns().histograms[index], hdr);
                 }
                 _ => write_float(out, f64::from_bits(snapshot.columns().scalars[index])),
             }

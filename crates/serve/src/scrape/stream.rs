@@ -20,32 +20,40 @@ pub(crate) struct StreamSource {
     /// The length of the body, if it has been measured.
     length: OnceLock<usize>,
     memory: ScrapeMemory,
-    /// The memory of the template and of the snapshot, which `output` keeps alive.
-    _charges: (Arc<Charge>, Charge),
+    /// The memory of what `output` keeps alive: the template, the snapshot's values, and its layout
+    /// if that is a copy.
+    _charges: [Arc<Charge>; 3],
 }
 
 impl StreamSource {
-    /// If `needs_length` is set, produces the body once in order to measure it.
     pub(super) fn new(
         output: Output,
         coding: Coding,
-        needs_length: bool,
         memory: &ScrapeMemory,
-        charges: (Arc<Charge>, Charge),
-    ) -> io::Result<Arc<StreamSource>> {
+        charges: [Arc<Charge>; 3],
+    ) -> Arc<StreamSource> {
         let (length, memory) = (OnceLock::new(), memory.clone());
-        let source = Arc::new(StreamSource { output, coding, length, memory, _charges: charges });
-        if needs_length {
-            let length = ScrapeStream::open(source.clone())?.measure()?;
-            source.length.get_or_init(|| length);
+        Arc::new(StreamSource { output, coding, length, memory, _charges: charges })
+    }
+
+    /// Fails if the budget has no room for another stream. If `needs_length` is set, measures the
+    /// body by producing it, unless that has been done.
+    pub(super) fn prepare(self: &Arc<Self>, needs_length: bool) -> io::Result<()> {
+        let stream = ScrapeStream::open(self.clone())?;
+        if needs_length && stream.length.is_none() {
+            let length = stream.measure()?;
+            self.length.get_or_init(|| length);
         }
-        Ok(source)
+        Ok(())
     }
 }
 
 /// The body of a response to one client.
 pub(crate) struct ScrapeStream {
-    source: Arc<StreamSource>,
+    _source: Arc<StreamSource>,
+    /// The length that was known at the start. A chunked response must stay chunked, even if the
+    /// body is measured for a later client.
+    length: Option<usize>,
     output: Output,
     /// `None` if the body is not compressed, and after the last piece.
     compressor: Option<Compressor>,
@@ -73,7 +81,8 @@ impl ScrapeStream {
             piece: Buffer::with_capacity(memory, capacity)?,
             is_finished: false,
             _charge: memory.charge(capacity)?,
-            source,
+            length: source.length.get().copied(),
+            _source: source,
         };
         // A compressor may allocate only once it has input.
         if let Some(compressor) = &mut stream.compressor {
@@ -83,7 +92,7 @@ impl ScrapeStream {
     }
 
     pub(crate) fn length(&self) -> Option<usize> {
-        self.source.length.get().copied()
+        self.length
     }
 
     /// Returns the next part of the body, which is empty at the end. After an error, the body

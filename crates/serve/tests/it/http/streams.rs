@@ -127,3 +127,39 @@ fn a_client_can_tell_that_its_stream_was_cut_short() {
     }
     assert!(newer[0].read_response().body.len() > 15 << 20);
 }
+
+#[test]
+fn readers_of_one_snapshot_do_not_evict_each_other() {
+    let fixture = large_fixture(BLOCKING);
+    fixture.engine.refresh();
+    let stall = |version: &str| {
+        let mut client = fixture.connect();
+        client.send(format!("GET /metrics?refresh=0 HTTP/{version}\r\nHost: test\r\n\r\n"));
+        client.wait_for_first_bytes();
+        client
+    };
+    // The second client has the body measured, while the first is in the middle of its chunks.
+    let oldest = ["1.1", "1.0"].map(stall);
+    let _newer: Vec<_> = (0..MAX_HTTP_PAGES).map(|_| stall("1.1")).collect();
+    let [chunked, measured] = oldest.map(|mut client| client.read_response());
+    assert!(is_chunked(&chunked) && !is_chunked(&measured));
+    assert!(chunked.body.len() > 15 << 20 && chunked.body == measured.body);
+}
+
+#[test]
+fn a_new_scrape_waits_for_streams_that_are_still_being_encoded() {
+    let fixture = large_fixture(STREAMED);
+    // The filters make the responses distinct. Compressed, each fits in the buffers of its socket,
+    // so no stream waits for its client.
+    let mut clients: Vec<_> = (0..2 * MAX_HTTP_PAGES).map(|_| fixture.connect()).collect();
+    for (number, client) in clients.iter_mut().enumerate() {
+        client.send(format!(
+            "GET /metrics?name[]=sizes&name[]=other_{number} HTTP/1.1\r\nHost: test\r\n\
+             Accept-Encoding: gzip\r\n\r\n"
+        ));
+    }
+    for mut client in clients {
+        let (response, _) = client.read_binary_response();
+        assert!(response.status == 200 && is_chunked(&response), "{}", response.head);
+    }
+}
