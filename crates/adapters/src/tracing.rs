@@ -45,6 +45,9 @@
 //! until its children have closed. Give a long-lived task a span with `parent: None`, so that it
 //! delays nothing. A span that was never entered lasts until it closes.
 //!
+//! A task that is spawned with `in_current_span()` enters the span again, so it is part of the
+//! duration. A span that was entered once, and is then only held as a `parent:`, ends at that exit.
+//!
 //! # Exemplars
 //!
 //! An exemplar links a histogram bucket to the trace of one of its values. The span IDs of the
