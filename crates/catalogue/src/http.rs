@@ -8,16 +8,16 @@ use crate::served::{Cancelled, Hanging, Judges as _, Late, RequestSeries, Servic
 use tachometer_engine::limits::DEFAULT_FAMILY_LIMIT;
 use tachometer_engine::{Counter, Family, UpDownCounter, bundle};
 
-/// A route has a series for each of four results.
-pub(crate) const OUTCOME_LIMIT: usize = 4 * DEFAULT_FAMILY_LIMIT;
+/// A route has a series for each of five results.
+pub(crate) const OUTCOME_LIMIT: usize = 5 * DEFAULT_FAMILY_LIMIT;
 
 bundle! {
     /// How the routes of an HTTP or gRPC service serve their clients.
     #[non_exhaustive]
     pub struct HttpMetrics("http_", "HTTP") {
         "Routes":
-        /// Requests by `result`: `ok`, `error`, `late` for the route's latency, or `cancelled` before that. The
-        /// mistakes of clients are left out.
+        /// Requests by `result`: `ok`, `error`, `late` for the route's latency, or `cancelled` before that. Once a
+        /// route has had a cancellation, the mistakes of clients that it answers are `ignored`.
         pub outcomes: Family<Counter, 3> = "route_outcomes_total", keys(["method", "route", "result"]), limit(OUTCOME_LIMIT)
             => asks("Which routes serve their clients?"), titled("Outcomes of HTTP requests"), headline(), judges(service());
         /// Requests that still have no response after their route's latency. A route without one has no series.
@@ -31,13 +31,14 @@ fn service() -> Service {
         recorded_as: "http:route_requests",
         requests: RequestSeries {
             outcome: "result",
-            ended: r#"http_route_outcomes_total{result!=""}"#,
+            ended: r#"http_route_outcomes_total{result=~"ok|error|late"}"#,
             failed: r#"http_route_outcomes_total{result="error"}"#,
             late: Late::Counters(r#"http_route_outcomes_total{result="late"}"#),
             hanging: Hanging::Gauges("http_route_requests_overdue".to_owned()),
             cancelled: Some(Cancelled {
                 requests: r#"http_route_outcomes_total{result="cancelled"}"#,
-                answered: r#"http_route_outcomes_total{result="ok"}"#,
+                are_ended: false,
+                answered: r#"http_route_outcomes_total{result=~"ok|ignored"}"#,
             }),
         },
         page: ("HttpClientsUnserved", "The clients of an HTTP route are not served"),

@@ -51,8 +51,9 @@ pub struct RequestSeries {
 /// Selects the counters that tell whether the clients give up on an operation.
 #[derive(Clone, Debug)]
 pub(crate) struct Cancelled {
-    /// These are among the ended requests.
     pub requests: &'static str,
+    /// Whether they are among the ended requests. If not, they are part of all requests only while they suffer.
+    pub are_ended: bool,
     /// The requests that were served or refused as a mistake. A redirect is no answer.
     pub answered: &'static str,
 }
@@ -86,9 +87,25 @@ impl RequestSeries {
         }
     }
 
+    /// Returns the cancellations of `window` with the label `how`, if they suffer.
+    fn given_up(&self, nodes: &str, window: &str) -> Option<String> {
+        let Cancelled { requests, answered, .. } = self.cancelled.as_ref()?;
+        // These are summed first, because the node that serves a hedged request is another one.
+        let [requests, answered] = [requests, answered].map(|counters| {
+            format!("sum without ({}, {nodes}) ({})", self.outcome, self.increase(counters, window))
+        });
+        Some(format!(
+            r#"label_replace({requests} > {FEW_CANCELLED} + {CANCELLED_PER_ANSWER} * {answered}, "how", "cancelled", "", "")"#
+        ))
+    }
+
     /// Returns the requests that have suffered in `window`, with the label `how`. Healthy operations have no
     /// result, so the rules that follow cost nothing for them. `nodes` are the labels to sum over.
     pub fn suffering(&self, nodes: &str, window: &str) -> String {
+        self.suffering_with(self.given_up(nodes, window).as_deref(), nodes, window)
+    }
+
+    fn suffering_with(&self, given_up: Option<&str>, nodes: &str, window: &str) -> String {
         let increase = |counters: &str| self.increase(counters, window);
         let late = match &self.late {
             Late::Counters(counters) => increase(counters),
@@ -102,26 +119,31 @@ impl RequestSeries {
         // Less than half a request is an error of rounding or extrapolation.
         let ways = ways
             .map(|(how, count)| format!(r#"label_replace({count} > 0.5, "how", "{how}", "", "")"#));
-        let sum = |counts: String| format!("sum without ({}, {nodes}) ({counts})", self.outcome);
-        let mut suffering = sum(ways.join(" or "));
-        // These are summed first, because the node that serves a hedged request is another one.
-        if let Some(Cancelled { requests, answered }) = self.cancelled {
-            suffering += &format!(
-                r#" or label_replace({} > {FEW_CANCELLED} + {CANCELLED_PER_ANSWER} * {}, "how", "cancelled", "", "")"#,
-                sum(increase(requests)),
-                sum(increase(answered)),
-            );
+        let mut ways = ways.join(" or ");
+        if let Some(given_up) = given_up {
+            ways += &format!(" or {given_up}");
         }
-        suffering
+        format!("sum without ({}, {nodes}) ({ways})", self.outcome)
     }
 
     /// Returns the requests that have ended in `window`, or hang.
     pub fn all(&self, nodes: &str, window: &str) -> String {
+        self.all_with(self.given_up(nodes, window).as_deref(), nodes, window)
+    }
+
+    fn all_with(&self, given_up: Option<&str>, nodes: &str, window: &str) -> String {
         let mut requests = self.increase(self.ended, window);
         if let Hanging::Gauges(gauges) = &self.hanging {
             requests += &format!(" or ({gauges})");
         }
-        format!("sum without ({}, {nodes}) ({requests})", self.outcome)
+        let mut labels = self.outcome.to_owned();
+        if let (Some(given_up), Some(Cancelled { are_ended: false, .. })) =
+            (given_up, &self.cancelled)
+        {
+            requests += &format!(" or {given_up}");
+            labels += ", how";
+        }
+        format!("sum without ({labels}, {nodes}) ({requests})")
     }
 }
 
@@ -202,8 +224,15 @@ impl Judges for Series {
             .severity(Severity::Critical);
 
         let nodes = node_labels();
-        self.step(&all, service.requests.all(&nodes, "15s"))
-            .step(&suffering, service.requests.suffering(&nodes, "15s"))
+        // The cancellations have a rule of their own, because each list of nodes can be long.
+        let cancelled = format!("{}_cancelled:increase15s", service.recorded_as);
+        let (series, given_up) = match service.requests.given_up(&nodes, "15s") {
+            Some(expression) => (self.step(&cancelled, expression), Some(cancelled.as_str())),
+            None => (self, None),
+        };
+        series
+            .step(&all, service.requests.all_with(given_up, &nodes, "15s"))
+            .step(&suffering, service.requests.suffering_with(given_up, &nodes, "15s"))
             .step(&lately, share(&suffering, &all))
             .step(&minute, share(&over_minute(&suffering), &over_minute(&all)))
             .alert(page)

@@ -5,13 +5,13 @@
 //! body can be boxed into the original type again.
 
 use super::body::FollowedBody;
-use super::request::InFlightRequest;
+use super::request::{InFlightRequest, UploadState};
 use http::Response;
 use http_body::{Body, Frame, SizeHint};
 use std::any::TypeId;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 
 /// Ends `in_flight`, or arranges for it to be recorded when the body of `response` ends. Returns `false`
@@ -39,9 +39,9 @@ pub(super) fn track_body<R>(
     false
 }
 
-/// If a request has a `body` of axum's or tonic's type, returns a flag that is set if that body fails.
+/// If a request has a `body` of axum's or tonic's type, returns a state that follows that body.
 #[inline]
-pub(super) fn watch_upload<B>(body: &mut B) -> Option<Arc<AtomicBool>> {
+pub(super) fn watch_upload<B>(body: &mut B) -> Option<Arc<UploadState>> {
     #[cfg(feature = "axum")]
     if let Some(body) = cast(body) {
         // `Body::new` wraps an error again.
@@ -57,7 +57,7 @@ pub(super) fn watch_upload<B>(body: &mut B) -> Option<Arc<AtomicBool>> {
 /// The body of a request. It fails if the client leaves before it has sent all of it.
 struct Upload<B: Body, E> {
     body: B,
-    has_failed: Arc<AtomicBool>,
+    state: Arc<UploadState>,
     unwrap_error: fn(B::Error) -> E,
 }
 
@@ -67,14 +67,13 @@ impl<B: Body + Default, E> Upload<B, E> {
         body: &mut B,
         unwrap_error: fn(B::Error) -> E,
         boxed: fn(Self) -> B,
-    ) -> Option<Arc<AtomicBool>> {
+    ) -> Option<Arc<UploadState>> {
         if body.is_end_stream() {
             return None;
         }
-        let flag = Arc::<AtomicBool>::default();
-        *body =
-            boxed(Upload { body: std::mem::take(body), has_failed: flag.clone(), unwrap_error });
-        Some(flag)
+        let state = Arc::<UploadState>::default();
+        *body = boxed(Upload { body: std::mem::take(body), state: state.clone(), unwrap_error });
+        Some(state)
     }
 }
 
@@ -86,8 +85,10 @@ impl<B: Body + Unpin, E> Body for Upload<B, E> {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<B::Data>, E>>> {
-        Pin::new(&mut self.body).poll_frame(context).map_err(|error| {
-            self.has_failed.store(true, Ordering::Relaxed);
+        let polled = Pin::new(&mut self.body).poll_frame(context);
+        self.state.is_pending.store(polled.is_pending(), Ordering::Relaxed);
+        polled.map_err(|error| {
+            self.state.has_failed.store(true, Ordering::Relaxed);
             (self.unwrap_error)(error)
         })
     }
@@ -101,6 +102,32 @@ impl<B: Body + Unpin, E> Body for Upload<B, E> {
     }
 }
 
+/// Returns the code that tonic's server sends for `error`, if that is a `Status` or is caused by one.
+#[cfg(feature = "tonic")]
+#[allow(unsafe_code)]
+pub(super) fn code_of_error<E>(error: &mut E) -> Option<super::grpc::Code> {
+    use super::grpc::Code;
+    use std::error::Error;
+    type BoxError = Box<dyn Error + Send + Sync>;
+
+    if let Some(status) = cast::<_, tonic::Status>(error) {
+        return Some(Code::of_status(status));
+    }
+    if typeid::of::<E>() != TypeId::of::<BoxError>() {
+        return None;
+    }
+    // SAFETY: equal ids mean that `E` is this box, except that its contents may not be `'static`. They
+    // are only read during this borrow, and only downcast to `Status`, which has no lifetime.
+    let boxed = unsafe { &*std::ptr::from_mut(error).cast::<BoxError>() };
+    let mut cause: &(dyn Error + 'static) = &**boxed;
+    loop {
+        match cause.downcast_ref() {
+            Some(status) => return Some(Code::of_status(status)),
+            None => cause = cause.source()?,
+        }
+    }
+}
+
 /// Marks a type that contains no lifetime, not even `'static`. [`cast`] is only sound for such
 /// types.
 trait WithoutLifetimes: 'static {}
@@ -108,6 +135,8 @@ trait WithoutLifetimes: 'static {}
 impl WithoutLifetimes for axum::body::Body {}
 #[cfg(feature = "tonic")]
 impl WithoutLifetimes for tonic::body::Body {}
+#[cfg(feature = "tonic")]
+impl WithoutLifetimes for tonic::Status {}
 impl<B: WithoutLifetimes> WithoutLifetimes for Response<B> {}
 
 /// Returns `value` as a `U` if `T` is `U`. Unlike `Any::downcast_mut`, this does not require

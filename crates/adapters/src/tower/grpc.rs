@@ -56,6 +56,12 @@ impl Code {
         number.filter(|number| *number < CODES.len()).map_or(Code::UNKNOWN, Code)
     }
 
+    #[cfg(feature = "tonic")]
+    pub(super) fn of_status(status: &tonic::Status) -> Code {
+        let number = status.code() as usize;
+        if number < CODES.len() { Code(number) } else { Code::UNKNOWN }
+    }
+
     pub(super) fn name(self) -> &'static str {
         CODES[self.0].0
     }

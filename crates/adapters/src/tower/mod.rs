@@ -50,12 +50,13 @@
 //!
 //! | `result` | Request |
 //! |---|---|
-//! | not counted | It is for a route [without alerts](HttpLayer::without_alerts) or for tachometer's own router, comes from a canary, or calls an unknown gRPC method |
+//! | not counted | It is for a route [without alerts](HttpLayer::without_alerts) or for tachometer's own router, comes from a canary, or calls an unknown gRPC method. Or it fails after its upload has broken off, or is dropped while the handler waits for the upload |
 //! | `error` | It has a 5xx status, or the service fails or panics |
 //! | `late` | It has the status 408, or its head or its cancellation comes after the route's [latency](HttpLayer::latency) or at its `grpc-timeout` |
-//! | `cancelled` | It is dropped before the head, or fails after its upload has broken off |
-//! | not counted | It has another 4xx status. Nor are the route's next 20 cancellations, because it does answer |
-//! | `ok` | Any other. If its body fails later, that also counts as an `error` |
+//! | `cancelled` | It is dropped before the head |
+//! | not counted | It has the status 401, 403, 405 or 429, which middleware can answer for a route that hangs |
+//! | `ignored` | It has another 4xx status. This shows that the route answers, and is only counted once it has had a cancellation |
+//! | `ok` | Any other. If its body fails later, that also counts as an `error`. A stream that has no message by its `grpc-timeout` also counts as `late` |
 //!
 //! If a request passes two layers with the same series, the outer one counts it. That needs both to run
 //! in one task.
@@ -74,8 +75,9 @@
 //! The layer reads `grpc-status` from the headers and the trailers. The `status` label is the HTTP
 //! equivalent of the code, such as 503 for `UNAVAILABLE` and 404 for `NOT_FOUND`, so an alert on
 //! `status=~"5.."` covers gRPC too. A gRPC response that ends without a status counts as `UNKNOWN`.
-//! A call that is dropped without a response, after nine tenths of its `grpc-timeout`, counts as
-//! `DEADLINE_EXCEEDED`. [`HttpLayer::grpc_methods`] labels calls with their method.
+//! A call that is dropped after nine tenths of its `grpc-timeout` counts as `DEADLINE_EXCEEDED`. With the
+//! `tonic` feature, an error that is a `tonic::Status`, also in a `BoxError`, counts with its code.
+//! [`HttpLayer::grpc_methods`] labels calls with their method.
 //!
 //! # Cost
 //!

@@ -14,7 +14,7 @@ use std::sync::Arc;
 struct Outer {
     series: usize,
     route: u64,
-    is_unmatched: bool,
+    is_catch_all: bool,
     is_stated: bool,
     /// Whether [`HANDED_OVER`] has a route for it.
     has_better_route: bool,
@@ -35,10 +35,11 @@ fn series_of(route: &Route) -> usize {
 pub(super) fn unless_counted(route: RouteRef) -> Option<RouteRef> {
     let Some(outer) = OUTER.get() else { return Some(route) };
     // With another route, this is a request that the handler makes itself.
-    if outer.series != series_of(&route) || (outer.route != route.hash && !outer.is_unmatched) {
+    if outer.series != series_of(&route) || (outer.route != route.hash && !outer.is_catch_all) {
         return Some(route);
     }
-    if outer.route != route.hash || (route.stated.is_some() && !outer.is_stated) {
+    let is_more_exact = outer.route != route.hash && !route.is_unmatched;
+    if is_more_exact || (route.stated.is_some() && !outer.is_stated) {
         OUTER.set(Some(Outer { has_better_route: true, ..outer }));
         let _ = HANDED_OVER.try_with(|place| place.set(Some(route)));
     }
@@ -54,7 +55,7 @@ impl Running {
         Running(OUTER.replace(Some(Outer {
             series: series_of(route),
             route: route.hash,
-            is_unmatched: route.is_unmatched,
+            is_catch_all: route.is_catch_all,
             is_stated: route.stated.is_some(),
             has_better_route: false,
         })))

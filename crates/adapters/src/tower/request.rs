@@ -39,9 +39,16 @@ pub(super) enum Phase {
 enum Verdict {
     /// The client waits for the head of the response.
     Open,
-    /// It was counted as served. If its body fails, that is counted too.
+    /// It was counted as served. If its body fails, or stays empty until the deadline, that is counted too.
     Served,
     Final,
+}
+
+/// What the last poll of a request's body has returned. Relaxed: whatever passes that result on also orders this.
+#[derive(Default)]
+pub(super) struct UploadState {
+    pub(super) is_pending: AtomicBool,
+    pub(super) has_failed: AtomicBool,
 }
 
 /// Exists while the wrapped service's code is running.
@@ -60,8 +67,9 @@ pub(super) struct InFlightRequest {
     /// The `grpc-timeout`, or `u64::MAX`.
     timeout_ns: u64,
     trace: Option<TraceContext>,
-    /// Set once the body of the request has failed. Relaxed: whatever passes the error on also orders this.
-    pub(super) has_upload_failed: Option<Arc<AtomicBool>>,
+    pub(super) upload: Option<Arc<UploadState>>,
+    /// Whether any of the response's body has been sent.
+    has_sent_data: bool,
     /// Whether it comes from a canary, or is for one of tachometer's endpoints.
     is_own: bool,
     pub(super) phase: Phase,
@@ -84,7 +92,8 @@ impl InFlightRequest {
             started_at: Stamp::now(),
             timeout_ns: timeout_ns.unwrap_or(u64::MAX),
             trace: layer.trace.and_then(|trace_of| trace_of(headers, request.extensions())),
-            has_upload_failed: None,
+            upload: None,
+            has_sent_data: false,
             is_own: is_from_canary,
             phase: Phase::InService,
             verdict: Verdict::Open,
@@ -176,6 +185,17 @@ impl InFlightRequest {
         self.record_completed(status, elapsed_ns);
     }
 
+    /// Ends a request for which the service has returned `error` instead of a response.
+    #[cold]
+    #[cfg_attr(not(feature = "tonic"), allow(unused_variables))]
+    pub(super) fn end_with_error<E>(&mut self, error: &mut E) {
+        #[cfg(feature = "tonic")]
+        if let Some(code) = super::boxed::code_of_error(error) {
+            return self.end_grpc_call(code);
+        }
+        self.end("error");
+    }
+
     #[cold]
     fn end_as_dropped(&mut self, reason: &str) {
         let elapsed_ns = self.started_at.elapsed_ns();
@@ -196,7 +216,7 @@ impl InFlightRequest {
                 self.route.rename(UNMATCHED);
             }
             // This is gRPC's 404, although its status is 501.
-            if self.route.is_unmatched || has_wildcard(&self.route.name) {
+            if self.route.is_catch_all {
                 self.count(Outcome::Unjudged, elapsed_ns);
                 self.verdict = Verdict::Final;
             }
@@ -212,13 +232,23 @@ impl InFlightRequest {
     #[inline]
     fn is_blamed_on_upload(&self, outcome: Outcome) -> bool {
         outcome == Outcome::Failed
-            && self.has_upload_failed.as_ref().is_some_and(|it| it.load(Ordering::Relaxed))
+            && self.upload.as_ref().is_some_and(|it| it.has_failed.load(Ordering::Relaxed))
+    }
+
+    /// Whether the client has left in the middle of an upload. It was not waiting for the service then.
+    #[inline]
+    fn has_left_upload(&self, outcome: Outcome) -> bool {
+        let is_unfinished = |upload: &Arc<UploadState>| {
+            upload.is_pending.load(Ordering::Relaxed) || upload.has_failed.load(Ordering::Relaxed)
+        };
+        self.is_blamed_on_upload(outcome)
+            || (outcome == Outcome::Cancelled && self.upload.as_ref().is_some_and(is_unfinished))
     }
 
     /// Counts what the client has experienced, unless that is known already. `outcome` ignores the time.
     #[inline]
     fn count(&mut self, outcome: Outcome, elapsed_ns: u64) {
-        let outcome = if self.is_blamed_on_upload(outcome) { Outcome::Cancelled } else { outcome };
+        let outcome = if self.has_left_upload(outcome) { Outcome::Unjudged } else { outcome };
         let is_news = match self.verdict {
             Verdict::Open => true,
             Verdict::Served => outcome == Outcome::Failed,
@@ -239,7 +269,7 @@ impl InFlightRequest {
     fn judge(&self, outcome: Outcome, elapsed_ns: u64) -> Outcome {
         let stated = &self.route.stated;
         if self.is_own || matches!(stated, Some(Stated::Unjudged)) {
-            return if outcome == Outcome::Mistake { outcome } else { Outcome::Unjudged };
+            return if outcome.is_fault_of_client() { Outcome::Refused } else { Outcome::Unjudged };
         }
         let latency = match (stated, outcome) {
             (_, Outcome::Failed | Outcome::Unjudged) => return outcome,
@@ -314,11 +344,13 @@ impl InFlightRequest {
             Phase::Unread(status) => self.end(status.as_str()),
             Phase::InService => self.end_as_dropped("panicked"),
             // tonic enforces a deadline outside all layers, by dropping the call.
-            Phase::Waiting
-                if self.verdict == Verdict::Open
-                    && self.started_at.elapsed_ns() >= self.earliest_deadline_ns() =>
-            {
+            Phase::Waiting if self.started_at.elapsed_ns() >= self.earliest_deadline_ns() => {
+                // tonic sends the head of a stream before its first message exists.
+                if self.verdict == Verdict::Served && !self.has_sent_data {
+                    self.verdict = Verdict::Open;
+                }
                 self.count(Outcome::Cancelled, self.started_at.elapsed_ns());
+                self.verdict = Verdict::Final;
                 self.end_grpc_call(Code::DEADLINE_EXCEEDED);
             }
             Phase::Waiting => self.end_as_dropped("cancelled"),
@@ -361,6 +393,7 @@ impl Progress {
         is_last: bool,
     ) -> bool {
         let bytes = data.remaining() as u64;
+        request.has_sent_data |= bytes > 0;
         self.remaining_bytes = self.remaining_bytes.map(|rest| rest.saturating_sub(bytes));
         if let Some(code) = self.protocol.code_in_body(data.chunk()) {
             request.end_grpc_call(code);

@@ -3,10 +3,9 @@
 use super::series::{Durations, JudgedSeries, Outcome, Series};
 use crate::overdue::Open;
 use std::hash::BuildHasher as _;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tachometer_catalogue::served::CANCELLED_PER_ANSWER;
 use tachometer_engine::adapter::refs::Ref;
 use tachometer_engine::adapter::{Kept, add_weak_collector};
 use tachometer_engine::{Counter, Histogram, UpDownCounter};
@@ -55,11 +54,12 @@ pub(super) struct Route {
     pub(super) name: Box<str>,
     pub(super) is_path: bool,
     pub(super) is_unmatched: bool,
+    /// Whether it is unmatched or has a wildcard, so that it may stand for several routes.
+    pub(super) is_catch_all: bool,
     pub(super) hash: u64,
     pub(super) stated: Option<Stated>,
     has_outcome_series: AtomicBool,
-    /// How many more cancellations the last mistake of a client excuses.
-    excused: AtomicU32,
+    has_cancellations: AtomicBool,
     /// Only a route that outlives its request has these.
     handles: Option<Handles>,
 }
@@ -84,10 +84,11 @@ impl Route {
             name: key.name.into(),
             is_path: key.is_path,
             is_unmatched: key.name == UNMATCHED,
+            is_catch_all: key.name == UNMATCHED || has_wildcard(key.name),
             hash: key.hash(series),
             stated,
             has_outcome_series: AtomicBool::new(false),
-            excused: AtomicU32::new(0),
+            has_cancellations: AtomicBool::new(false),
             handles: None,
         }
     }
@@ -137,11 +138,10 @@ impl Route {
     #[inline]
     pub(super) fn count(&self, outcome: Outcome) {
         let Some(judged) = &self.series.judged else { return };
-        // A route that answers the mistakes of its clients is not unserved. The rule cannot tell, because
-        // mistakes have no series.
-        if outcome == Outcome::Mistake {
-            if self.excused.load(Relaxed) != CANCELLED_PER_ANSWER {
-                self.excused.store(CANCELLED_PER_ANSWER, Relaxed);
+        // The rule only needs mistakes to explain cancellations. Until there is one, they take no series.
+        if outcome.is_fault_of_client() {
+            if self.has_cancellations.load(Relaxed) {
+                judged.count(self.method, &self.name, outcome);
             }
             return;
         }
@@ -151,14 +151,16 @@ impl Route {
             judged.create(self.method, &self.name);
             self.has_outcome_series.store(true, Relaxed);
         }
-        let use_excuse = || self.excused.fetch_update(Relaxed, Relaxed, |n| n.checked_sub(1));
         if outcome == Outcome::Served
             && let Some(served) = self.served(judged)
         {
-            served.inc();
-        } else if outcome != Outcome::Cancelled || use_excuse().is_err() {
-            judged.count(self.method, &self.name, outcome);
+            return served.inc();
         }
+        if outcome == Outcome::Cancelled && !self.has_cancellations.load(Relaxed) {
+            judged.create_ignored(self.method, &self.name);
+            self.has_cancellations.store(true, Relaxed);
+        }
+        judged.count(self.method, &self.name, outcome);
     }
 }
 

@@ -159,7 +159,7 @@ impl Routes {
         if let Ok(listed) = self.listed.search(route.hash, key) {
             return Some(RouteRef::Listed(listed.take_ref()));
         }
-        if outcome != Outcome::Mistake {
+        if !outcome.is_fault_of_client() {
             return self.has_room(key).then(|| self.list(key, || None));
         }
         // Without any outcome, the layer would look like one that brings no alerts.

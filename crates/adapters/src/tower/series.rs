@@ -18,14 +18,16 @@ pub(super) enum Outcome {
     Late,
     /// The client has given up early.
     Cancelled,
-    /// The client has made a mistake.
+    /// The route has answered a mistake of the client.
     Mistake,
+    /// A mistake that middleware can answer, so it does not show that the route works.
+    Refused,
     /// The request says nothing about the clients of its route.
     Unjudged,
 }
 
 /// The label `result` of the first outcomes. The others are not counted.
-const RESULTS: [&str; 4] = ["ok", "error", "late", "cancelled"];
+const RESULTS: [&str; 5] = ["ok", "error", "late", "cancelled", "ignored"];
 
 impl Outcome {
     /// Returns the outcome of a request that was in time, from its label `status`.
@@ -36,9 +38,15 @@ impl Outcome {
             // A timeout layer answers with this, so it is seldom the client's mistake.
             b"408" => Outcome::Late,
             b"499" | b"cancelled" => Outcome::Cancelled,
+            b"401" | b"403" | b"405" | b"429" => Outcome::Refused,
             [b'4', ..] => Outcome::Mistake,
             _ => Outcome::Served,
         }
+    }
+
+    #[inline]
+    pub(super) fn is_fault_of_client(self) -> bool {
+        matches!(self, Outcome::Mistake | Outcome::Refused)
     }
 }
 
@@ -117,12 +125,18 @@ impl JudgedSeries {
         Ok(JudgedSeries { registry: registry.downgrade(), outcomes, overdue })
     }
 
-    /// Gives a route all of its series, because a rule cannot see the increase that creates one.
+    /// Gives a route its series, because a rule cannot see the increase that creates one.
     #[cold]
     pub(super) fn create(&self, method: &str, route: &str) {
-        for result in RESULTS {
+        for result in &RESULTS[..Outcome::Mistake as usize] {
             self.outcomes.at([method, route, result]).add(0);
         }
+    }
+
+    /// Adds the series for mistakes, which few routes need.
+    #[cold]
+    pub(super) fn create_ignored(&self, method: &str, route: &str) {
+        self.outcomes.at([method, route, RESULTS[Outcome::Mistake as usize]]).add(0);
     }
 
     pub(super) fn count(&self, method: &str, route: &str, outcome: Outcome) {

@@ -62,7 +62,7 @@ impl<F> HttpFuture<F> {
         let mut in_flight = InFlightRequest::begin(layer, &request);
         #[cfg(any(feature = "axum", feature = "tonic"))]
         if let Some(in_flight) = &mut in_flight {
-            in_flight.has_upload_failed = super::boxed::watch_upload(request.body_mut());
+            in_flight.upload = super::boxed::watch_upload(request.body_mut());
         }
         let entered = in_flight.as_mut().map(InFlightRequest::enter_service);
         let inner = service.call(request);
@@ -91,7 +91,7 @@ impl<F> HttpFuture<F> {
         match &mut polled {
             Poll::Pending => return Poll::Pending,
             Poll::Ready(Ok(response)) => on_head(response, this.in_flight, context),
-            Poll::Ready(Err(_)) => in_flight.end("error"),
+            Poll::Ready(Err(error)) => in_flight.end_with_error(error),
         }
         *this.in_flight = None;
         polled

@@ -1,7 +1,7 @@
 //! Tests the alerts on HTTP routes, with the real layer and a `Monitor` on a manual clock.
 
 use axum::body::{Body, Bytes};
-use futures_util::{FutureExt as _, stream};
+use futures_util::{FutureExt as _, StreamExt as _, stream};
 use http::{Method, Request, Response};
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -294,7 +294,7 @@ fn mistakes_streams_long_polls_and_health_checks_are_quiet() {
 #[test]
 fn cancellations_are_quiet_if_they_are_few_or_others_are_answered() {
     run_isolated(|| {
-        for case in ["hedged", "beside mistakes", "few", "one burst"] {
+        for case in ["hedged", "beside mistakes", "in batches", "few", "one burst"] {
             with_process(|process| {
                 let [losing, winning] = ["a", "b"].map(|node| {
                     HttpLayer::new(&process.registry.scope([("node", node)]).unwrap()).unwrap()
@@ -302,7 +302,8 @@ fn cancellations_are_quiet_if_they_are_few_or_others_are_answered() {
                 let fired = process.run(130, |second| {
                     let (cancelled, answer) = match case {
                         "hedged" => (4, Some((&winning, 200))),
-                        "beside mistakes" => (4, Some((&losing, 401))),
+                        "beside mistakes" => (4, Some((&losing, 404))),
+                        "in batches" => (50, Some((&losing, 404))),
                         "few" => (u32::from(second % 4 == 0), None),
                         _ => (if second == 20 { 100 } else { 0 }, None),
                     };
@@ -310,12 +311,107 @@ fn cancellations_are_quiet_if_they_are_few_or_others_are_answered() {
                         Call::start(&losing, Method::GET, "/").meet(Fate::Cancelled);
                     }
                     if let Some((layer, status)) = answer {
-                        Call::start(layer, Method::GET, "/").meet(Fate::Status(status));
+                        for _ in 0..if case == "in batches" { 50 } else { 1 } {
+                            Call::start(layer, Method::GET, "/").meet(Fate::Status(status));
+                        }
                     }
                 });
                 assert_eq!(fired, Fired::new(), "{case}");
             });
         }
+    });
+}
+
+#[test]
+fn cancellations_hide_no_errors_and_middleware_hides_no_cancellations() {
+    run_isolated(|| {
+        let cases: [(&[(u16, u32)], _, _); 2] = [
+            (&[(200, 5), (500, 4), (404, 3)], 44, "failing"),
+            (&[(401, 5), (403, 5), (405, 5), (429, 5)], 100, "cancelled"),
+        ];
+        for (answers, share, how) in cases {
+            for page in ["HttpClientsUnserved", "HttpErrors", "ControlPlaneClientsUnserved"] {
+                with_process(|process| {
+                    let registry = &process.registry;
+                    let layer = match page {
+                        "HttpClientsUnserved" => HttpLayer::new(registry).unwrap(),
+                        "HttpErrors" => process.store_layer(),
+                        _ => HttpLayer::control_plane(
+                            &ControlPlaneMetrics::register(registry).unwrap(),
+                        ),
+                    };
+                    let get = |fate, count| {
+                        for _ in 0..count {
+                            Call::start(&layer, Method::GET, "/").meet(fate);
+                        }
+                    };
+                    let fired = process.run(TIME_TO_PAGE, |_| {
+                        for &(status, count) in answers {
+                            get(Fate::Status(status), count);
+                        }
+                        get(Fate::Cancelled, 91);
+                    });
+                    let (said, rest) = fired[page].split_once('%').unwrap();
+                    assert_eq!(said.split('.').next(), Some(&*share.to_string()), "{fired:?}");
+                    assert_eq!(rest, format!(" of the recent requests to GET / were {how}."));
+                });
+            }
+        }
+    });
+}
+
+/// Returns a body that has these messages, and then waits.
+fn open_stream(messages: usize) -> Body {
+    let messages = stream::repeat(Ok::<_, String>(Bytes::from("message"))).take(messages);
+    Body::from_stream(messages.chain(stream::pending()))
+}
+
+#[test]
+fn a_stream_that_is_dropped_suffers_only_if_its_client_has_waited_in_vain() {
+    run_isolated(|| {
+        with_process(|process| {
+            // The upload, the messages of the response, the seconds until the drop, and the outcomes.
+            let cases = [
+                (open_stream(1), None, 1, "none"),
+                (open_stream(1), None, 10, "none"),
+                (Body::from("whole"), None, 1, "cancelled"),
+                (Body::from("whole"), Some(0), 1, "ok"),
+                (Body::from("whole"), Some(0), 10, "ok, then late"),
+                (Body::from("whole"), Some(1), 10, "ok"),
+            ];
+            for (case, (upload, messages, seconds, expected)) in cases.into_iter().enumerate() {
+                let case = case.to_string();
+                let scope = process.registry.scope([("case", &case)]).unwrap();
+                let handler = service_fn(async |request: Request<Body>| {
+                    axum::body::to_bytes(request.into_body(), usize::MAX).await.unwrap();
+                    let Some(messages) = messages else { return std::future::pending().await };
+                    let head = Response::builder().header("content-type", "application/grpc");
+                    head.body(open_stream(messages))
+                });
+                let request = Request::post("/a.B/C").header("content-type", "application/grpc");
+                let request = request.header("grpc-timeout", "10S").body(upload).unwrap();
+                let response = HttpLayer::new(&scope).unwrap().layer(handler).call(request);
+                let mut client = Box::pin(async {
+                    axum::body::to_bytes(response.await.unwrap().into_body(), usize::MAX).await
+                });
+                assert!(client.as_mut().now_or_never().is_none());
+                process.clock.advance(seconds * SECOND);
+                drop(client);
+
+                let now = process.monitor.engine().refresh();
+                let count = |name, label| now.counter_with(name, &[("case", &*case), label]);
+                for result in ["ok", "error", "late", "cancelled"] {
+                    let counted = count("http_route_outcomes_total", ("result", result));
+                    assert_eq!(
+                        counted,
+                        Ok(u64::from(expected.contains(result))),
+                        "{case} {result}"
+                    );
+                }
+                let exceeded = count("http_grpc_responses_total", ("code", "DEADLINE_EXCEEDED"));
+                assert_eq!(exceeded.ok(), (seconds == 10).then_some(1), "{case}");
+            }
+        });
     });
 }
 

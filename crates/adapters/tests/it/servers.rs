@@ -188,8 +188,8 @@ fn axum_counts_what_its_clients_log() {
             ] {
                 let _socket = send(address, line, rest).await;
                 handler_waits().await;
-                log.add(line.split_once(' ').unwrap().1, "cancelled");
             }
+            log.add("/hang", "cancelled");
             log.check(engine, 0).await;
 
             let mut watching = send(address, "GET /watch", "\r\n").await;
@@ -319,8 +319,8 @@ async fn call_each_method(engine: &Engine, server: SocketAddr) {
     for method in ["Upload", "Hang"] {
         tokio::spawn(call(channel.clone(), method, false, Some(1_000_000 * TIMEOUT)));
         handler_waits().await;
-        log.add(&format!("/shop.Shop/{method}"), "cancelled");
     }
+    log.add("/shop.Shop/Hang", "cancelled");
     relay.abort();
     log.check(engine, 0).await;
 }
@@ -367,6 +367,54 @@ fn tonic_counts_the_calls_that_a_layer_sheds() {
             let mut log = Log::default();
             log.add("/shop.Shop/Chat", "error");
             log.check(engine, 1).await;
+        });
+    });
+}
+
+#[test]
+fn tonic_counts_the_status_that_a_layer_returns_as_an_error() {
+    run_isolated(|| {
+        run(async |engine, layer| {
+            let (listener, address) = listen().await;
+            let refuse = service_fn(async |call: http::Request<tonic::body::Body>| {
+                let code = match call.uri().path() {
+                    "/shop.Shop/Fail" => Code::Unavailable,
+                    _ => Code::Unauthenticated,
+                };
+                Err::<http::Response<tonic::body::Body>, BoxError>(Status::new(code, "").into())
+            });
+            let layers = ServiceBuilder::new().layer(layer.grpc_methods(true));
+            let mut server = Server::builder().layer(layers.layer_fn(move |_| refuse));
+            tokio::spawn(server.add_service(Shop).serve_with_incoming(TcpIncoming::from(listener)));
+            let (channel, _relay) = connect(address).await;
+            for (method, code) in [("Fail", Code::Unavailable), ("Secret", Code::Unauthenticated)] {
+                let status = call(channel.clone(), method, true, None).await.unwrap_err();
+                assert_eq!(status.code(), code);
+            }
+            let mut log = Log::default();
+            log.add("/shop.Shop/Fail", "error");
+            log.check(engine, 0).await;
+            let now = engine.refresh();
+            let count = |status| now.counter_with("http_requests_total", &[("status", status)]);
+            assert_eq!(["401", "503"].map(count), [Ok(1), Ok(1)]);
+        });
+    });
+}
+
+#[test]
+fn a_method_counts_once_under_a_parent_that_only_knows_its_service() {
+    run_isolated(|| {
+        run(async |engine, layer| {
+            let (listener, address) = listen().await;
+            let router = tonic::service::Routes::new(Shop).into_axum_router();
+            let router = router.layer(layer.clone().grpc_methods(true)).layer(layer);
+            let server = Server::builder().add_routes(router.into());
+            tokio::spawn(server.serve_with_incoming(TcpIncoming::from(listener)));
+            let (channel, _relay) = connect(address).await;
+            call(channel, "Fail", true, None).await.unwrap_err();
+            let mut log = Log::default();
+            log.add("/shop.Shop/Fail", "error");
+            log.check(engine, 0).await;
         });
     });
 }

@@ -33,8 +33,8 @@ bundle! {
     #[non_exhaustive]
     pub struct RouteMetrics("allsource_", "Event store routes") {
         "Store":
-        /// Requests by `result`: `ok`, `error`, `late` for the route's latency, or `cancelled` before that. The
-        /// mistakes of clients are left out.
+        /// Requests by `result`: `ok`, `error`, `late` for the route's latency, or `cancelled` before that. Once a
+        /// route has had a cancellation, the mistakes of clients that it answers are `ignored`.
         pub outcomes: Family<Counter, 3> =
             "http_route_outcomes_total", keys(["method", "endpoint", "result"]), limit(OUTCOME_LIMIT)
             => asks("Which endpoints serve their clients?"), titled("Outcomes of requests");
@@ -60,7 +60,7 @@ pub(super) fn store() -> Service {
         requests: RequestSeries {
             outcome: "result, status",
             ended: concat!(
-                r#"allsource_http_route_outcomes_total{result!=""} or "#,
+                r#"allsource_http_route_outcomes_total{result=~"ok|error|late"} or "#,
                 r#"allsource_http_requests_total{status!~"4.."}"#,
             ),
             failed: concat!(
@@ -77,7 +77,8 @@ pub(super) fn store() -> Service {
             hanging: Hanging::Gauges("allsource_http_route_requests_overdue".to_owned()),
             cancelled: Some(Cancelled {
                 requests: r#"allsource_http_route_outcomes_total{result="cancelled"}"#,
-                answered: r#"allsource_http_route_outcomes_total{result="ok"}"#,
+                are_ended: false,
+                answered: r#"allsource_http_route_outcomes_total{result=~"ok|ignored"}"#,
             }),
         },
         page: ("HttpErrors", "HTTP requests are failing"),
@@ -97,7 +98,7 @@ pub(super) fn control_plane() -> Service {
         requests: RequestSeries {
             outcome: "result, status",
             ended: concat!(
-                r#"allsource_control_plane_http_route_outcomes_total{result!=""} or "#,
+                r#"allsource_control_plane_http_route_outcomes_total{result=~"ok|error|late"} or "#,
                 r#"allsource_control_plane_http_requests_total{status!~"4.."}"#,
             ),
             failed: concat!(
@@ -112,7 +113,8 @@ pub(super) fn control_plane() -> Service {
             ),
             cancelled: Some(Cancelled {
                 requests: r#"allsource_control_plane_http_route_outcomes_total{result="cancelled"}"#,
-                answered: r#"allsource_control_plane_http_route_outcomes_total{result="ok"}"#,
+                are_ended: false,
+                answered: r#"allsource_control_plane_http_route_outcomes_total{result=~"ok|ignored"}"#,
             }),
         },
         page: ("ControlPlaneClientsUnserved", "The clients of the control plane are not served"),

@@ -25,6 +25,7 @@ pub(crate) fn service() -> Service {
             )),
             cancelled: Some(Cancelled {
                 requests: r#"raft_requests_total{result="cancelled"}"#,
+                are_ended: true,
                 answered: r#"raft_requests_total{result=~"ok|ignored"}"#,
             }),
         },
