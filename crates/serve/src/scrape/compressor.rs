@@ -25,7 +25,7 @@ pub(super) struct Compressor {
 
 enum State {
     Identity(Buffer),
-    Gzip(GzEncoder<Buffer>),
+    Gzip(Box<GzEncoder<Buffer>>),
     /// zstd allocates at the first write, so its charge is zero until then.
     #[cfg(feature = "zstd")]
     Zstd(zstd::stream::write::Encoder<'static, Buffer>),
@@ -38,7 +38,7 @@ impl Compressor {
             Coding::Identity => State::Identity(out),
             Coding::Gzip => {
                 charge.resize(GZIP_BYTES)?;
-                State::Gzip(GzEncoder::new(out, flate2::Compression::new(LEVEL.into())))
+                State::Gzip(Box::new(GzEncoder::new(out, flate2::Compression::new(LEVEL.into()))))
             }
             #[cfg(feature = "zstd")]
             Coding::Zstd => State::Zstd(zstd::stream::write::Encoder::new(out, LEVEL.into())?),
