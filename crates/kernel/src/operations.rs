@@ -73,6 +73,8 @@ pub struct Table {
     /// The slots, with `padding` unused words on each side.
     words: Box<[AtomicU64]>,
     padding: usize,
+    /// A power of two.
+    capacity: usize,
     /// The number of open operations that found no slot.
     untimed: AtomicUsize,
     /// [`FULL`], or a slot that was free when few others were.
@@ -108,18 +110,22 @@ impl Table {
         let padding = if capacity >= PADDING { PADDING } else { 0 };
         let words = (0..capacity + 2 * padding).map(|_| AtomicU64::new(FREE)).collect();
         let [untimed, hint, state] = [0; 3].map(AtomicUsize::new);
-        Table { words, padding, untimed, hint, state }
+        Table { words, padding, capacity, untimed, hint, state }
     }
 
     #[inline(always)]
+    fn slot(&self, index: usize) -> &AtomicU64 {
+        &self.words[self.padding + index]
+    }
+
     fn slots(&self) -> &[AtomicU64] {
-        &self.words[self.padding..self.words.len() - self.padding]
+        &self.words[self.padding..][..self.capacity]
     }
 
     /// Returns the number of slots.
     #[inline]
     pub fn capacity(&self) -> usize {
-        self.slots().len()
+        self.capacity
     }
 
     /// Opens an operation that started at the time `start`. The slot `preferred`, modulo the
@@ -127,7 +133,7 @@ impl Table {
     #[inline]
     pub fn begin(&self, start: u64, preferred: usize) -> Ticket {
         let start = start.max(FREE + 1);
-        let slot = preferred & (self.slots().len() - 1);
+        let slot = preferred & (self.capacity - 1);
         let slot = if self.claim(slot, start) { slot } else { self.claim_any(start) };
         // Loom orders only fences in a sequentially consistent way, and not other accesses.
         if cfg!(tachometer_loom) {
@@ -149,7 +155,7 @@ impl Table {
         // Fibonacci hashing: the multiplier is 2⁶⁴ divided by the golden ratio, and the high bits
         // of the product are the best mixed.
         let first = start.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 40;
-        let slots = self.slots().len();
+        let slots = self.capacity;
         let mut candidates = (0..slots).map(|step| (first as usize + step) & (slots - 1));
         let claim = |slot: &usize| self.claim(*slot, start);
         // Relaxed, here and below: the hint and the count publish nothing.
@@ -172,7 +178,7 @@ impl Table {
     /// Stores `start` in `slot`. Returns `false`, and does nothing, if the slot is not free.
     #[inline]
     fn claim(&self, slot: usize, start: u64) -> bool {
-        let slot = &self.slots()[slot];
+        let slot = self.slot(slot);
         // Relaxed: this load only keeps a search from taking exclusive ownership of other
         // operations' cache lines.
         if slot.load(Ordering::Relaxed) != FREE {
@@ -194,11 +200,11 @@ impl Table {
             return;
         }
         // All accesses are relaxed; see the module's documentation.
-        let Some(slot) = self.slots().get(ticket.slot) else {
+        if ticket.slot >= self.capacity {
             self.untimed.fetch_sub(1, Ordering::Relaxed);
             return;
-        };
-        slot.store(FREE, Ordering::Relaxed);
+        }
+        self.slot(ticket.slot).store(FREE, Ordering::Relaxed);
         if self.hint.load(Ordering::Relaxed) == FULL {
             self.hint.store(ticket.slot, Ordering::Relaxed);
         }

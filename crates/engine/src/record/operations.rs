@@ -7,6 +7,7 @@ use crate::registry::collectors::add_weak_collector;
 use crate::time::clock;
 use crate::{Error, Gauge, Registry, Unit};
 use std::cell::Cell;
+use std::mem;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Once};
 use std::time::Duration;
@@ -128,7 +129,7 @@ impl Operations {
     pub fn start(&self) -> Operation<'_> {
         let start = clock::ticks();
         let ticket = self.0.begin(start, preferred_entry(self.0.capacity()));
-        Operation { entry: Some((TableRef::Borrowed(&self.0), ticket)), start }
+        Operation { table: TableRef::Borrowed(&self.0), ticket: Some(ticket), start }
     }
 
     /// Returns the number of operations in progress.
@@ -176,6 +177,8 @@ fn preferred_entry(capacity: usize) -> usize {
 enum TableRef<'a> {
     Borrowed(&'a Owner<Table>),
     Owned(Ref<Table>),
+    /// `into_owned` has taken it.
+    Moved,
 }
 
 /// An operation in progress. Created by [`Operations::start`].
@@ -185,9 +188,9 @@ enum TableRef<'a> {
 #[derive(Debug)]
 #[must_use = "an operation that is dropped immediately is never seen in progress"]
 pub struct Operation<'a> {
-    /// The table, and what identifies the operation in it. `None` after `into_owned` has moved
-    /// them out.
-    entry: Option<(TableRef<'a>, Ticket)>,
+    table: TableRef<'a>,
+    /// Identifies the operation in the table. `None` after `into_owned` has moved the ticket out.
+    ticket: Option<Ticket>,
     /// The start time, in clock ticks.
     start: u64,
 }
@@ -203,21 +206,28 @@ impl Operation<'_> {
     /// Returns the same operation without the borrow, so that it can be stored or spawned.
     #[inline]
     pub fn into_owned(mut self) -> Operation<'static> {
-        let entry = self.entry.take().map(|(table, ticket)| match table {
-            TableRef::Borrowed(table) => (TableRef::Owned(table.take_ref()), ticket),
-            TableRef::Owned(table) => (TableRef::Owned(table), ticket),
-        });
-        Operation { entry, start: self.start }
+        let table = match mem::replace(&mut self.table, TableRef::Moved) {
+            TableRef::Borrowed(table) => TableRef::Owned(table.take_ref()),
+            TableRef::Owned(table) => TableRef::Owned(table),
+            TableRef::Moved => TableRef::Moved,
+        };
+        let (ticket, start) = (self.ticket.take(), self.start);
+        // It owns nothing any more, and the compiler does not remove the call of its destructor.
+        mem::forget(self);
+        Operation { table, ticket, start }
     }
 }
 
 impl Drop for Operation<'_> {
     #[inline]
     fn drop(&mut self) {
-        match self.entry.take() {
-            Some((TableRef::Borrowed(table), ticket)) => table.end(ticket),
-            Some((TableRef::Owned(table), ticket)) => table.end(ticket),
-            None => {}
+        let table: &Table = match &self.table {
+            TableRef::Borrowed(table) => table,
+            TableRef::Owned(table) => table,
+            TableRef::Moved => return,
+        };
+        if let Some(ticket) = self.ticket.take() {
+            table.end(ticket);
         }
     }
 }
