@@ -53,6 +53,10 @@ use crate::sync::forking::{ResetInChild, forks};
 use crate::sync::weaken::{Site, is_weakened};
 use crate::sync::{AtomicU64, AtomicUsize, Ordering, fence};
 
+/// The number of slots that an operation tries near its preferred one: a cache line of them.
+const NEAR_SEARCH: usize = if cfg!(tachometer_loom) { 1 } else { 8 };
+/// Those slots are within this fraction of the table, so that so many threads can keep apart.
+const REGIONS: usize = 4;
 /// The number of slots that an operation tries before it consults the hint.
 const SHORT_SEARCH: usize = if cfg!(tachometer_loom) { 0 } else { 16 };
 /// The words of two cache lines, which a CPU fetches together. They keep the outer slots of a table
@@ -66,6 +70,13 @@ const FREE: u64 = 0;
 const USED: usize = 1;
 /// A bit of the state: a reader is checking whether all slots are free.
 const CHECKING: usize = 2;
+
+/// Returns 24 bits that vary with a start time.
+fn hash_of(start: u64) -> usize {
+    // Fibonacci hashing: the multiplier is 2⁶⁴ divided by the golden ratio, and the high bits of
+    // the product are the best mixed.
+    (start.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 40) as usize
+}
 
 /// The operations of one kind that are in progress.
 #[derive(Debug)]
@@ -134,7 +145,7 @@ impl Table {
     pub fn begin(&self, start: u64, preferred: usize) -> Ticket {
         let start = start.max(FREE + 1);
         let slot = preferred & (self.capacity - 1);
-        let slot = if self.claim(slot, start) { slot } else { self.claim_any(start) };
+        let slot = if self.claim(slot, start) { slot } else { self.claim_near(slot, start) };
         // Loom orders only fences in a sequentially consistent way, and not other accesses.
         if cfg!(tachometer_loom) {
             fence(Ordering::SeqCst);
@@ -146,17 +157,29 @@ impl Table {
         Ticket { slot, forks: forks() }
     }
 
+    /// Claims a slot shortly after `preferred` if it finds one, and otherwise any slot. A thread with
+    /// several operations then still writes cache lines of its own.
+    #[inline(never)]
+    fn claim_near(&self, preferred: usize, start: u64) -> usize {
+        let region = (self.capacity / REGIONS).max(NEAR_SEARCH);
+        let first = hash_of(start);
+        for step in 0..NEAR_SEARCH {
+            let slot = (preferred + ((first + step) & (region - 1))) & (self.capacity - 1);
+            if self.claim(slot, start) {
+                return slot;
+            }
+        }
+        self.claim_any(start)
+    }
+
     /// Claims any free slot, or counts the operation as untimed if there is none.
     ///
     /// The search begins at a hash of `start`, so that one thread's operations do not form a
     /// cluster that every search must scan.
-    #[inline(never)]
     fn claim_any(&self, start: u64) -> usize {
-        // Fibonacci hashing: the multiplier is 2⁶⁴ divided by the golden ratio, and the high bits
-        // of the product are the best mixed.
-        let first = start.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 40;
+        let first = hash_of(start);
         let slots = self.capacity;
-        let mut candidates = (0..slots).map(|step| (first as usize + step) & (slots - 1));
+        let mut candidates = (0..slots).map(|step| (first + step) & (slots - 1));
         let claim = |slot: &usize| self.claim(*slot, start);
         // Relaxed, here and below: the hint and the count publish nothing.
         let hint = self.hint.load(Ordering::Relaxed);
@@ -290,6 +313,14 @@ mod tests {
         // Fill a slot without telling the table.
         table.slots()[1].store(7, Ordering::Relaxed);
         assert_eq!(table.read(), Reading::default());
+    }
+
+    #[test]
+    fn the_operations_of_a_thread_stay_near_its_preferred_slot() {
+        let table = Table::new(256);
+        for start in 1..=20 {
+            assert!((128..192).contains(&table.begin(1_000 * start, 128).slot));
+        }
     }
 
     #[test]

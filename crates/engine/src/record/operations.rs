@@ -47,8 +47,9 @@ use tachometer_kernel::sync::reentrancy::Busy;
 /// The capacity is the number of simultaneous operations whose age is known. It is rounded up to a
 /// power of two, and each unit of capacity takes 8 bytes. Further operations are counted but have
 /// no age, so the reported age of the oldest operation can be too low. A registered tracker logs a
-/// warning the first time that a snapshot finds such an operation. With a capacity of 16 for each
-/// thread, threads that have one operation each do not slow each other down.
+/// warning the first time that a snapshot finds such an operation. Threads write separate cache
+/// lines if the capacity is at least 64 and well above the number of operations. With more than four
+/// threads, that holds only while each has one operation, and needs a capacity of 16 per thread.
 #[derive(Clone)]
 pub struct Operations(Arc<Owner<Table>>);
 
