@@ -152,7 +152,7 @@ fn bounds_without_unit(definition: &Definition) -> &'static [f64] {
 /// is meant to count seconds. Unlike the warning for a long duration, this one can name the metric.
 pub fn warn_about_fractional_bounds(definition: &Definition) {
     if let Some(bound) = bounds_without_unit(definition).iter().find(|bound| bound.fract() != 0.0) {
-        let message = format_args!(
+        let message = format!(
             "the histogram {:?} has the bound {bound}, but counts whole numbers, and durations as \
              nanoseconds; {SECONDS_ADVICE}",
             definition.name
@@ -163,11 +163,13 @@ pub fn warn_about_fractional_bounds(definition: &Definition) {
 
 fn warn_above_bounds(duration: Duration) {
     static LOGGED: AtomicBool = AtomicBool::new(false);
-    let message = format_args!(
-        "a histogram without a unit counted {duration:?} as nanoseconds, above all of its bounds; \
-         {SECONDS_ADVICE}"
+    warn_once(
+        &LOGGED,
+        format_args!(
+            "a histogram without a unit counted {duration:?} as nanoseconds, above all of its \
+             bounds; {SECONDS_ADVICE}"
+        ),
     );
-    warn_once(&LOGGED, message);
 }
 
 /// The second slot of the pair that begins at `slot`.
