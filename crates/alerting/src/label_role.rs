@@ -1,6 +1,6 @@
 //! Checks the setting that says which labels separate clusters, and which separate nodes.
 
-use tachometer_support::labels::GROUP_LABELS;
+use tachometer_catalogue::labels::GROUP_LABELS;
 
 /// Whether a query can have the label `name` without quotes.
 pub(crate) fn is_plain_label(name: &str) -> bool {

@@ -14,11 +14,11 @@
 //! ```
 
 use crate::meaning::{Meaning, Topic};
+use crate::thresholds::PEER_RATIO;
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::limits::MAX_FAMILY_LIMIT;
 use tachometer_engine::{Combine, Counter, EnumFamily, Family, Gauge, Unit, bundle, labels};
-use tachometer_support::thresholds::PEER_RATIO;
 
 labels! {
     /// The result of reloading a changed configuration.

@@ -19,6 +19,8 @@ pub mod fleet;
 pub mod hotstuff2;
 pub mod http;
 #[doc(hidden)]
+pub mod labels;
+#[doc(hidden)]
 pub mod meaning;
 pub mod mixnet;
 pub mod node;
@@ -27,6 +29,8 @@ pub mod raft;
 #[doc(hidden)]
 pub mod served;
 pub mod system;
+#[doc(hidden)]
+pub mod thresholds;
 
 use tachometer_engine::declare::Bundle;
 

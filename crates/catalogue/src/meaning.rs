@@ -1,7 +1,7 @@
 //! What the alerts of the bundles mean, for the diagnosis and for the setting of the expected latency.
 //! Each bundle declares that beside its alerts. This module is only for the other tachometer crates.
 
-use tachometer_support::thresholds::Latencies;
+use crate::thresholds::Latencies;
 
 /// The alerts which say that a group commits nothing.
 pub const OUTAGES: [&str; 3] = ["RaftClusterDown", "RaftNoQuorum", "HotStuffChainHalted"];

@@ -5,10 +5,10 @@
 //! application with another data source can register [`ProcessMetrics`] and record them itself.
 
 use crate::meaning::{Meaning, Topic};
+use crate::thresholds::{PAUSED_SHARE, STARVED_SHARE};
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit};
 use tachometer_engine::{Counter, EnumFamily, Gauge, Unit, bundle, labels};
-use tachometer_support::thresholds::{PAUSED_SHARE, STARVED_SHARE};
 
 labels! {
     /// The reason for a context switch.

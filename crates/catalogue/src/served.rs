@@ -5,10 +5,10 @@
 //! operation by itself, recording rules take the share of such requests on all nodes. A large share pages, and
 //! a small one that lasts warns.
 
+use crate::labels::{PROCESS_LABELS, REPLICA_LABELS};
+use crate::thresholds::FAILED_SHARE;
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Series, Severity};
-use tachometer_support::labels::{PROCESS_LABELS, REPLICA_LABELS};
-use tachometer_support::thresholds::FAILED_SHARE;
 
 pub use crate::raft::clients::{LATE_REQUESTS, portable_late_requests};
 pub use crate::raft::counts::{PROMOTED_REPLICAS, raft_group_bundles, unserved_groups};

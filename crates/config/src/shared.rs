@@ -9,6 +9,7 @@ use super::{Config, ConfigError, Schema, Span, WorstConfig};
 use std::collections::BTreeMap;
 use std::path::Path;
 use tachometer_alerting::{check_expected_latency, check_label_role};
+use tachometer_catalogue::raft::rows::{OTHER_GROUPS, is_group_name};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::naming::{check_peaks, checked_labels};
 use tachometer_engine::runtime::configure_peaks;
@@ -18,7 +19,6 @@ use tachometer_serve::{ListenerBuilder, configure};
 use tachometer_support::limits::{
     DEFAULT_QUERY_BYTES, DEFAULT_QUERY_SAMPLES, DEFAULT_QUERY_TIME_LIMIT,
 };
-use tachometer_support::rows::{OTHER_GROUPS, is_group_name};
 
 /// The process-wide sections that are not fields of [`Config`].
 #[derive(Clone, Debug, PartialEq)]

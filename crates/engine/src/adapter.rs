@@ -22,7 +22,7 @@ pub use crate::record::lease::{Lease, LeasedBuckets};
 pub use crate::record::outlet::{CounterOutlet, HistogramOutlet};
 pub use crate::record::stages::list_if_slow;
 pub use crate::registry::amendments::{Amendments, add_amending_collector};
-pub use crate::registry::attached::{attached, group_directory};
+pub use crate::registry::attached::{attached, attached_to_root};
 pub use crate::registry::carried::{Carried, carried, carrying};
 pub use crate::registry::collectors::{
     add_named_collector, add_weak_collector, keep_while_running, when_running,

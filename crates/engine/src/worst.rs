@@ -17,6 +17,8 @@ pub const DEFAULT_WORST_HOLD: Duration = Duration::from_secs(5 * 60);
 pub const DEFAULT_WORST_HANDOVER: Duration = Duration::from_secs(30);
 /// The label that only the series of the remainder have.
 pub(crate) const REMAINDER_LABEL: &str = "remainder";
+/// The label value that stands for everything in the remainder.
+pub const REMAINDER_VALUE: &str = "(other)";
 
 /// Exports only the worst values of a label, such as the ten slowest of 10,000 Raft groups, and
 /// combines the others into a remainder.

@@ -6,12 +6,9 @@
 pub mod changes;
 mod future;
 pub mod input;
-pub mod labels;
 pub mod limits;
 pub mod own_requests;
-pub mod rows;
 pub mod sort;
 pub mod sorted_map;
 pub mod sync;
-pub mod thresholds;
 pub mod worker;

@@ -14,7 +14,7 @@ use tachometer::rules::{AlertState, RuleFile};
 use tachometer_alerting::health::probe::state_of_severity;
 use tachometer_alerting::rules::built_in::expect_latency;
 use tachometer_alerting::rules::status::{StoredAlert, file_of_stored_alerts, stored_alerts};
-use tachometer_support::thresholds::EXPECTED_LATENCY_SERIES;
+use tachometer_catalogue::thresholds::EXPECTED_LATENCY_SERIES;
 
 use super::{HistoryEnd, rule_file};
 use crate::time::to_ms;

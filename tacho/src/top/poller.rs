@@ -10,8 +10,8 @@ use serde::de::DeserializeOwned;
 use tachometer::Backend;
 use tachometer::backend::{BackendError, parse_answer};
 use tachometer::query::{Answer, InstantSample, Sample, SampleRange};
+use tachometer_catalogue::raft::rows::OTHER_GROUPS;
 use tachometer_support::input::json::Document;
-use tachometer_support::rows::OTHER_GROUPS;
 
 use super::alerts::{Alerts, Update, group_by_cause};
 use super::bundles::{self, Bundle, PanelSpec};

@@ -7,7 +7,7 @@ use ratatui::style::Stylize;
 use ratatui::text::Line as Row;
 use tachometer::catalogue::hotstuff2::Conduct;
 use tachometer::query::InstantSample;
-use tachometer_support::labels::{CLUSTER_LABELS, GROUP_LABELS};
+use tachometer_catalogue::labels::{CLUSTER_LABELS, GROUP_LABELS};
 
 use super::format::format_value;
 

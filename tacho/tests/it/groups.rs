@@ -8,8 +8,8 @@ use tacho::raft::groups::Groups;
 use tacho::raft::nodes::Nodes;
 use tacho::timeline::Timeline;
 use tachometer::{Engine, ManualClock, Registry, Snapshot};
-use tachometer_engine::adapter::group_directory;
-use tachometer_support::rows::Search;
+use tachometer_catalogue::raft::rows::Search;
+use tachometer_catalogue::raft::rows::group_directory;
 
 use crate::common::command::{has_in_order, output_until, tacho};
 

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 use std::time::Duration;
+use tachometer_catalogue::thresholds::DEFAULT_LATENCY;
 use tachometer_engine::Registry;
 use tachometer_engine::adapter::{attached, scope_without_overridden};
 use tachometer_support::sync::Mutex;
-use tachometer_support::thresholds::DEFAULT_LATENCY;
 
 /// A canary's own latency, or one that it shares with its registry, whose monitor may start later.
 #[derive(Debug, Default)]

@@ -26,10 +26,10 @@ use sample::{Distribution, Sample};
 use skipped::Skipped;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
+use tachometer_catalogue::thresholds::Latencies;
 use tachometer_engine::adapter::HistogramOutlet;
 use tachometer_engine::{Counter, Histogram};
 use tachometer_support::sync::Mutex;
-use tachometer_support::thresholds::Latencies;
 use windows::Windows;
 
 /// The shortest time from which a rate and a limit are derived.

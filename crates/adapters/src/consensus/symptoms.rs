@@ -7,7 +7,7 @@ use super::sampling::{KINDS, Kind};
 use super::tally::Tally;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
 use tachometer_catalogue::served::CANCELLED_PER_ANSWER;
-use tachometer_support::thresholds::Latencies;
+use tachometer_catalogue::thresholds::Latencies;
 
 /// The kinds whose arrivals are counted.
 pub(crate) const CLIENTS: [Kind; 3] = [Kind::WriteRequest, Kind::ReadRequest, Kind::Read];

@@ -4,8 +4,8 @@
 //! that group's interval. Only the symptoms listed here are inhibited, so a new alert is never hidden.
 
 use crate::verdict::roster::roles::Roles;
+use tachometer_catalogue::labels::GROUP_LABELS;
 use tachometer_catalogue::meaning::OUTAGES;
-use tachometer_support::labels::GROUP_LABELS;
 
 /// The alerts that a fault of a cluster may cause.
 const OF_CLUSTER: &str =

@@ -10,10 +10,10 @@ use crate::verdict::roster::roles::{ROLE_SERIES, Roles};
 use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 use tachometer_catalogue::meaning;
+use tachometer_catalogue::thresholds::{DEFAULT_LATENCY, EXPECTED_LATENCY_SERIES, Latencies};
 use tachometer_engine::declare::Bound;
 use tachometer_query::Query;
 use tachometer_query::syntax::{Inspect, Node, Op};
-use tachometer_support::thresholds::{DEFAULT_LATENCY, EXPECTED_LATENCY_SERIES, Latencies};
 
 pub use memory::Scraper;
 

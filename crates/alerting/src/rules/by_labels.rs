@@ -30,8 +30,8 @@ use super::alert::severity_rank;
 use crate::rules::AlertState;
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
+use tachometer_catalogue::labels::{CLUSTER_LABELS, GROUP_LABELS};
 use tachometer_query::Labels;
-use tachometer_support::labels::{CLUSTER_LABELS, GROUP_LABELS};
 use tachometer_support::sort;
 
 pub use cause::Cause;

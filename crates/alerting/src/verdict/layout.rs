@@ -8,8 +8,8 @@ use crate::binding::BindingBudget;
 use crate::label_role::is_plain_label;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use tachometer_catalogue::labels::GROUP_LABELS;
 use tachometer_query::{QueryError, Settings, Source};
-use tachometer_support::labels::GROUP_LABELS;
 
 /// Which labels separate clusters, groups and nodes.
 #[derive(Clone, Debug, Default)]

@@ -15,12 +15,12 @@ use crate::verdict::roster::Roster;
 use crate::verdict::roster::relays::{RELAYS, Relays};
 use std::collections::HashMap;
 use std::sync::Arc;
+use tachometer_catalogue::thresholds::{EXPECTED_LATENCY_SERIES, Latencies};
 use tachometer_query::bound::{Bind, Inputs, Laziness, Outcome, Selection, SeriesKey, any_of};
 use tachometer_query::{
     Answer, Labels, Matcher, Query, QueryError, Settings, Source, forward_source,
 };
 use tachometer_support::sort;
-use tachometer_support::thresholds::{EXPECTED_LATENCY_SERIES, Latencies};
 
 /// A group stays selected for this many milliseconds after its last alert, so that an alert that
 /// comes and goes does not bind the queries again each time.

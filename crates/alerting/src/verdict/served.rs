@@ -4,9 +4,9 @@ use super::causes::evidence::Evidence;
 use super::{Run, Samples};
 use crate::latency::move_limit;
 use tachometer_catalogue::served::{OUTAGE_SHARE, groups_and_canaries, share};
+use tachometer_catalogue::thresholds::{DEFAULT_LATENCY, FAILED_SHARE};
 use tachometer_query::syntax::Inspect as _;
 use tachometer_query::{Query, QueryError};
-use tachometer_support::thresholds::{DEFAULT_LATENCY, FAILED_SHARE};
 
 /// Returns the share of the requests that suffer, for each operation of a group and for each canary where that
 /// is large enough for a page. Unlike the page, this does not wait to see whether it lasts.

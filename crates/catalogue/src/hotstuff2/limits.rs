@@ -1,7 +1,7 @@
 //! The limits that a `Validator`, its alerts and its diagnosis share. Times are in seconds.
 //! This module is only for the other tachometer crates.
 
-use tachometer_support::thresholds::Latencies;
+use crate::thresholds::Latencies;
 
 /// A view has several writes, such as those of a block and of two votes, and one execution.
 pub(crate) const WRITE_SHARE: f64 = 0.2;

@@ -1,7 +1,7 @@
 //! A Raft group as a [service](crate::served) whose writes and reads are judged.
 
 use crate::served::{Cancelled, Hanging, Late, RequestSeries, Service, description};
-use tachometer_support::thresholds::DEFAULT_LATENCY;
+use crate::thresholds::DEFAULT_LATENCY;
 
 /// The recording rule that counts each node's late requests.
 pub const LATE_REQUESTS: &str = "raft:requests_late:increase15s";

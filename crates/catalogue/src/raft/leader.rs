@@ -4,8 +4,8 @@ use super::counts::{INTERRUPTED, PARTIAL};
 use super::queries::LIMITS;
 use crate::quantile_query;
 use crate::served::node_labels;
+use crate::thresholds::{FAILED_SHARE, LEADER_CHANGES, PAUSED_SHARE};
 use tachometer_engine::declare::Series;
-use tachometer_support::thresholds::{FAILED_SHARE, LEADER_CHANGES, PAUSED_SHARE};
 
 /// The share of the last minute in which a leader served, if it is low.
 const RARELY_SERVED: &str = "raft:rarely_served:ratio1m";

@@ -50,6 +50,8 @@ mod meanings;
 mod operations;
 mod peer;
 mod queries;
+#[doc(hidden)]
+pub mod rows;
 
 pub use condition::RaftConditionMetrics;
 pub use groups::RaftGroupsMetrics;
@@ -60,6 +62,7 @@ pub use labels::{
 pub use operations::RaftOperationMetrics;
 pub use peer::{PeerMetrics, RequestCounters};
 
+use crate::thresholds::{ERROR_SHARE, LEADER_CHANGES, Latencies};
 use labels::NODE_STATES;
 pub(crate) use meanings::MEANINGS;
 pub(crate) use queries::unless_served;
@@ -68,7 +71,6 @@ use std::time::Duration;
 use tachometer_engine::Combine::{Max, Min, Omit, Sum};
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Buckets, Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
-use tachometer_support::thresholds::{ERROR_SHARE, LEADER_CHANGES, Latencies};
 
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts:
 //

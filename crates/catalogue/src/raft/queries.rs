@@ -8,9 +8,7 @@ use crate::continuity::{DIVIDED, several_leaders};
 use crate::hotstuff2::limits::{EXECUTION_SHARE, WRITE_SHARE, within_view};
 use crate::quantile_query;
 use crate::served::node_labels;
-use tachometer_support::thresholds::{
-    AWAITED_SHARE, FAILED_SHARE, Latencies, PEER_RATIO, WAITED_SHARE,
-};
+use crate::thresholds::{AWAITED_SHARE, FAILED_SHARE, Latencies, PEER_RATIO, WAITED_SHARE};
 
 pub(super) const LIMITS: Latencies = Latencies::DEFAULT;
 

@@ -5,7 +5,6 @@ use super::Registry;
 use super::contents::AttachedValues;
 use std::any::{Any, TypeId};
 use std::sync::Arc;
-use tachometer_support::rows::Directory;
 
 impl Registry {
     /// Returns a view of the same registry without this view's labels.
@@ -14,9 +13,9 @@ impl Registry {
     }
 }
 
-/// Returns the tables of the Raft groups that share their series, in all scopes of `registry`.
-pub fn group_directory(registry: &Registry) -> Arc<Directory> {
-    attached(&registry.without_scope(), "", Directory::default)
+/// Returns the one value of type `T` that all scopes of `registry` share. See [`attached`].
+pub fn attached_to_root<T: Any + Default + Send + Sync>(registry: &Registry) -> Arc<T> {
+    attached(&registry.without_scope(), "", T::default)
 }
 
 /// Returns the value of type `T` that is stored under `key` in this scope of the registry. If there

@@ -9,12 +9,11 @@ use super::members::{has_any_label, is_sample_of_distribution, is_summary_sum, m
 use crate::aggregate::handle::EngineHandle;
 use crate::registry::combinations::SharedCombinations;
 use crate::registry::settings::matches_pattern;
-use crate::worst::{REMAINDER_LABEL, Worst};
+use crate::worst::{REMAINDER_LABEL, REMAINDER_VALUE, Worst};
 use crate::{Definition, Kind};
 use std::sync::Arc;
 use tachometer_model::definition::is_cumulative;
 use tachometer_model::layout::{FamilyLayout, Labels, Layout};
-use tachometer_support::rows::OTHER_GROUPS;
 
 /// A label's name and value.
 type Label = (String, String);
@@ -60,7 +59,7 @@ impl Rules {
             return None;
         }
         let remainder_labels = worst.as_ref().map(|worst| {
-            [(worst.label.clone(), OTHER_GROUPS.into()), (REMAINDER_LABEL.into(), "true".into())]
+            [(worst.label.clone(), REMAINDER_VALUE.into()), (REMAINDER_LABEL.into(), "true".into())]
         });
         let declared = engine.registry().map(|registry| registry.inner.combinations.clone());
         let declared = declared.unwrap_or_default();

@@ -152,7 +152,7 @@ pub(super) fn summarize_json(
 mod tests {
     use super::*;
     use serde_json::json;
-    use tachometer_support::rows::OTHER_GROUPS;
+    use tachometer_catalogue::raft::rows::OTHER_GROUPS;
 
     #[test]
     fn alerts_in_prometheus_json_are_grouped_by_node() {

@@ -4,8 +4,8 @@ use super::parameters::limit;
 use super::serialize::to_json;
 use super::{Api, ApiError, Form, JsonResult, excerpt, warn_if_truncated};
 use crate::json::{Value, list, map, object};
-use tachometer_engine::adapter::group_directory;
-use tachometer_support::rows::{Follower, Row, STATES, Search, TROUBLES};
+use tachometer_catalogue::raft::rows::group_directory;
+use tachometer_catalogue::raft::rows::{Follower, Row, STATES, Search, TROUBLES};
 
 /// The number of rows to list if there is no `limit` parameter.
 const DEFAULT_LIMIT: usize = 100;

@@ -5,7 +5,7 @@ use super::trouble::{Class, Conditions, NodeNumber};
 use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::sync::Arc;
-use tachometer_support::rows::EXAMPLES;
+use tachometer_catalogue::raft::rows::EXAMPLES;
 
 /// Numbers the nodes, so that a scan compares no names.
 #[derive(Default)]

@@ -20,9 +20,9 @@ pub(crate) use seat::{Place, Seat};
 
 use std::sync::Arc;
 use table::Table;
+use tachometer_catalogue::raft::rows::{OTHER_GROUPS, is_group_name};
 use tachometer_engine::adapter::{attached, carrying};
 use tachometer_engine::{Error, Registry};
-use tachometer_support::rows::{OTHER_GROUPS, is_group_name};
 use tachometer_support::sync::Mutex;
 
 /// The label with the name of a group.

@@ -5,11 +5,11 @@ use super::census::{Census, NodeCounts};
 use super::trouble::{self, Condition, Conditions};
 use crate::consensus::series::Series;
 use std::sync::Arc;
+use tachometer_catalogue::raft::rows::OTHER_GROUPS;
 use tachometer_catalogue::raft::{NodeState, RaftGroupsMetrics};
 use tachometer_catalogue::served::raft_group_bundles;
 use tachometer_engine::adapter::giving_way;
 use tachometer_engine::{Error, Gauge, Kind, Registry, WeakRegistry};
-use tachometer_support::rows::OTHER_GROUPS;
 use tachometer_support::sync::Mutex;
 
 /// The gauges that also make sense for many groups. Rules would draw wrong conclusions from any combination of

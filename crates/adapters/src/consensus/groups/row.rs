@@ -20,10 +20,10 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_catalogue::raft::NodeState;
+use tachometer_catalogue::raft::rows;
+use tachometer_catalogue::thresholds::Latencies;
 use tachometer_engine::adapter::prefetch;
-use tachometer_support::rows;
 use tachometer_support::sync::Mutex;
-use tachometer_support::thresholds::Latencies;
 
 /// After a trouble has lasted this long, the series of a replica would page.
 const UNSERVED_AFTER: Duration = Duration::from_millis(3_500);

@@ -10,13 +10,11 @@ use crate::canary::latency::Latency;
 use crate::consensus::{Instant, now};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
-use tachometer_engine::adapter::{
-    Amendments, add_amending_collector, add_named_collector, group_directory,
-};
+use tachometer_catalogue::raft::rows::{self, Directory, Found, Search, group_directory};
+use tachometer_catalogue::thresholds::Latencies;
+use tachometer_engine::adapter::{Amendments, add_amending_collector, add_named_collector};
 use tachometer_engine::{Error, Registry, WeakRegistry};
-use tachometer_support::rows::{self, Directory, Found, Search};
 use tachometer_support::sync::{Mutex, MutexGuard};
-use tachometer_support::thresholds::Latencies;
 
 /// Each shard has its own lock and its own collector. So a registration waits for only a part of a scan, and a
 /// long scan is not taken for a blocked callback.

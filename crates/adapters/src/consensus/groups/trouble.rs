@@ -1,6 +1,6 @@
 //! The conditions by which rows are counted, and the classes of trouble that each get their own examples.
 
-use tachometer_support::rows::{STATES, TROUBLES};
+use tachometer_catalogue::raft::rows::{STATES, TROUBLES};
 
 /// The [`TROUBLES`], followed by the [`STATES`], and one without a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

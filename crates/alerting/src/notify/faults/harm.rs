@@ -7,8 +7,8 @@ use super::episode::CALM_MS;
 use crate::notify::notification::ReportedAlert;
 use std::collections::HashMap;
 use std::hash::BuildHasher as _;
+use tachometer_catalogue::labels::GROUP_LABELS;
 use tachometer_catalogue::meaning::OUTAGES;
-use tachometer_support::labels::GROUP_LABELS;
 
 /// The pages of one fault begin within this time, because their rules have different windows.
 const ONSET_MS: u64 = 60_000;

@@ -1,9 +1,9 @@
 //! The result of grouping alerts.
 
 use std::collections::HashSet;
+use tachometer_catalogue::labels::GROUP_LABELS;
+use tachometer_catalogue::raft::rows::OTHER_GROUPS;
 use tachometer_query::Labels;
-use tachometer_support::labels::GROUP_LABELS;
-use tachometer_support::rows::OTHER_GROUPS;
 
 /// A group of alerts with a common cause.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,8 +6,8 @@ use super::{Recipe, RecipeError};
 use crate::rules::built_in::set_latency;
 use crate::rules::file::{Group, Rule, RuleFile};
 use std::collections::HashSet;
+use tachometer_catalogue::thresholds::DEFAULT_LATENCY;
 use tachometer_engine::declare::{Alert, Bundle};
-use tachometer_support::thresholds::DEFAULT_LATENCY;
 
 impl From<&Alert> for Recipe {
     fn from(alert: &Alert) -> Recipe {

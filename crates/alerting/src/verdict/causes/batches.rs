@@ -9,8 +9,8 @@ use super::fault::{GroupFault, Unit};
 use super::finding::Finding;
 use super::queries::{beyond, quantile_in, rate_in, recent};
 use crate::verdict::Run;
+use tachometer_catalogue::thresholds::{FAILED_SHARE, PEER_RATIO};
 use tachometer_query::QueryError;
-use tachometer_support::thresholds::{FAILED_SHARE, PEER_RATIO};
 
 const APPLIES: &str = "raft_apply_duration_seconds";
 /// The least share of the time that the batches fill. A leader and its followers may take turns.

@@ -8,8 +8,8 @@ use super::finding::{Finding, Strength};
 use super::group::GroupFindings;
 use super::node;
 use crate::verdict::roster::values;
+use tachometer_catalogue::thresholds::ERROR_SHARE;
 use tachometer_query::Labels;
-use tachometer_support::thresholds::ERROR_SHARE;
 
 /// Returns the finding for a canary's alert, if that has exactly the labels that identify a group. Any
 /// other canary may be a client of an unrelated service.

@@ -7,7 +7,7 @@ use super::finding::Finding;
 use super::finding::Strength::{Slow, Undecided};
 use super::group::GroupFindings;
 use super::symptom::Symptom;
-use tachometer_support::thresholds::ERROR_SHARE;
+use tachometer_catalogue::thresholds::ERROR_SHARE;
 
 impl GroupFindings<'_> {
     /// `any` is a replica of the group.

@@ -12,9 +12,9 @@ use crate::verdict::Run;
 use crate::verdict::roster::id_of;
 use std::collections::{BTreeSet, HashMap};
 use std::fmt;
+use tachometer_catalogue::raft::rows::EXAMPLES;
 use tachometer_catalogue::served::{PROMOTED_REPLICAS, unserved_groups};
 use tachometer_query::{Labels, QueryError};
-use tachometer_support::rows::EXAMPLES;
 use tachometer_support::sort;
 use tachometer_support::sorted_map::SortedMap;
 

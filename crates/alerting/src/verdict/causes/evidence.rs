@@ -7,9 +7,9 @@ use crate::verdict::roster::relays::Relays;
 use crate::verdict::roster::{Roster, id_of, values};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
+use tachometer_catalogue::thresholds::{Latencies, PEER_RATIO};
 use tachometer_query::Labels;
 use tachometer_support::sorted_map::SortedMap;
-use tachometer_support::thresholds::{Latencies, PEER_RATIO};
 
 /// A follower that has not responded for this many seconds is silent, and so is a loop.
 pub(crate) const SILENCE: f64 = 3.0;

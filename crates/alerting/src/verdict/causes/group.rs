@@ -10,9 +10,9 @@ use super::fault::{Elections, GroupFault};
 use super::finding::Finding;
 use super::finding::Strength::{Recovered, Slow};
 use super::node::{of_process, of_replica};
+use tachometer_catalogue::thresholds::{LEADER_CHANGES, PAUSED_SHARE};
 use tachometer_support::sort;
 use tachometer_support::sorted_map::SortedMap;
-use tachometer_support::thresholds::{LEADER_CHANGES, PAUSED_SHARE};
 
 /// The most changes of leader that one stop of a node explains.
 const CHANGES_PER_STOP: f64 = 2.0;

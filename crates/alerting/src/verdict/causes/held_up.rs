@@ -6,7 +6,7 @@ use super::fault::{GroupFault, LinkProblem, NodeFault, Starvation, Unexplained};
 use super::finding::{Finding, Node, Strength};
 use super::group::GroupFindings;
 use super::node::starvation;
-use tachometer_support::thresholds::PEER_RATIO;
+use tachometer_catalogue::thresholds::PEER_RATIO;
 
 impl<'a> GroupFindings<'a> {
     pub fn has_current_fault(&self, replica: &Replica) -> bool {

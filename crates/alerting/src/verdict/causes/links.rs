@@ -7,7 +7,7 @@ use super::fault::{GroupFault, LinkProblem, NodeFault, Running, Unexplained};
 use super::finding::{Finding, Node};
 use super::group::GroupFindings;
 use super::node::waits_for;
-use tachometer_support::thresholds::{ERROR_SHARE, PEER_RATIO};
+use tachometer_catalogue::thresholds::{ERROR_SHARE, PEER_RATIO};
 
 /// A follower that has responded within this many seconds has not begun to hang since its own sample.
 const JUST_HEARD: f64 = 1.0;

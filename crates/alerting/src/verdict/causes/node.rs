@@ -7,7 +7,7 @@ use super::evidence::{Evidence, Operations, Process, Replica, ScrapeFailure, mea
 use super::fault::{NodeFault, Starvation, Storage};
 use super::finding::{Finding, Node, Strength};
 use super::queries::FREQUENT_SHARE;
-use tachometer_support::thresholds::{
+use tachometer_catalogue::thresholds::{
     AWAITED_SHARE, PAUSED_SHARE, PEER_RATIO, STARVED_SHARE, WAITED_SHARE,
 };
 

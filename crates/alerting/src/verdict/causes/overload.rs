@@ -7,7 +7,7 @@ use super::finding::Finding;
 use super::finding::Strength::{Gone, Recovered, Slow};
 use super::group::GroupFindings;
 use super::node::waits_for;
-use tachometer_support::thresholds::FAILED_SHARE;
+use tachometer_catalogue::thresholds::FAILED_SHARE;
 
 /// The share of the time for which a node that can take no more is busy.
 const SATURATED_SHARE: f64 = 0.5;

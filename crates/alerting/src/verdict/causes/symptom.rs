@@ -8,8 +8,8 @@ use super::finding::{Finding, Node};
 use super::group::GroupFindings;
 use super::node::has_slow_turns;
 use tachometer_catalogue::meaning::Topic;
+use tachometer_catalogue::thresholds::FAILED_SHARE;
 use tachometer_query::Labels;
-use tachometer_support::thresholds::FAILED_SHARE;
 
 /// A follower is fast if commits wait for it for fewer seconds per second.
 const SLIGHT_QUORUM_WAIT: f64 = 0.1;

@@ -7,9 +7,9 @@
 
 use super::finding::duration;
 use crate::verdict::roster::{id_of, is_identity};
+use tachometer_catalogue::thresholds::PEER_RATIO;
 use tachometer_engine::SlowOperation;
 use tachometer_query::{Labels, METRIC_NAME, MatchOp, Matcher, QueryError, Source, is_stale};
-use tachometer_support::thresholds::PEER_RATIO;
 
 /// On the leader: the time that commits waited, by the follower that completed their quorum.
 const QUORUM_WAIT: &str = "raft_quorum_wait_seconds_total";

@@ -8,8 +8,8 @@ use super::{id_of, is_identity};
 use crate::label_role::is_plain_label;
 use crate::verdict::{Run, Samples};
 use std::collections::{BTreeSet, HashMap, HashSet};
+use tachometer_catalogue::labels::GROUP_LABELS;
 use tachometer_query::{Labels, QueryError};
-use tachometer_support::labels::GROUP_LABELS;
 use tachometer_support::sort;
 use tachometer_support::sorted_map::SortedMap;
 

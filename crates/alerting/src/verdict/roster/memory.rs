@@ -6,9 +6,9 @@
 use super::roles::Roles;
 use crate::verdict::Run;
 use tachometer_catalogue::continuity;
+use tachometer_catalogue::labels::GROUP_LABELS;
 use tachometer_catalogue::raft::NodeState;
 use tachometer_query::{Labels, QueryError};
-use tachometer_support::labels::GROUP_LABELS;
 
 /// Has a series for each replica that should be there, with the time at which it was last seen. A last
 /// value of 0 means that it was removed.

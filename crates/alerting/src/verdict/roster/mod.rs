@@ -12,8 +12,8 @@ use super::Run;
 use inference::Inference;
 use roles::Roles;
 use std::collections::{BTreeSet, HashSet};
+use tachometer_catalogue::labels::{GROUP_LABELS, REPLICA_LABELS};
 use tachometer_query::{Labels, METRIC_NAME, QueryError};
-use tachometer_support::labels::{GROUP_LABELS, REPLICA_LABELS};
 use tachometer_support::sort;
 
 #[derive(Debug, Default)]

@@ -4,8 +4,8 @@
 //! mistake would let a healthy cluster hide a dead one.
 
 use std::collections::BTreeSet;
+use tachometer_catalogue::labels::{CLUSTER_LABELS, GROUP_LABELS, PROCESS_LABELS, REPLICA_LABELS};
 use tachometer_query::syntax::Grouping;
-use tachometer_support::labels::{CLUSTER_LABELS, GROUP_LABELS, PROCESS_LABELS, REPLICA_LABELS};
 
 /// The recorded series with the operator's setting, in the labels `label` and `role`.
 pub(crate) const ROLE_SERIES: &str = "raft:label_role:info";

@@ -6,9 +6,9 @@ use crate::verdict::Run;
 use crate::verdict::roster::Roster;
 use crate::verdict::served::expecting;
 use tachometer_catalogue::served::{PROMOTED_REPLICAS, unserved_groups};
+use tachometer_catalogue::thresholds::DEFAULT_LATENCY;
 use tachometer_query::QueryError;
 use tachometer_support::sort;
-use tachometer_support::thresholds::DEFAULT_LATENCY;
 
 /// The mapping of another system has one of these for each metric that a node lacks. The label `series`
 /// names it, and `check` says what needs it. The value is 1 if an outage could go unnoticed, or else 0.

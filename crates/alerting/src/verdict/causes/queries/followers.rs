@@ -3,8 +3,8 @@
 use super::{error_share, rate};
 use crate::verdict::Run;
 use crate::verdict::causes::evidence::{Evidence, Follower, Replica, SILENCE, label};
+use tachometer_catalogue::thresholds::ERROR_SHARE;
 use tachometer_query::{Labels, QueryError};
-use tachometer_support::thresholds::ERROR_SHARE;
 
 /// The quantile that stands for the fastest round trips since a node started.
 const FASTEST: f64 = 0.001;

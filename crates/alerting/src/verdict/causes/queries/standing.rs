@@ -6,8 +6,8 @@ use crate::verdict::causes::evidence::{Evidence, Replica, SILENCE, label};
 use crate::verdict::roster::id_of;
 use tachometer_catalogue::raft::NodeState;
 use tachometer_catalogue::served::PROMOTED_REPLICAS;
+use tachometer_catalogue::thresholds::ERROR_SHARE;
 use tachometer_query::{Labels, QueryError};
-use tachometer_support::thresholds::ERROR_SHARE;
 
 /// The seconds between two turns of a loop that are negligible.
 const USUAL_LOOP_SILENCE: f64 = 1.0;

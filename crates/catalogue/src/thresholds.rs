@@ -45,6 +45,7 @@ impl Latencies {
     pub const DEFAULT: Latencies = Latencies::expecting(DEFAULT_LATENCY);
 
     /// Returns the limits for clients that expect a response within `seconds`.
+    #[inline]
     pub const fn expecting(seconds: f64) -> Latencies {
         Latencies {
             request: seconds,

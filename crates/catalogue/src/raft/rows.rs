@@ -1,11 +1,14 @@
 //! The rows of Raft groups that share their series. The probe keeps them, and the listener reads them.
 
-use crate::sync::Mutex;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
+use tachometer_engine::Registry;
+use tachometer_engine::adapter::attached_to_root;
+use tachometer_engine::naming::REMAINDER_VALUE;
+use tachometer_support::sync::Mutex;
 
 /// The label value that stands for all groups in a remainder, as in `group="(other)"`.
-pub const OTHER_GROUPS: &str = "(other)";
+pub const OTHER_GROUPS: &str = REMAINDER_VALUE;
 
 /// A node promotes this many replicas with the same trouble, so fewer are all that it has.
 pub const EXAMPLES: usize = 3;
@@ -33,6 +36,7 @@ pub const TROUBLES: [&str; 15] = [
 ];
 
 /// Returns `true` if a group may be called `name`.
+#[inline]
 pub fn is_group_name(name: &str) -> bool {
     !name.is_empty() && name != OTHER_GROUPS
 }
@@ -99,6 +103,7 @@ pub struct Found {
 
 impl Search<'_> {
     /// Returns the key by which results are sorted. `trouble` is a position in [`TROUBLES`].
+    #[inline]
     pub fn order<'a>(&self, group: &'a str, trouble: Option<usize>) -> impl Ord + use<'a> {
         // The length puts `orders/9` before `orders/10`.
         (group != self.name, trouble.unwrap_or(usize::MAX), group.len(), group)
@@ -119,13 +124,21 @@ pub struct Directory {
 }
 
 impl std::fmt::Debug for Directory {
+    #[inline]
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Directory").finish_non_exhaustive()
     }
 }
 
+/// Returns the tables of the Raft groups that share their series, in all scopes of `registry`.
+#[inline]
+pub fn group_directory(registry: &Registry) -> Arc<Directory> {
+    attached_to_root(registry)
+}
+
 impl Directory {
     /// Lists `table` for as long as it exists.
+    #[inline]
     pub fn add(&self, table: Weak<dyn Table>) {
         let mut tables = self.tables.lock();
         tables.retain(|table| table.strong_count() > 0);
@@ -133,6 +146,7 @@ impl Directory {
     }
 
     /// Searches all tables.
+    #[inline]
     pub fn find(&self, search: Search<'_>) -> Found {
         let tables = Vec::from_iter(self.tables.lock().iter().filter_map(Weak::upgrade));
         let mut found = Found::default();
@@ -148,11 +162,13 @@ impl Directory {
     }
 
     /// Replaces the groups that the configuration pins in every table, present or future.
+    #[inline]
     pub fn set_pinned(&self, groups: &[String]) {
         *self.pinned.lock() = groups.into();
     }
 
     /// Returns the groups that the configuration pins.
+    #[inline]
     pub fn pinned(&self) -> Arc<[String]> {
         self.pinned.lock().clone()
     }
