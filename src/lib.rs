@@ -191,6 +191,7 @@ macro_rules! manual_link {
 }
 use manual_link;
 
+pub mod facade;
 #[cfg(feature = "generate")]
 pub mod generate;
 #[cfg(feature = "health")]
@@ -209,8 +210,6 @@ pub mod serve;
 #[cfg(feature = "source")]
 pub mod source;
 
-#[doc(inline)]
-pub use tachometer_adapters as facade;
 #[doc(inline)]
 pub use tachometer_catalogue as catalogue;
 #[cfg(feature = "config")]

@@ -19,7 +19,6 @@ use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
-use tachometer_adapters::consensus::{Groups, Node, Probe, Reply, Role, Validator};
 use tachometer_adapters::metrics::{PrometheusCompat, Recorder};
 use tachometer_adapters::opentelemetry::MeterProvider;
 use tachometer_adapters::tower::{HttpLayer, traceparent};
@@ -28,6 +27,7 @@ use tachometer_catalogue::event_store::{EventStoreMetrics, Validation};
 use tachometer_catalogue::hotstuff2::{ByzantineBehavior, HotStuffMetrics, Message, VotePhase};
 use tachometer_catalogue::node::{Flow, NodeMetrics};
 use tachometer_catalogue::raft::{RaftMetrics, Rpc, RpcError};
+use tachometer_consensus::consensus::{Groups, Node, Probe, Reply, Role, Validator};
 use tachometer_derive::{Labels, Metrics};
 use tachometer_engine::{
     Counter, EnumFamily, Family, FamilyOf, Gauge, Histogram, IntGauge, IntHistogram, LabelSet,

@@ -7,7 +7,8 @@ use tachometer_engine::adapter::{Cohorts, TimerInstant};
 
 /// The requests that have been open for too long.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(crate) struct Overdue {
+pub struct Overdue {
+    /// Their number.
     pub count: usize,
     /// The age of the oldest, or zero if there is none.
     pub oldest: Duration,
@@ -15,13 +16,14 @@ pub(crate) struct Overdue {
 
 /// Some requests, each of which refers to their series `S`.
 #[derive(Debug)]
-pub(crate) struct Open<S: Send + Sync + 'static> {
+pub struct Open<S: Send + Sync + 'static> {
     cohorts: Cohorts<S, TimerInstant>,
     /// See [`Open::had_any`]. Relaxed: it publishes nothing.
     had_any: AtomicBool,
 }
 
 impl<S: Clone + Send + Sync> Open<S> {
+    /// Returns a set without requests.
     pub fn new(series: S) -> Open<S> {
         Open { cohorts: Cohorts::new(series), had_any: AtomicBool::new(false) }
     }
@@ -33,7 +35,7 @@ impl<S: Clone + Send + Sync> Open<S> {
     }
 
     /// Returns `true` if the last call of [`Open::overdue`] has found any open request.
-    #[allow(dead_code, reason = "only the consensus probe asks")]
+    #[cfg(feature = "probes")]
     pub fn had_any(&self) -> bool {
         self.had_any.load(Ordering::Relaxed)
     }

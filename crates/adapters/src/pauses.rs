@@ -35,8 +35,8 @@ static RECENT: LazyLock<Ring<2>> = LazyLock::new(|| Ring::new(16));
 
 /// Returns how many of the last `ns` nanoseconds the recent pauses may have taken, including one that
 /// the thread has not noticed yet. Returns 0 if pauses are not measured.
-#[cfg(feature = "consensus")]
-pub(crate) fn within_last(ns: u64) -> u64 {
+#[cfg(feature = "probes")]
+pub fn within_last(ns: u64) -> u64 {
     // Acquire: a check initializes `RECENT`, and publishes the pause that it has found.
     let checked_at = CHECKED_AT.load(Ordering::Acquire);
     if checked_at == 0 {

@@ -3,16 +3,16 @@
 
 #![allow(dead_code, reason = "the adapters use more of these files")]
 
-#[path = "../../../crates/adapters/src/consensus/activity.rs"]
+#[path = "../../../crates/consensus/src/consensus/activity.rs"]
 mod activity;
-#[path = "../../../crates/adapters/src/consensus/arrivals.rs"]
+#[path = "../../../crates/consensus/src/consensus/arrivals.rs"]
 mod arrivals;
-#[path = "../../../crates/adapters/src/openraft_common/direct_writes.rs"]
+#[path = "../../../crates/consensus/src/openraft_common/direct_writes.rs"]
 mod direct_writes;
-#[path = "../../../crates/adapters/src/openraft_common/own_entries.rs"]
+#[path = "../../../crates/consensus/src/openraft_common/own_entries.rs"]
 mod own_entries;
 pub mod sync;
-#[path = "../../../crates/adapters/src/consensus/tally.rs"]
+#[path = "../../../crates/consensus/src/consensus/tally.rs"]
 pub mod tally;
 
 mod condition {

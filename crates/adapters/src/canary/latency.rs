@@ -9,19 +9,21 @@ use tachometer_support::sync::Mutex;
 
 /// A canary's own latency, or one that it shares with its registry, whose monitor may start later.
 #[derive(Debug, Default)]
-pub(crate) struct Latency(Mutex<Option<Duration>>);
+pub struct Latency(Mutex<Option<Duration>>);
 
 impl Latency {
     pub(super) fn new(registry: &Registry, own: Option<Duration>) -> Arc<Latency> {
         if own.is_some() { Arc::new(Latency(Mutex::new(own))) } else { Latency::shared(registry) }
     }
 
-    pub(crate) fn shared(registry: &Registry) -> Arc<Latency> {
+    /// Returns the latency that all scopes of `registry` share.
+    pub fn shared(registry: &Registry) -> Arc<Latency> {
         let unscoped = scope_without_overridden(registry, registry.constant_labels());
         attached(&unscoped, "", Latency::default)
     }
 
-    pub(crate) fn get(&self) -> Duration {
+    /// Returns the stated latency, or the default.
+    pub fn get(&self) -> Duration {
         self.0.lock().unwrap_or(Duration::from_secs_f64(DEFAULT_LATENCY))
     }
 }

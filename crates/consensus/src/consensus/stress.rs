@@ -6,9 +6,9 @@ use super::arrivals::Arrivals;
 use super::condition::STALL_LIMIT;
 use super::sync::{Mutex, Published};
 use super::tally::{Least, Tally};
-use crate::overdue::Open;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
+use tachometer_adapters::probes::Open;
 use tachometer_engine::{ManualClock, Registry};
 
 pub const ROUNDS: u64 = 300_000;

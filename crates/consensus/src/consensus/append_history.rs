@@ -20,7 +20,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use tachometer_engine::Stamp;
 
-const MAX_RUNS: usize = crate::limits::MAX_OPENRAFT_MARKS;
+const MAX_RUNS: usize = tachometer_adapters::limits::MAX_OPENRAFT_MARKS;
 
 /// An append extends the newest run if that run began less than this long ago.
 const RESOLUTION_NS: u64 = 1_000_000;

@@ -6,6 +6,7 @@
 
 use super::{Instant, MS, RunningTime, Span};
 use std::time::Duration;
+use tachometer_adapters::probes::paused_within_last;
 use tachometer_engine::adapter::RunningClock;
 use tachometer_engine::adapter::probe::Published;
 
@@ -113,12 +114,8 @@ impl Presence {
 /// Returns for how much of the last `span` this process did not run. Only the collector of process
 /// metrics measures that, for pauses of 100 ms or more.
 pub(crate) fn paused(span: Span) -> Span {
-    #[cfg(not(all(feature = "process", unix)))]
-    let within_last = |_| 0;
-    #[cfg(all(feature = "process", unix))]
-    let within_last = crate::pauses::within_last;
     match span.ns() {
-        ns if ns >= 100 * MS => Span::of(Duration::from_nanos(within_last(ns))).min(span),
+        ns if ns >= 100 * MS => Span::of(Duration::from_nanos(paused_within_last(ns))).min(span),
         _ => Span::ZERO,
     }
 }

@@ -6,10 +6,10 @@ use super::sampling::Kind;
 use super::summary::Clients;
 use super::timeline::Timeline;
 use super::{Instant, STALL_NS, now};
-use crate::overdue::Open;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use tachometer_adapters::probes::Open;
 use tachometer_engine::adapter::refs::Ref;
 use tachometer_support::owned_future;
 
