@@ -4,7 +4,7 @@
 use crate::promql::memory::{MemorySeries, MemorySource};
 use crate::random::Random;
 use std::sync::Arc;
-use tachometer::query::{Bucket, Distribution, Labels, STALE};
+use tachometer_query::{Bucket, Distribution, Labels, STALE};
 
 /// The time of the first sample, in Unix milliseconds. It falls on a whole hour.
 pub const START_MS: i64 = 1_700_002_800_000;

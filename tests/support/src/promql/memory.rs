@@ -1,7 +1,7 @@
 //! An in-memory query source for tests, benchmarks and fuzz targets.
 
 use std::sync::Arc;
-use tachometer::query::{Content, Distribution, Labels, Matcher, QueryError, Series, Source};
+use tachometer_query::{Content, Distribution, Labels, Matcher, QueryError, Series, Source};
 
 /// A series with all of its samples, which are `(time in milliseconds, value)`, oldest first.
 #[derive(Clone, Debug, Default)]

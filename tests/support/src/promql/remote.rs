@@ -4,7 +4,7 @@ use crate::promql::data::{NativeHistogram, TestSeries};
 use serde_json::Value;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
-use tachometer::query::STALE;
+use tachometer_query::STALE;
 
 /// One HTTP connection.
 pub struct Connection {

@@ -3,8 +3,9 @@
 
 use crate::push::fake::{WAIT_TIMEOUT, wait_until};
 use std::time::Duration;
-use tachometer::push::TargetStatus;
-use tachometer::{Counter, Engine, Histogram, ManualClock, Pusher, Registry, Target, Unit};
+use tachometer::{Counter, Engine, Histogram, ManualClock, Registry, Unit};
+use tachometer_push::TargetStatus;
+use tachometer_push::{Pusher, Target};
 
 /// An engine with a counter of commits and a histogram of their latencies.
 pub struct PushFixture {

@@ -5,7 +5,8 @@ use crate::loopback::wait;
 use crate::push::fixture::{PushFixture, wait_until_delivered, with_short_intervals};
 use crate::push::real::RealServer;
 use std::time::Duration;
-use tachometer::{Counter, Family, Gauge, Pusher, Target};
+use tachometer::{Counter, Family, Gauge};
+use tachometer_push::{Pusher, Target};
 
 /// The number of snapshots in the load. The receiver is down during the middle third.
 pub const SNAPSHOTS: u64 = 30;
