@@ -1,23 +1,20 @@
 //! Models of the protocols in the consensus probe itself. This module compiles their files, and stands in
-//! for their parent module.
+//! for that crate's modules `primitives` and `time`.
 
 #![allow(dead_code, reason = "the adapters use more of these files")]
 
-#[path = "../../../crates/consensus/src/consensus/activity.rs"]
+#[path = "../../../crates/consensus/src/primitives/activity.rs"]
 mod activity;
-#[path = "../../../crates/consensus/src/consensus/arrivals.rs"]
+#[path = "../../../crates/consensus/src/primitives/arrivals.rs"]
 mod arrivals;
 #[path = "../../../crates/consensus/src/openraft_common/direct_writes.rs"]
 mod direct_writes;
 #[path = "../../../crates/consensus/src/openraft_common/own_entries.rs"]
 mod own_entries;
 pub mod sync;
-#[path = "../../../crates/consensus/src/consensus/tally.rs"]
+#[path = "../../../crates/consensus/src/primitives/tally.rs"]
 pub mod tally;
-
-mod condition {
-    pub const STALL_LIMIT: std::time::Duration = std::time::Duration::from_secs(3);
-}
+pub mod time;
 
 use crate::probe::spawn;
 use crate::{models, mutation_tests};
@@ -26,39 +23,12 @@ use arrivals::Arrivals;
 use direct_writes::DirectWrites;
 use loom_tests::{Kind, Process, SCALARS, Start, Thread, assert_reachable, finish};
 use own_entries::OwnEntries;
-use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 use sync::Mutation::{self, Split, Unordered};
 use sync::{MUTATION, Published};
 use tally::{Least, Tally};
-
-/// Times are in seconds.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Instant(u64);
-pub struct Span(u64);
-
-impl std::ops::Sub for Instant {
-    type Output = Span;
-
-    fn sub(self, earlier: Instant) -> Span {
-        Span(self.0.saturating_sub(earlier.0))
-    }
-}
-
-impl Span {
-    fn duration(self) -> Duration {
-        Duration::from_secs(self.0)
-    }
-}
-
-thread_local! {
-    static NOW: Cell<u64> = const { Cell::new(0) };
-}
-
-fn now() -> Instant {
-    Instant(NOW.get())
-}
+use time::{Instant, NOW, now};
 
 fn with(mutation: Mutation, model: fn()) {
     struct Restore;

@@ -27,5 +27,7 @@ mod shards;
 mod slowest;
 mod totals;
 
+// The paths by which the consensus crate's files import their stand-ins.
+use consensus::{self as primitives, time};
 use handover::{Handle as CounterRef, Handle as HistogramRef};
 use loom_tests::{RACE, models, mutation_tests};

@@ -2,8 +2,8 @@
 
 use super::contents::Contents;
 use super::translate::{self, StorageResult, index_of};
-use crate::consensus::{Instant, MS};
 use crate::openraft_common::{LogHooks, debug_wrapper};
+use crate::time::{Instant, MS};
 use openraft::storage::{LogFlushed, LogState, RaftLogStorage, RaftLogStorageExt as _};
 use openraft::{LogId, OptionalSend, RaftLogReader, RaftTypeConfig, Vote};
 use std::fmt::Debug;

@@ -3,8 +3,8 @@
 #![allow(clippy::result_large_err, reason = "the errors are openraft's own")]
 
 use super::contents::Contents;
-use crate::consensus::Instant;
 use crate::openraft_common::{Call, Connection, EndGuard, ProbeState, debug_wrapper};
+use crate::time::Instant;
 use openraft::error::{
     Fatal, Infallible, InstallSnapshotError, RPCError, RaftError, ReplicationClosed, StreamingError,
 };

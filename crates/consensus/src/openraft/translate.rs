@@ -2,11 +2,11 @@
 
 use super::contents::Contents;
 use super::probe::{node_state, update_gauges_from};
-use crate::consensus::members::Roles;
-use crate::consensus::replica::Status;
 use crate::openraft_common::{
     Append, Apply, MachineHooks, ProbeState, Report, Vote, classify_failure,
 };
+use crate::replica::Status;
+use crate::replica::members::Roles;
 use openraft::entry::{RaftEntry as _, RaftPayload};
 use openraft::error::Fatal;
 use openraft::{

@@ -10,8 +10,8 @@
 //! before `sent` covers it, so a reader that gets `sent` first finds its record, if it has one. A record is
 //! not reused before `next_record` has passed it. The counts are private to the half with the responses.
 
-use crate::consensus::{RunningTime, now};
 use crate::openraft_common::{Connection, Request};
+use crate::time::{RunningTime, now};
 use std::sync::Arc;
 
 use std::time::Duration;

@@ -3,9 +3,9 @@
 use super::contents::Contents;
 use super::probe::{node_state, update_gauges_from};
 use super::releases::core_ticks;
-use crate::consensus::members::Roles;
-use crate::consensus::replica::Status;
 use crate::openraft_common::{ProbeState, Report, Vote, classify_failure};
+use crate::replica::Status;
+use crate::replica::members::Roles;
 use futures_util::FutureExt as _;
 use openraft_0_10::async_runtime::WatchReceiver as _;
 use openraft_0_10::entry::RaftEntry as _;

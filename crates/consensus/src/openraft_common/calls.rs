@@ -2,11 +2,11 @@
 
 use super::NodeId;
 use super::state::ProbeState;
-use crate::consensus::link::{Link, Traffic};
-use crate::consensus::member::{Member, Peer};
-use crate::consensus::sampling::Kind;
-use crate::consensus::timeline::Timeline;
-use crate::consensus::{Instant, RunningTime, now};
+use crate::recording::link::{Link, Traffic};
+use crate::recording::member::{Member, Peer};
+use crate::recording::sampling::Kind;
+use crate::time::{Instant, RunningTime, now};
+use crate::timeline::Timeline;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_catalogue::raft::{Direction, Outcome, Rpc, RpcError};

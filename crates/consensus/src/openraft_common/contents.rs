@@ -1,8 +1,8 @@
 //! Types that are used with `Contents`, the trait through which an application describes its log
 //! entries. Each version of openraft has its own `Contents` trait, but both share these types.
 
-use crate::consensus::Instant;
-use crate::consensus::sampling::{Kind, Sampling};
+use crate::recording::sampling::{Kind, Sampling};
+use crate::time::Instant;
 use std::any::TypeId;
 use std::cell::Cell;
 use std::fmt;

@@ -1,6 +1,6 @@
 //! Tells the writes that bypass the wrapper of `Raft` from those that pass through it.
 
-use crate::consensus::sync::AtomicU64;
+use crate::primitives::sync::AtomicU64;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// One in the upper half of `DirectWrites::wrapped_commands`.

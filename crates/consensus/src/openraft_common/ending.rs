@@ -5,7 +5,7 @@
 
 use super::NodeId;
 use super::state::ProbeState;
-use crate::consensus::condition::Failure;
+use crate::replica::condition::Failure;
 use std::sync::Arc;
 
 /// What is known about the nodes that have used a probe.

@@ -1,10 +1,10 @@
 //! Times the appends of a log that makes entries durable in the background.
 
 use super::state::ProbeState;
-use crate::consensus::sampling::Kind;
-use crate::consensus::tally::Tally;
-use crate::consensus::timeline::{AppendNumber, Timeline};
-use crate::consensus::{Instant, now};
+use crate::primitives::tally::Tally;
+use crate::recording::sampling::Kind;
+use crate::time::{Instant, now};
+use crate::timeline::{AppendNumber, Timeline};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Once};
 use std::time::Duration;

@@ -6,9 +6,9 @@
 use super::NodeId;
 use super::indexes::{CountedIndex, Reported};
 use super::state::ProbeState;
-use crate::consensus::condition::Failure;
-use crate::consensus::link::{GRACE, Link};
-use crate::consensus::replica::{Liveness, Status};
+use crate::recording::link::{GRACE, Link};
+use crate::replica::condition::Failure;
+use crate::replica::{Liveness, Status};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_catalogue::raft::NodeState;
@@ -162,7 +162,7 @@ pub(crate) fn classify_failure(message: &str) -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::consensus::{RunningTime, Span, now};
+    use crate::time::{RunningTime, Span, now};
 
     #[test]
     fn an_idle_peer_is_up_until_it_leaves_a_heartbeat_unanswered() {

@@ -5,8 +5,8 @@
 //! upper bounds of the other indexes and of the counts, so exporting the newest values keeps those in
 //! order. They are read again after the cut, and [amend](Amendments) the snapshot.
 
-use crate::consensus::home::Home;
-use crate::consensus::timeline::Timeline;
+use crate::replica::home::Home;
+use crate::timeline::Timeline;
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 use tachometer_engine::adapter::Amendments;

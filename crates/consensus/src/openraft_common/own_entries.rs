@@ -1,6 +1,6 @@
 //! Remembers which entries a node has appended for its clients, until it has applied them.
 
-use crate::consensus::sync::{ArcSwap, AtomicU64};
+use crate::primitives::sync::{ArcSwap, AtomicU64};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;

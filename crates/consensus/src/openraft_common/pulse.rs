@@ -10,8 +10,8 @@
 //! application.
 
 use super::updater::SendUpdater;
-use crate::consensus::timeline::Timeline;
-use crate::consensus::{Instant, MS, now};
+use crate::time::{Instant, MS, now};
+use crate::timeline::Timeline;
 use std::sync::Arc;
 use tachometer_support::sync::Mutex;
 

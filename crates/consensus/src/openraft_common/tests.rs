@@ -1,7 +1,7 @@
 mod direct_writes;
 
 use super::*;
-use crate::consensus::now;
+use crate::time::now;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::task::{Context, Poll, Waker};

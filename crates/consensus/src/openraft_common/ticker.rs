@@ -6,9 +6,9 @@
 
 use super::pulse::Pulse;
 use super::state::ProbeState;
-use crate::consensus::presence::Expectation;
-use crate::consensus::timeline::Timeline;
-use crate::consensus::{Span, now};
+use crate::primitives::presence::Expectation;
+use crate::time::{Span, now};
+use crate::timeline::Timeline;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::Duration;

@@ -7,7 +7,7 @@
 
 use super::NodeId;
 use super::state::ProbeState;
-use crate::consensus::replica::id_as_gauge_value;
+use crate::replica::id_as_gauge_value;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_engine::Stamp;

@@ -7,9 +7,9 @@
 
 use super::direct_writes::DirectWrites;
 use super::state::ProbeState;
-use crate::consensus::now;
-use crate::consensus::stages::Moment;
-use crate::consensus::timeline::Timeline;
+use crate::recording::stages::Moment;
+use crate::time::now;
+use crate::timeline::Timeline;
 use std::sync::Once;
 use tachometer_catalogue::raft::Outcome;
 use tachometer_engine::diagnostics::{Level, log_message};
@@ -104,7 +104,7 @@ impl Drop for ClientWrite<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::consensus::stress::{ROUNDS, race};
+    use crate::primitives::stress::{ROUNDS, race};
     use tachometer_support::sync::Mutex;
 
     #[test]

@@ -168,7 +168,7 @@ impl Probe {
     }
 
     #[inline]
-    fn timeline(&self) -> &consensus::timeline::Timeline {
+    fn timeline(&self) -> &crate::timeline::Timeline {
         self.probe.timeline()
     }
 

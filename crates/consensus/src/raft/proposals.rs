@@ -1,7 +1,7 @@
 //! Determines the outcome of the proposals that this node appended as the leader.
 
-use crate::consensus::queue::Queue;
-use crate::consensus::timeline::Timeline;
+use crate::primitives::queue::Queue;
+use crate::timeline::Timeline;
 use std::ops::Range;
 use tachometer_catalogue::raft::Outcome;
 

@@ -1,4 +1,4 @@
-//! Stands in for the adapters' module of this name, and can break what that provides.
+//! Stands in for the consensus crate's module of this name, and can break what that provides.
 
 use std::cell::Cell;
 use std::sync::Arc;

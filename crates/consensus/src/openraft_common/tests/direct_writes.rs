@@ -1,8 +1,8 @@
 //! Tests the count of the writes that bypass the wrapper of `Raft`.
 
 use super::*;
-use crate::consensus::stress::ROUNDS;
 use crate::openraft_common::own_entries::OwnEntries;
+use crate::primitives::stress::ROUNDS;
 
 #[test]
 fn a_leader_that_is_elected_again_counts_its_earlier_writes_and_no_blank_entry() {

@@ -1,0 +1,78 @@
+//! What a row keeps of its probe's [`Summary`].
+
+use super::census::Nodes;
+use super::trouble::{Condition, Conditions, NodeNumber};
+use crate::recording::member::Membership;
+use crate::series::summary::Summary;
+use crate::time::Instant;
+use std::time::Duration;
+use tachometer_catalogue::raft::NodeState;
+
+/// A wait of this length is a trouble. The rules begin at 2 or 3 s, and the silence of an idle link rests at 1 s.
+pub(super) const LONG_WAIT: Duration = Duration::from_millis(1_500);
+/// The same for a snapshot, for which they begin at 30 s.
+const LONG_SNAPSHOT: Duration = Duration::from_secs(25);
+
+/// What the collectors have last found.
+#[derive(Default)]
+pub(super) struct Known {
+    pub conditions: Conditions,
+    /// Whether they can find nothing new unless the probe's progress changes.
+    pub is_settled: bool,
+    pub is_gone: bool,
+    pub node: Option<NodeNumber>,
+    pub former_leader: Option<NodeNumber>,
+    pub is_last_leader: bool,
+    pub needs_leader: bool,
+    pub is_stopped_member: bool,
+    pub membership: Membership,
+    pub voters: u32,
+    pub leader_changes: u32,
+    pub hanging: u32,
+    pub committed: Option<u64>,
+    pub quorum_lost_at: Option<Instant>,
+    pub refusing_since: Option<Instant>,
+}
+
+impl Known {
+    pub fn new(summary: &Summary, nodes: &mut Nodes, now: Instant) -> Known {
+        use Condition::*;
+        let Summary { service, ages, requests, reads, .. } = summary;
+        let is_leader = summary.state == Some(NodeState::Leader);
+        let has_failed = summary.failure.is_some();
+        let has_work = service.has_work || !ages.snapshot.is_zero();
+        let mut conditions = Conditions::default();
+        conditions.set(Failed, has_failed);
+        // Without work, each scan sees for itself whether the loop has stalled.
+        conditions.set(LoopStalled, has_work && service.is_loop_stalled);
+        conditions.set(LogStalled, ages.log_write > LONG_WAIT);
+        conditions.set(ApplyStalled, ages.apply > LONG_WAIT || ages.snapshot > LONG_SNAPSHOT);
+        if ages.turn > LONG_WAIT && !conditions.has_any(Conditions::TROUBLED) {
+            conditions.set(LoopStalled, true);
+        }
+        conditions.set(CommitsStalled, is_leader && service.waited > LONG_WAIT);
+        conditions.set(Leading, is_leader);
+        conditions.set(Serving, service.is_serving);
+        conditions.set(Idle, summary.is_idle);
+        conditions.set(Stopped, !summary.is_running);
+        Known {
+            conditions,
+            is_settled: !has_work && !requests.are_waiting && !reads.are_waiting,
+            is_gone: summary.is_abandoned && !has_failed && !summary.is_member,
+            node: summary.node.as_ref().map(|name| nodes.number(name)),
+            former_leader: summary.former_leader.as_ref().map(|name| nodes.number(name)),
+            is_last_leader: summary.last_leader == summary.node,
+            needs_leader: summary.is_member
+                && (summary.is_running || has_failed)
+                && (summary.has_leader || !summary.is_idle),
+            is_stopped_member: summary.is_member && !summary.is_running,
+            membership: Membership::default(),
+            voters: summary.voters as u32,
+            leader_changes: summary.leader_changes,
+            hanging: (requests.overdue + reads.overdue) as u32,
+            committed: summary.committed,
+            refusing_since: None,
+            quorum_lost_at: service.quorum_absent.map(|absence| now.before(absence)),
+        }
+    }
+}

@@ -1,0 +1,174 @@
+//! Gives the examples and the pinned groups series of their own, and ends those when they are no longer needed.
+
+use super::census::Census;
+use super::scope_of;
+use super::seat::Group;
+use super::table::Table;
+use super::trouble::{Condition, Conditions};
+use crate::series::Series;
+use crate::time::{Instant, now};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer_engine::diagnostics::{Level, log_message};
+use tachometer_engine::{Error, Gauge};
+
+/// The number of groups that can be promoted besides the pinned ones. `raft_groups` counts the others.
+const MAX_PROMOTED: usize = 48;
+/// A group keeps its series for this long after it was last needed, so that its alerts can resolve.
+const HOLD: Duration = Duration::from_secs(60);
+/// A group that has been an example for this long may have fired an alert, so it stays while its trouble does.
+const ESTABLISHED: Duration = Duration::from_secs(4);
+
+#[derive(Default)]
+pub(super) struct Promotions {
+    promoted: BTreeMap<Arc<str>, Promoted>,
+    /// The series of former promotions, while a thread may still record in them.
+    ending: BTreeMap<Arc<str>, Arc<Series>>,
+    has_logged: bool,
+}
+
+struct Promoted {
+    group: Arc<Group>,
+    series: Arc<Series>,
+    example: Option<Example>,
+    _listing: Gauge,
+}
+
+/// A group's time as an example.
+#[derive(Clone, Copy)]
+struct Example {
+    /// Its most urgent trouble, and since when it has stood for that.
+    trouble: Condition,
+    since: Instant,
+    chosen_at: Instant,
+    needed_at: Instant,
+}
+
+/// Why a group is to be promoted.
+struct Wanted {
+    group: Arc<Group>,
+    /// `None` if it is only pinned.
+    trouble: Option<Condition>,
+}
+
+impl Promoted {
+    fn choose_for(&mut self, trouble: Condition, now: Instant) {
+        let since = match self.example {
+            Some(example) if example.trouble == trouble => example.since,
+            _ => now,
+        };
+        self.example = Some(Example { trouble, since, chosen_at: now, needed_at: now });
+    }
+}
+
+impl Example {
+    /// Returns whether a group that is no longer an example keeps its series.
+    fn stays(&mut self, conditions: Conditions, now: Instant) -> bool {
+        if conditions.has(self.trouble) && (self.chosen_at - self.since).duration() >= ESTABLISHED {
+            self.needed_at = now;
+            return true;
+        }
+        // Otherwise it would page, although a leader that has not promoted it may serve it.
+        !conditions.has(Condition::NoQuorum) && (now - self.needed_at).duration() < HOLD
+    }
+}
+
+impl Promotions {
+    pub fn groups(&self) -> impl Iterator<Item = &Group> {
+        self.promoted.values().map(|promoted| &*promoted.group)
+    }
+
+    pub fn update(&mut self, table: &Table, pinned: Vec<Arc<Group>>, census: &mut Census) {
+        let now = now();
+        let places = MAX_PROMOTED + pinned.len();
+        let mut wanted = BTreeMap::new();
+        for group in pinned {
+            wanted.insert(group.name.clone(), Wanted { group, trouble: None });
+        }
+        for (class, group) in census.examples() {
+            if wanted.len() < places {
+                let entry = wanted.entry(group.name.clone());
+                let Wanted { trouble, .. } = entry.or_insert(Wanted { group, trouble: None });
+                *trouble = Some(trouble.map_or(class.trouble, |other| other.min(class.trouble)));
+            }
+        }
+
+        for name in self.unneeded(table, &wanted, places - wanted.len(), now) {
+            let Some(Promoted { group, series, .. }) = self.promoted.remove(&name) else {
+                continue;
+            };
+            group.timeline.hand_over(&table.remainder.series);
+            table.set_promoted(&group, false, census);
+            self.ending.insert(name, series);
+        }
+        // `get_mut` acquires the updates of those who have held the series.
+        self.ending.retain(|_, series| Arc::get_mut(series).map(|it| it.unregister()).is_none());
+
+        for (name, Wanted { group, trouble }) in wanted {
+            if !self.promoted.contains_key(&name) && !self.ending.contains_key(&name) {
+                match self.promote(table, &group) {
+                    Ok(()) => table.set_promoted(&group, true, census),
+                    Err(error) => self.log(&name, &error),
+                }
+            }
+            if let Some(promoted) = self.promoted.get_mut(&name)
+                && let Some(trouble) = trouble
+            {
+                promoted.choose_for(trouble, now);
+            }
+        }
+    }
+
+    /// Returns the groups whose promotion ends, if there are `spare` places for former examples.
+    fn unneeded(
+        &mut self,
+        table: &Table,
+        wanted: &BTreeMap<Arc<str>, Wanted>,
+        spare: usize,
+        now: Instant,
+    ) -> Vec<Arc<str>> {
+        let mut unneeded = Vec::new();
+        let mut staying = Vec::new();
+        for (name, promoted) in &mut self.promoted {
+            let conditions = table.conditions_of(&promoted.group);
+            if conditions.is_some() && wanted.contains_key(name) {
+                continue;
+            }
+            if let Some(conditions) = conditions
+                && let Some(example) = &mut promoted.example
+                && example.stays(conditions, now)
+            {
+                staying.push((now - example.needed_at, example.trouble, name.clone()));
+            } else {
+                unneeded.push(name.clone());
+            }
+        }
+        staying.sort();
+        unneeded.extend(staying.into_iter().skip(spare).map(|(.., name)| name));
+        unneeded
+    }
+
+    fn promote(&mut self, table: &Table, group: &Arc<Group>) -> Result<(), Error> {
+        let Some(registry) = table.registry.upgrade() else { return Ok(()) };
+        let series = Series::register(&scope_of(&registry, &group.name)?)?;
+        // What the group has done so far belongs to the remainder.
+        group.collect();
+        group.timeline.hand_over(&series);
+        group.collect();
+        let _listing = table.remainder.list(&group.name);
+        let promoted = Promoted { group: group.clone(), series, example: None, _listing };
+        self.promoted.insert(group.name.clone(), promoted);
+        Ok(())
+    }
+
+    fn log(&mut self, name: &str, error: &Error) {
+        if !std::mem::replace(&mut self.has_logged, true) {
+            let message = format!(
+                "the Raft group {name:?} cannot get series of its own, so it is only counted in raft_groups \
+                 (logged once): {error}"
+            );
+            log_message(Level::Warn, message);
+        }
+    }
+}

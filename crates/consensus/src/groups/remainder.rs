@@ -1,0 +1,149 @@
+//! The series that a node's groups share, and the gauges that count them.
+
+use super::LABEL;
+use super::census::{Census, NodeCounts};
+use super::trouble::{self, Condition, Conditions};
+use crate::series::Series;
+use std::sync::Arc;
+use tachometer_catalogue::raft::rows::OTHER_GROUPS;
+use tachometer_catalogue::raft::{NodeState, RaftGroupsMetrics};
+use tachometer_catalogue::served::raft_group_bundles;
+use tachometer_engine::adapter::giving_way;
+use tachometer_engine::{Error, Gauge, Kind, Registry, WeakRegistry};
+use tachometer_support::sync::Mutex;
+
+/// The gauges that also make sense for many groups. Rules would draw wrong conclusions from any combination of
+/// the others.
+const NODE_GAUGES: [&str; 6] = [
+    "raft_node_info",
+    "raft_node_state",
+    "raft_running",
+    "raft_commit_index",
+    "raft_leader_partitions",
+    "raft_follower_partitions",
+];
+
+/// The one counter that the rules take for that of a single group.
+const SERVING_TIME: &str = "raft_serving_seconds_total";
+
+pub(super) struct Remainder {
+    pub scope: WeakRegistry,
+    /// What the probes record into. None of its gauges is exported.
+    pub series: Arc<Series>,
+    /// The same, with the [`NODE_GAUGES`].
+    of_node: Arc<Series>,
+    metrics: RaftGroupsMetrics,
+    /// By the number of each node.
+    nodes: Mutex<Vec<NodeGauges>>,
+}
+
+/// The series about one node, which end when it is in no group.
+#[derive(Default)]
+struct NodeGauges {
+    of_member: Option<[Gauge; 2]>,
+    of_own: Option<[Gauge; 3]>,
+    /// This one stays, so that the rules can tell a node that has given up its groups from one that is gone.
+    expected: Option<[Gauge; 1]>,
+    awaiting: Option<[Gauge; 1]>,
+}
+
+impl Remainder {
+    pub fn register(registry: &Registry) -> Result<Remainder, Error> {
+        let scope = registry.scope([(LABEL, OTHER_GROUPS), ("remainder", "true")])?;
+        let bundles = raft_group_bundles();
+        let mut hidden = vec![SERVING_TIME];
+        for series in bundles.iter().flat_map(|bundle| bundle.series()) {
+            if series.kind() == Kind::Gauge {
+                hidden.push(series.full_name());
+            }
+        }
+        let series = Series::register_without(&scope, &|name| hidden.contains(&name))?;
+        hidden.retain(|name| !NODE_GAUGES.contains(name));
+        let of_node = Series::register_without(&scope, &|name| hidden.contains(&name))?;
+        of_node.raft.running.set(1.0);
+        Ok(Remainder {
+            scope: scope.downgrade(),
+            series,
+            of_node,
+            metrics: RaftGroupsMetrics::register(&giving_way(&scope))?,
+            nodes: Mutex::default(),
+        })
+    }
+
+    /// Tells the rules that the counts include the group `name`, for as long as the result exists.
+    pub fn list(&self, name: &str) -> Gauge {
+        let listing = self.metrics.promoted.member([name]);
+        listing.set(1.0);
+        listing
+    }
+
+    /// Sets the gauges. `names` has the name of each node in the `census`.
+    pub fn publish(&self, census: &Census, names: &[Arc<str>]) {
+        let count = |name, holds: &dyn Fn(Conditions) -> bool| {
+            self.metrics.groups.at([name]).set(census.count(holds).into());
+        };
+        for (position, name) in trouble::names().enumerate() {
+            count(name, &|row| row.has_at(position));
+        }
+        count("all", &|_| true);
+        count("troubled", &|row| row.has_any(Conditions::TROUBLED));
+        count("unlisted", &|row| row.has(Condition::Unserved) && !row.has(Condition::Promoted));
+        let is_any = |is_stopped| census.count(|row| row.has(Condition::Stopped) == is_stopped) > 0;
+        self.of_node.raft.running.set((is_any(false) || !is_any(true)).into());
+
+        let mut shares = 0.0;
+        for (voters, groups) in census.by_voters.iter().enumerate() {
+            if voters > 0 && *groups > 0 {
+                shares += f64::from(*groups) / voters as f64;
+            }
+        }
+        self.metrics.shares.set(shares);
+        self.metrics.fewest_voters.set(census.fewest_voters.map_or(f64::NAN, f64::from));
+        self.of_node.raft.commit_index.set(census.commit_indexes);
+
+        let mut nodes = self.nodes.lock();
+        nodes.resize_with(names.len(), NodeGauges::default);
+        for (number, (gauges, name)) in nodes.iter_mut().zip(names).enumerate() {
+            let counts = census.nodes.get(number).copied().unwrap_or_default();
+            self.publish_node(gauges, &counts, [name]);
+        }
+    }
+
+    fn publish_node(&self, gauges: &mut NodeGauges, counts: &NodeCounts, name: [&str; 1]) {
+        let Series { raft, condition, .. } = &*self.of_node;
+        let metrics = &self.metrics;
+        // From the role, a fleet learns that other voters would report the loss of a node.
+        let values = [NodeState::Follower.value(), counts.served.into()];
+        set(&mut gauges.of_member, counts.own + counts.listed > 0, values, || {
+            [&raft.node_state, &metrics.served].map(|family| family.member(name))
+        });
+        let values = [1, counts.led, counts.followed].map(f64::from);
+        set(&mut gauges.of_own, counts.own > 0, values, || {
+            [&condition.node_info, &raft.leader_partitions, &raft.follower_partitions]
+                .map(|family| family.member(name))
+        });
+        let is_own = counts.own > 0 || gauges.expected.is_some();
+        set(&mut gauges.expected, is_own, [counts.expected.into()], || {
+            [metrics.expected.member(name)]
+        });
+        set(&mut gauges.awaiting, counts.listed > 0, [counts.awaiting.into()], || {
+            [metrics.awaiting.member(name)]
+        });
+    }
+}
+
+/// Sets `gauges`, which exist only while they `are_needed`.
+fn set<const N: usize>(
+    gauges: &mut Option<[Gauge; N]>,
+    are_needed: bool,
+    values: [f64; N],
+    register: impl FnOnce() -> [Gauge; N],
+) {
+    if !are_needed {
+        *gauges = None;
+        return;
+    }
+    for (gauge, value) in gauges.get_or_insert_with(register).iter().zip(values) {
+        gauge.set(value);
+    }
+}

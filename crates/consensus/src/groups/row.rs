@@ -1,0 +1,438 @@
+//! The row of one group: what a scan remembers of its probe, and how it finds the group's conditions.
+//!
+//! With many groups, a scan's cost is its cache misses. So a row points directly to the few words that can change
+//! without any work: the presence of the loop, and the links. All else comes from the probe's own collectors.
+
+use super::census::{Census, Nodes};
+use super::known::{Known, LONG_WAIT};
+use super::seat::Group;
+use super::suffering::{Step, Suffering};
+use super::trouble::{self, Class, Condition, Conditions, NodeNumber, Subject};
+use crate::primitives::arrivals::Arrivals;
+use crate::primitives::presence::Expectation;
+use crate::recording::link::Link;
+use crate::recording::member::Membership;
+use crate::recording::symptoms::Symptoms;
+use crate::replica::condition::STALL_LIMIT;
+use crate::time::{Instant, Span, now};
+use crate::timeline::Timeline;
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer_catalogue::raft::{NodeState, rows};
+use tachometer_catalogue::thresholds::Latencies;
+use tachometer_engine::adapter::prefetch;
+use tachometer_support::sync::Mutex;
+
+/// After a trouble has lasted this long, the series of a replica would page.
+const UNSERVED_AFTER: Duration = Duration::from_millis(3_500);
+/// A group flaps after this many changes of its leader, each within `FLAPPING_GAP` of the next.
+const FLAPPING_CHANGES: u32 = 3;
+const FLAPPING_GAP: Duration = Duration::from_secs(100);
+/// A promoted group stays an example until another is this many times as bad.
+const INCUMBENCY: f32 = 1.5;
+
+/// What all rows of a scan share.
+pub(super) struct Scan<'a> {
+    now: Instant,
+    step: Step,
+    limits: Latencies,
+    long_wait: Span,
+    stall: Span,
+    lag: Span,
+    nodes: &'a Mutex<Nodes>,
+    pub census: Census,
+}
+
+impl Scan<'_> {
+    pub fn new(now: Instant, elapsed: Span, limits: Latencies, nodes: &Mutex<Nodes>) -> Scan<'_> {
+        Scan {
+            now,
+            step: Step::of(elapsed.duration().as_secs_f32()),
+            limits,
+            long_wait: Span::of(LONG_WAIT),
+            stall: Span::of(STALL_LIMIT),
+            lag: Span::of(Duration::from_secs_f64(limits.lag)),
+            nodes,
+            census: Census::default(),
+        }
+    }
+}
+
+pub(super) struct Row {
+    pub group: Arc<Group>,
+    /// A hash of the group's name, which is the same on every node.
+    hash: u64,
+    timeline: Arc<Timeline>,
+    symptoms: Arc<Symptoms>,
+    pub conditions: Conditions,
+    /// A digest of the probe's progress before its collectors last ran.
+    progress: Option<u64>,
+    known: Known,
+    peers: Vec<PeerRow>,
+    /// The other members. A follower of openraft has a link only to its leader.
+    unlinked: Vec<NodeNumber>,
+    suffering: Option<Box<Suffering>>,
+    /// The number of recent changes of the leader, and the time of the last.
+    changes: (u32, Instant),
+    /// Since when the replica has lacked service, or [`Instant::NEVER`].
+    unserved_since: Instant,
+}
+
+struct PeerRow {
+    link: Arc<Link>,
+    node: NodeNumber,
+    membership: Membership,
+    is_silent: bool,
+    /// The sum of the link's traffic when it was last counted.
+    traffic: u64,
+    /// The append time of the oldest entry that the follower lacks, or [`Instant::NEVER`].
+    behind_since: Instant,
+}
+
+impl Row {
+    pub fn new(group: &Arc<Group>, hash: u64) -> Row {
+        Row {
+            group: group.clone(),
+            hash,
+            timeline: group.timeline.clone(),
+            symptoms: group.symptoms.clone(),
+            conditions: Conditions::default(),
+            progress: None,
+            known: Known::default(),
+            peers: Vec::new(),
+            unlinked: Vec::new(),
+            suffering: None,
+            unserved_since: Instant::NEVER,
+            changes: (0, Instant::ZERO),
+        }
+    }
+
+    /// Prefetches what the row points to.
+    #[inline]
+    pub fn prefetch(&self) {
+        self.timeline.prefetch_progress();
+        prefetch::value(&self.symptoms.changes);
+        prefetch::slice(&self.peers);
+    }
+
+    /// Prefetches what its peers point to.
+    #[inline]
+    pub fn prefetch_links(&self) {
+        for peer in &self.peers {
+            peer.link.prefetch();
+        }
+    }
+
+    /// Brings the row and the group's counters up to date, and adds it to the census. Returns `false` instead if
+    /// the replica has left its group, and its probe is gone.
+    #[inline]
+    pub fn scan(&mut self, scan: &mut Scan<'_>) -> bool {
+        let arrivals = self.symptoms.arrivals.each_ref().map(Arrivals::take);
+        let has_clients = arrivals.iter().any(|count| *count > 0);
+        let has_changed = self.symptoms.changes.take() > 0;
+        let progress = self.read_progress();
+        let silence = self.loop_silence(scan);
+        let mut hears_quorum = self.read_links(scan);
+
+        // A leader's recovery changes no index.
+        let known = self.known.conditions;
+        let may_have_recovered = known.has(Condition::Leading)
+            && !known.has(Condition::Serving)
+            && hears_quorum
+            && silence != Some(Expectation::Ticks);
+        let mut commits = 0;
+        if !self.known.is_settled
+            || has_changed
+            || has_clients
+            || may_have_recovered
+            || progress.is_none()
+            || progress != self.progress
+            || self.conditions.has(Condition::Promoted)
+        {
+            self.progress = progress;
+            commits = self.examine(scan);
+            if self.known.is_gone {
+                return false;
+            }
+            hears_quorum = self.read_links(scan);
+        }
+
+        let has_suffered = self.symptoms.suffered.take() > 0;
+        if has_suffered || has_clients || commits > 0 || self.suffering.is_some() {
+            let suffering = self.suffering.get_or_insert_default();
+            let symptoms = has_suffered.then_some(&*self.symptoms);
+            let is_leader = self.known.conditions.has(Condition::Leading);
+            suffering.add(scan.step, arrivals, commits, symptoms, is_leader);
+            if !has_clients && commits == 0 && suffering.has_faded() {
+                self.suffering = None;
+            }
+        }
+        self.conditions = self.judge(silence, hears_quorum, scan);
+        if self.conditions.lacks_service() {
+            self.unserved_since = self.unserved_since.min(scan.now);
+            let is_long = (scan.now - self.unserved_since).duration() > UNSERVED_AFTER;
+            self.conditions.set(Condition::Unserved, is_long);
+        } else {
+            self.unserved_since = Instant::NEVER;
+        }
+        self.count(&mut scan.census);
+        true
+    }
+
+    #[inline]
+    fn read_progress(&self) -> Option<u64> {
+        let mut progress = self.timeline.progress()?;
+        for peer in &self.peers {
+            progress = progress.wrapping_add(peer.link.acknowledged());
+        }
+        Some(progress)
+    }
+
+    /// If the loop has been silent for long without being declared idle, returns what is expected of it.
+    #[inline]
+    fn loop_silence(&self, scan: &Scan<'_>) -> Option<Expectation> {
+        let presence = &self.timeline.presence;
+        if scan.now - presence.seen_at() <= scan.stall || self.timeline.words.is_idle() {
+            return None;
+        }
+        let silence = presence.silence(scan.now)?;
+        (silence.duration > STALL_LIMIT).then_some(silence.expectation)
+    }
+
+    /// Counts the heartbeats, and finds the silent followers. Returns `false` if they are too many for a quorum.
+    #[inline]
+    fn read_links(&mut self, scan: &Scan<'_>) -> bool {
+        let is_leader = self.known.conditions.has(Condition::Leading);
+        let running = self.timeline.presence.running(scan.now);
+        let mut is_any_silent = false;
+        for peer in &mut self.peers {
+            let traffic = peer.link.traffic();
+            let sum = traffic.into_iter().fold(0, u64::wrapping_add);
+            if std::mem::replace(&mut peer.traffic, sum) != sum {
+                peer.link.publish_traffic(traffic);
+            }
+            peer.is_silent = is_leader
+                && peer.membership.is_listed()
+                && peer.link.silent_for(running) > scan.long_wait;
+            is_any_silent |= peer.is_silent;
+        }
+        !is_any_silent || (0..Membership::VOTER_SETS).all(|set| self.hears_majority_of(set))
+    }
+
+    #[inline]
+    fn hears_majority_of(&self, set: usize) -> bool {
+        let mut voters = u32::from(self.known.membership.votes_in(set));
+        let mut silent = 0;
+        for peer in self.peers.iter().filter(|peer| peer.membership.votes_in(set)) {
+            voters += 1;
+            silent += u32::from(peer.is_silent);
+        }
+        silent == 0 || 2 * silent < voters
+    }
+
+    /// Runs the probe's collectors, and takes note of their findings. Returns the number of new commits.
+    #[inline(never)]
+    fn examine(&mut self, scan: &Scan<'_>) -> u64 {
+        self.timeline.sampling.expect(&scan.limits);
+        self.group.collect();
+        // A node stops before its members are dropped, so these are complete if it still runs afterwards.
+        let members = self.timeline.members();
+        let summary = self.timeline.summarize(|summary| summary.clone());
+        let nodes = &mut *scan.nodes.lock();
+        let before = std::mem::replace(&mut self.known, Known::new(&summary, nodes, scan.now));
+        self.known.is_settled &= !self.group.is_polled && !self.timeline.sampling.is_skipping();
+        if summary.refuses_proposals && self.known.conditions.has(Condition::Leading) {
+            let since =
+                *self.known.refusing_since.insert(before.refusing_since.unwrap_or(scan.now));
+            if scan.now - since > scan.long_wait {
+                self.known.conditions.set(Condition::CommitsStalled, true);
+            }
+        }
+
+        if self.known.is_stopped_member {
+            // The members end with the probe, but the group still depends on them.
+            self.known.membership = before.membership;
+            for peer in self.peers.iter().filter(|peer| peer.membership.is_listed()) {
+                self.unlinked.push(peer.node);
+            }
+        } else {
+            self.unlinked.clear();
+        }
+        self.peers.clear();
+        self.peers.reserve_exact(members.len().saturating_sub(1));
+        for member in &members {
+            let node = nodes.number(&member.name);
+            self.unlinked.retain(|other| *other != node);
+            if Some(node) == self.known.node {
+                self.known.membership = member.membership();
+            } else if let Some(peer) = member.peer.get() {
+                self.peers.push(PeerRow {
+                    link: peer.link.clone(),
+                    node,
+                    membership: member.membership(),
+                    is_silent: false,
+                    traffic: 0,
+                    behind_since: peer.behind_since().map_or(Instant::NEVER, Instant::of),
+                });
+            } else if member.membership().is_listed() {
+                self.unlinked.push(node);
+            }
+        }
+
+        let changes = summary.leader_changes.wrapping_sub(before.leader_changes);
+        if changes > 0 {
+            self.changes = (self.recent_changes(scan.now).saturating_add(changes), scan.now);
+        }
+        summary.committed.zip(before.committed).map_or(0, |(new, old)| new.saturating_sub(old))
+    }
+
+    fn recent_changes(&self, now: Instant) -> u32 {
+        let (count, last_at) = self.changes;
+        if (now - last_at).duration() <= FLAPPING_GAP { count } else { 0 }
+    }
+
+    /// Returns the row's conditions, and offers it as an example of its troubles.
+    #[inline]
+    fn judge(
+        &self,
+        silence: Option<Expectation>,
+        hears_quorum: bool,
+        scan: &mut Scan<'_>,
+    ) -> Conditions {
+        use Condition::*;
+        let known = &self.known;
+        let is_promoted = self.conditions.has(Promoted);
+        let lacks_quorum =
+            !hears_quorum || known.quorum_lost_at.is_some_and(|at| scan.now - at > scan.long_wait);
+        let mut found = known.conditions;
+        found.set(Promoted, is_promoted);
+        found.set(NoQuorum, lacks_quorum);
+        found.set(Serving, found.has(Serving) && hears_quorum && silence.is_none());
+        match silence {
+            // The age of an operation that blocks the loop shows the stall.
+            Some(Expectation::Ticks) if found.has(LogStalled) || found.has(ApplyStalled) => {}
+            Some(Expectation::Ticks) => found.set(LoopStalled, true),
+            Some(_) if !found.has_any(Conditions::TROUBLED) => found.set(Idle, true),
+            _ => {}
+        }
+
+        let mut all = found;
+        let mut report = |trouble, subject, severity: f32| {
+            all.set(trouble, true);
+            // A replica without a quorum pages unless its group is seen to be served. So it is chosen only in
+            // the way that other nodes can repeat.
+            if trouble == NoQuorum || !lacks_quorum {
+                let severity = if is_promoted { severity * INCUMBENCY } else { severity };
+                // The bits of floats that are not negative have the same order.
+                let rank = (Reverse(severity.to_bits()), self.hash);
+                scan.census.offer(Class { trouble, subject }, rank, &self.group);
+            }
+        };
+        let own = if known.is_last_leader { Subject::Leader } else { Subject::Replica };
+        if found.has_any(Conditions::TROUBLED) {
+            for trouble in [NoQuorum, Failed, LoopStalled, LogStalled, ApplyStalled, CommitsStalled]
+            {
+                if found.has(trouble) {
+                    report(trouble, own, 0.0);
+                }
+            }
+        }
+        if known.hanging > 0 {
+            let share = Suffering::hanging_share(self.suffering.as_deref(), known.hanging as f32);
+            report(Hanging, Subject::Clients, share);
+        }
+        if let Some(suffering) = &self.suffering {
+            for (trouble, subject, share) in suffering.troubles(own) {
+                if share > 0.0 {
+                    report(trouble, subject, share);
+                }
+            }
+        }
+        for peer in &self.peers {
+            if peer.is_silent {
+                let former = if peer.link.has_responded() { None } else { known.former_leader };
+                report(FollowerSilent, Subject::Follower(peer.node, former), 0.0);
+            } else if scan.now - peer.behind_since > scan.lag {
+                report(FollowerBehind, Subject::Follower(peer.node, None), 0.0);
+            }
+        }
+        if self.changes.0 >= FLAPPING_CHANGES && self.recent_changes(scan.now) > 0 {
+            report(Flapping, Subject::Replica, self.changes.0 as f32);
+        }
+        all
+    }
+
+    #[inline]
+    fn count(&self, census: &mut Census) {
+        let Row { known, conditions, .. } = self;
+        *census.with_conditions(*conditions) += 1;
+        let Some(node) = known.node else { return };
+        let is_at_rest = conditions.has(Condition::Idle)
+            && known.conditions.has(Condition::Serving)
+            && !conditions.has(Condition::NoQuorum);
+        let served = u32::from(conditions.has(Condition::Serving) || is_at_rest);
+        let is_leader = conditions.has(Condition::Leading);
+        let own = census.node(node);
+        own.own += 1;
+        own.expected += u32::from(known.needs_leader);
+        own.served += served;
+        // A promoted group has these gauges itself.
+        if !conditions.has(Condition::Promoted) {
+            own.led += u32::from(is_leader);
+            own.followed += u32::from(!is_leader && known.needs_leader);
+            census.commit_indexes += known.committed.unwrap_or(0) as f64;
+        }
+        if known.needs_leader && known.membership.is_voter() {
+            *census.with_voters(known.voters as usize) += 1;
+        }
+        if (known.needs_leader || known.is_stopped_member) && known.membership.is_voter() {
+            census.lower_fewest_voters(known.voters);
+        }
+        for peer in self.peers.iter().filter(|peer| peer.membership.is_listed()) {
+            let counts = census.node(peer.node);
+            counts.listed += 1;
+            counts.served += served;
+            counts.awaiting += u32::from(peer.is_silent);
+        }
+        for node in &self.unlinked {
+            census.node(*node).listed += 1;
+        }
+    }
+
+    /// Returns the row as an operator sees it.
+    pub fn describe(&self, labels: &[(String, String)], nodes: &Mutex<Nodes>) -> rows::Row {
+        let summary = self.timeline.summarize(|summary| summary.clone());
+        let running = self.timeline.presence.running(now());
+        let mut followers = Vec::new();
+        if self.conditions.has(Condition::Leading) {
+            for peer in self.peers.iter().filter(|peer| peer.membership.is_listed()) {
+                followers.push(rows::Follower {
+                    node: nodes.lock().names[peer.node as usize].to_string(),
+                    matched_index: peer.link.acknowledged(),
+                    silence: peer.link.silence(running),
+                });
+            }
+        }
+        let conditions = trouble::names().enumerate().filter(|(at, _)| self.conditions.has_at(*at));
+        rows::Row {
+            group: self.group.name.to_string(),
+            labels: labels.to_vec(),
+            node: summary.node.as_deref().map(str::to_owned),
+            role: match summary.state {
+                None | Some(NodeState::None) => "none",
+                Some(NodeState::Leader) => "leader",
+                Some(NodeState::Candidate) => "candidate",
+                Some(NodeState::Follower) => "follower",
+                Some(NodeState::Learner) => "learner",
+            },
+            term: summary.term,
+            leader: summary.leader().map(|leader| leader.to_string()),
+            last_index: summary.last_index,
+            commit_index: summary.committed,
+            last_applied: summary.last_applied,
+            conditions: conditions.map(|(_, name)| name).collect(),
+            followers,
+        }
+    }
+}

@@ -1,0 +1,124 @@
+//! How much of a group's recent work has failed or was late.
+//!
+//! Among thousands of groups, some always have a few bad requests. These must neither hide the worst group, nor take
+//! turns as examples. So groups are ranked by a share of counts that fade.
+
+use super::trouble::{Condition, Subject};
+use crate::recording::sampling::{KINDS, Kind};
+use crate::recording::symptoms::{CLIENTS, Symptoms};
+
+/// The seconds in which a count halves. Work that has not suffered for this long is no trouble.
+const HALF_LIFE: f32 = 15.0;
+/// One bad operation among good ones is no trouble, but two within a half-life are.
+const LEAST_COUNT: f32 = 1.5;
+/// Half of the least share that any rule reports.
+const LEAST_SHARE: f32 = 0.005;
+/// So many good operations are assumed, because few say little about a share.
+const ASSUMED_GOOD: f32 = 10.0;
+
+/// The kinds of which a row does not know how many there are.
+const UNCOUNTED: [Kind; 3] = [Kind::Append, Kind::Apply, Kind::RoundTrip];
+
+/// The time between two scans.
+#[derive(Clone, Copy)]
+pub(super) struct Step {
+    seconds: f32,
+    /// What remains of a count.
+    factor: f32,
+}
+
+impl Step {
+    pub fn of(seconds: f32) -> Step {
+        Step { seconds, factor: (-seconds / HALF_LIFE).exp2() }
+    }
+}
+
+#[derive(Clone, Copy, Default)]
+struct Bad {
+    count: f32,
+    seconds_ago: f32,
+}
+
+impl Bad {
+    fn add(&mut self, count: u64, step: Step) {
+        self.count = self.count * step.factor + count as f32;
+        self.seconds_ago = if count > 0 { 0.0 } else { self.seconds_ago + step.seconds };
+    }
+
+    /// Returns the share in `all`, or zero if that is no trouble.
+    fn share_in(self, all: f32) -> f32 {
+        let share = self.count / (all.max(self.count) + ASSUMED_GOOD);
+        let is_enough = self.count >= LEAST_COUNT || 2.0 * self.count > all;
+        let is_trouble = is_enough && share >= LEAST_SHARE && self.seconds_ago <= HALF_LIFE;
+        if is_trouble { share } else { 0.0 }
+    }
+}
+
+/// The fading counts of each [`Kind`]. Of the [`UNCOUNTED`] ones, `late` counts the scans that found any.
+#[derive(Default)]
+pub(super) struct Suffering {
+    all: [f32; KINDS],
+    late: [Bad; KINDS],
+    failed: [Bad; KINDS],
+}
+
+impl Suffering {
+    /// Adds what has happened during `step`.
+    pub fn add(
+        &mut self,
+        step: Step,
+        arrivals: [u64; CLIENTS.len()],
+        commits: u64,
+        symptoms: Option<&Symptoms>,
+        is_leader: bool,
+    ) {
+        for kind in 0..KINDS {
+            let client = CLIENTS.iter().position(|client| *client as usize == kind);
+            let late = symptoms.map_or(0, |symptoms| symptoms.late[kind].take());
+            let mut failed = symptoms.map_or(0, |symptoms| symptoms.failed[kind].take());
+            // A follower refuses proposals and reads in order to redirect their clients.
+            if !is_leader && (kind == Kind::Write as usize || kind == Kind::Read as usize) {
+                failed = 0;
+            }
+            let all = client.map_or(commits.saturating_add(failed), |client| arrivals[client]);
+            self.all[kind] = self.all[kind] * step.factor + all as f32;
+            let is_uncounted = UNCOUNTED.iter().any(|uncounted| *uncounted as usize == kind);
+            self.late[kind].add(if is_uncounted { late.min(1) } else { late }, step);
+            self.failed[kind].add(failed, step);
+        }
+    }
+
+    /// Whether the counts no longer matter.
+    pub fn has_faded(&self) -> bool {
+        let is_small = |bad: &Bad| bad.count < LEAST_COUNT - 1.0;
+        self.all.iter().all(|all| *all < ASSUMED_GOOD / 2.0)
+            && self.late.iter().chain(&self.failed).all(is_small)
+    }
+
+    /// Returns the share of the recent clients that `hanging` ones are.
+    pub fn hanging_share(recent: Option<&Suffering>, hanging: f32) -> f32 {
+        let all = recent.map_or(0.0, |it| CLIENTS.iter().map(|kind| it.all[*kind as usize]).sum());
+        hanging / (all.max(hanging) + ASSUMED_GOOD)
+    }
+
+    /// Returns a share for each trouble, which is zero if the group does not have it.
+    pub fn troubles(&self, own: Subject) -> [(Condition, Subject, f32); 7] {
+        let share =
+            |bad: &[Bad; KINDS], kind: Kind| bad[kind as usize].share_in(self.all[kind as usize]);
+        let of_clients = |bad| CLIENTS.iter().map(|kind| share(bad, *kind)).fold(0.0, f32::max);
+        let of_scans = |kind: Kind| self.late[kind as usize].share_in(2.0 * HALF_LIFE);
+        [
+            (Condition::Failing, Subject::Clients, of_clients(&self.failed)),
+            (Condition::Failing, own, share(&self.failed, Kind::Write)),
+            (Condition::Late, Subject::Clients, of_clients(&self.late)),
+            (
+                Condition::Late,
+                own,
+                share(&self.late, Kind::Write).max(share(&self.late, Kind::Commit)),
+            ),
+            (Condition::LogSlow, own, of_scans(Kind::Append)),
+            (Condition::ApplySlow, own, of_scans(Kind::Apply)),
+            (Condition::FollowerSlow, own, of_scans(Kind::RoundTrip)),
+        ]
+    }
+}

@@ -1,0 +1,120 @@
+//! The collector's shortcut for a group that is declared idle.
+//!
+//! A few seconds after the node's last call, only four series still change. With thousands of groups, the
+//! collector's cost is its cache misses, so this keeps what it needs for those series in one place.
+
+use super::Shared;
+use crate::recording::link::{Link, Traffic};
+use crate::time::{Instant, MS};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+use tachometer_engine::adapter::wall_time;
+use tachometer_engine::{Counter, Gauge};
+
+/// After this long without a call, the running time stands still, and the round trips have expired.
+pub(super) const DELAY_NS: u64 = 6_000 * MS;
+
+/// Changes with each call of an idle node that does not lock the probe's state, except `received`, and
+/// before that call records anything. A call that reads the clock shows the loop's presence.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) struct Signs {
+    seen_at: Instant,
+    words: [u64; 6],
+}
+
+impl Signs {
+    #[inline]
+    pub fn read(Shared { replica, .. }: &Shared) -> Signs {
+        let words = &replica.timeline.words;
+        let indexes = [
+            &words.applied,
+            &words.committed,
+            &words.durable,
+            &words.log_end,
+            &words.inherited_end,
+        ];
+        let word = |at: usize| {
+            indexes.get(at).map_or_else(|| words.knows_progress.load(Relaxed).into(), |it| it.get())
+        };
+        Signs { seen_at: replica.timeline.presence.seen_at(), words: std::array::from_fn(word) }
+    }
+}
+
+pub(super) struct Dormant {
+    pub signs: Signs,
+    pub published_at: Instant,
+    /// Each is `None` if the series stands still.
+    loop_silence: Option<Gauge>,
+    serving_time: Option<Counter>,
+    peers: Vec<DormantPeer>,
+}
+
+struct DormantPeer {
+    link: Arc<Link>,
+    received: u64,
+    /// The time of a follower's last response, and its silence.
+    heartbeat: Option<(Gauge, Duration)>,
+}
+
+impl Dormant {
+    /// Called after all series have been set. Returns `None` if any others may still change with time.
+    pub fn new(shared: &Shared, signs: Signs, now: Instant) -> Option<Dormant> {
+        let (replica, metrics) = (&shared.replica, &shared.replica.home.series.condition);
+        let (is_serving, published_at) = replica.condition.at_rest()?;
+        if !replica.operations.were_none_published() {
+            return None;
+        }
+        let mut peers = Vec::new();
+        replica.members.for_each_peer(|peer| {
+            let heartbeat = peer
+                .silence(replica.running())
+                .map(|silence| (peer.series().peer().last_heartbeat.clone(), silence));
+            peers.push(DormantPeer {
+                link: peer.link.clone(),
+                received: peer.link.counted(Traffic::Received),
+                heartbeat,
+            });
+        });
+        Some(Dormant {
+            signs,
+            published_at: Instant::of(published_at),
+            loop_silence: replica
+                .timeline
+                .presence
+                .last_seen(now)
+                .map(|_| metrics.loop_silence.clone()),
+            serving_time: is_serving.then(|| metrics.serving_time.clone()),
+            peers,
+        })
+    }
+
+    /// Sets the series, or returns `false` if anything has happened.
+    pub fn publish(&mut self, shared: &Shared, now: Instant) -> bool {
+        let (replica, timeline) = (&shared.replica, &shared.replica.timeline);
+        // Clients come on other threads, whatever the loop does.
+        let has_writes = replica
+            .writes
+            .get()
+            .is_some_and(|it| it.open().is_some() || timeline.recorder.has_slowest());
+        if has_writes
+            || Signs::read(shared) != self.signs
+            || timeline.calls.read().is_some()
+            || !timeline.is_alone()
+            || self.peers.iter().any(|it| it.link.total(Traffic::Received) != it.received)
+        {
+            return false;
+        }
+        let elapsed = now - std::mem::replace(&mut self.published_at, now);
+        self.serving_time.iter().for_each(|it| it.add(elapsed.ns()));
+        self.loop_silence
+            .iter()
+            .for_each(|it| it.set((now - self.signs.seen_at).duration().as_secs_f64()));
+        let mut time = None;
+        for (gauge, silence) in self.peers.iter().filter_map(|it| it.heartbeat.as_ref()) {
+            gauge.set(time.get_or_insert_with(wall_time).saturating_sub(*silence).as_secs_f64());
+        }
+        replica.publish_reads();
+        true
+    }
+}

@@ -1,0 +1,357 @@
+//! The writer of a consensus loop: its clock, its ticks, and what holds it up.
+
+mod accounting;
+mod entries;
+mod log;
+mod peers;
+mod standing;
+
+pub use peers::Request;
+pub use standing::Role;
+
+use super::{Probe, Running, Shared};
+use crate::primitives::presence::{Expectation, paused};
+use crate::replica::Status;
+use crate::replica::condition::Failure;
+use crate::time::{Instant, MS, Span, now};
+use crate::timeline::Timeline;
+use crate::timeline::progress::UNKNOWN;
+use accounting::{Blocker, LoopTime};
+use entries::Entries;
+use log::Log;
+use peers::PeerState;
+use standing::Standing;
+use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+use tachometer_catalogue::raft::NodeState;
+use tachometer_engine::{Registry, Stamp};
+
+/// A call that may read the log is taken to have waited for it if it takes this long.
+const MIN_LOG_WAIT_NS: u64 = MS;
+
+/// Whether the calls share a reading of the clock.
+#[derive(Clone, Copy, PartialEq)]
+struct Reading(u8);
+
+impl Reading {
+    const EACH: Reading = Reading(0);
+    const UNREAD: Reading = Reading(1);
+    const READ: Reading = Reading(2);
+}
+
+/// Tells a [`Probe`] what happens in the loop of one node. Created by [`Probe::start`].
+///
+/// Log indexes start at 1, and an index of 0 means that there is no such entry. The node counts as
+/// stopped when this is dropped.
+#[repr(C)]
+pub struct Node {
+    timeline: Arc<Timeline>,
+    shared: Arc<Shared>,
+    reading: Reading,
+    is_leader: bool,
+    /// Whether the application is known to report the responses of peers.
+    knows_responses: bool,
+    time: LoopTime,
+    peers: Vec<PeerState>,
+    log: Log,
+    entries: Entries,
+    always_ticks: bool,
+    /// The value of `Words::starts` when this node started.
+    number: u64,
+    standing: Standing,
+}
+
+tachometer_engine::debug! { Node { is_leader } }
+
+impl Node {
+    pub(super) fn start(probe: &Probe, id: u64) -> Node {
+        let (shared, now) = (probe.shared.clone(), now());
+        let (words, replica) = (&shared.replica.timeline.words, &shared.replica);
+        let mut state = shared.state.lock();
+        shared.stop(&mut state);
+        let number = words.starts.fetch_add(1, Relaxed) + 1;
+        let status = Status {
+            state: NodeState::None,
+            term: 0,
+            leader: None,
+            last_index: 0,
+            durable: 0,
+            committed: None,
+            waiting_at: None,
+            last_applied: 0,
+            purged_index: 0,
+            roles: Default::default(),
+            voter_sets: Vec::new(),
+            replication: None,
+            knows_progress: false,
+            accepts_proposals: true,
+            is_idle: false,
+        };
+
+        state.running = Some(Running { id, status, counts_ticks: false });
+        for word in [&words.log_end, &words.inherited_end, &words.durable, &words.applied] {
+            word.set(0);
+        }
+        words.committed.set(UNKNOWN);
+        replica.identify(&id);
+        replica.publish_running();
+        replica.set_failure(None);
+        let timeline = replica.timeline.clone();
+        drop(state);
+        let mut node = Node {
+            timeline,
+            shared,
+            reading: Reading::EACH,
+            is_leader: false,
+            knows_responses: false,
+            time: LoopTime::new(now, Span::of(Duration::from_millis(1))),
+            peers: Vec::new(),
+            log: Log::default(),
+            entries: Entries::default(),
+            always_ticks: probe.always_ticks,
+            number,
+            standing: Standing::new(id),
+        };
+        node.check(now);
+        node.timeline.presence.expect(Expectation::NoTicks);
+        node
+    }
+
+    /// Reports a tick of the loop's timer. Ticks show that the loop runs, so that time in which it
+    /// does not is never charged to a peer.
+    pub fn tick(&mut self) {
+        let now = self.show_tick();
+        self.keep_append_times(now);
+        if self.standing.is_stale | self.find_late_peers() {
+            self.publish_standing();
+        }
+    }
+
+    /// The part of a tick that never locks, which is all that a node without peers needs.
+    #[inline]
+    pub(crate) fn show_tick(&mut self) -> Instant {
+        self.on_event();
+        let now = self.now();
+        self.time.on_tick();
+        let expectation = if self.always_ticks { Expectation::Ticks } else { Expectation::MayIdle };
+        self.timeline.presence.expect(expectation);
+        self.timeline.words.is_idle.store(false, Relaxed);
+        now
+    }
+
+    /// Reports that the group is idle, and that the loop stops ticking until it has work. An idle
+    /// group fires no alert. Once this has been called, a loop that stops otherwise is stuck, as with
+    /// [`Probe::always_ticks`].
+    pub fn idle(&mut self) {
+        self.always_ticks = true;
+        self.timeline.words.is_idle.store(true, Relaxed);
+        let now = self.now();
+        let running = self.time.running(now);
+        self.peers.iter().for_each(|peer| peer.link.on_cancelled(running));
+        if self.time.ticks() > 0 {
+            self.timeline.presence.expect(Expectation::MayIdle);
+        }
+    }
+
+    /// Reports that the loop begins a turn of its work, and returns the time. Until
+    /// [`turn_ended`](Self::turn_ended), the turn is an operation in progress, which shows a hang.
+    #[inline]
+    pub fn turn_began(&mut self) -> Stamp {
+        let now = self.now();
+        self.timeline.turn.set(1, Some(now));
+        now.stamp()
+    }
+
+    /// Reports that the turn has ended.
+    #[inline]
+    pub fn turn_ended(&mut self) {
+        self.timeline.turn.set(0, None);
+    }
+
+    /// Reports a call into the library, until the result is dropped. A call that hangs shows like a turn.
+    ///
+    /// This reads the clock only if the call `may_read_log`. If it then takes over 1 ms, the writes that
+    /// it delays have waited for the log.
+    #[inline(always)]
+    #[must_use = "the call ends when this is dropped"]
+    pub fn call(&mut self, may_read_log: bool) -> impl Sized + '_ {
+        if may_read_log {
+            self.now();
+        }
+        self.timeline.calls.begin();
+        Call { node: self, may_read_log }
+    }
+
+    #[inline(never)]
+    fn end_log_call(&mut self) {
+        let (ended, began) = (now(), self.time.now());
+        self.time.advance(ended);
+        if (ended - began).ns() >= MIN_LOG_WAIT_NS {
+            self.on_log_wait(began, ended);
+        }
+    }
+
+    #[cold]
+    fn on_log_wait(&mut self, began: Instant, ended: Instant) {
+        self.timeline.log.add(ended - began);
+        self.check(ended);
+        self.time.on_busy_since(began);
+    }
+
+    /// Returns this node for calls that report things that happen at the same time. They read the clock
+    /// at most once, so none of them may end what another one begins.
+    #[inline(always)]
+    #[must_use = "only calls through the result share a reading of the clock"]
+    pub fn together(&mut self) -> impl DerefMut<Target = Node> + '_ {
+        self.reading = Reading::UNREAD;
+        Together(self)
+    }
+
+    #[inline(always)]
+    fn now(&mut self) -> Instant {
+        if self.reading != Reading::READ {
+            self.read_clock();
+        }
+        self.time.now()
+    }
+
+    #[inline(never)]
+    fn read_clock(&mut self) {
+        // This turns `UNREAD` into `READ` without a branch.
+        self.reading.0 *= 2;
+        let now = now();
+        if self.time.is_check_due(now) {
+            return self.check(now);
+        }
+        self.time.advance(now);
+    }
+
+    /// Shows the loop's presence, and accounts for the time since it last read the clock.
+    #[cold]
+    #[inline(never)]
+    fn check(&mut self, now: Instant) {
+        if self.timeline.words.starts.load(Relaxed) != self.number {
+            self.detach();
+        }
+        self.time.check(now, paused(now - self.time.now()), &self.timeline.presence);
+    }
+
+    /// Moves a node that has a successor to a probe of its own, which nothing exports.
+    fn detach(&mut self) {
+        let probe = Probe::register(&Registry::new()).expect("a new registry has no conflicts");
+        *self = probe.start(self.standing.id);
+    }
+
+    /// Called when the loop handles a message, a tick or a proposal. Any append or apply in progress
+    /// is therefore on another thread.
+    #[inline(always)]
+    fn on_event(&mut self) {
+        if self.time.blocker() != Blocker::None {
+            self.resume();
+        }
+        self.time.on_polled();
+    }
+
+    #[inline(always)]
+    fn block(&mut self, blocker: Blocker, now: Instant) {
+        self.time.block(blocker, now);
+        self.timeline.words.is_blocked.store(true, Relaxed);
+    }
+
+    #[inline(always)]
+    fn unblock(&mut self) {
+        self.time.unblock();
+        self.timeline.words.is_blocked.store(false, Relaxed);
+    }
+
+    /// Ends the block, whose work may go on in the background.
+    #[inline(never)]
+    fn resume(&mut self) {
+        match self.time.blocker() {
+            Blocker::Log => self.leave_log(),
+            Blocker::LogOrApply => self.leave_log_or_apply(),
+            Blocker::None | Blocker::Apply => self.unblock(),
+        }
+    }
+
+    #[inline(always)]
+    fn leave_log(&mut self) {
+        let now = self.now();
+        self.timeline.log.stop(|| now);
+        self.time.on_busy_since(self.time.blocked_since());
+        self.unblock();
+    }
+}
+
+struct Call<'a> {
+    node: &'a mut Node,
+    may_read_log: bool,
+}
+
+impl Drop for Call<'_> {
+    #[inline(always)]
+    fn drop(&mut self) {
+        self.node.timeline.calls.end();
+        if self.may_read_log {
+            self.node.end_log_call();
+        }
+    }
+}
+
+struct Together<'a>(&'a mut Node);
+
+impl Deref for Together<'_> {
+    type Target = Node;
+
+    #[inline(always)]
+    fn deref(&self) -> &Node {
+        self.0
+    }
+}
+
+impl DerefMut for Together<'_> {
+    #[inline(always)]
+    fn deref_mut(&mut self) -> &mut Node {
+        self.0
+    }
+}
+
+impl Drop for Together<'_> {
+    #[inline(always)]
+    fn drop(&mut self) {
+        self.0.reading = Reading::EACH;
+    }
+}
+
+impl Shared {
+    /// Sets the gauges of the running node for the last time, and forgets its work.
+    fn stop(&self, state: &mut super::State) {
+        self.update(state);
+        self.wake(state);
+        if state.running.take().is_some() {
+            let (timeline, now) = (&self.replica.timeline, now());
+            for work in [&timeline.log_writes, &timeline.applies, &timeline.turn] {
+                work.set(0, None);
+            }
+            timeline.log.stop(|| now);
+            timeline.machine.stop(|| now);
+            timeline.presence.on_stopped(now);
+            timeline.words.is_blocked.store(false, Relaxed);
+            self.replica.publish_stopped();
+            timeline.publish_slowest();
+        }
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        let mut state = self.shared.state.lock();
+        // If the probe has started a newer node, the gauges belong to that node.
+        if self.timeline.words.starts.load(Relaxed) == self.number {
+            self.shared.stop(&mut state);
+            self.shared.replica.set_failure(std::thread::panicking().then_some(Failure::Other));
+        }
+    }
+}

@@ -1,0 +1,309 @@
+//! Accounts for the time of a consensus loop, so that its own stalls are not charged to its peers.
+//!
+//! - The loop is *blocked* from the start of an append or an apply until that ends, or until the loop
+//!   handles an event, which shows that the work is on another thread.
+//! - It is *delayed* while anything but its log holds it up: a long apply, a pause of the process, or a
+//!   gap that its ticks do not explain. The stages of a write leave that time out of its replication.
+//! - A *stall* is a block or a delay of [`STALL_NS`] or more. Round trips leave it out.
+//!
+//! This part neither reads the clock nor records anything, and it needs no call for each operation: a
+//! [check](LoopTime::check) accounts for all the time since the previous reading.
+
+use crate::primitives::presence::Presence;
+use crate::time::{Instant, MS, RunningTime, STALL_NS, Span};
+use std::ops::Range;
+
+/// How often a busy loop shows its presence.
+const CHECK_MS: u64 = 20;
+
+/// The longest interval between ticks that is expected, and the one before the first tick. Two of these
+/// with their checks, and a second without requests, must be too short for a peer to count as down.
+const MAX_TICK_MS: u64 = 960;
+
+/// The number of intervals from which the period of the loop's timer is known.
+const MIN_TICKS: u64 = 8;
+
+/// A loop that has had no event for a shorter time may well be idle while another thread applies.
+const MIN_INLINE_APPLY_MS: u64 = 20;
+
+/// The work that blocks the loop.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Blocker {
+    None,
+    Log,
+    Apply,
+    LogOrApply,
+}
+
+#[repr(C)]
+pub(super) struct LoopTime {
+    /// The last reading of the clock.
+    now: Instant,
+    checked_at: Instant,
+    check_interval: Span,
+    /// The difference between the time and the running time.
+    absence: Span,
+    blocker: Blocker,
+    /// Whether the loop has looked for messages since `last_stall`.
+    has_polled: bool,
+    blocked_since: Instant,
+    /// The part of the current block that checks have already counted as a delay.
+    counted_delay: Span,
+    millisecond: Span,
+    /// It ends after [`Instant::ZERO`], the time of an untimed request.
+    last_stall: Range<Instant>,
+    ticks: Ticks,
+}
+
+/// What the ticks so far show about the loop's timer.
+struct Ticks {
+    count: u64,
+    first_at: Instant,
+    last_at: Instant,
+    /// The usual time between two ticks. It rises when the loop is slow in every turn, so that such a loop
+    /// still counts as running, and notices a silent peer.
+    interval: Span,
+    /// The lowest mean of all intervals since the first tick. It does not rise, so that slow turns are not
+    /// charged to round trips. It is zero before the first tick, when any gap may be a stall.
+    period: Span,
+}
+
+impl LoopTime {
+    pub fn new(now: Instant, millisecond: Span) -> LoopTime {
+        let interval = millisecond * MAX_TICK_MS;
+        LoopTime {
+            now,
+            checked_at: now,
+            check_interval: millisecond * CHECK_MS,
+            absence: Span::ZERO,
+            blocker: Blocker::None,
+            has_polled: true,
+            blocked_since: now,
+            counted_delay: Span::ZERO,
+            millisecond,
+            last_stall: Instant(1)..Instant(1),
+            ticks: Ticks { count: 0, first_at: now, last_at: now, interval, period: Span::ZERO },
+        }
+    }
+
+    #[inline(always)]
+    pub fn now(&self) -> Instant {
+        self.now
+    }
+
+    #[inline(always)]
+    pub fn running(&self, at: Instant) -> RunningTime {
+        RunningTime(at.0.wrapping_sub(self.absence.0))
+    }
+
+    #[inline(always)]
+    pub fn is_check_due(&self, now: Instant) -> bool {
+        !now.is_within(self.check_interval, self.checked_at)
+    }
+
+    /// Moves on to `now`, after a time that is known not to be a delay.
+    #[inline(always)]
+    pub fn advance(&mut self, now: Instant) {
+        self.now = now;
+    }
+
+    /// Moves on to `now`, and shows the loop's `presence`. The process was `paused` for a part of that time.
+    #[inline]
+    pub fn check(&mut self, now: Instant, paused: Span, presence: &Presence) {
+        let (gap, period) = (now - self.now, self.ticks.period.min(self.ticks.interval));
+        let is_late =
+            presence.overdue(now) > Span::ZERO || gap > (period + self.check_interval) * 2;
+        presence.on_seen(now, (self.ticks.interval + self.check_interval) * 2);
+        (self.now, self.checked_at) = (now, now);
+        self.absence = Span(now.0 - presence.running(now).0);
+        let delay = if is_late { gap.saturating_sub(period).max(paused) } else { paused };
+        if delay > Span::ZERO && self.blocker != Blocker::Log {
+            self.counted_delay += delay;
+            presence.add_delay(delay);
+            self.on_busy_since(now - delay);
+        }
+    }
+
+    #[inline(always)]
+    pub fn ticks(&self) -> u64 {
+        self.ticks.count
+    }
+
+    #[inline]
+    pub fn on_tick(&mut self) {
+        let (ticks, now) = (&mut self.ticks, self.now);
+        // One late tick must not hide the next.
+        let longest =
+            (ticks.interval * 2 + self.check_interval).min(self.millisecond * MAX_TICK_MS);
+        ticks.interval = (ticks.interval * 3 + (now - ticks.last_at).min(longest)) / 4;
+        if ticks.count == 0 {
+            (ticks.first_at, ticks.period) = (now, Span::MAX);
+        } else if ticks.count >= MIN_TICKS {
+            ticks.period = ticks.period.min((now - ticks.first_at) / ticks.count);
+        }
+        (ticks.count, ticks.last_at) = (ticks.count + 1, now);
+    }
+
+    #[inline(always)]
+    pub fn blocker(&self) -> Blocker {
+        self.blocker
+    }
+
+    #[inline(always)]
+    pub fn blocked_since(&self) -> Instant {
+        self.blocked_since
+    }
+
+    #[inline(always)]
+    pub fn block(&mut self, blocker: Blocker, now: Instant) {
+        (self.blocker, self.blocked_since, self.counted_delay) = (blocker, now, Span::ZERO);
+    }
+
+    #[inline(always)]
+    pub fn unblock(&mut self) {
+        self.blocker = Blocker::None;
+    }
+
+    /// Counts the block so far as a delay, unless it is too short to tell.
+    #[inline(always)]
+    pub fn count_block_as_delay(&mut self, presence: &Presence) {
+        let blocked = self.now - self.blocked_since;
+        if blocked >= self.millisecond * MIN_INLINE_APPLY_MS {
+            presence.add_delay(blocked.saturating_sub(self.counted_delay));
+            self.on_busy_since(self.blocked_since);
+        }
+    }
+
+    /// Called when the loop handles a message, a tick or a proposal.
+    #[inline(always)]
+    pub fn on_polled(&mut self) {
+        self.has_polled = true;
+    }
+
+    /// Called when responses have had to wait for the loop from `start` until now. Stalls without a poll
+    /// between them are one.
+    #[inline]
+    pub fn on_busy_since(&mut self, start: Instant) {
+        if self.now - start >= self.millisecond * (STALL_NS / MS) {
+            let continues = !std::mem::take(&mut self.has_polled);
+            self.last_stall =
+                if continues { self.last_stall.start.min(start) } else { start }..self.now;
+        }
+    }
+
+    #[inline(always)]
+    pub fn has_stalled_since(&self, start: Instant) -> bool {
+        start < self.last_stall.end
+    }
+
+    /// Returns the time since `start`, without the last stall.
+    pub fn unstalled_since(&self, start: Instant) -> Span {
+        (self.now - start).saturating_sub(self.last_stall.end - self.last_stall.start.max(start))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A loop whose clock counts milliseconds.
+    struct Loop {
+        time: LoopTime,
+        presence: Presence,
+    }
+
+    impl Loop {
+        /// Returns a loop that has ticked every 100 ms, and its time.
+        fn ticking() -> (Loop, Instant) {
+            let mut it = Loop {
+                time: LoopTime::new(Instant(1_000), Span(1)),
+                presence: Presence::default(),
+            };
+            (0..50).for_each(|_| it.tick_after(100));
+            (it, Instant(6_000))
+        }
+
+        fn wait(&mut self, millis: u64) {
+            self.time.check(self.time.now() + Span(millis), Span::ZERO, &self.presence);
+        }
+
+        fn tick_after(&mut self, millis: u64) {
+            self.wait(millis);
+            self.time.on_polled();
+            self.time.on_tick();
+        }
+
+        /// Returns the delay after the first tick, and the round trip and the running time since `start`.
+        fn totals(&self, start: Instant) -> [u64; 3] {
+            let now = self.time.now();
+            [
+                self.presence.delay(now).0 - 100,
+                self.time.unstalled_since(start).0,
+                self.time.running(now).0 - start.0,
+            ]
+        }
+    }
+
+    #[test]
+    fn a_gap_is_a_delay_only_if_two_ticks_do_not_explain_it() {
+        for (gap, expected) in
+            [(240, [0, 240, 240]), (241, [141, 100, 240]), (5_000, [4_900, 100, 240])]
+        {
+            let (mut it, start) = Loop::ticking();
+            it.wait(gap);
+            assert_eq!(it.totals(start), expected);
+        }
+    }
+
+    #[test]
+    fn a_pause_is_a_delay_even_between_two_ticks() {
+        let (mut it, start) = Loop::ticking();
+        it.time.check(start + Span(150), Span(120), &it.presence);
+        assert_eq!(it.totals(start), [120, 30, 150]);
+    }
+
+    #[test]
+    fn a_slow_log_is_a_stall_but_no_delay() {
+        let (mut it, start) = Loop::ticking();
+        it.time.block(Blocker::Log, start);
+        it.wait(1_000);
+        it.time.on_busy_since(start);
+        assert_eq!(it.totals(start), [0, 0, 240]);
+    }
+
+    #[test]
+    fn an_apply_is_counted_once_unless_it_is_short() {
+        for (apply, expected) in [(19, [0, 19, 19]), (20, [20, 20, 20]), (1_000, [1_000, 0, 240])] {
+            let (mut it, start) = Loop::ticking();
+            it.time.block(Blocker::Apply, start);
+            it.wait(apply);
+            it.time.count_block_as_delay(&it.presence);
+            assert_eq!(it.totals(start), expected);
+        }
+    }
+
+    #[test]
+    fn a_poll_separates_two_stalls() {
+        for (polls, round_trip) in [(false, 0), (true, 60)] {
+            let (mut it, start) = Loop::ticking();
+            it.wait(60);
+            it.time.on_busy_since(start);
+            if polls {
+                it.time.on_polled();
+            }
+            it.wait(70);
+            it.time.on_busy_since(start + Span(60));
+            assert_eq!(it.time.unstalled_since(start), Span(round_trip));
+        }
+    }
+
+    #[test]
+    fn a_loop_that_is_slow_in_every_turn_runs_but_does_not_slow_its_peers() {
+        let (mut it, _) = Loop::ticking();
+        (0..20).for_each(|_| it.tick_after(800));
+        let (start, running) = (it.time.now(), it.time.running(it.time.now()));
+        it.tick_after(800);
+        assert_eq!(it.time.running(it.time.now()) - running, Span(800));
+        assert_eq!(it.time.unstalled_since(start), Span(100));
+    }
+}

@@ -1,0 +1,8 @@
+//! Records into a replica's [series](crate::series): its histograms, which may be sampled, the stages of
+//! its writes, and the series of each member.
+
+pub(crate) mod link;
+pub(crate) mod member;
+pub(crate) mod sampling;
+pub(crate) mod stages;
+pub(crate) mod symptoms;

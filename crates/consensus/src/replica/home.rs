@@ -1,0 +1,86 @@
+//! Where a replica is registered: in a scope with series of its own, or among the [groups](crate::groups) of a node.
+
+use crate::groups::{Place, Seat};
+use crate::series::Series;
+use crate::timeline::Timeline;
+use std::any::Any;
+use std::sync::Arc;
+use tachometer_engine::adapter::{
+    Amendments, add_amending_collector, add_weak_collector, attached, carried,
+};
+use tachometer_engine::{Collector, Error, Registry, WeakRegistry};
+
+pub(crate) struct Home {
+    /// The scope of `series`.
+    registry: WeakRegistry,
+    /// The series of the replica unless it is promoted. The application may record in them too.
+    pub series: Arc<Series>,
+    seat: Option<Seat>,
+}
+
+impl Home {
+    /// `is_polled` says that only the replica's collectors can tell whether it has changed.
+    pub fn register(registry: &Registry, is_polled: bool) -> Result<(Home, Arc<Timeline>), Error> {
+        if let Some(place) = carried::<Place>(registry) {
+            let seat = place.take(is_polled)?;
+            let (registry, series) = place.remainder();
+            let timeline = seat.timeline().clone();
+            return Ok((Home { registry, series, seat: Some(seat) }, timeline));
+        }
+        let series = Series::register(registry)?;
+        let timeline = Arc::new(Timeline::new(&series, None));
+        Ok((Home { registry: registry.downgrade(), series, seat: None }, timeline))
+    }
+
+    pub fn registry(&self) -> Option<Registry> {
+        self.registry.upgrade()
+    }
+
+    /// Returns `true` if the replica is one of a node's groups.
+    pub fn is_row(&self) -> bool {
+        self.seat.is_some()
+    }
+
+    /// Returns the `T` of all probes that set the same gauges.
+    pub fn common<T: Any + Default + Send + Sync>(&self) -> Arc<T> {
+        match self.registry() {
+            Some(registry) if !self.is_row() => attached(&registry, "", T::default),
+            _ => Arc::default(),
+        }
+    }
+
+    /// Calls `collect` before snapshots, while `owner` exists. The collectors of a row run only when
+    /// it needs them, and end with it.
+    pub fn add_collector<T: Send + Sync + 'static>(
+        &self,
+        owner: &Arc<T>,
+        collect: fn(&T),
+    ) -> Option<Collector> {
+        let Some(seat) = &self.seat else {
+            return Some(add_weak_collector(&self.registry()?, owner, collect));
+        };
+        seat.add_collector(owner, collect, |_, _| ());
+        None
+    }
+
+    /// Like [`Home::add_collector`], for [`add_amending_collector`]. A row is amended while it is promoted.
+    pub fn add_amending_collector<T: Send + Sync + 'static>(
+        &self,
+        owner: &Arc<T>,
+        collect: fn(&T) -> bool,
+        amend: fn(&T, &mut Amendments),
+    ) -> Option<Collector> {
+        let Some(seat) = &self.seat else {
+            return Some(add_amending_collector(&self.registry()?, owner, collect, amend));
+        };
+        seat.add_collector(owner, move |owner| _ = collect(owner), amend);
+        None
+    }
+
+    pub fn unregister(&self) {
+        match &self.seat {
+            Some(seat) => seat.leave(),
+            None => self.series.unregister(),
+        }
+    }
+}

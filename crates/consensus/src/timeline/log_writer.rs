@@ -1,0 +1,177 @@
+//! Marks a leader's appends and commits in its timeline.
+
+use super::marks::{Commit, Marks};
+use super::{AppendNumber, GROWTH, MIN_QUORUM_WAIT_NS, MOST_PENDING, NONE, QuorumWait, Timeline};
+use crate::primitives::queue::Queue;
+use crate::recording::stages::{Moment, Write};
+use crate::time::Instant;
+use std::ops::Range;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// The state of the one task that writes to a node's log.
+#[derive(Debug, Default)]
+pub(crate) struct LogWriter {
+    /// The appends of this node as the leader that are not fully committed.
+    uncommitted: Queue<Batch>,
+    /// The index at which an append would continue the marked ones.
+    next_index: Option<u64>,
+    /// A slow append that is durable, and since when. Its entries may be committed one by one.
+    durable: Option<(u64, Moment)>,
+}
+
+#[derive(Debug)]
+struct Batch {
+    indexes: Range<u64>,
+    number: u64,
+    /// The time from which the commit latency is measured.
+    began: Instant,
+}
+
+impl LogWriter {
+    /// Returns `true` if the log ends with marked entries.
+    pub fn is_marking(&self) -> bool {
+        self.next_index.is_some()
+    }
+
+    /// Returns rings in which another record can join the pending commits and `appends`, unless the
+    /// largest are full.
+    #[inline(always)]
+    fn marks_with_room(timeline: &Timeline, appends: usize) -> Option<&Marks> {
+        let marks = timeline.marks.get()?;
+        let oldest = timeline.next_to_apply.load(Relaxed).max(timeline.first_commit.load(Relaxed));
+        let pending = marks.commits.next_number().saturating_sub(oldest) + appends as u64;
+        if pending < marks.max_pending { Some(marks) } else { Self::grow(timeline, marks) }
+    }
+
+    #[cold]
+    fn grow<'a>(timeline: &'a Timeline, marks: &Marks) -> Option<&'a Marks> {
+        if marks.max_pending == MOST_PENDING {
+            return None;
+        }
+        timeline.marks.grow(|_| marks.grown(GROWTH * marks.max_pending))
+    }
+
+    /// Returns the number that the next append will have, if it will be marked.
+    #[inline]
+    pub fn next_append(&self, timeline: &Timeline) -> Option<AppendNumber> {
+        let marks = Self::marks_with_room(timeline, self.uncommitted.len())?;
+        Some(AppendNumber(marks.appends.next_number()))
+    }
+
+    /// Called when a leader has passed the entries at `indexes` to its log.
+    #[inline(always)]
+    pub fn on_appended(
+        &mut self,
+        timeline: &Timeline,
+        indexes: Range<u64>,
+        began: Instant,
+        moment: Moment,
+    ) -> Option<AppendNumber> {
+        let is_gap = self.next_index.replace(indexes.end) != Some(indexes.start);
+        if is_gap || timeline.is_too_small.load(Relaxed) {
+            self.adjust(timeline, is_gap);
+        }
+        let Some(marks) = Self::marks_with_room(timeline, self.uncommitted.len()) else {
+            timeline.recorder.dropped_timings.inc();
+            match self.uncommitted.back_mut() {
+                Some(last) => last.indexes.end = indexes.end,
+                None => self.uncommitted.push_back(Batch { indexes, number: NONE, began }),
+            }
+            return None;
+        };
+        let number = marks.appends.next_number();
+        let [at, log, machine, delay] = moment.to_words();
+        marks.appends.push([indexes.start, at, log, machine, delay]);
+        self.uncommitted.push_back(Batch { indexes, number, began });
+        Some(AppendNumber(number))
+    }
+
+    #[cold]
+    fn adjust(&mut self, timeline: &Timeline, is_gap: bool) {
+        let Some(marks) = timeline.marks.get() else { return };
+        if is_gap {
+            // The earlier marks are from another term, or from before a pause in recording.
+            self.uncommitted = Queue::default();
+            timeline.first_append.store(marks.appends.next_number(), Relaxed);
+            timeline.first_commit.store(marks.commits.next_number(), Relaxed);
+        }
+        if timeline.is_too_small.swap(false, Relaxed) {
+            Self::grow(timeline, marks);
+        }
+    }
+
+    /// Called when the log goes on with entries that are not marked.
+    #[inline]
+    pub fn on_following(&mut self) {
+        self.next_index = None;
+    }
+
+    /// Stops timing the entries from `index` on.
+    pub fn forget_from(&mut self, index: u64) {
+        self.on_following();
+        self.uncommitted.retain_mut(|Batch { indexes, .. }| {
+            indexes.end = indexes.end.min(index);
+            indexes.start < indexes.end
+        });
+    }
+
+    /// Returns `true` if a commit of `index` would include marked entries.
+    #[inline(always)]
+    pub fn awaits(&self, index: u64) -> bool {
+        self.uncommitted.front().is_some_and(|batch| batch.indexes.start <= index)
+    }
+
+    /// Returns the moment from which `append` has waited for nothing but its replication.
+    #[inline(always)]
+    fn replicated_from(&mut self, timeline: &Timeline, append: u64) -> Option<Moment> {
+        if let Some((number, durable)) = self.durable
+            && number == append
+        {
+            return Some(durable);
+        }
+        let Write { appended, durable, .. } =
+            timeline.marks.get()?.write(append, Moment::default())?;
+        self.durable =
+            (appended.at..Instant::NEVER).contains(&durable.at).then_some((append, durable));
+        Some(self.durable.map_or(appended, |_| durable))
+    }
+
+    /// Called when the entries up to `index` are committed. Calls `record` with each commit latency
+    /// in nanoseconds, and the number of entries that had it. Returns the wait of the last entry,
+    /// unless that is shorter than [`MIN_QUORUM_WAIT_NS`].
+    #[inline(always)]
+    pub fn on_committed(
+        &mut self,
+        timeline: &Timeline,
+        index: u64,
+        now: Instant,
+        record: impl Fn(u64, u64),
+    ) -> Option<QuorumWait> {
+        let (moment, mut last) = (timeline.moment(now), None);
+        while let Some(batch) = self.uncommitted.front_mut()
+            && batch.indexes.start <= index
+        {
+            let indexes = batch.indexes.start..(batch.indexes.end - 1).min(index) + 1;
+            let (append, latency_ns) = (batch.number, (now - batch.began).ns());
+            record(latency_ns, indexes.end - indexes.start);
+            batch.indexes.start = indexes.end;
+            if batch.indexes.is_empty() {
+                self.uncommitted.remove_front();
+            }
+            last = (latency_ns >= MIN_QUORUM_WAIT_NS).then_some(append);
+            match Self::marks_with_room(timeline, 0) {
+                _ if append == NONE => {}
+                Some(marks) => marks.commits.push(Commit { indexes, append, moment }.to_words()),
+                None => timeline.recorder.dropped_timings.inc(),
+            }
+        }
+        let since = self.replicated_from(timeline, last?)?;
+        let [time, log, _, delay] = since.until(moment);
+        let duration_ns = (time - log).saturating_sub(delay).ns();
+        (duration_ns >= MIN_QUORUM_WAIT_NS).then_some(QuorumWait {
+            index,
+            since: since.at,
+            duration_ns,
+        })
+    }
+}

@@ -1,0 +1,372 @@
+//! What a node is doing, and when it appended, committed and applied its recent batches as the leader.
+//!
+//! The task that calls the log marks appends and commits through a [`LogWriter`], and the task that
+//! calls the state machine marks applies. Both can be the same task. Whoever ends a write reads the
+//! marks. None of them locks or waits, and none needs an engine.
+//!
+//! The rings of appends and commits grow with the backlog, at most five times. At the largest size,
+//! the marks of the oldest batches, and so of the slowest, are the ones that stay. A further batch takes
+//! the times of the one before it, and is counted as a dropped timing. At most half of a ring is
+//! pending, so that a mark outlasts the apply until its clients have run. If a client is later still,
+//! the rings grow too.
+//!
+//! The marks are in primitives of the kernel, which return a whole mark or none. The plain atomics are
+//! relaxed: they only say where to look or when to grow, and publish nothing.
+
+mod log_writer;
+mod marks;
+pub(crate) mod progress;
+mod wiring;
+mod writes;
+
+pub(crate) use log_writer::LogWriter;
+
+use crate::primitives::activity::{BusyClock, Calls, InProgress, Slot};
+use crate::primitives::presence::Presence;
+use crate::recording::member::TalliedPeers;
+use crate::recording::sampling::Sampling;
+use crate::recording::stages::{Moment, Timing, Write, WriteRecorder};
+use crate::recording::symptoms::Symptoms;
+use crate::series::Series;
+use crate::time::{Instant, MS};
+use marks::{Commit, Marks};
+use progress::Words;
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::time::Duration;
+use tachometer_engine::adapter::probe::{Growing, Published, Record, Waiting};
+use tachometer_engine::adapter::{Ring, prefetch};
+use wiring::Wiring;
+
+/// The number of batches that can wait for their commit or their apply: at first, and at most. The rings of one
+/// among many groups start a size smaller.
+const FIRST_PENDING: u64 = 16;
+const MOST_PENDING: u64 = 4_096;
+/// The factor between two sizes of the rings, and the number of sizes.
+const GROWTH: u64 = 4;
+const SIZES: usize = 6;
+
+/// The number of recent applies that are remembered once the other rings have grown, or a commit has been
+/// applied in parts. Before that, all rings have one length.
+const APPLY_SLOTS: usize = 128;
+
+/// Shorter waits for a quorum are not charged to a follower, which keeps that work off the path of
+/// ordinary commits.
+pub(crate) const MIN_QUORUM_WAIT_NS: u64 = 5 * MS;
+
+/// The value of a field that holds no number.
+const NONE: u64 = u64::MAX;
+
+/// The timeline of one node.  What each entry changes is apart from what it only reads.
+#[derive(Debug)]
+#[repr(C, align(128))]
+pub(crate) struct Timeline {
+    pub log_writes: InProgress,
+
+    /// Runs while the node is blocked in its log. It need only run on a leader.
+    pub log: BusyClock,
+
+    /// The background flush that began while no other was in progress.
+    pub flush: Slot,
+    /// The last index and the commit index of an openraft node. Only the log's task writes them.
+    pub last_index: Published,
+    pub commit_index: Published,
+    /// Runs while the state machine has entries to apply. It need only run on a leader.
+    pub machine: BusyClock,
+    pub applies: InProgress,
+    /// The indexes of a [`Node`](crate::consensus::Node).
+    pub(crate) words: Words,
+    pub sampling: Sampling,
+    has_led: AtomicBool,
+    /// Set by a client whose marks were overwritten before it ran.
+    is_too_small: AtomicBool,
+    /// Whether clients end their own writes.
+    has_clients: AtomicBool,
+    /// The size with which the rings start.
+    first_pending: u32,
+
+    pub presence: Presence,
+    /// The turn of the loop that is in progress.
+    pub turn: InProgress,
+    pub calls: Calls,
+    /// Whether another probe has existed in the same scope, and so may have set the gauges.
+    pub is_shared: AtomicBool,
+    /// The number of the oldest commit that is not fully applied. [`NONE`] until the first apply,
+    /// because the state machine may not be observed at all.
+    next_to_apply: AtomicU64,
+    /// The number of the commit in which the last apply began.
+    last_applied_commit: AtomicU64,
+    /// The numbers of the first append and commit from which on the indexes only rise.
+    first_append: AtomicU64,
+    first_commit: AtomicU64,
+    /// The range of indexes of each apply, followed by its moment. Only clients read it.
+    applied: Growing<Ring<6>, 2>,
+    /// The first size is allocated when the node first leads.
+    marks: Growing<Marks, SIZES>,
+    pub recorder: WriteRecorder,
+    pub wiring: Wiring,
+    pub peers: TalliedPeers,
+    pub open_writes: OpenWrites,
+}
+
+/// The writes that the application has reported. Their threads have this cache line to themselves.
+#[derive(Debug, Default)]
+#[repr(align(64))]
+pub(crate) struct OpenWrites(pub Waiting);
+
+/// Identifies a marked append, so that it can be reported as durable.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct AppendNumber(pub u64);
+
+/// The time for which the commit of `index` waited for followers alone.
+pub(crate) struct QuorumWait {
+    pub index: u64,
+    pub since: Instant,
+    pub duration_ns: u64,
+}
+
+impl Timeline {
+    /// One among many groups has `symptoms`.
+    pub(crate) fn new(series: &Arc<Series>, symptoms: Option<Arc<Symptoms>>) -> Timeline {
+        let first_pending = if symptoms.is_some() { FIRST_PENDING / GROWTH } else { FIRST_PENDING };
+        let timeline = Timeline {
+            first_pending: first_pending as u32,
+            words: Words::default(),
+            open_writes: OpenWrites::default(),
+            wiring: Wiring::new(series.clone()),
+            log_writes: InProgress::default(),
+            applies: InProgress::default(),
+            turn: InProgress::default(),
+            log: BusyClock::default(),
+            machine: BusyClock::default(),
+            flush: Slot::default(),
+            last_index: Published::default(),
+            commit_index: Published::default(),
+            peers: TalliedPeers::default(),
+            has_led: AtomicBool::new(false),
+            sampling: Sampling::new(symptoms),
+            calls: Calls::default(),
+            is_shared: AtomicBool::new(false),
+            presence: Presence::default(),
+            next_to_apply: AtomicU64::new(NONE),
+            last_applied_commit: AtomicU64::new(NONE),
+            first_append: AtomicU64::new(0),
+            first_commit: AtomicU64::new(0),
+            is_too_small: AtomicBool::new(false),
+            has_clients: AtomicBool::new(false),
+            applied: Growing::default(),
+            recorder: WriteRecorder::new(series),
+            marks: Growing::default(),
+        };
+        timeline.connect(|_| ());
+        timeline
+    }
+
+    /// Returns a number that changes with the work of a [`Node`](crate::consensus::Node) and its writes, or `None` while
+    /// any is in progress.
+    #[inline]
+    pub fn progress(&self) -> Option<u64> {
+        let (open, succeeded) = self.open_writes.0.counts();
+        let is_busy = open > 0
+            || self.log_writes.is_any()
+            || self.applies.is_any()
+            || self.turn.is_any()
+            || self.calls.is_any();
+        (!is_busy).then(|| self.words.digest().wrapping_add(succeeded.into()))
+    }
+
+    /// Prefetches what [`Timeline::progress`] reads, and the presence.
+    #[inline]
+    pub fn prefetch_progress(&self) {
+        prefetch::value(&self.log_writes);
+        prefetch::value(&self.applies);
+        prefetch::value(&self.words);
+        prefetch::value(&self.presence);
+        prefetch::value(&self.calls);
+        prefetch::value(&self.open_writes);
+    }
+
+    /// Returns 1 if the loop is in a turn or a call, and for how long it has been.
+    pub fn read_turn(&self) -> (usize, Duration) {
+        match (self.turn.read(), self.calls.read()) {
+            ((0, _), Some(age)) => (1, age),
+            (turn, _) => turn,
+        }
+    }
+
+    #[inline]
+    pub fn is_alone(&self) -> bool {
+        !self.is_shared.load(Relaxed)
+    }
+
+    /// Called before a client first ends its own write.
+    pub fn expect_clients(&self) {
+        self.has_clients.store(true, Relaxed);
+    }
+
+    #[inline]
+    pub fn has_clients(&self) -> bool {
+        self.has_clients.load(Relaxed)
+    }
+
+    /// Called when the node becomes the leader.
+    pub fn prepare_to_lead(&self) {
+        if !self.has_led() {
+            self.marks.grow(|_| Marks::new(self.first_pending.into()));
+            self.has_led.store(true, Relaxed);
+        }
+    }
+
+    /// Returns `true` if this node has ever been the leader.
+    #[inline]
+    pub fn has_led(&self) -> bool {
+        self.has_led.load(Relaxed)
+    }
+
+    #[inline(always)]
+    pub fn moment(&self, now: Instant) -> Moment {
+        let (log, machine) = (self.log.read(now), self.machine.read(now));
+        Moment { at: now, log, machine, delay: self.presence.delay(now) }
+    }
+
+    /// Returns the slot in which an append becomes durable, unless a later append has that slot.
+    #[inline(always)]
+    fn durable(&self, AppendNumber(number): AppendNumber) -> Option<&Record<4>> {
+        let marks = self.marks.get()?;
+        (marks.appends.next_number() < number + 2 * marks.max_pending)
+            .then(|| marks.durable.get(number))?
+    }
+
+    /// Called when the log begins to write an append in the background.
+    #[inline]
+    pub fn on_flush_started(&self, number: AppendNumber) {
+        if let Some(record) = self.durable(number) {
+            record.set_pending();
+        }
+    }
+
+    /// Called when an append is durable. Any thread may call this, also before the append is marked.
+    #[inline]
+    pub fn on_durable(&self, number: AppendNumber, now: Instant) {
+        if let Some(record) = self.durable(number) {
+            record.write(self.moment(now).to_words());
+        }
+    }
+
+    /// Called when the entries at `indexes` are applied. Returns the marked ones that were not fully
+    /// applied before, or `None` if there are none.
+    #[inline(always)]
+    pub fn on_applied(&self, indexes: Range<u64>, now: Instant) -> Option<Applied<'_>> {
+        let marks = self.marks.get()?;
+        let Range { start, end } = marks.commits.numbers();
+        let next = Some(self.next_to_apply.load(Relaxed)).filter(|next| *next != NONE);
+        // The clients of earlier commits were given up on.
+        let next = next.unwrap_or(0).max(start).max(self.first_commit.load(Relaxed));
+        if next == end {
+            return None;
+        }
+        let (end, moment) = (indexes.end, self.moment(now));
+        if self.has_clients() {
+            let [at, log, machine, delay] = moment.to_words();
+            if let Some(applies) = self.applies_with_room(marks, next) {
+                applies.push([indexes.start, end, at, log, machine, delay]);
+            }
+        }
+        let (appended, durable) = (Moment::default(), Moment::default());
+        Some(Applied { timeline: self, marks, next, end, moment, append: NONE, appended, durable })
+    }
+
+    /// Returns the ring for an apply that begins in the commit with the number `commit`.
+    #[inline(always)]
+    fn applies_with_room(&self, marks: &Marks, commit: u64) -> Option<&Ring<6>> {
+        let Some(applies) = self.applied.get() else { return self.grow_applies() };
+        let is_continued = self.last_applied_commit.load(Relaxed) == commit;
+        self.last_applied_commit.store(commit, Relaxed);
+        if is_continued || marks.max_pending > u64::from(self.first_pending) {
+            self.grow_applies()
+        } else {
+            Some(applies)
+        }
+    }
+
+    #[cold]
+    fn grow_applies(&self) -> Option<&Ring<6>> {
+        let old = self.applied.get();
+        let grown = |_| match old {
+            None => Ring::new(2 * self.first_pending as usize),
+            Some(ring) => ring.grown(APPLY_SLOTS),
+        };
+        self.applied.grow(grown).or(old)
+    }
+}
+
+/// Iterates over entries that were just applied. Each item has the indexes of entries that were
+/// committed together, and their timing from their append on.
+pub(crate) struct Applied<'a> {
+    timeline: &'a Timeline,
+    marks: &'a Marks,
+    /// The number of the next commit.
+    next: u64,
+    /// The index after the last applied entry, or 0 once that is reached.
+    end: u64,
+    moment: Moment,
+    /// The append that was read last, and its moments. Its entries are often committed one by one.
+    append: u64,
+    appended: Moment,
+    durable: Moment,
+}
+
+impl Iterator for Applied<'_> {
+    type Item = (Range<u64>, Timing);
+
+    #[inline(always)]
+    fn next(&mut self) -> Option<Self::Item> {
+        if self.end == 0 {
+            return None;
+        }
+        let Commit { mut indexes, append, moment } =
+            Commit::from_words(self.marks.commits.get(self.next)?);
+        if indexes.start >= self.end {
+            return None;
+        }
+        self.next += u64::from(indexes.end <= self.end);
+        if indexes.end >= self.end {
+            indexes.end = std::mem::take(&mut self.end);
+        }
+        if append != self.append {
+            let Some(write) = self.marks.write(append, moment) else {
+                return Some((indexes, Timing::unknown(moment.at, self.moment.at)));
+            };
+            self.append = append;
+            self.appended = write.appended;
+            self.durable = write.durable;
+        }
+        let write = Write {
+            proposed: self.appended,
+            appended: self.appended,
+            durable: self.durable,
+            committed: moment,
+            applied: self.moment,
+            ended: self.moment,
+        };
+        Some((indexes, Timing::of(&write)))
+    }
+}
+
+impl Drop for Applied<'_> {
+    #[inline(always)]
+    fn drop(&mut self) {
+        while self.end > 0
+            && let Some([_, end, ..]) = self.marks.commits.get(self.next)
+            && end <= self.end
+        {
+            self.next += 1;
+        }
+        self.timeline.next_to_apply.store(self.next, Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,219 @@
+//! Connects a replica to its [`Series`], and hands it over to others when its [group](crate::consensus::Groups) is promoted.
+//!
+//! # Correctness
+//!
+//! **Each update is in exactly one series, and no hook waits for a handover.**
+//!
+//! - The frequent hooks record through outlets, whose old series may be unregistered right after they have moved.
+//! - All other code loads the series from an `ArcSwap`, and holds that reference while it records. The old series
+//!   are unregistered only once no such reference is left.
+//! - New outlets are connected under the lock that a handover holds, so none stays behind.
+
+use super::Timeline;
+use crate::recording::member::Member;
+use crate::recording::sampling::Kind;
+use crate::replica::requests::{OPERATIONS, RESULTS};
+use crate::series::Series;
+use crate::series::summary::Summary;
+use crate::time::RunningTime;
+use arc_swap::{ArcSwap, Guard};
+use std::panic::AssertUnwindSafe;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, Weak};
+use tachometer_catalogue::raft::{Outcome, Rpc};
+use tachometer_engine::Gauge;
+use tachometer_engine::adapter::{CounterOutlet, HistogramOutlet};
+use tachometer_support::sync::Mutex;
+
+#[derive(Debug)]
+#[repr(C)]
+pub(crate) struct Wiring {
+    /// The outlets of the clients, apart from the histograms that can be sampled.
+    pub request_results: [[CounterOutlet; RESULTS.len()]; 2],
+    pub read_counts: [CounterOutlet; 2],
+    pub read_stages: [CounterOutlet; 2],
+    pub failed_reads: HistogramOutlet,
+    handovers: AtomicU32,
+    series: AssertUnwindSafe<ArcSwap<Series>>,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    summary: Summary,
+    parts: Parts,
+    members: Vec<Weak<Member>>,
+    /// Keeps the series with the node's ID registered.
+    identity: Option<Gauge>,
+}
+
+/// Which of the optional series a replica has.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Parts {
+    pub has_requests: bool,
+    pub has_reads: bool,
+    pub lacks_sizes: bool,
+}
+
+impl Wiring {
+    pub(super) fn new(series: Arc<Series>) -> Wiring {
+        Wiring {
+            request_results: Default::default(),
+            read_counts: Default::default(),
+            read_stages: Default::default(),
+            failed_reads: HistogramOutlet::default(),
+            handovers: AtomicU32::new(0),
+            series: AssertUnwindSafe(ArcSwap::new(series)),
+            state: Mutex::default(),
+        }
+    }
+
+    /// Returns a number that changes after each handover.
+    pub fn handovers(&self) -> u32 {
+        // Acquire: whoever sees the number also loads the new series.
+        self.handovers.load(Ordering::Acquire)
+    }
+}
+
+impl State {
+    fn publish_identity(&mut self, series: &Series) {
+        if let Some(node) = &self.summary.node {
+            self.identity.insert(series.condition.node_info.member([node])).set(1.0);
+        }
+    }
+}
+
+impl Timeline {
+    /// Returns the current series, without a lock. Do not keep them.
+    pub fn series(&self) -> Guard<Arc<Series>> {
+        self.wiring.series.load()
+    }
+
+    /// Calls `change` while no handover can happen, so that it can set a gauge together with the summary.
+    pub fn summarize<T>(&self, change: impl FnOnce(&mut Summary) -> T) -> T {
+        change(&mut self.wiring.state.lock().summary)
+    }
+
+    /// Exports the node's ID, and returns its series.
+    pub fn identify(&self, node: &str) -> Option<Gauge> {
+        let mut state = self.wiring.state.lock();
+        state.summary.node = Some(node.into());
+        state.publish_identity(&self.series());
+        state.identity.clone()
+    }
+
+    pub fn set_votes_received(&self, votes: u64) {
+        self.summarize(|summary| {
+            summary.votes_received = votes;
+            self.series().raft.votes_received.set(votes as f64);
+        });
+    }
+
+    pub fn set_snapshot_index(&self, index: u64) {
+        self.summarize(|summary| {
+            summary.snapshot_index = index;
+            self.series().raft.snapshot_index.set(index as f64);
+        });
+    }
+
+    /// Registers a new member's series.
+    pub fn add_member(&self, name: &str) -> Arc<Member> {
+        let mut state = self.wiring.state.lock();
+        let member = Arc::new(Member::new(self.series().member(name)));
+        state.members.retain(|member| member.strong_count() > 0);
+        state.members.push(Arc::downgrade(&member));
+        member
+    }
+
+    /// Registers the series of the calls to `member`, unless it has them.
+    pub fn add_peer(&self, member: &Member, running: RunningTime) {
+        if member.peer.get().is_none() {
+            let _state = self.wiring.state.lock();
+            member.add_peer(running);
+            self.on_changed();
+        }
+    }
+
+    pub fn members(&self) -> Vec<Arc<Member>> {
+        self.wiring.state.lock().members.iter().filter_map(Weak::upgrade).collect()
+    }
+
+    /// Makes the next scan of a group's row run its collectors.
+    pub fn on_changed(&self) {
+        if let Some(symptoms) = &self.sampling.symptoms {
+            symptoms.changes.add(1);
+        }
+    }
+
+    /// Connects all outlets to the current series, after a `change` of what the replica records.
+    pub fn connect(&self, change: impl FnOnce(&mut Parts)) {
+        let mut state = self.wiring.state.lock();
+        change(&mut state.parts);
+        self.connect_outlets(&self.series(), state.parts);
+    }
+
+    /// Makes the replica record into `series` from now on.
+    pub fn hand_over(&self, series: &Arc<Series>) {
+        let mut state = self.wiring.state.lock();
+        state.summary.restore(series);
+        state.publish_identity(series);
+        self.connect_outlets(series, state.parts);
+        for member in state.members.iter().filter_map(Weak::upgrade) {
+            member.hand_over(series.member(&member.name));
+        }
+        self.wiring.series.store(series.clone());
+        self.wiring.handovers.fetch_add(1, Ordering::Release);
+    }
+
+    fn connect_outlets(&self, series: &Series, parts: Parts) {
+        let Timeline { sampling, wiring, .. } = self;
+        let raft = &series.raft;
+        for (kind, histogram) in [
+            (Kind::Append, &raft.log_append_duration),
+            (Kind::Apply, &raft.apply_duration),
+            (Kind::RoundTrip, &raft.rpc_duration.handle(Rpc::AppendEntries)),
+            (Kind::Commit, &raft.commit_latency),
+            (Kind::Batch, &raft.commit_batch),
+        ] {
+            sampling.connect(kind, histogram, &[]);
+        }
+        self.recorder.connect(series, sampling);
+        if parts.has_requests {
+            for (operation, requests) in series.requests().iter().enumerate() {
+                connect_all(&wiring.request_results[operation], &requests.results);
+                sampling.connect(OPERATIONS[operation].1, &requests.durations, &[]);
+            }
+        }
+        if parts.has_reads {
+            let reads = series.reads();
+            connect_all(&wiring.read_counts, &reads.counts);
+            connect_all(&wiring.read_stages, &reads.stages);
+            wiring.failed_reads.connect(&reads.durations[Outcome::Error as usize]);
+            sampling.connect(Kind::Read, &reads.durations[Outcome::Ok as usize], &reads.stages);
+        }
+        if parts.lacks_sizes {
+            series.unregister_sizes();
+        }
+    }
+
+    /// Counts the stages of the slowest write since the last call.
+    pub fn publish_slowest(&self) {
+        self.recorder.publish_slowest(|| self.series());
+    }
+
+    /// Counts the `commands` of writes that have failed.
+    #[cold]
+    pub fn count_failed_writes(&self, commands: u64) {
+        self.recorder.count(Outcome::Error, commands);
+        self.sampling.note_failure(Kind::Write, commands);
+    }
+}
+
+fn connect_all<const N: usize>(
+    outlets: &[CounterOutlet; N],
+    counters: &[tachometer_engine::Counter; N],
+) {
+    for (outlet, counter) in outlets.iter().zip(counters) {
+        outlet.connect(counter);
+    }
+}
