@@ -11,6 +11,9 @@ pub(crate) const MS: u64 = 1_000_000;
 /// Work that blocks a node for this long is slow on any storage.
 pub(crate) const STALL_NS: u64 = 50 * MS;
 
+/// A leader does not serve while a commit, an operation or its loop has been outstanding for longer.
+pub(crate) const STALL_LIMIT: Duration = Duration::from_secs(3);
+
 /// A reading of the clock. The difference to a later one is zero.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Instant(pub u64);

@@ -1,6 +1,6 @@
 //! The result of a scan: the counts of the rows, and the best examples of each class of trouble.
 
-use super::seat::Group;
+use super::group::Group;
 use super::trouble::{Class, Conditions, NodeNumber};
 use std::cmp::Reverse;
 use std::collections::HashMap;

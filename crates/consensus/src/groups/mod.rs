@@ -7,26 +7,25 @@
 //! The scan decides no alert. A trouble only has to begin before the condition of any rule does.
 
 mod census;
+mod group;
 mod known;
 mod promotion;
 mod remainder;
 mod row;
 mod seat;
+mod shards;
 mod suffering;
 mod table;
 mod trouble;
 
 pub(crate) use seat::{Place, Seat};
 
+use group::scope_of;
 use std::sync::Arc;
 use table::Table;
-use tachometer_catalogue::raft::rows::{OTHER_GROUPS, is_group_name};
 use tachometer_engine::adapter::{attached, carrying};
 use tachometer_engine::{Error, Registry};
 use tachometer_support::sync::Mutex;
-
-/// The label with the name of a group.
-const LABEL: &str = "group";
 
 /// The Raft groups of one node, if it has more than a few dozen.
 ///
@@ -93,12 +92,4 @@ impl Groups {
     pub fn unpin(&self, name: impl AsRef<str>) {
         self.table.pinned.lock().remove(name.as_ref());
     }
-}
-
-fn scope_of(registry: &Registry, group: &str) -> Result<Registry, Error> {
-    if !is_group_name(group) {
-        let reason = format!("a group needs a name other than \"\" and {OTHER_GROUPS:?}");
-        return Err(Error::InvalidName { name: group.to_owned(), reason });
-    }
-    registry.scope([(LABEL, group)])
 }

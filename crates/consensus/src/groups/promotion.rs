@@ -1,9 +1,9 @@
 //! Gives the examples and the pinned groups series of their own, and ends those when they are no longer needed.
 
 use super::census::Census;
-use super::scope_of;
-use super::seat::Group;
-use super::table::Table;
+use super::group::{Group, scope_of};
+use super::remainder::Remainder;
+use super::shards::Shards;
 use super::trouble::{Condition, Conditions};
 use crate::series::Series;
 use crate::time::{Instant, now};
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::diagnostics::{Level, log_message};
-use tachometer_engine::{Error, Gauge};
+use tachometer_engine::{Error, Gauge, Registry, WeakRegistry};
 
 /// The number of groups that can be promoted besides the pinned ones. `raft_groups` counts the others.
 const MAX_PROMOTED: usize = 48;
@@ -20,8 +20,9 @@ const HOLD: Duration = Duration::from_secs(60);
 /// A group that has been an example for this long may have fired an alert, so it stays while its trouble does.
 const ESTABLISHED: Duration = Duration::from_secs(4);
 
-#[derive(Default)]
 pub(super) struct Promotions {
+    /// The registry in which each group gets its scope.
+    registry: WeakRegistry,
     promoted: BTreeMap<Arc<str>, Promoted>,
     /// The series of former promotions, while a thread may still record in them.
     ending: BTreeMap<Arc<str>, Arc<Series>>,
@@ -75,11 +76,26 @@ impl Example {
 }
 
 impl Promotions {
+    pub fn new(registry: &Registry) -> Promotions {
+        Promotions {
+            registry: registry.downgrade(),
+            promoted: BTreeMap::new(),
+            ending: BTreeMap::new(),
+            has_logged: false,
+        }
+    }
+
     pub fn groups(&self) -> impl Iterator<Item = &Group> {
         self.promoted.values().map(|promoted| &*promoted.group)
     }
 
-    pub fn update(&mut self, table: &Table, pinned: Vec<Arc<Group>>, census: &mut Census) {
+    pub fn update(
+        &mut self,
+        shards: &Shards,
+        remainder: &Remainder,
+        pinned: Vec<Arc<Group>>,
+        census: &mut Census,
+    ) {
         let now = now();
         let places = MAX_PROMOTED + pinned.len();
         let mut wanted = BTreeMap::new();
@@ -94,12 +110,12 @@ impl Promotions {
             }
         }
 
-        for name in self.unneeded(table, &wanted, places - wanted.len(), now) {
+        for name in self.unneeded(shards, &wanted, places - wanted.len(), now) {
             let Some(Promoted { group, series, .. }) = self.promoted.remove(&name) else {
                 continue;
             };
-            group.timeline.hand_over(&table.remainder.series);
-            table.set_promoted(&group, false, census);
+            group.timeline.hand_over(&remainder.series);
+            shards.set_promoted(&group, false, census);
             self.ending.insert(name, series);
         }
         // `get_mut` acquires the updates of those who have held the series.
@@ -107,8 +123,8 @@ impl Promotions {
 
         for (name, Wanted { group, trouble }) in wanted {
             if !self.promoted.contains_key(&name) && !self.ending.contains_key(&name) {
-                match self.promote(table, &group) {
-                    Ok(()) => table.set_promoted(&group, true, census),
+                match self.promote(remainder, &group) {
+                    Ok(()) => shards.set_promoted(&group, true, census),
                     Err(error) => self.log(&name, &error),
                 }
             }
@@ -123,7 +139,7 @@ impl Promotions {
     /// Returns the groups whose promotion ends, if there are `spare` places for former examples.
     fn unneeded(
         &mut self,
-        table: &Table,
+        shards: &Shards,
         wanted: &BTreeMap<Arc<str>, Wanted>,
         spare: usize,
         now: Instant,
@@ -131,7 +147,7 @@ impl Promotions {
         let mut unneeded = Vec::new();
         let mut staying = Vec::new();
         for (name, promoted) in &mut self.promoted {
-            let conditions = table.conditions_of(&promoted.group);
+            let conditions = shards.conditions_of(&promoted.group);
             if conditions.is_some() && wanted.contains_key(name) {
                 continue;
             }
@@ -149,14 +165,14 @@ impl Promotions {
         unneeded
     }
 
-    fn promote(&mut self, table: &Table, group: &Arc<Group>) -> Result<(), Error> {
-        let Some(registry) = table.registry.upgrade() else { return Ok(()) };
+    fn promote(&mut self, remainder: &Remainder, group: &Arc<Group>) -> Result<(), Error> {
+        let Some(registry) = self.registry.upgrade() else { return Ok(()) };
         let series = Series::register(&scope_of(&registry, &group.name)?)?;
         // What the group has done so far belongs to the remainder.
         group.collect();
         group.timeline.hand_over(&series);
         group.collect();
-        let _listing = table.remainder.list(&group.name);
+        let _listing = remainder.list(&group.name);
         let promoted = Promoted { group: group.clone(), series, example: None, _listing };
         self.promoted.insert(group.name.clone(), promoted);
         Ok(())

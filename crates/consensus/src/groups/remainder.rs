@@ -1,7 +1,7 @@
 //! The series that a node's groups share, and the gauges that count them.
 
-use super::LABEL;
 use super::census::{Census, NodeCounts};
+use super::group::LABEL;
 use super::trouble::{self, Condition, Conditions};
 use crate::series::Series;
 use std::sync::Arc;

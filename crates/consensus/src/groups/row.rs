@@ -4,8 +4,8 @@
 //! without any work: the presence of the loop, and the links. All else comes from the probe's own collectors.
 
 use super::census::{Census, Nodes};
+use super::group::Group;
 use super::known::{Known, LONG_WAIT};
-use super::seat::Group;
 use super::suffering::{Step, Suffering};
 use super::trouble::{self, Class, Condition, Conditions, NodeNumber, Subject};
 use crate::primitives::arrivals::Arrivals;
@@ -13,8 +13,7 @@ use crate::primitives::presence::Expectation;
 use crate::recording::link::Link;
 use crate::recording::member::Membership;
 use crate::recording::symptoms::Symptoms;
-use crate::replica::condition::STALL_LIMIT;
-use crate::time::{Instant, Span, now};
+use crate::time::{Instant, STALL_LIMIT, Span, now};
 use crate::timeline::Timeline;
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -237,7 +236,7 @@ impl Row {
         self.timeline.sampling.expect(&scan.limits);
         self.group.collect();
         // A node stops before its members are dropped, so these are complete if it still runs afterwards.
-        let members = self.timeline.members();
+        let members = self.timeline.wiring.members();
         let summary = self.timeline.summarize(|summary| summary.clone());
         let nodes = &mut *scan.nodes.lock();
         let before = std::mem::replace(&mut self.known, Known::new(&summary, nodes, scan.now));

@@ -1,7 +1,7 @@
-//! How a probe joins a table, and what it shares with its row.
+//! How a probe joins a table, and how it leaves.
 
+use super::group::Group;
 use super::table::Table;
-use crate::recording::symptoms::Symptoms;
 use crate::series::Series;
 use crate::series::summary::Clients;
 use crate::timeline::Timeline;
@@ -9,7 +9,6 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use tachometer_engine::adapter::{Amendments, Carried};
 use tachometer_engine::{Error, WeakRegistry};
-use tachometer_support::sync::Mutex;
 
 /// What the scope of a group carries.
 pub(crate) struct Place {
@@ -35,54 +34,17 @@ impl Place {
         if let Some(error) = &self.error {
             return Err(error.clone());
         }
-        let symptoms = Arc::<Symptoms>::default();
-        let timeline = Timeline::new(&self.table.remainder.series, Some(symptoms.clone()));
-        let group = Arc::new(Group {
-            name: self.name.clone(),
-            timeline: Arc::new(timeline),
-            symptoms,
-            is_polled,
-            collectors: Mutex::default(),
-        });
-        self.table.insert(&group);
+        let group =
+            Arc::new(Group::new(self.name.clone(), &self.table.remainder.series, is_polled));
+        self.table.shards.insert(&group);
         Ok(Seat { table: AssertUnwindSafe(self.table.clone()), group })
     }
 }
 
 impl Carried for Place {
     fn unregister(&self) {
-        if let Some(group) = self.table.remove(&self.name, |_| true) {
+        if let Some(group) = self.table.shards.remove(&self.name, |_| true) {
             group.collect();
-        }
-    }
-}
-
-/// Collects, or amends a snapshot if it is given one.
-type Collector = Box<dyn Fn(Option<&mut Amendments>) + Send + Sync>;
-
-/// The part of a probe that does not depend on its adapter.
-pub(super) struct Group {
-    pub name: Arc<str>,
-    pub timeline: Arc<Timeline>,
-    pub symptoms: Arc<Symptoms>,
-    /// Whether only the collectors can tell that the replica has changed.
-    pub is_polled: bool,
-    collectors: Mutex<Vec<Collector>>,
-}
-
-impl Group {
-    /// Brings the replica's series and its summary up to date.
-    pub fn collect(&self) {
-        for collector in self.collectors.lock().iter() {
-            collector(None);
-        }
-    }
-
-    /// This has no timeout, so it does not wait for a collector, which may be blocked in the application's code.
-    pub fn amend(&self, amendments: &mut Amendments) {
-        let Some(collectors) = self.collectors.try_lock() else { return };
-        for collector in collectors.iter() {
-            collector(Some(amendments));
         }
     }
 }
@@ -104,19 +66,12 @@ impl Seat {
         collect: impl Fn(&T) + Send + Sync + 'static,
         amend: fn(&T, &mut Amendments),
     ) {
-        let owner = Arc::downgrade(owner);
-        self.group.collectors.lock().push(Box::new(move |amendments| {
-            let Some(owner) = owner.upgrade() else { return };
-            match amendments {
-                None => collect(&owner),
-                Some(amendments) => amend(&owner, amendments),
-            }
-        }));
+        self.group.add_collector(owner, collect, amend);
     }
 
     /// Removes the row, unless it is that of a later probe. The caller must hold no lock that a collector takes.
     pub fn leave(&self) {
-        self.table.remove(&self.group.name, |group| Arc::ptr_eq(group, &self.group));
+        self.table.shards.remove(&self.group.name, |group| Arc::ptr_eq(group, &self.group));
     }
 }
 

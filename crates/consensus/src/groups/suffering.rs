@@ -4,8 +4,8 @@
 //! turns as examples. So groups are ranked by a share of counts that fade.
 
 use super::trouble::{Condition, Subject};
-use crate::recording::sampling::{KINDS, Kind};
 use crate::recording::symptoms::{CLIENTS, Symptoms};
+use crate::series::{KINDS, Kind};
 
 /// The seconds in which a count halves. Work that has not suffered for this long is no trouble.
 const HALF_LIFE: f32 = 15.0;

@@ -52,11 +52,14 @@
 mod methods;
 
 mod contents;
+#[path = "../openraft_common/per_version/follow.rs"]
+#[allow(clippy::duplicate_mod, reason = "it is compiled once for each version of openraft")]
+mod follow;
 #[cfg(feature = "openraft")]
 mod log;
 mod network;
 mod node;
-#[path = "../openraft_common/probe.rs"]
+#[path = "../openraft_common/per_version/probe.rs"]
 #[allow(clippy::duplicate_mod, reason = "it is compiled once for each version of openraft")]
 mod probe;
 mod snapshot;
@@ -79,9 +82,6 @@ pub use storage::ProbedStorage;
 
 use crate::openraft_common::{LogHooks, MachineHooks};
 use openraft::{self as api, Raft, RaftTypeConfig};
-
-/// Whether openraft does nothing else until an append is durable.
-const FLUSH_BLOCKS_NODE: bool = true;
 
 impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// Wraps a log to record its appends, votes and purges.

@@ -1,7 +1,7 @@
 //! Converts the types of openraft 0.9 to the version-independent types in `openraft_common`.
 
 use super::contents::Contents;
-use super::probe::{node_state, update_gauges_from};
+use super::follow::{node_state, update_gauges_from};
 use crate::openraft_common::{
     Append, Apply, MachineHooks, ProbeState, Report, Vote, classify_failure,
 };
@@ -15,6 +15,9 @@ use openraft::{
 };
 use std::sync::Arc;
 use tachometer_support::sync::Mutex;
+
+/// Whether openraft does nothing else until an append is durable.
+pub(super) const FLUSH_BLOCKS_NODE: bool = true;
 
 pub(super) type StorageResult<C, T> = Result<T, StorageError<<C as RaftTypeConfig>::NodeId>>;
 

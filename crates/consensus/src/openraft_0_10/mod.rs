@@ -53,10 +53,13 @@
 //! that is [`off`](Probe::off) costs one branch per hook.
 
 mod contents;
+#[path = "../openraft_common/per_version/follow.rs"]
+#[allow(clippy::duplicate_mod, reason = "it is compiled once for each version of openraft")]
+mod follow;
 mod log;
 mod network;
 mod node;
-#[path = "../openraft_common/probe.rs"]
+#[path = "../openraft_common/per_version/probe.rs"]
 #[allow(clippy::duplicate_mod, reason = "it is compiled once for each version of openraft")]
 mod probe;
 mod releases;
@@ -75,9 +78,6 @@ pub use state_machine::{ProbedSnapshotBuilder, ProbedStateMachine};
 use crate::openraft_common::{LogHooks, MachineHooks};
 use openraft_0_10::storage::RaftStateMachine;
 use openraft_0_10::{self as api, Raft, RaftTypeConfig};
-
-/// Whether openraft does nothing else until an append is durable.
-const FLUSH_BLOCKS_NODE: bool = false;
 
 impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// Wraps a log to record its appends, votes and purges.

@@ -1,7 +1,7 @@
 //! Converts the types of openraft 0.10 to the version-independent types in `openraft_common`.
 
 use super::contents::Contents;
-use super::probe::{node_state, update_gauges_from};
+use super::follow::{node_state, update_gauges_from};
 use super::releases::core_ticks;
 use crate::openraft_common::{ProbeState, Report, Vote, classify_failure};
 use crate::replica::Status;
@@ -18,6 +18,9 @@ use std::any::Any;
 use std::sync::Arc;
 use tachometer_catalogue::raft::RpcError;
 use tachometer_support::sync::Mutex;
+
+/// Whether openraft does nothing else until an append is durable.
+pub(super) const FLUSH_BLOCKS_NODE: bool = false;
 
 pub(super) fn index_of<C: RaftTypeConfig>(id: &Option<LogIdOf<C>>) -> Option<u64> {
     id.as_ref().map(|id| id.index())

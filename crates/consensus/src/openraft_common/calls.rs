@@ -4,7 +4,7 @@ use super::NodeId;
 use super::state::ProbeState;
 use crate::recording::link::{Link, Traffic};
 use crate::recording::member::{Member, Peer};
-use crate::recording::sampling::Kind;
+use crate::series::Kind;
 use crate::time::{Instant, RunningTime, now};
 use crate::timeline::Timeline;
 use std::sync::Arc;

@@ -1,7 +1,8 @@
 //! Types that are used with `Contents`, the trait through which an application describes its log
 //! entries. Each version of openraft has its own `Contents` trait, but both share these types.
 
-use crate::recording::sampling::{Kind, Sampling};
+use crate::recording::sampling::Sampling;
+use crate::series::Kind;
 use crate::time::Instant;
 use std::any::TypeId;
 use std::cell::Cell;

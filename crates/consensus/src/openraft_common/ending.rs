@@ -5,26 +5,8 @@
 
 use super::NodeId;
 use super::state::ProbeState;
-use crate::replica::condition::Failure;
+use crate::series::summary::Failure;
 use std::sync::Arc;
-
-/// What is known about the nodes that have used a probe.
-#[derive(Default)]
-pub(crate) struct Lives {
-    /// The number of nodes that have started.
-    started: u64,
-    /// Whether a task of the newest node has panicked.
-    pub has_panicked: bool,
-    pub is_unregistered: bool,
-}
-
-impl Lives {
-    /// Returns whether a node has started with the probe's wrapper of its log.
-    #[cfg(feature = "openraft-0-10")]
-    pub fn has_wrapped_log(&self) -> bool {
-        self.started > 0
-    }
-}
 
 /// A part of each wrapper that a task of the node owns.
 pub(crate) struct EndGuard<Id: NodeId, K> {

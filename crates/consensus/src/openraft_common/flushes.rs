@@ -1,8 +1,7 @@
 //! Times the appends of a log that makes entries durable in the background.
 
-use super::state::ProbeState;
 use crate::primitives::tally::Tally;
-use crate::recording::sampling::Kind;
+use crate::series::Kind;
 use crate::time::{Instant, now};
 use crate::timeline::{AppendNumber, Timeline};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -97,8 +96,8 @@ pub struct AppendTimer {
 }
 
 impl AppendTimer {
-    pub(crate) fn new<Id, K>(state: Option<&ProbeState<Id, K>>) -> AppendTimer {
-        AppendTimer { flushes: state.map(|state| state.flushes.clone()) }
+    pub(crate) fn new(flushes: Option<Arc<Flushes>>) -> AppendTimer {
+        AppendTimer { flushes }
     }
 
     /// Marks the start of an append, which then counts as in progress. Call this in each `append` of the

@@ -7,8 +7,8 @@ use super::NodeId;
 use super::indexes::{CountedIndex, Reported};
 use super::state::ProbeState;
 use crate::recording::link::{GRACE, Link};
-use crate::replica::condition::Failure;
 use crate::replica::{Liveness, Status};
+use crate::series::summary::Failure;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_catalogue::raft::NodeState;
@@ -67,7 +67,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             if state.is_paused() {
                 state.indexes.freeze();
             } else {
-                state.replica.timeline.set_snapshot_index(report.snapshot_index);
+                state.replica.timeline.wiring.set_snapshot_index(report.snapshot_index);
                 state.publish(status, report.flushed, peer_timeout, &counted_index);
             }
             true

@@ -1,6 +1,9 @@
 //! The logic shared by the adapters for openraft 0.9 and 0.10. This module uses no openraft types;
-//! each adapter translates its version's types into the types defined here. The file `probe.rs` in
-//! this directory does use openraft's types, so each adapter includes it as its own submodule.
+//! each adapter translates its version's types into the types defined here.
+//!
+//! The files in `per_version` do use openraft's types. The two versions define distinct traits with the
+//! same names, so each adapter compiles those files as its own submodules, with its version of openraft
+//! imported as `api`.
 
 #![cfg_attr(
     not(all(feature = "openraft-base", feature = "openraft-0-10")),

@@ -3,19 +3,19 @@
 
 use super::NodeId;
 use super::direct_writes::DirectWrites;
-use super::ending::Lives;
 use super::flushes::Flushes;
 use super::indexes::Indexes;
 use super::own_entries::OwnEntries;
 use super::pulse::Pulse;
 use super::ticker::Ticker;
 use super::updater::GaugeUpdates;
-use super::votes::Votes;
+use super::votes::{Vote, Votes};
 use crate::consensus::Reads;
 use crate::recording::member::Member;
 use crate::replica::Replica;
 use crate::replica::members::{Roles, count_changes};
 use crate::replica::operations::{LOG_WRITE, SNAPSHOT_BUILD};
+use crate::series::id_as_gauge_value;
 
 use crate::recording::link::Traffic;
 use crate::timeline::Timeline;
@@ -28,6 +28,24 @@ use tachometer_support::sync::Mutex;
 
 /// A bare `OnceLock` would make the probes unwind safe only if `Id` is `UnwindSafe` too.
 type KnownLeader<Id> = AssertUnwindSafe<OnceLock<(Id, Weak<Member>)>>;
+
+/// What is known about the nodes that have used a probe.
+#[derive(Default)]
+pub(crate) struct Lives {
+    /// The number of nodes that have started.
+    pub started: u64,
+    /// Whether a task of the newest node has panicked.
+    pub has_panicked: bool,
+    pub is_unregistered: bool,
+}
+
+impl Lives {
+    /// Returns whether a node has started with the probe's wrapper of its log.
+    #[cfg(feature = "openraft-0-10")]
+    pub fn has_wrapped_log(&self) -> bool {
+        self.started > 0
+    }
+}
 
 /// The state of one probe. `K` is the application's implementation of `Contents`.
 ///
@@ -224,6 +242,66 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             *counted_index = index;
         }
         *applied_roles = roles;
+    }
+}
+
+impl<Id: NodeId, K> ProbeState<Id, K> {
+    /// Called at startup with the last saved vote, because a former leader can resume leading
+    /// without a new vote.
+    pub fn on_vote_restored(&self, vote: Vote<Id>) {
+        self.replica.discard_campaign();
+        if vote.is_committed {
+            self.replica.restore_term(vote.term, vote.candidate.clone());
+            self.on_vote_saved(vote);
+        }
+    }
+
+    /// A follower that has applied all of its own entries has lost or refused any other cancelled write.
+    #[inline]
+    pub fn forget_lost_writes(&self) {
+        if self.votes.is_following() && self.own_entries.are_applied() {
+            self.direct_writes.forget_cancelled();
+        }
+    }
+
+    /// Called before a vote is saved. A write that arrives from now on may wait until the node leads.
+    pub fn on_saving_vote(&self) {
+        self.forget_lost_writes();
+        self.votes.on_saving();
+    }
+
+    /// Called when a vote is durable.
+    pub fn on_vote_saved(&self, Vote { term, candidate, is_committed }: Vote<Id>) {
+        let (replica, is_for_this_node) = (&self.replica, candidate.as_ref() == Some(&self.node));
+        self.votes.on_saved(is_for_this_node, is_committed);
+        if let Some(leader) = candidate.filter(|_| is_committed) {
+            let series = replica.series();
+            series.raft.current_term.set(term as f64);
+            series.raft.current_leader.set(id_as_gauge_value(&leader.to_string()));
+            if replica.on_leader(term, &leader, is_for_this_node) {
+                self.own_entries.on_elected();
+            }
+        } else if !is_for_this_node {
+            replica.on_leaderless();
+        } else if replica.on_candidate(term) {
+            // A candidate starts with its own vote.
+            replica.on_vote_granted(term);
+        }
+    }
+}
+
+impl<Id, K> ProbeState<Id, K> {
+    /// Spawns the ticker of the node's log, unless it runs. Must be called on the node's task. Returns
+    /// `false` if the probe follows no node yet.
+    #[cold]
+    pub fn start_ticker(&self) -> bool {
+        let Some(spawn) = self.spawn_ticker.get() else { return false };
+        let is_busy = self.next_ticker.lock().take();
+        if let Some(is_busy) = is_busy {
+            let (timeline, pulse) = (self.replica.timeline.clone(), self.pulse.clone());
+            spawn(Ticker { timeline, pulse, is_busy });
+        }
+        true
     }
 }
 

@@ -31,7 +31,7 @@ impl Node {
         log.leave_timing_to_the_log();
         log.on_vote_saved(Vote { term: 1, candidate: Some(1), is_committed: true });
         let (timer, machine) =
-            (AppendTimer::new(Some(&*state)), MachineHooks::new(Some(state.clone())));
+            (AppendTimer::new(Some(state.flushes.clone())), MachineHooks::new(Some(state.clone())));
         Node { state, log, timer, machine }
     }
 

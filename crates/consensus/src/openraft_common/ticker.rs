@@ -5,7 +5,6 @@
 //! rest of its sleep is still charged. It therefore sleeps less while that can add up to an alert.
 
 use super::pulse::Pulse;
-use super::state::ProbeState;
 use crate::primitives::presence::Expectation;
 use crate::time::{Span, now};
 use crate::timeline::Timeline;
@@ -27,21 +26,6 @@ pub(crate) struct Ticker {
     /// The log owns this, and sets it when the node appends as the leader. Relaxed: it only decides how
     /// long the task sleeps.
     pub(super) is_busy: Weak<AtomicBool>,
-}
-
-impl<Id, K> ProbeState<Id, K> {
-    /// Spawns the ticker of the node's log, unless it runs. Must be called on the node's task. Returns
-    /// `false` if the probe follows no node yet.
-    #[cold]
-    pub fn start_ticker(&self) -> bool {
-        let Some(spawn) = self.spawn_ticker.get() else { return false };
-        let is_busy = self.next_ticker.lock().take();
-        if let Some(is_busy) = is_busy {
-            let (timeline, pulse) = (self.replica.timeline.clone(), self.pulse.clone());
-            spawn(Ticker { timeline, pulse, is_busy });
-        }
-        true
-    }
 }
 
 impl Ticker {

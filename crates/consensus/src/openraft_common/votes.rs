@@ -1,13 +1,10 @@
-//! Tells the replica of its elections and its leader, from the votes that a node saves.
+//! The election state of a node, which follows from the votes that it saves.
 //!
 //! openraft's metrics channel coalesces changes, so it can miss an election. Saved votes give an
 //! exact count, because every vote is saved before it takes effect. A node starts a campaign by
 //! saving an uncommitted vote for itself. The node wins if the next saved vote is that same vote,
 //! now committed. Any other vote means that the node has lost.
 
-use super::NodeId;
-use super::state::ProbeState;
-use crate::replica::id_as_gauge_value;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_engine::Stamp;
@@ -61,6 +58,24 @@ impl Votes {
         self.is_leader.load(Ordering::Relaxed)
     }
 
+    #[inline]
+    pub fn is_following(&self) -> bool {
+        self.is_following.load(Ordering::Relaxed)
+    }
+
+    /// Called before a vote is saved.
+    #[inline]
+    pub fn on_saving(&self) {
+        self.is_following.store(false, Ordering::Relaxed);
+    }
+
+    /// Called when a vote is durable.
+    pub fn on_saved(&self, is_for_this_node: bool, is_committed: bool) {
+        self.end_pre_vote();
+        self.is_leader.store(is_committed && is_for_this_node, Ordering::Relaxed);
+        self.is_following.store(!is_for_this_node, Ordering::Relaxed);
+    }
+
     /// Called when the node requests a pre-vote, which tests whether it could win an election. The
     /// node then considers its leader lost, although openraft saves no vote and still reports that
     /// leader.
@@ -100,52 +115,5 @@ impl Votes {
     pub fn on_stopped(&self) {
         self.is_leader.store(false, Ordering::Relaxed);
         self.end_pre_vote();
-    }
-}
-
-impl<Id: NodeId, K> ProbeState<Id, K> {
-    /// Called at startup with the last saved vote, because a former leader can resume leading
-    /// without a new vote.
-    pub fn on_vote_restored(&self, vote: Vote<Id>) {
-        self.replica.discard_campaign();
-        if vote.is_committed {
-            self.replica.restore_term(vote.term, vote.candidate.clone());
-            self.on_vote_saved(vote);
-        }
-    }
-
-    /// A follower that has applied all of its own entries has lost or refused any other cancelled write.
-    #[inline]
-    pub fn forget_lost_writes(&self) {
-        if self.votes.is_following.load(Ordering::Relaxed) && self.own_entries.are_applied() {
-            self.direct_writes.forget_cancelled();
-        }
-    }
-
-    /// Called before a vote is saved. A write that arrives from now on may wait until the node leads.
-    pub fn on_saving_vote(&self) {
-        self.forget_lost_writes();
-        self.votes.is_following.store(false, Ordering::Relaxed);
-    }
-
-    /// Called when a vote is durable.
-    pub fn on_vote_saved(&self, Vote { term, candidate, is_committed }: Vote<Id>) {
-        let (replica, is_for_this_node) = (&self.replica, candidate.as_ref() == Some(&self.node));
-        self.votes.end_pre_vote();
-        self.votes.is_leader.store(is_committed && is_for_this_node, Ordering::Relaxed);
-        self.votes.is_following.store(!is_for_this_node, Ordering::Relaxed);
-        if let Some(leader) = candidate.filter(|_| is_committed) {
-            let series = replica.series();
-            series.raft.current_term.set(term as f64);
-            series.raft.current_leader.set(id_as_gauge_value(&leader.to_string()));
-            if replica.on_leader(term, &leader, is_for_this_node) {
-                self.own_entries.on_elected();
-            }
-        } else if !is_for_this_node {
-            replica.on_leaderless();
-        } else if replica.on_candidate(term) {
-            // A candidate starts with its own vote.
-            replica.on_vote_granted(term);
-        }
     }
 }

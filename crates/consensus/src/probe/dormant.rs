@@ -3,8 +3,8 @@
 //! A few seconds after the node's last call, only four series still change. With thousands of groups, the
 //! collector's cost is its cache misses, so this keeps what it needs for those series in one place.
 
-use super::Shared;
 use crate::recording::link::{Link, Traffic};
+use crate::replica::Replica;
 use crate::time::{Instant, MS};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -25,7 +25,7 @@ pub(super) struct Signs {
 
 impl Signs {
     #[inline]
-    pub fn read(Shared { replica, .. }: &Shared) -> Signs {
+    pub fn read(replica: &Replica<u64>) -> Signs {
         let words = &replica.timeline.words;
         let indexes = [
             &words.applied,
@@ -59,8 +59,8 @@ struct DormantPeer {
 
 impl Dormant {
     /// Called after all series have been set. Returns `None` if any others may still change with time.
-    pub fn new(shared: &Shared, signs: Signs, now: Instant) -> Option<Dormant> {
-        let (replica, metrics) = (&shared.replica, &shared.replica.home.series.condition);
+    pub fn new(replica: &Replica<u64>, signs: Signs, now: Instant) -> Option<Dormant> {
+        let metrics = &replica.home.series.condition;
         let (is_serving, published_at) = replica.condition.at_rest()?;
         if !replica.operations.were_none_published() {
             return None;
@@ -90,15 +90,15 @@ impl Dormant {
     }
 
     /// Sets the series, or returns `false` if anything has happened.
-    pub fn publish(&mut self, shared: &Shared, now: Instant) -> bool {
-        let (replica, timeline) = (&shared.replica, &shared.replica.timeline);
+    pub fn publish(&mut self, replica: &Replica<u64>, now: Instant) -> bool {
+        let timeline = &replica.timeline;
         // Clients come on other threads, whatever the loop does.
         let has_writes = replica
             .writes
             .get()
             .is_some_and(|it| it.open().is_some() || timeline.recorder.has_slowest());
         if has_writes
-            || Signs::read(shared) != self.signs
+            || Signs::read(replica) != self.signs
             || timeline.calls.read().is_some()
             || !timeline.is_alone()
             || self.peers.iter().any(|it| it.link.total(Traffic::Received) != it.received)

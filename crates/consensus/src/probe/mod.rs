@@ -1,33 +1,18 @@
-//! The public probe, and the collector that reads what its [`Node`] publishes.
+//! The probe for any consensus loop. A [`Probe`] starts a [`Node`], whose calls publish plain words, and
+//! the [collector] sets the gauges from those.
 
+mod collector;
 mod dormant;
 mod node;
 
 pub use node::{Node, Request, Role};
 
-use crate::recording::link::Link;
-use crate::recording::member::Member;
 use crate::replica::clients::{Reads, Writes};
-use crate::replica::operations::READY;
 use crate::replica::requests::Requests;
-use crate::replica::{Liveness, Replica, Status};
-use crate::time::{Instant, now};
-use crate::timeline::progress::{Change, Progress};
-use dormant::{DELAY_NS, Dormant, Signs};
-use std::cell::Cell;
+use collector::Shared;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
 use tachometer_catalogue::raft::RaftMetrics;
-use tachometer_engine::adapter::Amendments;
 use tachometer_engine::{Collector, Error, Registry};
-use tachometer_support::sync::Mutex;
-
-/// How long a peer may leave a request unanswered before it counts as down, unless ticks decide.
-const PEER_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// How long after an election the followers have to report their progress.
-const ELECTION_GRACE: Duration = Duration::from_secs(1);
 
 /// The metrics of one node of a consensus group. See the [module documentation](crate::consensus).
 ///
@@ -41,226 +26,6 @@ pub struct Probe {
     collector: Option<Collector>,
 }
 
-#[repr(C, align(64))]
-pub(crate) struct Shared {
-    pub replica: Replica<u64>,
-    state: Mutex<State>,
-}
-
-/// What changes seldom.
-#[derive(Default)]
-#[repr(C)]
-struct State {
-    dormant: Option<Dormant>,
-    /// The signs of an idle and settled node, and when the collector first saw them.
-    idle: Option<(Signs, Instant)>,
-    pub running: Option<Running>,
-    /// What the series were last set from, and whether that was after the collector had run.
-    progress: Progress,
-    needs_amending: bool,
-    /// Set while the gauges of [`Shared::update`] stay the same unless these or the indexes change.
-    settled: Option<Inputs>,
-    /// See `Probe::reports_appends_late`.
-    has_late_appends: bool,
-    /// The index up to which commits are counted. Those from before the first start never are.
-    pub counted_commit: Option<u64>,
-}
-
-/// What [`Shared::update`] reads besides the [`Progress`], the links and the locked state.
-#[derive(Clone, Copy, PartialEq)]
-struct Inputs {
-    appends: u64,
-    handovers: u32,
-    inherited_end: u64,
-    is_idle: bool,
-    knows_progress: bool,
-}
-
-struct Running {
-    pub id: u64,
-    pub status: Status<u64>,
-    /// Whether the node decides by its ticks which peers are down.
-    pub counts_ticks: bool,
-}
-
-fn is_responsive(counts_ticks: bool, link: &Link, silence: Duration) -> bool {
-    if counts_ticks { !link.is_late.load(Relaxed) } else { silence <= PEER_TIMEOUT }
-}
-
-fn publish_traffic(progress: &Progress, members: &[(u64, Arc<Member>)]) {
-    for (id, member) in members {
-        if let Some(peer) = progress.peer(*id) {
-            member.as_peer().link.publish_traffic(peer.traffic);
-        }
-    }
-}
-
-impl Shared {
-    /// Makes the collector set all series again. Call it before changing `state`.
-    fn wake(&self, state: &mut State) {
-        (state.settled, state.idle) = (None, None);
-        self.replica.timeline.on_changed();
-        if let Some(dormant) = state.dormant.take() {
-            self.replica.condition.resume(dormant.published_at.stamp());
-        }
-    }
-
-    fn inputs(&self) -> Inputs {
-        let (words, replica) = (&self.replica.timeline.words, &self.replica);
-        Inputs {
-            handovers: replica.timeline.wiring.handovers(),
-            appends: replica.append_history.appends(),
-            inherited_end: words.inherited_end.get(),
-            is_idle: words.is_idle.load(Relaxed)
-                && replica.writes.get().is_none_or(|writes| writes.open().is_none()),
-            knows_progress: words.knows_progress.load(Relaxed),
-        }
-    }
-
-    /// Like [`Shared::update`], but cheap for a group that is idle or only exchanges heartbeats.
-    fn update_if_changed(&self, state: &mut State) {
-        let Some(Running { status, counts_ticks, .. }) = &state.running else { return };
-        let (replica, members) = (&self.replica, self.replica.members.all());
-        let are_followers_up = || {
-            let (running, mut peers) =
-                (replica.running(), members.iter().filter_map(|(_, it)| it.peer.get()));
-            peers.all(|peer| is_responsive(*counts_ticks, &peer.link, peer.link.silence(running)))
-        };
-        let is_settled = state.settled == Some(self.inputs())
-            && replica.timeline.is_alone()
-            && (status.replication.is_none() || are_followers_up());
-        match is_settled.then(|| state.progress.refresh(&self.replica.timeline.words, &members)) {
-            Some(Change::Nothing) => {}
-            Some(Change::Traffic) => {
-                state.idle = None;
-                publish_traffic(&state.progress, &members);
-            }
-            Some(Change::Indexes) | None => {
-                // A reference to a member would keep it registered.
-                drop(members);
-                self.update(state);
-            }
-        }
-    }
-
-    /// Sets the gauges from `state` and the node's words.
-    fn update(&self, state: &mut State) {
-        let Some(Running { id, status, counts_ticks }) = &mut state.running else { return };
-        let (replica, progress, members) =
-            (&self.replica, &mut state.progress, self.replica.members.all());
-        progress.refresh(&self.replica.timeline.words, &members);
-        publish_traffic(progress, &members);
-        let has_strangers = members.len() > status.roles.len().max(1);
-        drop(members);
-        let inputs = self.inputs();
-        status.committed = progress.committed;
-        status.last_index = progress.log_end.saturating_sub(1);
-        for (id, matched) in status.replication.iter_mut().flatten() {
-            *matched = progress.peer(*id).map(|peer| peer.matched).filter(|index| *index > 0);
-        }
-        if state.has_late_appends {
-            let matched = status.replication.iter().flatten().filter_map(|(_, index)| *index);
-            status.last_index = matched.chain(status.committed).fold(status.last_index, u64::max);
-        }
-        let has_own_entries = progress.log_end > inputs.inherited_end;
-        status.waiting_at =
-            status.committed.filter(|index| *index < status.last_index && has_own_entries);
-        status.is_idle = inputs.is_idle;
-        status.durable = progress.durable;
-        status.last_applied = progress.applied;
-        // Followers need not confirm anything until their leader has appended an entry.
-        status.knows_progress = inputs.knows_progress && has_own_entries;
-        let series = replica.series();
-        series.raft.last_log_index.set(status.last_index as f64);
-        series.raft.commit_index.set(status.committed.map_or(f64::NAN, |index| index as f64));
-        if let (Some(committed), Some(counted)) = (status.committed, &mut state.counted_commit) {
-            series.raft.entries_committed.add(committed.saturating_sub(*counted));
-            *counted = committed.max(*counted);
-        }
-        let entries = status.last_index.saturating_sub(status.purged_index);
-        series.raft.log_entries.set(entries as f64);
-        let are_all_up = Cell::new(true);
-        let is_responsive = |link: &Link, silence| {
-            let is_up = is_responsive(*counts_ticks, link, silence);
-            are_all_up.set(are_all_up.get() && is_up);
-            is_up
-        };
-        let liveness = Liveness { timeout: ELECTION_GRACE, is_responsive: &is_responsive };
-        replica.update(id, status, liveness);
-        // The age of a lag grows with time.
-        let has_lag = status.replication.iter().flatten().any(|(_, matched)| {
-            matched.map_or(status.knows_progress, |index| index < status.last_index)
-        });
-        state.settled = (are_all_up.get() && !has_lag && !has_strangers).then_some(inputs);
-        state.needs_amending = true;
-    }
-
-    /// Gives the snapshot the [progress](crate::timeline::progress) that the node has made since `collect`.
-    fn amend(&self, amendments: &mut Amendments) {
-        let (mut state, members) = (self.state.lock(), &self.replica.members);
-        match &state.dormant {
-            Some(dormant) if dormant.signs == Signs::read(self) => return,
-            Some(_) => self.wake(&mut state),
-            None => {}
-        }
-        let change = state.progress.refresh(&self.replica.timeline.words, &members.all());
-        if change != Change::Nothing {
-            self.update(&mut state);
-        }
-        if !state.needs_amending {
-            return;
-        }
-        let series = self.replica.series();
-        let metrics = &series.raft;
-        for gauge in [
-            &metrics.purged_index,
-            &metrics.last_applied,
-            &metrics.commit_index,
-            &metrics.last_quorum_acked_index,
-            &metrics.last_log_index,
-            &metrics.snapshot_index,
-            &metrics.log_entries,
-            &metrics.log_bytes,
-            &metrics.max_follower_lag_entries,
-        ] {
-            amendments.gauge(gauge);
-        }
-        amendments.counter(&metrics.entries_committed);
-        members.for_each_peer(|peer| peer.amend(amendments));
-    }
-
-    fn collect(&self) {
-        let (mut state, now) = (self.state.lock(), now());
-        match state.dormant.as_mut().map(|dormant| dormant.publish(self, now)) {
-            Some(true) => return,
-            Some(false) => self.wake(&mut state),
-            None => {}
-        }
-        let signs = Signs::read(self);
-        self.replica.operations.publish();
-        if state.running.is_some() {
-            self.update_if_changed(&mut state);
-            let silence = self.replica.timeline.presence.last_seen(now);
-            let seconds = silence.map_or(f64::NAN, |silence| silence.as_secs_f64());
-            self.replica.series().condition.loop_silence.set(seconds);
-            let is_in_turn = self.replica.timeline.read_turn().0 > 0;
-            self.replica
-                .publish(is_in_turn || self.replica.timeline.words.is_blocked.load(Relaxed));
-            let idle = state.idle.filter(|it| it.0 == signs).unwrap_or((signs, now));
-            state.idle = state.settled.is_some_and(|it| it.is_idle).then_some(idle);
-            // The collector of a row does not run at all while it is idle.
-            if state.idle.is_some() && !self.replica.home.is_row() && (now - idle.1).ns() > DELAY_NS
-            {
-                state.dormant = Dormant::new(self, signs, now);
-            }
-        } else {
-            self.replica.publish_links();
-        }
-        self.replica.timeline.publish_slowest();
-        state.needs_amending = false;
-    }
-}
-
 tachometer_engine::debug! { Probe { always_ticks } }
 
 impl Probe {
@@ -272,14 +37,7 @@ impl Probe {
     /// # Errors
     /// See [`RaftMetrics::register`].
     pub fn register(registry: &Registry) -> Result<Probe, Error> {
-        let is_polled = false;
-        let replica = Replica::register(registry, READY, is_polled)?;
-        let shared = Arc::new(Shared { replica, state: Mutex::default() });
-        let collect = |shared: &Shared| {
-            shared.collect();
-            true
-        };
-        let collector = shared.replica.home.add_amending_collector(&shared, collect, Shared::amend);
+        let (shared, collector) = Shared::register(registry)?;
         Ok(Probe { shared, always_ticks: false, collector })
     }
 
@@ -315,7 +73,7 @@ impl Probe {
     ///
     /// If a panic drops the writer, the node counts as failed.
     pub fn start(&self, id: u64) -> Node {
-        Node::start(self, id)
+        Node::start(self.shared.clone(), id, self.always_ticks)
     }
 
     /// Returns a handle that reports how the application answers its clients.

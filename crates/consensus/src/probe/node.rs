@@ -9,10 +9,10 @@ mod standing;
 pub use peers::Request;
 pub use standing::Role;
 
-use super::{Probe, Running, Shared};
+use super::collector::{Running, Shared};
 use crate::primitives::presence::{Expectation, paused};
 use crate::replica::Status;
-use crate::replica::condition::Failure;
+use crate::series::summary::Failure;
 use crate::time::{Instant, MS, Span, now};
 use crate::timeline::Timeline;
 use crate::timeline::progress::UNKNOWN;
@@ -41,7 +41,7 @@ impl Reading {
     const READ: Reading = Reading(2);
 }
 
-/// Tells a [`Probe`] what happens in the loop of one node. Created by [`Probe::start`].
+/// Tells a [`Probe`](super::Probe) what happens in the loop of one node. Created by [`Probe::start`](super::Probe::start).
 ///
 /// Log indexes start at 1, and an index of 0 means that there is no such entry. The node counts as
 /// stopped when this is dropped.
@@ -66,8 +66,8 @@ pub struct Node {
 tachometer_engine::debug! { Node { is_leader } }
 
 impl Node {
-    pub(super) fn start(probe: &Probe, id: u64) -> Node {
-        let (shared, now) = (probe.shared.clone(), now());
+    pub(super) fn start(shared: Arc<Shared>, id: u64, always_ticks: bool) -> Node {
+        let now = now();
         let (words, replica) = (&shared.replica.timeline.words, &shared.replica);
         let mut state = shared.state.lock();
         shared.stop(&mut state);
@@ -110,7 +110,7 @@ impl Node {
             peers: Vec::new(),
             log: Log::default(),
             entries: Entries::default(),
-            always_ticks: probe.always_ticks,
+            always_ticks,
             number,
             standing: Standing::new(id),
         };
@@ -143,7 +143,7 @@ impl Node {
 
     /// Reports that the group is idle, and that the loop stops ticking until it has work. An idle
     /// group fires no alert. Once this has been called, a loop that stops otherwise is stuck, as with
-    /// [`Probe::always_ticks`].
+    /// [`Probe::always_ticks`](super::Probe::always_ticks).
     pub fn idle(&mut self) {
         self.always_ticks = true;
         self.timeline.words.is_idle.store(true, Relaxed);
@@ -240,8 +240,9 @@ impl Node {
 
     /// Moves a node that has a successor to a probe of its own, which nothing exports.
     fn detach(&mut self) {
-        let probe = Probe::register(&Registry::new()).expect("a new registry has no conflicts");
-        *self = probe.start(self.standing.id);
+        let (shared, _) =
+            Shared::register(&Registry::new()).expect("a new registry has no conflicts");
+        *self = Node::start(shared, self.standing.id, false);
     }
 
     /// Called when the loop handles a message, a tick or a proposal. Any append or apply in progress
@@ -322,26 +323,6 @@ impl Drop for Together<'_> {
     #[inline(always)]
     fn drop(&mut self) {
         self.0.reading = Reading::EACH;
-    }
-}
-
-impl Shared {
-    /// Sets the gauges of the running node for the last time, and forgets its work.
-    fn stop(&self, state: &mut super::State) {
-        self.update(state);
-        self.wake(state);
-        if state.running.take().is_some() {
-            let (timeline, now) = (&self.replica.timeline, now());
-            for work in [&timeline.log_writes, &timeline.applies, &timeline.turn] {
-                work.set(0, None);
-            }
-            timeline.log.stop(|| now);
-            timeline.machine.stop(|| now);
-            timeline.presence.on_stopped(now);
-            timeline.words.is_blocked.store(false, Relaxed);
-            self.replica.publish_stopped();
-            timeline.publish_slowest();
-        }
     }
 }
 

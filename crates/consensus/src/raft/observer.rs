@@ -2,7 +2,7 @@
 
 mod messages;
 
-use super::Probe;
+use super::probe::Probe;
 use super::proposals::Proposals;
 use super::reads::IndexReads;
 use super::work::Work;
@@ -213,7 +213,7 @@ impl Observer {
 
     fn count_vote(&mut self, voter: u64) {
         self.votes.1.insert(voter);
-        self.timeline().set_votes_received(self.votes.1.len() as u64);
+        self.timeline().wiring.set_votes_received(self.votes.1.len() as u64);
     }
 
     /// Called when the application has applied a committed change of the membership.

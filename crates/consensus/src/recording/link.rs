@@ -7,7 +7,6 @@
 use crate::primitives::tally::{Least, Tally};
 use crate::series::LinkSeries;
 use crate::time::{Instant, MS, RunningTime, Span};
-use crate::timeline::{MIN_QUORUM_WAIT_NS, QuorumWait};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 use tachometer_engine::Stamp;
@@ -21,6 +20,10 @@ pub(crate) const GRACE: Duration = Duration::from_secs(1);
 
 /// How long a round trip stays exported if no other is measured.
 const ROUND_TRIP_VALIDITY_NS: u64 = 5_000 * MS;
+
+/// Shorter waits for a quorum are not charged to a follower, which keeps that work off the path of
+/// ordinary commits.
+pub(crate) const MIN_QUORUM_WAIT_NS: u64 = 5 * MS;
 
 /// The link from a leader to one follower.
 ///
@@ -191,6 +194,13 @@ impl Link {
             series.round_trip.set(0.0);
         }
     }
+}
+
+/// The time for which the commit of `index` waited for followers alone.
+pub(crate) struct QuorumWait {
+    pub index: u64,
+    pub since: Instant,
+    pub duration_ns: u64,
 }
 
 /// Charges `wait` to the follower whose acknowledgement completed the quorum.

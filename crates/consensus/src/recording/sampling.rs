@@ -21,8 +21,9 @@ mod skipped;
 mod windows;
 
 use super::symptoms::Symptoms;
+use crate::series::{KINDS, Kind};
 use crate::time::{Instant, MS, STALL_NS, now};
-use sample::{Distribution, Sample};
+use sample::{Sample, Target};
 use skipped::Skipped;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
@@ -34,22 +35,6 @@ use windows::Windows;
 
 /// The shortest time from which a rate and a limit are derived.
 const MIN_INTERVAL_NS: u64 = 500 * MS;
-
-/// A histogram that can be sampled.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Kind {
-    Append,
-    Apply,
-    RoundTrip,
-    Commit,
-    Batch,
-    Write,
-    WriteRequest,
-    ReadRequest,
-    Read,
-}
-
-pub(crate) const KINDS: usize = Kind::Read as usize + 1;
 
 /// The histograms of one node, and their sampling.
 #[derive(Debug)]
@@ -86,16 +71,6 @@ struct State {
     targets: [Option<Target>; KINDS],
 }
 
-/// The series of a kind, and what the collector remembers about it.
-#[derive(Debug)]
-struct Target {
-    histogram: Histogram,
-    /// The counters whose sum is that of the histogram.
-    stages: Vec<Counter>,
-    /// The sample from which the last limit was derived. It stands in if the windows catch nothing.
-    earlier: Distribution,
-}
-
 impl Sampling {
     pub(crate) fn new(symptoms: Option<Arc<Symptoms>>) -> Sampling {
         Sampling {
@@ -123,6 +98,13 @@ impl Sampling {
     pub fn note_arrival(&self, kind: Kind) {
         if let Some(symptoms) = &self.symptoms {
             symptoms.on_arrived(kind);
+        }
+    }
+
+    /// Tells it of a change that neither the indexes nor the operations show.
+    pub fn note_change(&self) {
+        if let Some(symptoms) = &self.symptoms {
+            symptoms.changes.add(1);
         }
     }
 

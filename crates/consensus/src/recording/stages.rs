@@ -5,8 +5,8 @@
 //! long anything else had held up the loop. The time between two moments can therefore go to whatever
 //! delayed the node, even if that was the work for another write.
 
-use super::sampling::{Kind, Sampling};
-use crate::series::Series;
+use super::sampling::Sampling;
+use crate::series::{Kind, STAGES, Series};
 use crate::time::{Instant, STALL_NS, Span};
 use arc_swap::Guard;
 use std::sync::Arc;
@@ -15,8 +15,6 @@ use tachometer_engine::adapter::probe::Record;
 use tachometer_engine::adapter::{CounterOutlet, HistogramOutlet, SlowestTable, list_if_slow};
 use tachometer_engine::{Group, LabelEnum as _, Stages};
 use tachometer_support::sync::Mutex;
-
-pub(crate) const STAGES: usize = WriteStage::ALL.len();
 
 /// The number of threads that can offer a slowest write at once. A further one is a dropped timing.
 const MAX_OFFERS: usize = 7;

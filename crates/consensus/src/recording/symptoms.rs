@@ -2,9 +2,9 @@
 //!
 //! A scan that takes a count also sees what came before it, such as an open request.
 
-use super::sampling::{KINDS, Kind};
 use crate::primitives::arrivals::Arrivals;
 use crate::primitives::tally::Tally;
+use crate::series::{KINDS, Kind};
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
 use tachometer_catalogue::served::CANCELLED_PER_ANSWER;
 use tachometer_catalogue::thresholds::Latencies;

@@ -1,9 +1,8 @@
 //! Counts and times the requests of clients, on whichever threads they arrive and end.
 
-use super::condition::STALL_LIMIT;
-use crate::recording::sampling::Kind;
+use crate::series::Kind;
 use crate::series::summary::Clients;
-use crate::time::{Instant, now};
+use crate::time::{Instant, STALL_LIMIT, now};
 use crate::timeline::Timeline;
 use std::sync::Arc;
 use std::time::Duration;

@@ -4,23 +4,13 @@
 use super::home::Home;
 use crate::primitives::presence::{Expectation, Silence};
 use crate::series::summary::Service;
+use crate::time::STALL_LIMIT;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_catalogue::raft::RaftConditionMetrics;
 use tachometer_engine::{Gauge, Stamp};
 use tachometer_support::sync::Mutex;
-
-/// A leader does not serve while a commit, an operation or its loop has been outstanding for longer.
-pub(crate) const STALL_LIMIT: Duration = Duration::from_secs(3);
-
-/// What made a node stop. The values are those of `raft_failure_cause`.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Failure {
-    Disk = 1,
-    StateMachine = 2,
-    Other = 3,
-}
 
 /// A node's view of its place in the group.
 pub(crate) struct Standing<'a, Id> {

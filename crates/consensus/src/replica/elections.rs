@@ -51,7 +51,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         if let Some(campaign) = self.elections.lock().campaign.as_mut().filter(|it| it.term == term)
         {
             campaign.votes += 1;
-            self.timeline.set_votes_received(campaign.votes);
+            self.timeline.wiring.set_votes_received(campaign.votes);
         }
     }
 

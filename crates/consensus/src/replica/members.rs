@@ -1,9 +1,9 @@
 //! Keeps the series of each member of a Raft group registered, from the first contact with the
 //! member until the member leaves the group.
 
-use crate::recording::link::charge_quorum_wait;
+use crate::recording::link::{QuorumWait, charge_quorum_wait};
 use crate::recording::member::{Member, Peer};
-use crate::timeline::{QuorumWait, Timeline};
+use crate::timeline::Timeline;
 use arc_swap::ArcSwap;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Once};
@@ -39,7 +39,7 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
         if let Some((_, member)) = list.iter().find(|(other, _)| other == id) {
             return member.clone();
         }
-        let member = timeline.add_member(&id.to_string());
+        let member = timeline.wiring.add_member(&id.to_string());
         self.list.store(Arc::new([&list[..], &[(id.clone(), member.clone())]].concat()));
         member
     }

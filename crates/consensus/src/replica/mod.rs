@@ -11,13 +11,13 @@ pub(crate) mod requests;
 use crate::primitives::append_history::SharedHistory;
 use crate::recording::link::Link;
 use crate::recording::member::{Member, Membership, Peer};
-use crate::series::summary::{Ages, Clients, Service};
-use crate::series::{NO_LEADER, Series};
+use crate::series::summary::{Ages, Clients, Failure, Service};
+use crate::series::{NO_LEADER, Series, id_as_gauge_value};
 use crate::time::{RunningTime, now};
 use crate::timeline::Timeline;
 use arc_swap::Guard;
 use clients::{ReadState, Reads, WriteState, Writes};
-use condition::{Activity, Condition, Failure, Leading, Standing};
+use condition::{Activity, Condition, Leading, Standing};
 use elections::Elections;
 use home::Home;
 use members::{Members, Roles};
@@ -238,7 +238,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
     /// Returns the member `id` with its peer, and registers their series if they are new.
     pub fn peer(&self, id: &Id) -> Arc<Member> {
         let member = self.members.get_or_register(&self.timeline, id);
-        self.timeline.add_peer(&member, self.running());
+        self.timeline.wiring.add_peer(&member, self.running(), &self.timeline.sampling);
         member
     }
 
@@ -438,7 +438,8 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
     /// Exports the node's Raft ID.
     pub fn identify(&self, id: &Id) {
         self.members.get_or_register(&self.timeline, id);
-        let identity = self.timeline.identify(self.condition.name.get().unwrap_or(&id.to_string()));
+        let identity =
+            self.timeline.wiring.identify(self.condition.name.get().unwrap_or(&id.to_string()));
         self.condition.keep_identity(identity);
     }
 
@@ -460,11 +461,6 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         // The collector stops if the probe is dropped before the next snapshot.
         self.publish_links();
     }
-}
-
-/// Converts a node's ID to the value of a gauge. An ID that is not a number becomes 0.
-pub(crate) fn id_as_gauge_value(id: &str) -> f64 {
-    id.parse().unwrap_or(0.0)
 }
 
 /// Returns the highest index that is replicated to a majority of every set in `voter_sets`.

@@ -5,6 +5,7 @@
 //! thread is tracked by [`Operations`].
 
 use super::home::Home;
+use crate::series::OPERATION_KINDS;
 use crate::series::summary::Ages;
 use crate::timeline::Timeline;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -17,9 +18,6 @@ use tachometer_support::sync::Mutex;
 /// operations are counted but not timed. They started after the timed ones, so the age of the
 /// oldest timed operation still reveals a stall.
 const MAX_TIMED_OPERATIONS: u16 = 32;
-
-/// The number of kinds that one node has.
-pub(crate) const KINDS: usize = 4;
 
 /// The reading of a kind without operations.
 const NOTHING: (usize, Duration) = (0, Duration::ZERO);
@@ -42,7 +40,7 @@ pub(crate) struct NodeOperations {
 struct Scope {
     timelines: Mutex<Vec<Weak<Timeline>>>,
     /// The tracker of each kind, once it is used.
-    trackers: [OnceLock<Operations>; KINDS],
+    trackers: [OnceLock<Operations>; OPERATION_KINDS],
 }
 
 #[repr(C)]
@@ -50,24 +48,28 @@ struct Kinds {
     scope: Arc<Scope>,
     /// Whether all gauges are zero. Relaxed: the collector's calls do not overlap.
     are_zero: AtomicBool,
-    names: [&'static str; KINDS],
+    names: [&'static str; OPERATION_KINDS],
     timeline: Arc<Timeline>,
 }
 
 impl Kinds {
     /// Returns the number of operations in progress and the age of the oldest, for each kind.
-    fn read(&self) -> [(usize, Duration); KINDS] {
-        let mut all = [NOTHING; KINDS];
+    fn read(&self) -> [(usize, Duration); OPERATION_KINDS] {
+        let mut all = [NOTHING; OPERATION_KINDS];
         for (sum, tracker) in all.iter_mut().zip(&self.scope.trackers) {
             *sum = tracker.get().map_or(NOTHING, |it| (it.count(), it.oldest_age()));
         }
         for timeline in self.scope.timelines.lock().iter().filter_map(Weak::upgrade) {
-            let turn = if self.names[KINDS - 1] == READY { timeline.read_turn() } else { NOTHING };
+            let turn = if self.names[OPERATION_KINDS - 1] == READY {
+                timeline.read_turn()
+            } else {
+                NOTHING
+            };
             let parts = [
                 (0, timeline.log_writes.read()),
                 (0, timeline.flush.read()),
                 (1, timeline.applies.read()),
-                (KINDS - 1, turn),
+                (OPERATION_KINDS - 1, turn),
             ];
             for (kind, (count, age)) in parts {
                 all[kind] = (all[kind].0 + count, all[kind].1.max(age));
@@ -78,7 +80,7 @@ impl Kinds {
 
     fn publish(&self) {
         let all = self.read();
-        let are_zero = all == [NOTHING; KINDS];
+        let are_zero = all == [NOTHING; OPERATION_KINDS];
         // Another node of the scope may have set the gauges, and a promoted group gets new ones.
         if are_zero
             && self.are_zero.load(Relaxed)
@@ -151,7 +153,7 @@ impl NodeOperations {
     pub(crate) fn oldest_ages(&self) -> Ages {
         let [log_write, apply, snapshot, other] =
             self.kinds.read().map(|(count, age)| if count > 0 { age } else { Duration::ZERO });
-        if self.kinds.names[KINDS - 1] == READY {
+        if self.kinds.names[OPERATION_KINDS - 1] == READY {
             Ages { log_write, apply, snapshot, turn: other }
         } else {
             Ages { log_write, apply, snapshot: snapshot.max(other), turn: Duration::ZERO }

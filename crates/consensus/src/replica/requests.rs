@@ -1,10 +1,9 @@
 //! Reports how an application answers its clients. This needs nothing from the consensus loop.
 
-use super::condition::STALL_LIMIT;
 use super::home::Home;
-use crate::recording::sampling::Kind;
 use crate::series::summary::Clients;
-use crate::time::{Instant, STALL_NS, now};
+use crate::series::{Kind, OPERATIONS};
+use crate::time::{Instant, STALL_LIMIT, STALL_NS, now};
 use crate::timeline::Timeline;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -31,9 +30,6 @@ pub enum Reply {
     Cancelled,
 }
 
-/// The label `result` of each [`Reply`].
-pub(crate) const RESULTS: [&str; 5] = ["ok", "error", "redirected", "ignored", "cancelled"];
-
 /// A request that is cancelled sooner has not waited, and would only lower the latencies.
 const SHORTEST_WAIT_NS: u64 = 1_000_000;
 
@@ -44,10 +40,6 @@ impl Reply {
         if result.is_ok() { Reply::Served } else { Reply::Failed }
     }
 }
-
-/// The label `operation` of writes and reads, and their histograms.
-pub(crate) const OPERATIONS: [(&str, Kind); 2] =
-    [("write", Kind::WriteRequest), ("read", Kind::ReadRequest)];
 
 /// The writes or the reads of one node.
 #[derive(Clone, Debug)]

@@ -2,8 +2,6 @@
 
 pub(crate) mod summary;
 
-use crate::replica::operations::KINDS;
-use crate::replica::requests::{OPERATIONS, RESULTS};
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock, Weak};
 use tachometer_catalogue::raft::{
@@ -18,6 +16,35 @@ use tachometer_support::sync::Mutex;
 /// The value of the `current_leader` gauge on a node without a leader.
 pub(crate) const NO_LEADER: f64 = -1.0;
 
+/// The number of kinds of operation in progress that one node has.
+pub(crate) const OPERATION_KINDS: usize = 4;
+
+/// The label `result` of each [`Reply`](crate::consensus::Reply).
+pub(crate) const RESULTS: [&str; 5] = ["ok", "error", "redirected", "ignored", "cancelled"];
+
+/// The label `operation` of writes and reads, and their histograms.
+pub(crate) const OPERATIONS: [(&str, Kind); 2] =
+    [("write", Kind::WriteRequest), ("read", Kind::ReadRequest)];
+
+/// The number of stages of a write.
+pub(crate) const STAGES: usize = WriteStage::ALL.len();
+
+/// A histogram that can be sampled.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Kind {
+    Append,
+    Apply,
+    RoundTrip,
+    Commit,
+    Batch,
+    Write,
+    WriteRequest,
+    ReadRequest,
+    Read,
+}
+
+pub(crate) const KINDS: usize = Kind::Read as usize + 1;
+
 /// The bundles, and the members of their families, which are registered on first use.
 #[derive(Debug)]
 pub(crate) struct Series {
@@ -25,7 +52,7 @@ pub(crate) struct Series {
     pub operations: RaftOperationMetrics,
     pub condition: RaftConditionMetrics,
     pub writes: Stages<WriteStage>,
-    in_progress: OnceLock<[[Gauge; 2]; KINDS]>,
+    in_progress: OnceLock<[[Gauge; 2]; OPERATION_KINDS]>,
     requests: OnceLock<[RequestSeries; 2]>,
     reads: OnceLock<ReadSeries>,
     members: Mutex<HashMap<Arc<str>, Weak<MemberSeries>>>,
@@ -83,7 +110,7 @@ impl Series {
     }
 
     /// For each kind of operation, returns the number in progress and the age of the oldest.
-    pub fn in_progress(&self, names: [&str; KINDS]) -> &[[Gauge; 2]; KINDS] {
+    pub fn in_progress(&self, names: [&str; OPERATION_KINDS]) -> &[[Gauge; 2]; OPERATION_KINDS] {
         let RaftOperationMetrics { in_progress, oldest_age, .. } = &self.operations;
         self.in_progress.get_or_init(|| {
             names.map(|name| [in_progress.member([name]), oldest_age.member([name])])
@@ -203,4 +230,9 @@ impl MemberSeries {
             quorum_wait: metrics.quorum_wait.member([&self.name]),
         }))
     }
+}
+
+/// Converts a node's ID to the value of a gauge. An ID that is not a number becomes 0.
+pub(crate) fn id_as_gauge_value(id: &str) -> f64 {
+    id.parse().unwrap_or(0.0)
 }

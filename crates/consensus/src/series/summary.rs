@@ -1,8 +1,6 @@
 //! What is known about a replica apart from its gauges, which a group among many does not have.
 
-use super::{NO_LEADER, Series};
-use crate::replica::condition::Failure;
-use crate::replica::id_as_gauge_value;
+use super::{NO_LEADER, Series, id_as_gauge_value};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_catalogue::raft::NodeState;
@@ -39,6 +37,14 @@ pub(crate) struct Summary {
     pub ages: Ages,
     pub requests: Clients,
     pub reads: Clients,
+}
+
+/// What made a node stop. The values are those of `raft_failure_cause`.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Failure {
+    Disk = 1,
+    StateMachine = 2,
+    Other = 3,
 }
 
 /// What the [condition](crate::replica::condition) of a running replica has found.

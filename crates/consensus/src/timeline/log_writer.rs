@@ -1,8 +1,9 @@
 //! Marks a leader's appends and commits in its timeline.
 
 use super::marks::{Commit, Marks};
-use super::{AppendNumber, GROWTH, MIN_QUORUM_WAIT_NS, MOST_PENDING, NONE, QuorumWait, Timeline};
+use super::{AppendNumber, GROWTH, MOST_PENDING, NONE, Timeline};
 use crate::primitives::queue::Queue;
+use crate::recording::link::{MIN_QUORUM_WAIT_NS, QuorumWait};
 use crate::recording::stages::{Moment, Write};
 use crate::time::Instant;
 use std::ops::Range;

@@ -16,7 +16,6 @@
 mod log_writer;
 mod marks;
 pub(crate) mod progress;
-mod wiring;
 mod writes;
 
 pub(crate) use log_writer::LogWriter;
@@ -27,8 +26,11 @@ use crate::recording::member::TalliedPeers;
 use crate::recording::sampling::Sampling;
 use crate::recording::stages::{Moment, Timing, Write, WriteRecorder};
 use crate::recording::symptoms::Symptoms;
-use crate::series::Series;
-use crate::time::{Instant, MS};
+use crate::recording::wiring::{Parts, Wiring};
+use crate::series::summary::Summary;
+use crate::series::{Kind, Series};
+use crate::time::Instant;
+use arc_swap::Guard;
 use marks::{Commit, Marks};
 use progress::Words;
 use std::ops::Range;
@@ -36,9 +38,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
+use tachometer_catalogue::raft::Outcome;
 use tachometer_engine::adapter::probe::{Growing, Published, Record, Waiting};
 use tachometer_engine::adapter::{Ring, prefetch};
-use wiring::Wiring;
 
 /// The number of batches that can wait for their commit or their apply: at first, and at most. The rings of one
 /// among many groups start a size smaller.
@@ -51,10 +53,6 @@ const SIZES: usize = 6;
 /// The number of recent applies that are remembered once the other rings have grown, or a commit has been
 /// applied in parts. Before that, all rings have one length.
 const APPLY_SLOTS: usize = 128;
-
-/// Shorter waits for a quorum are not charged to a follower, which keeps that work off the path of
-/// ordinary commits.
-pub(crate) const MIN_QUORUM_WAIT_NS: u64 = 5 * MS;
 
 /// The value of a field that holds no number.
 const NONE: u64 = u64::MAX;
@@ -120,13 +118,6 @@ pub(crate) struct OpenWrites(pub Waiting);
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AppendNumber(pub u64);
 
-/// The time for which the commit of `index` waited for followers alone.
-pub(crate) struct QuorumWait {
-    pub index: u64,
-    pub since: Instant,
-    pub duration_ns: u64,
-}
-
 impl Timeline {
     /// One among many groups has `symptoms`.
     pub(crate) fn new(series: &Arc<Series>, symptoms: Option<Arc<Symptoms>>) -> Timeline {
@@ -162,6 +153,43 @@ impl Timeline {
         };
         timeline.connect(|_| ());
         timeline
+    }
+
+    /// See [`Wiring::series`].
+    pub fn series(&self) -> Guard<Arc<Series>> {
+        self.wiring.series()
+    }
+
+    /// See [`Wiring::summarize`].
+    pub fn summarize<T>(&self, change: impl FnOnce(&mut Summary) -> T) -> T {
+        self.wiring.summarize(change)
+    }
+
+    /// See [`Wiring::connect`].
+    pub fn connect(&self, change: impl FnOnce(&mut Parts)) {
+        self.wiring.connect(&self.sampling, &self.recorder, change);
+    }
+
+    /// See [`Wiring::hand_over`].
+    pub fn hand_over(&self, series: &Arc<Series>) {
+        self.wiring.hand_over(series, &self.sampling, &self.recorder);
+    }
+
+    /// Makes the next scan of a group's row run its collectors.
+    pub fn on_changed(&self) {
+        self.sampling.note_change();
+    }
+
+    /// Counts the stages of the slowest write since the last call.
+    pub fn publish_slowest(&self) {
+        self.recorder.publish_slowest(|| self.series());
+    }
+
+    /// Counts the `commands` of writes that have failed.
+    #[cold]
+    pub fn count_failed_writes(&self, commands: u64) {
+        self.recorder.count(Outcome::Error, commands);
+        self.sampling.note_failure(Kind::Write, commands);
     }
 
     /// Returns a number that changes with the work of a [`Node`](crate::consensus::Node) and its writes, or `None` while

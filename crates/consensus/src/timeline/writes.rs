@@ -2,8 +2,8 @@
 
 use super::marks::Commit;
 use super::{MOST_PENDING, NONE, Timeline};
-use crate::recording::sampling::Kind;
 use crate::recording::stages::{Moment, Timing, Write};
+use crate::series::Kind;
 use crate::time::{Instant, MS, now};
 use std::sync::atomic::Ordering::Relaxed;
 use tachometer_catalogue::raft::Outcome;

@@ -3,8 +3,8 @@
 use super::{Blocker, Node};
 use crate::primitives::queue::Queue;
 use crate::recording::link::charge_quorum_wait;
-use crate::recording::sampling::Kind;
 use crate::recording::stages::Timing;
+use crate::series::Kind;
 use crate::time::{Instant, Span};
 use crate::timeline::LogWriter;
 use crate::timeline::progress::UNKNOWN;

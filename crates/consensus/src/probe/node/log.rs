@@ -3,8 +3,8 @@
 use super::entries::MAX_QUEUED;
 use super::{Blocker, Node};
 use crate::primitives::queue::Queue;
-use crate::recording::sampling::Kind;
 use crate::replica::operations::SNAPSHOT_INSTALL;
+use crate::series::Kind;
 use crate::time::{Instant, MS, STALL_NS};
 use crate::timeline::{AppendNumber, LogWriter, Timeline};
 use std::collections::VecDeque;
@@ -86,7 +86,7 @@ impl Node {
         } else {
             home.series.raft.snapshot_index.value() as u64
         };
-        self.timeline.set_snapshot_index(reported.max(purged));
+        self.timeline.wiring.set_snapshot_index(reported.max(purged));
         self.with_state(|state| {
             state.running.iter_mut().for_each(|running| running.status.purged_index = purged);
         });

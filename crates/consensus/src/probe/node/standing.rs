@@ -2,7 +2,7 @@
 
 use super::Node;
 use super::peers::PeerState;
-use crate::probe::State;
+use crate::probe::collector::State;
 use crate::replica::members::{Roles, count_changes};
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::Relaxed;

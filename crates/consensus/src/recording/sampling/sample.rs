@@ -1,13 +1,12 @@
 //! What the windows of one interval have seen: the stages, and the values in eight buckets for each power
 //! of two.
 
-use super::Target;
 use crate::primitives::sync::Published;
 use crate::primitives::tally::Tally;
-use crate::recording::stages::STAGES;
+use crate::series::STAGES;
 use crate::time::{MS, STALL_NS};
 use std::sync::OnceLock;
-use tachometer_engine::Group;
+use tachometer_engine::{Counter, Group, Histogram};
 
 const BUCKETS: usize = Buckets::of(STALL_NS) + 1;
 
@@ -79,6 +78,16 @@ impl Sample {
         self.buckets().chain(&self.stages).for_each(|word| _ = word.take());
         self.windows.take()
     }
+}
+
+/// The series of a kind, and what the collector remembers about it.
+#[derive(Debug)]
+pub(super) struct Target {
+    pub histogram: Histogram,
+    /// The counters whose sum is that of the histogram.
+    pub stages: Vec<Counter>,
+    /// The sample from which the last limit was derived. It stands in if the windows catch nothing.
+    pub earlier: Distribution,
 }
 
 /// One reading of a [`Sample`].

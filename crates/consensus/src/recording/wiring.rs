@@ -9,12 +9,11 @@
 //!   are unregistered only once no such reference is left.
 //! - New outlets are connected under the lock that a handover holds, so none stays behind.
 
-use super::Timeline;
-use crate::recording::member::Member;
-use crate::recording::sampling::Kind;
-use crate::replica::requests::{OPERATIONS, RESULTS};
-use crate::series::Series;
+use super::member::Member;
+use super::sampling::Sampling;
+use super::stages::WriteRecorder;
 use crate::series::summary::Summary;
+use crate::series::{Kind, OPERATIONS, RESULTS, Series};
 use crate::time::RunningTime;
 use arc_swap::{ArcSwap, Guard};
 use std::panic::AssertUnwindSafe;
@@ -55,8 +54,16 @@ pub(crate) struct Parts {
     pub lacks_sizes: bool,
 }
 
+impl State {
+    fn publish_identity(&mut self, series: &Series) {
+        if let Some(node) = &self.summary.node {
+            self.identity.insert(series.condition.node_info.member([node])).set(1.0);
+        }
+    }
+}
+
 impl Wiring {
-    pub(super) fn new(series: Arc<Series>) -> Wiring {
+    pub fn new(series: Arc<Series>) -> Wiring {
         Wiring {
             request_results: Default::default(),
             read_counts: Default::default(),
@@ -73,30 +80,20 @@ impl Wiring {
         // Acquire: whoever sees the number also loads the new series.
         self.handovers.load(Ordering::Acquire)
     }
-}
 
-impl State {
-    fn publish_identity(&mut self, series: &Series) {
-        if let Some(node) = &self.summary.node {
-            self.identity.insert(series.condition.node_info.member([node])).set(1.0);
-        }
-    }
-}
-
-impl Timeline {
     /// Returns the current series, without a lock. Do not keep them.
     pub fn series(&self) -> Guard<Arc<Series>> {
-        self.wiring.series.load()
+        self.series.load()
     }
 
     /// Calls `change` while no handover can happen, so that it can set a gauge together with the summary.
     pub fn summarize<T>(&self, change: impl FnOnce(&mut Summary) -> T) -> T {
-        change(&mut self.wiring.state.lock().summary)
+        change(&mut self.state.lock().summary)
     }
 
     /// Exports the node's ID, and returns its series.
     pub fn identify(&self, node: &str) -> Option<Gauge> {
-        let mut state = self.wiring.state.lock();
+        let mut state = self.state.lock();
         state.summary.node = Some(node.into());
         state.publish_identity(&self.series());
         state.identity.clone()
@@ -118,7 +115,7 @@ impl Timeline {
 
     /// Registers a new member's series.
     pub fn add_member(&self, name: &str) -> Arc<Member> {
-        let mut state = self.wiring.state.lock();
+        let mut state = self.state.lock();
         let member = Arc::new(Member::new(self.series().member(name)));
         state.members.retain(|member| member.strong_count() > 0);
         state.members.push(Arc::downgrade(&member));
@@ -126,47 +123,50 @@ impl Timeline {
     }
 
     /// Registers the series of the calls to `member`, unless it has them.
-    pub fn add_peer(&self, member: &Member, running: RunningTime) {
+    pub fn add_peer(&self, member: &Member, running: RunningTime, sampling: &Sampling) {
         if member.peer.get().is_none() {
-            let _state = self.wiring.state.lock();
+            let _state = self.state.lock();
             member.add_peer(running);
-            self.on_changed();
+            sampling.note_change();
         }
     }
 
     pub fn members(&self) -> Vec<Arc<Member>> {
-        self.wiring.state.lock().members.iter().filter_map(Weak::upgrade).collect()
-    }
-
-    /// Makes the next scan of a group's row run its collectors.
-    pub fn on_changed(&self) {
-        if let Some(symptoms) = &self.sampling.symptoms {
-            symptoms.changes.add(1);
-        }
+        self.state.lock().members.iter().filter_map(Weak::upgrade).collect()
     }
 
     /// Connects all outlets to the current series, after a `change` of what the replica records.
-    pub fn connect(&self, change: impl FnOnce(&mut Parts)) {
-        let mut state = self.wiring.state.lock();
+    pub fn connect(
+        &self,
+        sampling: &Sampling,
+        recorder: &WriteRecorder,
+        change: impl FnOnce(&mut Parts),
+    ) {
+        let mut state = self.state.lock();
         change(&mut state.parts);
-        self.connect_outlets(&self.series(), state.parts);
+        self.connect_outlets(&self.series(), state.parts, sampling, recorder);
     }
 
     /// Makes the replica record into `series` from now on.
-    pub fn hand_over(&self, series: &Arc<Series>) {
-        let mut state = self.wiring.state.lock();
+    pub fn hand_over(&self, series: &Arc<Series>, sampling: &Sampling, recorder: &WriteRecorder) {
+        let mut state = self.state.lock();
         state.summary.restore(series);
         state.publish_identity(series);
-        self.connect_outlets(series, state.parts);
+        self.connect_outlets(series, state.parts, sampling, recorder);
         for member in state.members.iter().filter_map(Weak::upgrade) {
             member.hand_over(series.member(&member.name));
         }
-        self.wiring.series.store(series.clone());
-        self.wiring.handovers.fetch_add(1, Ordering::Release);
+        self.series.store(series.clone());
+        self.handovers.fetch_add(1, Ordering::Release);
     }
 
-    fn connect_outlets(&self, series: &Series, parts: Parts) {
-        let Timeline { sampling, wiring, .. } = self;
+    fn connect_outlets(
+        &self,
+        series: &Series,
+        parts: Parts,
+        sampling: &Sampling,
+        recorder: &WriteRecorder,
+    ) {
         let raft = &series.raft;
         for (kind, histogram) in [
             (Kind::Append, &raft.log_append_duration),
@@ -177,35 +177,23 @@ impl Timeline {
         ] {
             sampling.connect(kind, histogram, &[]);
         }
-        self.recorder.connect(series, sampling);
+        recorder.connect(series, sampling);
         if parts.has_requests {
             for (operation, requests) in series.requests().iter().enumerate() {
-                connect_all(&wiring.request_results[operation], &requests.results);
+                connect_all(&self.request_results[operation], &requests.results);
                 sampling.connect(OPERATIONS[operation].1, &requests.durations, &[]);
             }
         }
         if parts.has_reads {
             let reads = series.reads();
-            connect_all(&wiring.read_counts, &reads.counts);
-            connect_all(&wiring.read_stages, &reads.stages);
-            wiring.failed_reads.connect(&reads.durations[Outcome::Error as usize]);
+            connect_all(&self.read_counts, &reads.counts);
+            connect_all(&self.read_stages, &reads.stages);
+            self.failed_reads.connect(&reads.durations[Outcome::Error as usize]);
             sampling.connect(Kind::Read, &reads.durations[Outcome::Ok as usize], &reads.stages);
         }
         if parts.lacks_sizes {
             series.unregister_sizes();
         }
-    }
-
-    /// Counts the stages of the slowest write since the last call.
-    pub fn publish_slowest(&self) {
-        self.recorder.publish_slowest(|| self.series());
-    }
-
-    /// Counts the `commands` of writes that have failed.
-    #[cold]
-    pub fn count_failed_writes(&self, commands: u64) {
-        self.recorder.count(Outcome::Error, commands);
-        self.sampling.note_failure(Kind::Write, commands);
     }
 }
 
