@@ -1,6 +1,7 @@
 //! The probe for any consensus loop. A [`Probe`] starts a [`Node`], whose calls publish plain words, and
 //! the [collector] sets the gauges from those.
 
+mod accounting;
 mod collector;
 mod dormant;
 mod node;
