@@ -18,7 +18,7 @@ pub(crate) const STALL_LIMIT: Duration = Duration::from_secs(3);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Instant(pub u64);
 
-/// A reading of a node's [running time](crate::primitives::presence). The difference to a later one is zero.
+/// A reading of a node's [running time](crate::primitives::watchdog). The difference to a later one is zero.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct RunningTime(pub u64);
 

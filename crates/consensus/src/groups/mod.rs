@@ -2,23 +2,23 @@
 //!
 //! Each group has the ordinary probe, and a [row] in the node's [table]. Before each snapshot, a scan looks at
 //! a few words of each probe, and runs the collectors of those that have done anything but exchange heartbeats.
-//! Its [census] counts the rows by their [trouble]s, and finds a few examples of each, which get a [promotion].
+//! Its [totals] count the rows by their [trouble]s, and have a few examples of each, which get a [promotion].
 //!
 //! The scan decides no alert. A trouble only has to begin before the condition of any rule does.
 
-mod census;
 mod group;
-mod known;
+mod handle;
+mod outcomes;
 mod promotion;
 mod remainder;
+mod replica_state;
 mod row;
-mod seat;
 mod shards;
-mod suffering;
 mod table;
+mod totals;
 mod trouble;
 
-pub(crate) use seat::{Place, Seat};
+pub(crate) use handle::{GroupScope, RowHandle};
 
 use group::scope_of;
 use std::sync::Arc;
@@ -80,7 +80,7 @@ impl Groups {
             Ok(scope) => (scope, None),
             Err(error) => (Registry::new(), Some(error)),
         };
-        carrying(scope, Place::new(self.table.clone(), name, error))
+        carrying(scope, GroupScope::new(self.table.clone(), name, error))
     }
 
     /// Promotes the group `name` from the next snapshot on, whatever its condition. It need not exist yet.

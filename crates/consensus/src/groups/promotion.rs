@@ -1,9 +1,9 @@
 //! Gives the examples and the pinned groups series of their own, and ends those when they are no longer needed.
 
-use super::census::Census;
 use super::group::{Group, scope_of};
 use super::remainder::Remainder;
 use super::shards::Shards;
+use super::totals::ScanTotals;
 use super::trouble::{Condition, Conditions};
 use crate::series::Series;
 use crate::time::{Instant, now};
@@ -94,7 +94,7 @@ impl Promotions {
         shards: &Shards,
         remainder: &Remainder,
         pinned: Vec<Arc<Group>>,
-        census: &mut Census,
+        totals: &mut ScanTotals,
     ) {
         let now = now();
         let places = MAX_PROMOTED + pinned.len();
@@ -102,7 +102,7 @@ impl Promotions {
         for group in pinned {
             wanted.insert(group.name.clone(), Wanted { group, trouble: None });
         }
-        for (class, group) in census.examples() {
+        for (class, group) in totals.examples() {
             if wanted.len() < places {
                 let entry = wanted.entry(group.name.clone());
                 let Wanted { trouble, .. } = entry.or_insert(Wanted { group, trouble: None });
@@ -115,7 +115,7 @@ impl Promotions {
                 continue;
             };
             group.timeline.hand_over(&remainder.series);
-            shards.set_promoted(&group, false, census);
+            shards.set_promoted(&group, false, totals);
             self.ending.insert(name, series);
         }
         // `get_mut` acquires the updates of those who have held the series.
@@ -124,7 +124,7 @@ impl Promotions {
         for (name, Wanted { group, trouble }) in wanted {
             if !self.promoted.contains_key(&name) && !self.ending.contains_key(&name) {
                 match self.promote(remainder, &group) {
-                    Ok(()) => shards.set_promoted(&group, true, census),
+                    Ok(()) => shards.set_promoted(&group, true, totals),
                     Err(error) => self.log(&name, &error),
                 }
             }

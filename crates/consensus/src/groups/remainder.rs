@@ -1,7 +1,7 @@
 //! The series that a node's groups share, and the gauges that count them.
 
-use super::census::{Census, NodeCounts};
 use super::group::LABEL;
+use super::totals::{NodeCounts, ScanTotals};
 use super::trouble::{self, Condition, Conditions};
 use crate::series::Series;
 use std::sync::Arc;
@@ -77,10 +77,10 @@ impl Remainder {
         listing
     }
 
-    /// Sets the gauges. `names` has the name of each node in the `census`.
-    pub fn publish(&self, census: &Census, names: &[Arc<str>]) {
+    /// Sets the gauges. `names` has the name of each node in the `totals`.
+    pub fn publish(&self, totals: &ScanTotals, names: &[Arc<str>]) {
         let count = |name, holds: &dyn Fn(Conditions) -> bool| {
-            self.metrics.groups.at([name]).set(census.count(holds).into());
+            self.metrics.groups.at([name]).set(totals.count(holds).into());
         };
         for (position, name) in trouble::names().enumerate() {
             count(name, &|row| row.has_at(position));
@@ -88,23 +88,23 @@ impl Remainder {
         count("all", &|_| true);
         count("troubled", &|row| row.has_any(Conditions::TROUBLED));
         count("unlisted", &|row| row.has(Condition::Unserved) && !row.has(Condition::Promoted));
-        let is_any = |is_stopped| census.count(|row| row.has(Condition::Stopped) == is_stopped) > 0;
+        let is_any = |is_stopped| totals.count(|row| row.has(Condition::Stopped) == is_stopped) > 0;
         self.of_node.raft.running.set((is_any(false) || !is_any(true)).into());
 
         let mut shares = 0.0;
-        for (voters, groups) in census.by_voters.iter().enumerate() {
+        for (voters, groups) in totals.by_voters.iter().enumerate() {
             if voters > 0 && *groups > 0 {
                 shares += f64::from(*groups) / voters as f64;
             }
         }
         self.metrics.shares.set(shares);
-        self.metrics.fewest_voters.set(census.fewest_voters.map_or(f64::NAN, f64::from));
-        self.of_node.raft.commit_index.set(census.commit_indexes);
+        self.metrics.fewest_voters.set(totals.fewest_voters.map_or(f64::NAN, f64::from));
+        self.of_node.raft.commit_index.set(totals.commit_indexes);
 
         let mut nodes = self.nodes.lock();
         nodes.resize_with(names.len(), NodeGauges::default);
         for (number, (gauges, name)) in nodes.iter_mut().zip(names).enumerate() {
-            let counts = census.nodes.get(number).copied().unwrap_or_default();
+            let counts = totals.nodes.get(number).copied().unwrap_or_default();
             self.publish_node(gauges, &counts, [name]);
         }
     }

@@ -1,15 +1,15 @@
 //! The row of one group: what a scan remembers of its probe, and how it finds the group's conditions.
 //!
 //! With many groups, a scan's cost is its cache misses. So a row points directly to the few words that can change
-//! without any work: the presence of the loop, and the links. All else comes from the probe's own collectors.
+//! without any work: the watchdog of the loop, and the links. All else comes from the probe's own collectors.
 
-use super::census::{Census, Nodes};
 use super::group::Group;
-use super::known::{Known, LONG_WAIT};
-use super::suffering::{Step, Suffering};
+use super::outcomes::{RecentOutcomes, ScanInterval};
+use super::replica_state::{LONG_WAIT, ReplicaState};
+use super::totals::{Nodes, ScanTotals};
 use super::trouble::{self, Class, Condition, Conditions, NodeNumber, Subject};
 use crate::primitives::arrivals::Arrivals;
-use crate::primitives::presence::Expectation;
+use crate::primitives::watchdog::Expectation;
 use crate::recording::link::Link;
 use crate::recording::member::Membership;
 use crate::recording::symptoms::Symptoms;
@@ -29,31 +29,31 @@ const UNSERVED_AFTER: Duration = Duration::from_millis(3_500);
 const FLAPPING_CHANGES: u32 = 3;
 const FLAPPING_GAP: Duration = Duration::from_secs(100);
 /// A promoted group stays an example until another is this many times as bad.
-const INCUMBENCY: f32 = 1.5;
+const HYSTERESIS: f32 = 1.5;
 
 /// What all rows of a scan share.
 pub(super) struct Scan<'a> {
     now: Instant,
-    step: Step,
+    interval: ScanInterval,
     limits: Latencies,
     long_wait: Span,
     stall: Span,
     lag: Span,
     nodes: &'a Mutex<Nodes>,
-    pub census: Census,
+    pub totals: ScanTotals,
 }
 
 impl Scan<'_> {
     pub fn new(now: Instant, elapsed: Span, limits: Latencies, nodes: &Mutex<Nodes>) -> Scan<'_> {
         Scan {
             now,
-            step: Step::of(elapsed.duration().as_secs_f32()),
+            interval: ScanInterval::of(elapsed.duration().as_secs_f32()),
             limits,
             long_wait: Span::of(LONG_WAIT),
             stall: Span::of(STALL_LIMIT),
             lag: Span::of(Duration::from_secs_f64(limits.lag)),
             nodes,
-            census: Census::default(),
+            totals: ScanTotals::default(),
         }
     }
 }
@@ -67,11 +67,11 @@ pub(super) struct Row {
     pub conditions: Conditions,
     /// A digest of the probe's progress before its collectors last ran.
     progress: Option<u64>,
-    known: Known,
+    state: ReplicaState,
     peers: Vec<PeerRow>,
     /// The other members. A follower of openraft has a link only to its leader.
     unlinked: Vec<NodeNumber>,
-    suffering: Option<Box<Suffering>>,
+    outcomes: Option<Box<RecentOutcomes>>,
     /// The number of recent changes of the leader, and the time of the last.
     changes: (u32, Instant),
     /// Since when the replica has lacked service, or [`Instant::NEVER`].
@@ -98,10 +98,10 @@ impl Row {
             symptoms: group.symptoms.clone(),
             conditions: Conditions::default(),
             progress: None,
-            known: Known::default(),
+            state: ReplicaState::default(),
             peers: Vec::new(),
             unlinked: Vec::new(),
-            suffering: None,
+            outcomes: None,
             unserved_since: Instant::NEVER,
             changes: (0, Instant::ZERO),
         }
@@ -123,7 +123,7 @@ impl Row {
         }
     }
 
-    /// Brings the row and the group's counters up to date, and adds it to the census. Returns `false` instead if
+    /// Brings the row and the group's counters up to date, and adds it to the totals. Returns `false` instead if
     /// the replica has left its group, and its probe is gone.
     #[inline]
     pub fn scan(&mut self, scan: &mut Scan<'_>) -> bool {
@@ -135,13 +135,13 @@ impl Row {
         let mut hears_quorum = self.read_links(scan);
 
         // A leader's recovery changes no index.
-        let known = self.known.conditions;
-        let may_have_recovered = known.has(Condition::Leading)
-            && !known.has(Condition::Serving)
+        let state = self.state.conditions;
+        let may_have_recovered = state.has(Condition::Leading)
+            && !state.has(Condition::Serving)
             && hears_quorum
             && silence != Some(Expectation::Ticks);
         let mut commits = 0;
-        if !self.known.is_settled
+        if !self.state.is_settled
             || has_changed
             || has_clients
             || may_have_recovered
@@ -151,23 +151,23 @@ impl Row {
         {
             self.progress = progress;
             commits = self.examine(scan);
-            if self.known.is_gone {
+            if self.state.is_gone {
                 return false;
             }
             hears_quorum = self.read_links(scan);
         }
 
-        let has_suffered = self.symptoms.suffered.take() > 0;
-        if has_suffered || has_clients || commits > 0 || self.suffering.is_some() {
-            let suffering = self.suffering.get_or_insert_default();
-            let symptoms = has_suffered.then_some(&*self.symptoms);
-            let is_leader = self.known.conditions.has(Condition::Leading);
-            suffering.add(scan.step, arrivals, commits, symptoms, is_leader);
-            if !has_clients && commits == 0 && suffering.has_faded() {
-                self.suffering = None;
+        let has_bad_outcomes = self.symptoms.bad_outcomes.take() > 0;
+        if has_bad_outcomes || has_clients || commits > 0 || self.outcomes.is_some() {
+            let outcomes = self.outcomes.get_or_insert_default();
+            let symptoms = has_bad_outcomes.then_some(&*self.symptoms);
+            let is_leader = self.state.conditions.has(Condition::Leading);
+            outcomes.add(scan.interval, arrivals, commits, symptoms, is_leader);
+            if !has_clients && commits == 0 && outcomes.has_faded() {
+                self.outcomes = None;
             }
         }
-        self.conditions = self.judge(silence, hears_quorum, scan);
+        self.conditions = self.classify(silence, hears_quorum, scan);
         if self.conditions.lacks_service() {
             self.unserved_since = self.unserved_since.min(scan.now);
             let is_long = (scan.now - self.unserved_since).duration() > UNSERVED_AFTER;
@@ -175,7 +175,7 @@ impl Row {
         } else {
             self.unserved_since = Instant::NEVER;
         }
-        self.count(&mut scan.census);
+        self.count(&mut scan.totals);
         true
     }
 
@@ -191,19 +191,19 @@ impl Row {
     /// If the loop has been silent for long without being declared idle, returns what is expected of it.
     #[inline]
     fn loop_silence(&self, scan: &Scan<'_>) -> Option<Expectation> {
-        let presence = &self.timeline.presence;
-        if scan.now - presence.seen_at() <= scan.stall || self.timeline.words.is_idle() {
+        let watchdog = &self.timeline.watchdog;
+        if scan.now - watchdog.seen_at() <= scan.stall || self.timeline.words.is_idle() {
             return None;
         }
-        let silence = presence.silence(scan.now)?;
+        let silence = watchdog.silence(scan.now)?;
         (silence.duration > STALL_LIMIT).then_some(silence.expectation)
     }
 
     /// Counts the heartbeats, and finds the silent followers. Returns `false` if they are too many for a quorum.
     #[inline]
     fn read_links(&mut self, scan: &Scan<'_>) -> bool {
-        let is_leader = self.known.conditions.has(Condition::Leading);
-        let running = self.timeline.presence.running(scan.now);
+        let is_leader = self.state.conditions.has(Condition::Leading);
+        let running = self.timeline.watchdog.running(scan.now);
         let mut is_any_silent = false;
         for peer in &mut self.peers {
             let traffic = peer.link.traffic();
@@ -221,7 +221,7 @@ impl Row {
 
     #[inline]
     fn hears_majority_of(&self, set: usize) -> bool {
-        let mut voters = u32::from(self.known.membership.votes_in(set));
+        let mut voters = u32::from(self.state.membership.votes_in(set));
         let mut silent = 0;
         for peer in self.peers.iter().filter(|peer| peer.membership.votes_in(set)) {
             voters += 1;
@@ -236,22 +236,23 @@ impl Row {
         self.timeline.sampling.expect(&scan.limits);
         self.group.collect();
         // A node stops before its members are dropped, so these are complete if it still runs afterwards.
-        let members = self.timeline.wiring.members();
+        let members = self.timeline.binding.members();
         let summary = self.timeline.summarize(|summary| summary.clone());
         let nodes = &mut *scan.nodes.lock();
-        let before = std::mem::replace(&mut self.known, Known::new(&summary, nodes, scan.now));
-        self.known.is_settled &= !self.group.is_polled && !self.timeline.sampling.is_skipping();
-        if summary.refuses_proposals && self.known.conditions.has(Condition::Leading) {
+        let before =
+            std::mem::replace(&mut self.state, ReplicaState::new(&summary, nodes, scan.now));
+        self.state.is_settled &= !self.group.is_polled && !self.timeline.sampling.is_skipping();
+        if summary.refuses_proposals && self.state.conditions.has(Condition::Leading) {
             let since =
-                *self.known.refusing_since.insert(before.refusing_since.unwrap_or(scan.now));
+                *self.state.refusing_since.insert(before.refusing_since.unwrap_or(scan.now));
             if scan.now - since > scan.long_wait {
-                self.known.conditions.set(Condition::CommitsStalled, true);
+                self.state.conditions.set(Condition::CommitsStalled, true);
             }
         }
 
-        if self.known.is_stopped_member {
+        if self.state.is_stopped_member {
             // The members end with the probe, but the group still depends on them.
-            self.known.membership = before.membership;
+            self.state.membership = before.membership;
             for peer in self.peers.iter().filter(|peer| peer.membership.is_listed()) {
                 self.unlinked.push(peer.node);
             }
@@ -263,8 +264,8 @@ impl Row {
         for member in &members {
             let node = nodes.number(&member.name);
             self.unlinked.retain(|other| *other != node);
-            if Some(node) == self.known.node {
-                self.known.membership = member.membership();
+            if Some(node) == self.state.node {
+                self.state.membership = member.membership();
             } else if let Some(peer) = member.peer.get() {
                 self.peers.push(PeerRow {
                     link: peer.link.clone(),
@@ -293,18 +294,18 @@ impl Row {
 
     /// Returns the row's conditions, and offers it as an example of its troubles.
     #[inline]
-    fn judge(
+    fn classify(
         &self,
         silence: Option<Expectation>,
         hears_quorum: bool,
         scan: &mut Scan<'_>,
     ) -> Conditions {
         use Condition::*;
-        let known = &self.known;
+        let state = &self.state;
         let is_promoted = self.conditions.has(Promoted);
         let lacks_quorum =
-            !hears_quorum || known.quorum_lost_at.is_some_and(|at| scan.now - at > scan.long_wait);
-        let mut found = known.conditions;
+            !hears_quorum || state.quorum_lost_at.is_some_and(|at| scan.now - at > scan.long_wait);
+        let mut found = state.conditions;
         found.set(Promoted, is_promoted);
         found.set(NoQuorum, lacks_quorum);
         found.set(Serving, found.has(Serving) && hears_quorum && silence.is_none());
@@ -322,13 +323,13 @@ impl Row {
             // A replica without a quorum pages unless its group is seen to be served. So it is chosen only in
             // the way that other nodes can repeat.
             if trouble == NoQuorum || !lacks_quorum {
-                let severity = if is_promoted { severity * INCUMBENCY } else { severity };
+                let severity = if is_promoted { severity * HYSTERESIS } else { severity };
                 // The bits of floats that are not negative have the same order.
                 let rank = (Reverse(severity.to_bits()), self.hash);
-                scan.census.offer(Class { trouble, subject }, rank, &self.group);
+                scan.totals.offer(Class { trouble, subject }, rank, &self.group);
             }
         };
-        let own = if known.is_last_leader { Subject::Leader } else { Subject::Replica };
+        let own = if state.is_last_leader { Subject::Leader } else { Subject::Replica };
         if found.has_any(Conditions::TROUBLED) {
             for trouble in [NoQuorum, Failed, LoopStalled, LogStalled, ApplyStalled, CommitsStalled]
             {
@@ -337,12 +338,13 @@ impl Row {
                 }
             }
         }
-        if known.hanging > 0 {
-            let share = Suffering::hanging_share(self.suffering.as_deref(), known.hanging as f32);
+        if state.hanging > 0 {
+            let share =
+                RecentOutcomes::hanging_share(self.outcomes.as_deref(), state.hanging as f32);
             report(Hanging, Subject::Clients, share);
         }
-        if let Some(suffering) = &self.suffering {
-            for (trouble, subject, share) in suffering.troubles(own) {
+        if let Some(outcomes) = &self.outcomes {
+            for (trouble, subject, share) in outcomes.troubles(own) {
                 if share > 0.0 {
                     report(trouble, subject, share);
                 }
@@ -350,7 +352,7 @@ impl Row {
         }
         for peer in &self.peers {
             if peer.is_silent {
-                let former = if peer.link.has_responded() { None } else { known.former_leader };
+                let former = if peer.link.has_responded() { None } else { state.former_leader };
                 report(FollowerSilent, Subject::Follower(peer.node, former), 0.0);
             } else if scan.now - peer.behind_since > scan.lag {
                 report(FollowerBehind, Subject::Follower(peer.node, None), 0.0);
@@ -363,46 +365,46 @@ impl Row {
     }
 
     #[inline]
-    fn count(&self, census: &mut Census) {
-        let Row { known, conditions, .. } = self;
-        *census.with_conditions(*conditions) += 1;
-        let Some(node) = known.node else { return };
+    fn count(&self, totals: &mut ScanTotals) {
+        let Row { state, conditions, .. } = self;
+        *totals.with_conditions(*conditions) += 1;
+        let Some(node) = state.node else { return };
         let is_at_rest = conditions.has(Condition::Idle)
-            && known.conditions.has(Condition::Serving)
+            && state.conditions.has(Condition::Serving)
             && !conditions.has(Condition::NoQuorum);
         let served = u32::from(conditions.has(Condition::Serving) || is_at_rest);
         let is_leader = conditions.has(Condition::Leading);
-        let own = census.node(node);
+        let own = totals.node(node);
         own.own += 1;
-        own.expected += u32::from(known.needs_leader);
+        own.expected += u32::from(state.needs_leader);
         own.served += served;
         // A promoted group has these gauges itself.
         if !conditions.has(Condition::Promoted) {
             own.led += u32::from(is_leader);
-            own.followed += u32::from(!is_leader && known.needs_leader);
-            census.commit_indexes += known.committed.unwrap_or(0) as f64;
+            own.followed += u32::from(!is_leader && state.needs_leader);
+            totals.commit_indexes += state.committed.unwrap_or(0) as f64;
         }
-        if known.needs_leader && known.membership.is_voter() {
-            *census.with_voters(known.voters as usize) += 1;
+        if state.needs_leader && state.membership.is_voter() {
+            *totals.with_voters(state.voters as usize) += 1;
         }
-        if (known.needs_leader || known.is_stopped_member) && known.membership.is_voter() {
-            census.lower_fewest_voters(known.voters);
+        if (state.needs_leader || state.is_stopped_member) && state.membership.is_voter() {
+            totals.lower_fewest_voters(state.voters);
         }
         for peer in self.peers.iter().filter(|peer| peer.membership.is_listed()) {
-            let counts = census.node(peer.node);
+            let counts = totals.node(peer.node);
             counts.listed += 1;
             counts.served += served;
             counts.awaiting += u32::from(peer.is_silent);
         }
         for node in &self.unlinked {
-            census.node(*node).listed += 1;
+            totals.node(*node).listed += 1;
         }
     }
 
     /// Returns the row as an operator sees it.
     pub fn describe(&self, labels: &[(String, String)], nodes: &Mutex<Nodes>) -> rows::Row {
         let summary = self.timeline.summarize(|summary| summary.clone());
-        let running = self.timeline.presence.running(now());
+        let running = self.timeline.watchdog.running(now());
         let mut followers = Vec::new();
         if self.conditions.has(Condition::Leading) {
             for peer in self.peers.iter().filter(|peer| peer.membership.is_listed()) {

@@ -1,8 +1,8 @@
 //! Stores the rows of a node's groups, and scans and searches them.
 
-use super::census::{Census, Nodes};
 use super::group::Group;
 use super::row::{Row, Scan};
+use super::totals::{Nodes, ScanTotals};
 use super::trouble::{Condition, Conditions};
 use crate::time::{Instant, now};
 use std::collections::HashMap;
@@ -35,7 +35,7 @@ pub(super) struct Shards {
 #[derive(Default)]
 struct Shard {
     rows: Vec<Row>,
-    census: Census,
+    totals: ScanTotals,
     scanned_at: Instant,
 }
 
@@ -132,16 +132,16 @@ impl Shards {
         self.with_row(&group.name, |row| Arc::ptr_eq(&row.group, group).then_some(row.conditions))?
     }
 
-    /// Marks the row of `group`, and corrects the `census` that has counted it.
-    pub fn set_promoted(&self, group: &Arc<Group>, is_promoted: bool, census: &mut Census) {
+    /// Marks the row of `group`, and corrects the `totals` that have counted it.
+    pub fn set_promoted(&self, group: &Arc<Group>, is_promoted: bool, totals: &mut ScanTotals) {
         self.with_row(&group.name, |row| {
             if Arc::ptr_eq(&row.group, group) {
-                let before = std::mem::take(census.with_conditions(row.conditions));
-                // A row that is newer than the census is not in it.
+                let before = std::mem::take(totals.with_conditions(row.conditions));
+                // A row that is newer than the totals is not in them.
                 let moved = before.min(1);
-                *census.with_conditions(row.conditions) = before - moved;
+                *totals.with_conditions(row.conditions) = before - moved;
                 row.conditions.set(Condition::Promoted, is_promoted);
-                *census.with_conditions(row.conditions) += moved;
+                *totals.with_conditions(row.conditions) += moved;
             }
         });
     }
@@ -163,16 +163,16 @@ impl Shards {
                 self.remove_at(shard, position);
             }
         }
-        shard.census = scan.census;
+        shard.totals = scan.totals;
     }
 
     /// Returns the sum of the last scans of all shards.
-    pub fn census(&self) -> Census {
-        let mut census = Census::default();
+    pub fn totals(&self) -> ScanTotals {
+        let mut totals = ScanTotals::default();
         for shard in &self.shards {
-            census.add(&shard.lock().census);
+            totals.add(&shard.lock().totals);
         }
-        census
+        totals
     }
 
     /// Adds the rows that match `search` to `found`, each with these `labels`.

@@ -45,13 +45,13 @@ impl Table {
     /// Runs after the scans. Returns `true` if a group is promoted.
     fn conclude(&self) -> bool {
         let mut promotions = self.promotions.lock();
-        let mut census = self.shards.census();
+        let mut totals = self.shards.totals();
         let mut names = self.pinned.lock().clone();
         names.extend(self.directory.pinned().iter().cloned());
         let pinned =
             names.iter().filter_map(|name| self.shards.with_row(name, |row| row.group.clone()));
-        promotions.update(&self.shards, &self.remainder, pinned.collect(), &mut census);
-        self.remainder.publish(&census, &self.shards.nodes.lock().names);
+        promotions.update(&self.shards, &self.remainder, pinned.collect(), &mut totals);
+        self.remainder.publish(&totals, &self.shards.nodes.lock().names);
         promotions.groups().next().is_some()
     }
 

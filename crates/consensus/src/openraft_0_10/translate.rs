@@ -138,11 +138,11 @@ pub(super) fn start_gauge_updates<C: RaftTypeConfig, M: RaftStateMachine<C>, K: 
     let has_sent = move || matches!(rounds.lock().changed().now_or_never(), Some(Ok(())));
     update_gauges_from::<C, K>(state, raft.config(), identity, read, has_sent);
     if !core_ticks::<C>() {
-        if !state.lives.lock().has_wrapped_log() {
+        if !state.incarnations.lock().has_wrapped_log() {
             // There is no ticker, so a sleeping core cannot be told from a stuck one.
-            return state.pulse.stop();
+            return state.core_monitor.stop();
         }
-        state.pulse.allow_sleep();
+        state.core_monitor.allow_sleep();
         // A node that hears from nobody may never call its log, which would start the ticker.
         let state = state.clone();
         let _ = raft

@@ -55,7 +55,7 @@ impl<Id, K> Connection<Id, K> {
     /// Returns the node's running time at `now`.
     #[inline]
     pub fn running(&self, now: Instant) -> RunningTime {
-        self.timeline.presence.running(now)
+        self.timeline.watchdog.running(now)
     }
 
     #[inline]

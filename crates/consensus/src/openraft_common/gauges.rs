@@ -48,7 +48,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             let Some(state) = state.upgrade() else { return false };
             let report = read();
             let failure =
-                report.failure.or(state.lives.lock().has_panicked.then_some(Failure::Other));
+                report.failure.or(state.incarnations.lock().has_panicked.then_some(Failure::Other));
             state.replica.set_failure(failure);
             let Some(mut status) = report.status.filter(|_| failure.is_none()) else {
                 state.publish_stopped();
@@ -67,7 +67,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             if state.is_paused() {
                 state.indexes.freeze();
             } else {
-                state.replica.timeline.wiring.set_snapshot_index(report.snapshot_index);
+                state.replica.timeline.binding.set_snapshot_index(report.snapshot_index);
                 state.publish(status, report.flushed, peer_timeout, &counted_index);
             }
             true
@@ -82,7 +82,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
 
     pub(super) fn publish_stopped(&self) {
         self.votes.on_stopped();
-        self.pulse.stop();
+        self.core_monitor.stop();
         self.indexes.freeze();
         self.replica.publish_stopped();
     }

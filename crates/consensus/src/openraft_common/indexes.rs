@@ -5,7 +5,7 @@
 //! upper bounds of the other indexes and of the counts, so exporting the newest values keeps those in
 //! order. They are read again after the cut, and [amend](Amendments) the snapshot.
 
-use crate::replica::home::Home;
+use crate::replica::registration::Registration;
 use crate::timeline::Timeline;
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -45,8 +45,8 @@ pub(crate) struct Reported {
 }
 
 impl Indexes {
-    pub fn new(home: &Home, timeline: Arc<Timeline>) -> Indexes {
-        Indexes { timeline, state: Mutex::default(), nodes: home.common() }
+    pub fn new(registration: &Registration, timeline: Arc<Timeline>) -> Indexes {
+        Indexes { timeline, state: Mutex::default(), nodes: registration.common() }
     }
 
     /// Called when a node starts, which may have lost the log of its predecessor.

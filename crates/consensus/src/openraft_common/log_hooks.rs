@@ -1,7 +1,7 @@
 //! Records the operations of openraft's log, whose wrapper calls these hooks.
 
 use super::NodeId;
-use super::ending::EndGuard;
+use super::end_guard::EndGuard;
 use super::state::{ProbeState, state_if_recording};
 use super::votes::Vote;
 use crate::recording::stages::Moment;

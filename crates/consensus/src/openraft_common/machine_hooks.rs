@@ -2,7 +2,7 @@
 
 use super::NodeId;
 use super::contents::Commit;
-use super::ending::EndGuard;
+use super::end_guard::EndGuard;
 use super::state::{ProbeState, state_if_recording};
 use super::writes::count_direct;
 use crate::replica::members::Roles;

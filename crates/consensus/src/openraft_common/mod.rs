@@ -12,15 +12,15 @@
 
 mod calls;
 mod contents;
+mod core_monitor;
 mod direct_writes;
-mod ending;
+mod end_guard;
 mod flushes;
 mod gauges;
 mod indexes;
 mod log_hooks;
 mod machine_hooks;
 mod own_entries;
-mod pulse;
 mod state;
 #[cfg(test)]
 mod tests;
@@ -34,7 +34,7 @@ pub use flushes::{AppendTimer, Appending};
 
 pub(crate) use calls::{Call, Connection, Request};
 pub(crate) use contents::{knows_sizes, unknown_size};
-pub(crate) use ending::EndGuard;
+pub(crate) use end_guard::EndGuard;
 pub(crate) use gauges::{Report, classify_failure};
 pub(crate) use log_hooks::{Append, LogHooks};
 pub(crate) use machine_hooks::{Apply, MachineHooks, SnapshotBuild};

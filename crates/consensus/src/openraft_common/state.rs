@@ -2,11 +2,11 @@
 //! metrics, members, elections, and positions in the log.
 
 use super::NodeId;
+use super::core_monitor::CoreMonitor;
 use super::direct_writes::DirectWrites;
 use super::flushes::Flushes;
 use super::indexes::Indexes;
 use super::own_entries::OwnEntries;
-use super::pulse::Pulse;
 use super::ticker::Ticker;
 use super::updater::GaugeUpdates;
 use super::votes::{Vote, Votes};
@@ -31,7 +31,7 @@ type KnownLeader<Id> = AssertUnwindSafe<OnceLock<(Id, Weak<Member>)>>;
 
 /// What is known about the nodes that have used a probe.
 #[derive(Default)]
-pub(crate) struct Lives {
+pub(crate) struct Incarnations {
     /// The number of nodes that have started.
     pub started: u64,
     /// Whether a task of the newest node has panicked.
@@ -39,7 +39,7 @@ pub(crate) struct Lives {
     pub is_unregistered: bool,
 }
 
-impl Lives {
+impl Incarnations {
     /// Returns whether a node has started with the probe's wrapper of its log.
     #[cfg(feature = "openraft-0-10")]
     pub fn has_wrapped_log(&self) -> bool {
@@ -81,17 +81,17 @@ pub(crate) struct ProbeState<Id, K> {
     /// The roles in the last applied membership, and the log index of the latest membership whose
     /// changes were counted.
     applied_members: Mutex<(Roles<Id>, Option<u64>)>,
-    pub lives: Mutex<Lives>,
+    pub incarnations: Mutex<Incarnations>,
     /// Whether a node has started with this probe.
     has_started: AtomicBool,
     /// The reason that the application has given for the next Raft snapshot.
     pub next_snapshot_trigger: Mutex<Option<SnapshotTrigger>>,
     /// Copies the metrics that the node reports into the gauges.
     pub gauge_updates: Arc<GaugeUpdates>,
-    pub pulse: Arc<Pulse>,
+    pub core_monitor: Arc<CoreMonitor>,
     pub indexes: Arc<Indexes>,
 
-    /// Read the operations, run `gauge_updates` and `pulse`, count the slowest write, and amend `indexes`.
+    /// Read the operations, run `gauge_updates` and `core_monitor`, count the slowest write, and amend `indexes`.
     collectors: [Option<Collector>; 5],
 }
 
@@ -107,18 +107,18 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let is_polled = true;
         let replica = Replica::register(registry, SNAPSHOT_BUILD, is_polled)?;
         replica.identify(&node);
-        let (home, timeline) = (&replica.home, replica.timeline.clone());
+        let (registration, timeline) = (&replica.registration, replica.timeline.clone());
         let log_writes = replica.operations.tracker(LOG_WRITE).clone();
         let gauge_updates = Arc::<GaugeUpdates>::default();
-        let pulse = Arc::new(Pulse::new(timeline.clone()));
-        let indexes = Arc::new(Indexes::new(home, timeline.clone()));
+        let core_monitor = Arc::new(CoreMonitor::new(timeline.clone()));
+        let indexes = Arc::new(Indexes::new(registration, timeline.clone()));
         let collectors = [
-            replica.operations.add_collector(home),
+            replica.operations.add_collector(registration),
             // A write can end after its node, so this does not depend on the updater.
-            home.add_collector(&timeline, Timeline::publish_slowest),
-            home.add_collector(&gauge_updates, GaugeUpdates::update),
-            home.add_collector(&pulse, Pulse::publish),
-            home.add_amending_collector(&indexes, Indexes::is_live, Indexes::amend),
+            registration.add_collector(&timeline, Timeline::publish_slowest),
+            registration.add_collector(&gauge_updates, GaugeUpdates::update),
+            registration.add_collector(&core_monitor, CoreMonitor::publish),
+            registration.add_amending_collector(&indexes, Indexes::is_live, Indexes::amend),
         ];
         Ok(Self {
             replica,
@@ -134,27 +134,27 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
 
             direct_writes: DirectWrites::default(),
             own_entries: OwnEntries::default(),
-            lives: Mutex::default(),
+            incarnations: Mutex::default(),
             has_started: AtomicBool::new(false),
             applied_members: Mutex::default(),
             next_snapshot_trigger: Mutex::default(),
             is_paused: AtomicBool::new(false),
             collectors,
             indexes,
-            pulse,
+            core_monitor,
             gauge_updates,
         })
     }
 
     /// Updates the gauges a last time, and unregisters all series.
     pub fn unregister(&self) {
-        self.lives.lock().is_unregistered = true;
+        self.incarnations.lock().is_unregistered = true;
         for collector in self.collectors.iter().flatten() {
             collector.unregister();
         }
         self.gauge_updates.update();
         self.replica.timeline.publish_slowest();
-        self.pulse.stop();
+        self.core_monitor.stop();
         // Not under the updater's lock, for which a scan of the groups may wait.
         self.gauge_updates.stop(|| ());
         self.replica.unregister();
@@ -298,8 +298,9 @@ impl<Id, K> ProbeState<Id, K> {
         let Some(spawn) = self.spawn_ticker.get() else { return false };
         let is_busy = self.next_ticker.lock().take();
         if let Some(is_busy) = is_busy {
-            let (timeline, pulse) = (self.replica.timeline.clone(), self.pulse.clone());
-            spawn(Ticker { timeline, pulse, is_busy });
+            let (timeline, core_monitor) =
+                (self.replica.timeline.clone(), self.core_monitor.clone());
+            spawn(Ticker { timeline, core_monitor, is_busy });
         }
         true
     }

@@ -206,7 +206,7 @@ fn a_blocked_executor_is_not_charged_to_the_followers() {
             let timeline = state.replica.timeline.clone();
             let ticker = ticker::Ticker {
                 timeline,
-                pulse: state.pulse.clone(),
+                core_monitor: state.core_monitor.clone(),
                 is_busy: Arc::downgrade(&is_busy),
             };
             // The task runs once, and its timer never fires.
@@ -241,8 +241,10 @@ fn repeated_stalls_of_an_idle_leader_do_not_make_a_follower_slow() {
     test_support::run_isolated(|| {
         with_clock(|registry, clock, _| {
             let (state, is_busy) = (Node::start(registry, 1).state, Arc::default());
-            let (timeline, pulse) = (state.replica.timeline.clone(), state.pulse.clone());
-            let ticker = ticker::Ticker { timeline, pulse, is_busy: Arc::downgrade(&is_busy) };
+            let (timeline, core_monitor) =
+                (state.replica.timeline.clone(), state.core_monitor.clone());
+            let ticker =
+                ticker::Ticker { timeline, core_monitor, is_busy: Arc::downgrade(&is_busy) };
             let mut task = std::pin::pin!(ticker.run(|period| {
                 let start = Stamp::now();
                 let is_due = move || Duration::from_nanos(start.elapsed_ns()) >= period;
@@ -271,7 +273,7 @@ fn the_core_counts_as_running_only_if_it_is_known_to_have_run_recently() {
             let (state, rounds) =
                 (Node::start(registry, 1).state, Arc::new(AtomicBool::new(false)));
             let has_run = rounds.clone();
-            state.pulse.start(Some(Box::new(move || has_run.swap(false, Relaxed))));
+            state.core_monitor.start(Some(Box::new(move || has_run.swap(false, Relaxed))));
             let steps =
                 [(1, false), (1, true), (1, false), (5, false), (15, true), (15, false), (1, true)];
             let silences = steps.map(|(seconds, has_run)| {

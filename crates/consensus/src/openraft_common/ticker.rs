@@ -4,8 +4,8 @@
 //! and that time must not be charged to its peers. The task notices a stall only once it is due, so the
 //! rest of its sleep is still charged. It therefore sleeps less while that can add up to an alert.
 
-use super::pulse::Pulse;
-use crate::primitives::presence::Expectation;
+use super::core_monitor::CoreMonitor;
+use crate::primitives::watchdog::Expectation;
 use crate::time::{Span, now};
 use crate::timeline::Timeline;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -22,7 +22,7 @@ const TOLERANCE: Duration = Duration::from_millis(20);
 /// Runs until the node's log is dropped.
 pub(crate) struct Ticker {
     pub(super) timeline: Arc<Timeline>,
-    pub(super) pulse: Arc<Pulse>,
+    pub(super) core_monitor: Arc<CoreMonitor>,
     /// The log owns this, and sets it when the node appends as the leader. Relaxed: it only decides how
     /// long the task sleeps.
     pub(super) is_busy: Weak<AtomicBool>,
@@ -30,21 +30,21 @@ pub(crate) struct Ticker {
 
 impl Ticker {
     pub async fn run<S: Future>(self, sleep: fn(Duration) -> S) {
-        let (presence, mut quiet) = (&self.timeline.presence, Duration::ZERO);
+        let (watchdog, mut quiet) = (&self.timeline.watchdog, Duration::ZERO);
         while let Some(is_busy) = self.is_busy.upgrade().map(|flag| flag.swap(false, Relaxed)) {
             let now = now();
-            let overdue = presence.overdue(now);
+            let overdue = watchdog.overdue(now);
             let has_stalled = overdue > Span::ZERO && self.timeline.has_led();
             quiet = if is_busy || has_stalled { Duration::ZERO } else { quiet + BUSY_PERIOD };
             let period = if quiet < IDLE_PERIOD { BUSY_PERIOD } else { IDLE_PERIOD };
-            presence.on_seen(now, Span::of(period + TOLERANCE));
-            presence.add_delay(overdue);
-            presence.expect(Expectation::Ticks);
-            self.pulse.look();
+            watchdog.on_seen(now, Span::of(period + TOLERANCE));
+            watchdog.add_delay(overdue);
+            watchdog.expect(Expectation::Ticks);
+            self.core_monitor.poll();
             // The core waits for the state machine only if their queue is full, which cannot be seen.
             let Timeline { log_writes, applies, calls, .. } = &*self.timeline;
             if log_writes.read().0 + applies.read().0 == 0 && calls.read().is_none() {
-                self.pulse.on_unblocked();
+                self.core_monitor.on_unblocked();
             }
             sleep(period).await;
         }
@@ -53,6 +53,6 @@ impl Ticker {
 
 impl Drop for Ticker {
     fn drop(&mut self) {
-        self.timeline.presence.on_stopped(now());
+        self.timeline.watchdog.on_stopped(now());
     }
 }

@@ -119,31 +119,31 @@ impl Slot {
 ///
 /// # Correctness
 ///
-/// **Two calls are never taken for a long one.** They have different beats, and a reader notes the time after
-/// it has seen a beat, but measures up to a time before it sees that beat again.
+/// **Two calls are never taken for a long one.** They have different sequence numbers, and a reader notes the
+/// time after it has seen a number, but measures up to a time before it sees that number again.
 #[derive(Debug, Default)]
 #[repr(C)]
 pub(crate) struct Calls {
     /// Rises when a call begins or ends, and is odd in between.
-    beat: Published,
-    /// The readers' last odd `beat`, and when they first saw it.
+    sequence: Published,
+    /// The readers' last odd `sequence`, and when they first saw it.
     seen: Mutex<(u64, Instant)>,
 }
 
 impl Calls {
     #[inline(always)]
     pub fn begin(&self) {
-        self.beat.set(self.beat.get() | 1);
+        self.sequence.set(self.sequence.get() | 1);
     }
 
     #[inline(always)]
     pub fn end(&self) {
-        self.beat.add(1);
+        self.sequence.add(1);
     }
 
     #[inline]
     pub fn is_any(&self) -> bool {
-        self.beat.get() & 1 == 1
+        self.sequence.get() & 1 == 1
     }
 
     /// Returns the age of the call in progress, if there is one.
@@ -151,11 +151,11 @@ impl Calls {
         if !self.is_any() {
             return None;
         }
-        let (before, beat) = (now(), self.beat.get());
-        (beat & 1 == 1).then(|| {
+        let (before, sequence) = (now(), self.sequence.get());
+        (sequence & 1 == 1).then(|| {
             let mut seen = self.seen.lock();
-            if seen.0 != beat {
-                *seen = (beat, now());
+            if seen.0 != sequence {
+                *seen = (sequence, now());
             }
             (before - seen.1).duration()
         })

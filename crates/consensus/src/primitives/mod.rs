@@ -4,9 +4,9 @@
 pub(crate) mod activity;
 pub(crate) mod append_history;
 pub(crate) mod arrivals;
-pub(crate) mod presence;
 pub(crate) mod queue;
 #[cfg(test)]
 pub(crate) mod stress;
 pub(crate) mod sync;
 pub(crate) mod tally;
+pub(crate) mod watchdog;

@@ -9,11 +9,11 @@
 //! This part neither reads the clock nor records anything, and it needs no call for each operation: a
 //! [check](LoopTime::check) accounts for all the time since the previous reading.
 
-use crate::primitives::presence::Presence;
+use crate::primitives::watchdog::Watchdog;
 use crate::time::{Instant, MS, RunningTime, STALL_NS, Span};
 use std::ops::Range;
 
-/// How often a busy loop shows its presence.
+/// How often a busy loop feeds the watchdog.
 const CHECK_MS: u64 = 20;
 
 /// The longest interval between ticks that is expected, and the one before the first tick. Two of these
@@ -107,19 +107,19 @@ impl LoopTime {
         self.now = now;
     }
 
-    /// Moves on to `now`, and shows the loop's `presence`. The process was `paused` for a part of that time.
+    /// Moves on to `now`, and feeds the `watchdog`. The process was `paused` for a part of that time.
     #[inline]
-    pub fn check(&mut self, now: Instant, paused: Span, presence: &Presence) {
+    pub fn check(&mut self, now: Instant, paused: Span, watchdog: &Watchdog) {
         let (gap, period) = (now - self.now, self.ticks.period.min(self.ticks.interval));
         let is_late =
-            presence.overdue(now) > Span::ZERO || gap > (period + self.check_interval) * 2;
-        presence.on_seen(now, (self.ticks.interval + self.check_interval) * 2);
+            watchdog.overdue(now) > Span::ZERO || gap > (period + self.check_interval) * 2;
+        watchdog.on_seen(now, (self.ticks.interval + self.check_interval) * 2);
         (self.now, self.checked_at) = (now, now);
-        self.absence = Span(now.0 - presence.running(now).0);
+        self.absence = Span(now.0 - watchdog.running(now).0);
         let delay = if is_late { gap.saturating_sub(period).max(paused) } else { paused };
         if delay > Span::ZERO && self.blocker != Blocker::Log {
             self.counted_delay += delay;
-            presence.add_delay(delay);
+            watchdog.add_delay(delay);
             self.on_busy_since(now - delay);
         }
     }
@@ -166,10 +166,10 @@ impl LoopTime {
 
     /// Counts the block so far as a delay, unless it is too short to tell.
     #[inline(always)]
-    pub fn count_block_as_delay(&mut self, presence: &Presence) {
+    pub fn count_block_as_delay(&mut self, watchdog: &Watchdog) {
         let blocked = self.now - self.blocked_since;
         if blocked >= self.millisecond * MIN_INLINE_APPLY_MS {
-            presence.add_delay(blocked.saturating_sub(self.counted_delay));
+            watchdog.add_delay(blocked.saturating_sub(self.counted_delay));
             self.on_busy_since(self.blocked_since);
         }
     }
@@ -209,7 +209,7 @@ mod tests {
     /// A loop whose clock counts milliseconds.
     struct Loop {
         time: LoopTime,
-        presence: Presence,
+        watchdog: Watchdog,
     }
 
     impl Loop {
@@ -217,14 +217,14 @@ mod tests {
         fn ticking() -> (Loop, Instant) {
             let mut it = Loop {
                 time: LoopTime::new(Instant(1_000), Span(1)),
-                presence: Presence::default(),
+                watchdog: Watchdog::default(),
             };
             (0..50).for_each(|_| it.tick_after(100));
             (it, Instant(6_000))
         }
 
         fn wait(&mut self, millis: u64) {
-            self.time.check(self.time.now() + Span(millis), Span::ZERO, &self.presence);
+            self.time.check(self.time.now() + Span(millis), Span::ZERO, &self.watchdog);
         }
 
         fn tick_after(&mut self, millis: u64) {
@@ -237,7 +237,7 @@ mod tests {
         fn totals(&self, start: Instant) -> [u64; 3] {
             let now = self.time.now();
             [
-                self.presence.delay(now).0 - 100,
+                self.watchdog.delay(now).0 - 100,
                 self.time.unstalled_since(start).0,
                 self.time.running(now).0 - start.0,
             ]
@@ -258,7 +258,7 @@ mod tests {
     #[test]
     fn a_pause_is_a_delay_even_between_two_ticks() {
         let (mut it, start) = Loop::ticking();
-        it.time.check(start + Span(150), Span(120), &it.presence);
+        it.time.check(start + Span(150), Span(120), &it.watchdog);
         assert_eq!(it.totals(start), [120, 30, 150]);
     }
 
@@ -277,7 +277,7 @@ mod tests {
             let (mut it, start) = Loop::ticking();
             it.time.block(Blocker::Apply, start);
             it.wait(apply);
-            it.time.count_block_as_delay(&it.presence);
+            it.time.count_block_as_delay(&it.watchdog);
             assert_eq!(it.totals(start), expected);
         }
     }

@@ -1,6 +1,6 @@
 //! The state that a probe shares with its node, and the collector that reads what the node publishes.
 
-use super::dormant::{DELAY_NS, Dormant, Signs};
+use super::dormant::{DELAY_NS, Dormant, Fingerprint};
 use crate::recording::link::Link;
 use crate::recording::member::Member;
 use crate::replica::operations::READY;
@@ -32,8 +32,8 @@ pub(crate) struct Shared {
 #[repr(C)]
 pub(super) struct State {
     dormant: Option<Dormant>,
-    /// The signs of an idle and settled node, and when the collector first saw them.
-    idle: Option<(Signs, Instant)>,
+    /// The fingerprint of an idle and settled node, and when the collector first saw it.
+    idle: Option<(Fingerprint, Instant)>,
     pub running: Option<Running>,
     /// What the series were last set from, and whether that was after the collector had run.
     progress: Progress,
@@ -85,7 +85,8 @@ impl Shared {
             shared.collect();
             true
         };
-        let collector = shared.replica.home.add_amending_collector(&shared, collect, Shared::amend);
+        let collector =
+            shared.replica.registration.add_amending_collector(&shared, collect, Shared::amend);
         Ok((shared, collector))
     }
 
@@ -101,7 +102,7 @@ impl Shared {
     fn inputs(&self) -> Inputs {
         let (words, replica) = (&self.replica.timeline.words, &self.replica);
         Inputs {
-            handovers: replica.timeline.wiring.handovers(),
+            handovers: replica.timeline.binding.handovers(),
             appends: replica.append_history.appends(),
             inherited_end: words.inherited_end.get(),
             is_idle: words.is_idle.load(Relaxed)
@@ -143,7 +144,7 @@ impl Shared {
             (&self.replica, &mut state.progress, self.replica.members.all());
         progress.refresh(&self.replica.timeline.words, &members);
         publish_traffic(progress, &members);
-        let has_strangers = members.len() > status.roles.len().max(1);
+        let has_unlisted_members = members.len() > status.roles.len().max(1);
         drop(members);
         let inputs = self.inputs();
         status.committed = progress.committed;
@@ -184,7 +185,7 @@ impl Shared {
         let has_lag = status.replication.iter().flatten().any(|(_, matched)| {
             matched.map_or(status.knows_progress, |index| index < status.last_index)
         });
-        state.settled = (are_all_up.get() && !has_lag && !has_strangers).then_some(inputs);
+        state.settled = (are_all_up.get() && !has_lag && !has_unlisted_members).then_some(inputs);
         state.needs_amending = true;
     }
 
@@ -192,7 +193,7 @@ impl Shared {
     fn amend(&self, amendments: &mut Amendments) {
         let (mut state, members) = (self.state.lock(), &self.replica.members);
         match &state.dormant {
-            Some(dormant) if dormant.signs == Signs::read(&self.replica) => return,
+            Some(dormant) if dormant.fingerprint == Fingerprint::read(&self.replica) => return,
             Some(_) => self.wake(&mut state),
             None => {}
         }
@@ -229,22 +230,24 @@ impl Shared {
             Some(false) => self.wake(&mut state),
             None => {}
         }
-        let signs = Signs::read(&self.replica);
+        let fingerprint = Fingerprint::read(&self.replica);
         self.replica.operations.publish();
         if state.running.is_some() {
             self.update_if_changed(&mut state);
-            let silence = self.replica.timeline.presence.last_seen(now);
+            let silence = self.replica.timeline.watchdog.last_seen(now);
             let seconds = silence.map_or(f64::NAN, |silence| silence.as_secs_f64());
             self.replica.series().condition.loop_silence.set(seconds);
             let is_in_turn = self.replica.timeline.read_turn().0 > 0;
             self.replica
                 .publish(is_in_turn || self.replica.timeline.words.is_blocked.load(Relaxed));
-            let idle = state.idle.filter(|it| it.0 == signs).unwrap_or((signs, now));
+            let idle = state.idle.filter(|it| it.0 == fingerprint).unwrap_or((fingerprint, now));
             state.idle = state.settled.is_some_and(|it| it.is_idle).then_some(idle);
             // The collector of a row does not run at all while it is idle.
-            if state.idle.is_some() && !self.replica.home.is_row() && (now - idle.1).ns() > DELAY_NS
+            if state.idle.is_some()
+                && !self.replica.registration.is_row()
+                && (now - idle.1).ns() > DELAY_NS
             {
-                state.dormant = Dormant::new(&self.replica, signs, now);
+                state.dormant = Dormant::new(&self.replica, fingerprint, now);
             }
         } else {
             self.replica.publish_links();
@@ -264,7 +267,7 @@ impl Shared {
             }
             timeline.log.stop(|| now);
             timeline.machine.stop(|| now);
-            timeline.presence.on_stopped(now);
+            timeline.watchdog.on_stopped(now);
             timeline.words.is_blocked.store(false, Relaxed);
             self.replica.publish_stopped();
             timeline.publish_slowest();

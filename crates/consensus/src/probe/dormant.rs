@@ -16,16 +16,16 @@ use tachometer_engine::{Counter, Gauge};
 pub(super) const DELAY_NS: u64 = 6_000 * MS;
 
 /// Changes with each call of an idle node that does not lock the probe's state, except `received`, and
-/// before that call records anything. A call that reads the clock shows the loop's presence.
+/// before that call records anything. A call that reads the clock feeds the watchdog.
 #[derive(Clone, Copy, PartialEq)]
-pub(super) struct Signs {
+pub(super) struct Fingerprint {
     seen_at: Instant,
     words: [u64; 6],
 }
 
-impl Signs {
+impl Fingerprint {
     #[inline]
-    pub fn read(replica: &Replica<u64>) -> Signs {
+    pub fn read(replica: &Replica<u64>) -> Fingerprint {
         let words = &replica.timeline.words;
         let indexes = [
             &words.applied,
@@ -37,12 +37,15 @@ impl Signs {
         let word = |at: usize| {
             indexes.get(at).map_or_else(|| words.knows_progress.load(Relaxed).into(), |it| it.get())
         };
-        Signs { seen_at: replica.timeline.presence.seen_at(), words: std::array::from_fn(word) }
+        Fingerprint {
+            seen_at: replica.timeline.watchdog.seen_at(),
+            words: std::array::from_fn(word),
+        }
     }
 }
 
 pub(super) struct Dormant {
-    pub signs: Signs,
+    pub fingerprint: Fingerprint,
     pub published_at: Instant,
     /// Each is `None` if the series stands still.
     loop_silence: Option<Gauge>,
@@ -59,8 +62,8 @@ struct DormantPeer {
 
 impl Dormant {
     /// Called after all series have been set. Returns `None` if any others may still change with time.
-    pub fn new(replica: &Replica<u64>, signs: Signs, now: Instant) -> Option<Dormant> {
-        let metrics = &replica.home.series.condition;
+    pub fn new(replica: &Replica<u64>, fingerprint: Fingerprint, now: Instant) -> Option<Dormant> {
+        let metrics = &replica.registration.series.condition;
         let (is_serving, published_at) = replica.condition.at_rest()?;
         if !replica.operations.were_none_published() {
             return None;
@@ -77,11 +80,11 @@ impl Dormant {
             });
         });
         Some(Dormant {
-            signs,
+            fingerprint,
             published_at: Instant::of(published_at),
             loop_silence: replica
                 .timeline
-                .presence
+                .watchdog
                 .last_seen(now)
                 .map(|_| metrics.loop_silence.clone()),
             serving_time: is_serving.then(|| metrics.serving_time.clone()),
@@ -98,7 +101,7 @@ impl Dormant {
             .get()
             .is_some_and(|it| it.open().is_some() || timeline.recorder.has_slowest());
         if has_writes
-            || Signs::read(replica) != self.signs
+            || Fingerprint::read(replica) != self.fingerprint
             || timeline.calls.read().is_some()
             || !timeline.is_alone()
             || self.peers.iter().any(|it| it.link.total(Traffic::Received) != it.received)
@@ -109,7 +112,7 @@ impl Dormant {
         self.serving_time.iter().for_each(|it| it.add(elapsed.ns()));
         self.loop_silence
             .iter()
-            .for_each(|it| it.set((now - self.signs.seen_at).duration().as_secs_f64()));
+            .for_each(|it| it.set((now - self.fingerprint.seen_at).duration().as_secs_f64()));
         let mut time = None;
         for (gauge, silence) in self.peers.iter().filter_map(|it| it.heartbeat.as_ref()) {
             gauge.set(time.get_or_insert_with(wall_time).saturating_sub(*silence).as_secs_f64());

@@ -97,7 +97,7 @@ impl Probe {
     /// [`Groups`](crate::consensus::Groups), they are those that the groups share, and their gauges are not exported.
     #[inline]
     pub fn metrics(&self) -> &RaftMetrics {
-        &self.shared.replica.home.series.raft
+        &self.shared.replica.registration.series.raft
     }
 
     #[cfg(feature = "raft-base")]

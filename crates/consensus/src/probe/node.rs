@@ -5,8 +5,8 @@
 
 use super::accounting::{Blocker, LoopTime};
 use super::collector::{Running, Shared, State};
-use crate::primitives::presence::{Expectation, paused};
 use crate::primitives::queue::Queue;
+use crate::primitives::watchdog::{Expectation, paused};
 use crate::recording::link::{Link, Traffic, charge_quorum_wait};
 use crate::recording::member::Member;
 use crate::recording::stages::Timing;
@@ -58,7 +58,7 @@ pub struct Node {
     always_ticks: bool,
     /// The value of `Words::starts` when this node started.
     number: u64,
-    standing: Standing,
+    cluster: ClusterState,
 }
 
 tachometer_engine::debug! { Node { is_leader } }
@@ -110,10 +110,10 @@ impl Node {
             entries: Entries::default(),
             always_ticks,
             number,
-            standing: Standing::new(id),
+            cluster: ClusterState::new(id),
         };
         node.check(now);
-        node.timeline.presence.expect(Expectation::NoTicks);
+        node.timeline.watchdog.expect(Expectation::NoTicks);
         node
     }
 
@@ -122,8 +122,8 @@ impl Node {
     pub fn tick(&mut self) {
         let now = self.show_tick();
         self.keep_append_times(now);
-        if self.standing.is_stale | self.find_late_peers() {
-            self.publish_standing();
+        if self.cluster.is_stale | self.find_late_peers() {
+            self.publish_cluster_state();
         }
     }
 
@@ -134,7 +134,7 @@ impl Node {
         let now = self.now();
         self.time.on_tick();
         let expectation = if self.always_ticks { Expectation::Ticks } else { Expectation::MayIdle };
-        self.timeline.presence.expect(expectation);
+        self.timeline.watchdog.expect(expectation);
         self.timeline.words.is_idle.store(false, Relaxed);
         now
     }
@@ -149,7 +149,7 @@ impl Node {
         let running = self.time.running(now);
         self.peers.iter().for_each(|peer| peer.link.on_cancelled(running));
         if self.time.ticks() > 0 {
-            self.timeline.presence.expect(Expectation::MayIdle);
+            self.timeline.watchdog.expect(Expectation::MayIdle);
         }
     }
 
@@ -226,21 +226,21 @@ impl Node {
         self.time.advance(now);
     }
 
-    /// Shows the loop's presence, and accounts for the time since it last read the clock.
+    /// Feeds the watchdog, and accounts for the time since it last read the clock.
     #[cold]
     #[inline(never)]
     fn check(&mut self, now: Instant) {
         if self.timeline.words.starts.load(Relaxed) != self.number {
             self.detach();
         }
-        self.time.check(now, paused(now - self.time.now()), &self.timeline.presence);
+        self.time.check(now, paused(now - self.time.now()), &self.timeline.watchdog);
     }
 
     /// Moves a node that has a successor to a probe of its own, which nothing exports.
     fn detach(&mut self) {
         let (shared, _) =
             Shared::register(&Registry::new()).expect("a new registry has no conflicts");
-        *self = Node::start(shared, self.standing.id, false);
+        *self = Node::start(shared, self.cluster.id, false);
     }
 
     /// Called when the loop handles a message, a tick or a proposal. Any append or apply in progress
@@ -353,7 +353,8 @@ pub enum Role {
     Candidate,
 }
 
-struct Standing {
+/// The node's role and its group's membership, as the loop has last reported them.
+struct ClusterState {
     id: u64,
     /// The term and the role, once they are reported.
     role: Option<(u64, Role)>,
@@ -365,14 +366,14 @@ struct Standing {
     peer_timeout: Option<u64>,
     /// Whether the loop has run unseen, and has not reported a tick yet.
     is_bypassed: bool,
-    /// Whether the next tick has to call [`Node::publish_standing`].
+    /// Whether the next tick has to call [`Node::publish_cluster_state`].
     is_stale: bool,
 }
 
-impl Standing {
-    pub fn new(id: u64) -> Standing {
+impl ClusterState {
+    pub fn new(id: u64) -> ClusterState {
         let (role, roles, voter_sets, peer_timeout) = Default::default();
-        Standing {
+        ClusterState {
             id,
             role,
             roles,
@@ -402,7 +403,7 @@ impl Node {
     /// changed, so it can be called in every turn. The probe's first term is not counted as a change.
     #[inline]
     pub fn set_role(&mut self, term: u64, role: Role) {
-        if self.standing.role != Some((term, role)) {
+        if self.cluster.role != Some((term, role)) {
             self.change_role(term, role);
         }
     }
@@ -413,7 +414,7 @@ impl Node {
             self.now();
             self.timeline.prepare_to_lead();
         }
-        (self.standing.role, self.is_leader) = (Some((term, role)), role == Role::Leader);
+        (self.cluster.role, self.is_leader) = (Some((term, role)), role == Role::Leader);
         self.update_peers();
         self.with_state(|state| {
             self.count_election(term, role);
@@ -430,16 +431,16 @@ impl Node {
     }
 
     fn count_election(&self, term: u64, role: Role) {
-        let (replica, standing) = (&self.shared.replica, &self.standing);
+        let (replica, cluster) = (&self.shared.replica, &self.cluster);
         if !replica.knows_a_term() {
             replica.restore_term(term, None);
         }
         // A sole voter wins before it can be seen as a candidate.
-        let is_sole_voter = standing.voter_sets == [BTreeSet::from([standing.id])];
+        let is_sole_voter = cluster.voter_sets == [BTreeSet::from([cluster.id])];
         if role == Role::Candidate || self.is_leader && is_sole_voter {
             replica.on_candidate(term);
         }
-        if let Some(leader) = standing.leader() {
+        if let Some(leader) = cluster.leader() {
             replica.on_leader(term, &leader, self.is_leader);
         } else if role != Role::Candidate {
             replica.on_leaderless();
@@ -449,9 +450,9 @@ impl Node {
     /// Reports the members of the group, this node among them. `voters` has one set, or two during a
     /// joint change: first the outgoing, then the incoming. Each call after the first counts the changes.
     pub fn set_members(&mut self, voters: &[&[u64]], learners: &[u64]) {
-        let before = self.standing.roles.take();
+        let before = self.cluster.roles.take();
         self.restore_members(voters, learners);
-        if let (Some(before), Some(after)) = (&before, &self.standing.roles) {
+        if let (Some(before), Some(after)) = (&before, &self.cluster.roles) {
             count_changes(&self.timeline.series().raft, before, after);
         }
     }
@@ -460,20 +461,20 @@ impl Node {
     /// log after a restart.
     pub fn restore_members(&mut self, voters: &[&[u64]], learners: &[u64]) {
         let sets = voters.iter().filter(|ids| !ids.is_empty());
-        self.standing.voter_sets = sets.map(|ids| ids.iter().copied().collect()).collect();
-        let voters = self.standing.voter_sets.iter().flatten().map(|id| (*id, true));
-        self.standing.roles = Some(learners.iter().map(|id| (*id, false)).chain(voters).collect());
-        self.publish_standing();
+        self.cluster.voter_sets = sets.map(|ids| ids.iter().copied().collect()).collect();
+        let voters = self.cluster.voter_sets.iter().flatten().map(|id| (*id, true));
+        self.cluster.roles = Some(learners.iter().map(|id| (*id, false)).chain(voters).collect());
+        self.publish_cluster_state();
     }
 
     /// Reports whether the node accepts proposals if it leads, which is the default. A leader that
     /// refuses them, such as one that hands over or has been removed, does not serve.
     #[inline]
     pub fn set_accepting(&mut self, accepts_proposals: bool) {
-        if std::mem::replace(&mut self.standing.accepts_proposals, accepts_proposals)
+        if std::mem::replace(&mut self.cluster.accepts_proposals, accepts_proposals)
             != accepts_proposals
         {
-            self.publish_standing();
+            self.publish_cluster_state();
         }
     }
 
@@ -483,16 +484,16 @@ impl Node {
     /// This declares that the loop reports each response with [`answered`](Self::answered).
     pub fn set_peer_timeout(&mut self, ticks: u64) {
         self.knows_responses = true;
-        self.standing.peer_timeout = Some(ticks);
-        self.publish_standing();
+        self.cluster.peer_timeout = Some(ticks);
+        self.publish_cluster_state();
     }
 
     /// Reports that the loop has run unseen. So may the responses of its peers, which therefore do not count
     /// as down until it reports a tick.
     #[cfg(feature = "raft-base")]
     pub(crate) fn bypassed(&mut self) {
-        if !std::mem::replace(&mut self.standing.is_bypassed, true) {
-            self.publish_standing();
+        if !std::mem::replace(&mut self.cluster.is_bypassed, true) {
+            self.publish_cluster_state();
         }
     }
 
@@ -508,17 +509,17 @@ impl Node {
     /// Updates the peers and the gauges. A quorum can be lost and found between two snapshots, so this
     /// does not wait for the collector.
     #[cold]
-    fn publish_standing(&mut self) {
+    fn publish_cluster_state(&mut self) {
         self.update_peers();
         self.with_state(|state| self.update_status(state));
     }
 
     fn update_peers(&mut self) {
-        let standing = &mut self.standing;
-        standing.is_bypassed &= self.time.ticks() == 0;
-        standing.is_stale = standing.is_bypassed;
-        let (id, leader) = (standing.id, standing.leader());
-        let roles = standing.roles.clone().unwrap_or_default();
+        let cluster = &mut self.cluster;
+        cluster.is_bypassed &= self.time.ticks() == 0;
+        cluster.is_stale = cluster.is_bypassed;
+        let (id, leader) = (cluster.id, cluster.leader());
+        let roles = cluster.roles.clone().unwrap_or_default();
         self.peers.retain(|peer| roles.contains_key(&peer.id) || Some(peer.id) == leader);
         for (&member, &is_voter) in roles.iter().filter(|(member, _)| **member != id) {
             let position =
@@ -531,11 +532,11 @@ impl Node {
     }
 
     fn update_status(&self, state: &mut State) {
-        let standing = &self.standing;
-        let (id, leader) = (standing.id, standing.leader());
-        let roles = standing.roles.clone().unwrap_or_default();
+        let cluster = &self.cluster;
+        let (id, leader) = (cluster.id, cluster.leader());
+        let roles = cluster.roles.clone().unwrap_or_default();
         // A node without a role must not look like one without a leader.
-        if let (Some(running), Some((term, role))) = (&mut state.running, standing.role) {
+        if let (Some(running), Some((term, role))) = (&mut state.running, cluster.role) {
             let status = &mut running.status;
             status.state = match role {
                 Role::Leader => NodeState::Leader,
@@ -546,9 +547,9 @@ impl Node {
             let followers = roles.keys().filter(|member| **member != id);
             status.replication = self.is_leader.then(|| followers.map(|it| (*it, None)).collect());
             (status.term, status.leader, status.roles) = (term, leader, roles);
-            status.voter_sets.clone_from(&standing.voter_sets);
-            status.accepts_proposals = standing.accepts_proposals;
-            running.counts_ticks = standing.peer_timeout.is_some() && !standing.is_bypassed;
+            status.voter_sets.clone_from(&cluster.voter_sets);
+            status.accepts_proposals = cluster.accepts_proposals;
+            running.counts_ticks = cluster.peer_timeout.is_some() && !cluster.is_bypassed;
         }
         self.shared.update(state);
     }
@@ -640,7 +641,7 @@ impl Node {
         link.on_response(self.time.running(now));
         if link.is_late.load(Relaxed) {
             link.is_late.store(false, Relaxed);
-            self.standing.is_stale = true;
+            self.cluster.is_stale = true;
         }
         peer.answered_tick = self.time.ticks();
         let Some(Request { rpc, sent_at }) = request else { return };
@@ -688,25 +689,24 @@ impl Node {
 
     #[cold]
     fn add_sender(&mut self, id: u64) {
-        if id != self.standing.id {
+        if id != self.cluster.id {
             // The next tick would forget the earlier senders, but a loop need not tick.
-            if self.peers.iter().filter(|peer| !self.standing.lists(peer.id)).count()
-                >= MAX_UNLISTED
+            if self.peers.iter().filter(|peer| !self.cluster.lists(peer.id)).count() >= MAX_UNLISTED
             {
-                self.publish_standing();
+                self.publish_cluster_state();
             }
             let peer = PeerState::new(&self.shared.replica, id);
             peer.link.count(Traffic::Received, 1);
             self.peers.push(peer);
             // The collector of an idle group looks only at the peers that it knows.
             self.with_state(|_| ());
-            self.standing.is_stale = true;
+            self.cluster.is_stale = true;
         }
     }
 
     /// Marks the peers that have not answered for too many ticks. Returns `true` if there are new ones.
     fn find_late_peers(&self) -> bool {
-        let Some(timeout) = self.standing.peer_timeout else { return false };
+        let Some(timeout) = self.cluster.peer_timeout else { return false };
         let late = self.peers.iter().filter(|peer| {
             self.time.ticks() - peer.answered_tick > timeout && !peer.link.is_late.load(Relaxed)
         });
@@ -803,13 +803,13 @@ impl Node {
         self.log.first_index = first_index;
         let purged = first_index.saturating_sub(1);
         // A snapshot covers the purged entries, even if the application has not reported it.
-        let home = &self.shared.replica.home;
-        let reported = if home.is_row() {
+        let registration = &self.shared.replica.registration;
+        let reported = if registration.is_row() {
             self.timeline.summarize(|summary| summary.snapshot_index)
         } else {
-            home.series.raft.snapshot_index.value() as u64
+            registration.series.raft.snapshot_index.value() as u64
         };
-        self.timeline.wiring.set_snapshot_index(reported.max(purged));
+        self.timeline.binding.set_snapshot_index(reported.max(purged));
         self.with_state(|state| {
             state.running.iter_mut().for_each(|running| running.status.purged_index = purged);
         });
@@ -867,7 +867,7 @@ impl Node {
             self.timeline.log.add(now - since);
             self.push_apply(self.log.applying_too, since, now);
         } else {
-            self.time.count_block_as_delay(&self.timeline.presence);
+            self.time.count_block_as_delay(&self.timeline.watchdog);
             self.timeline.sampling.on_trouble();
             self.log.appends.back_mut().into_iter().for_each(|it| it.is_timed = false);
             self.timeline.sampling.note(Kind::Append, duration_ns, 1);
@@ -1246,7 +1246,7 @@ impl Node {
         }
         self.publish_applies(now);
         if self.time.blocker() == Blocker::Apply {
-            self.time.count_block_as_delay(&self.timeline.presence);
+            self.time.count_block_as_delay(&self.timeline.watchdog);
             if self.entries.applies.is_empty() {
                 self.unblock()
             } else {

@@ -239,7 +239,7 @@ impl<T: Storage> ProbedNode<T> {
         duration: Duration,
     ) {
         let timeline = self.observer.timeline();
-        timeline.wiring.set_snapshot_index(index);
+        timeline.binding.set_snapshot_index(index);
         let metrics = &timeline.series().raft;
         metrics.snapshots_created.at(trigger).inc();
         metrics.snapshot_size.record(bytes);

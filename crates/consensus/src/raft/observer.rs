@@ -24,7 +24,7 @@ const ELECTION_TIMEOUTS_PER_PROPOSAL: u64 = 5;
 #[repr(C)]
 pub(super) struct Observer {
     /// The term, the role and the leader when they were last reported.
-    standing: (u64, StateRole, u64),
+    reported_role: (u64, StateRole, u64),
     commit_index: u64,
     /// The last committed index that the application has been given.
     handed_index: u64,
@@ -76,7 +76,7 @@ impl Observer {
         let replayed = &probe.shared.replayed_index;
         let replayed_index = replayed.compare_exchange(u64::MAX, log.committed, Relaxed, Relaxed);
         let mut observer = Observer {
-            standing: (raft.term, StateRole::Follower, INVALID_ID),
+            reported_role: (raft.term, StateRole::Follower, INVALID_ID),
             commit_index: 0,
             handed_index: log.applied,
             tick: 0,
@@ -157,7 +157,7 @@ impl Observer {
 
     #[cold]
     fn report_bypassed<T: Storage>(&mut self, node: &mut Node, raft: &Raft<T>) {
-        let has_run_unseen = self.standing != (raft.term, raft.state, raft.leader_id)
+        let has_run_unseen = self.reported_role != (raft.term, raft.state, raft.leader_id)
             || raft.raft_log.committed > self.commit_index
             || raft.raft_log.applied > self.applied_index;
         if has_run_unseen {
@@ -171,7 +171,7 @@ impl Observer {
     /// leader can commit entries and be deposed between two `Ready`s.
     #[inline(always)]
     pub fn report_changes<T: Storage>(&mut self, node: &mut Node, raft: &Raft<T>) {
-        let (term, state, leader) = self.standing;
+        let (term, state, leader) = self.reported_role;
         if raft.term != term || raft.state != state || raft.leader_id != leader {
             self.report_role(node, raft);
         }
@@ -193,7 +193,7 @@ impl Observer {
 
     #[cold]
     fn report_role<T: Storage>(&mut self, node: &mut Node, raft: &Raft<T>) {
-        self.standing = (raft.term, raft.state, raft.leader_id);
+        self.reported_role = (raft.term, raft.state, raft.leader_id);
         let role = match raft.state {
             StateRole::Leader => Role::Leader,
             StateRole::Candidate => Role::Candidate,
@@ -212,7 +212,7 @@ impl Observer {
 
     fn count_vote(&mut self, voter: u64) {
         self.votes.1.insert(voter);
-        self.timeline().wiring.set_votes_received(self.votes.1.len() as u64);
+        self.timeline().binding.set_votes_received(self.votes.1.len() as u64);
     }
 
     /// Called when the application has applied a committed change of the membership.

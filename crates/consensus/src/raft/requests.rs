@@ -98,13 +98,13 @@ impl Requests {
         tick: u64,
     ) -> Option<Rpc> {
         let is_full = self.pending.len() == self.pending.capacity();
-        let dropped = if is_full { self.make_room() } else { None };
+        let dropped = if is_full { self.reserve_or_evict() } else { None };
         self.pending.push_back(Pending { kind, key, prev_log_index, tick, request });
         dropped
     }
 
     #[cold]
-    fn make_room(&mut self) -> Option<Rpc> {
+    fn reserve_or_evict(&mut self) -> Option<Rpc> {
         let dropped = if self.pending.len() < MAX_PENDING { None } else { self.take(0) };
         let len = self.pending.len();
         self.pending.reserve_exact(len.max(4).min(MAX_PENDING - len));

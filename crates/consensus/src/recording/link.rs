@@ -1,7 +1,7 @@
 //! Measures how long a leader has waited for one follower, how fast that follower responds, and how
 //! long commits wait for it.
 //!
-//! A follower's *silence* is the leader's [running time](crate::primitives::presence) since the last response.
+//! A follower's *silence* is the leader's [running time](crate::primitives::watchdog) since the last response.
 //! An idle leader waits for nothing, so the silence is that of a [`SilenceClock`].
 
 use crate::primitives::tally::{Least, Tally};

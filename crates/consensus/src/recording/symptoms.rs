@@ -20,7 +20,7 @@ pub(crate) struct Symptoms {
     pub changes: Tally,
     pub arrivals: [Arrivals; CLIENTS.len()],
     /// Rises after any of `late` and `failed`.
-    pub suffered: Tally,
+    pub bad_outcomes: Tally,
     /// The bits of the expected latency in seconds. Relaxed: it publishes nothing.
     latency: AtomicU64,
     /// The writes and the reads that were cancelled since one was answered. Relaxed: they publish nothing.
@@ -54,7 +54,7 @@ impl Symptoms {
         };
         if duration_ns as f64 > limit * 1e9 {
             self.late[kind as usize].add(count);
-            self.suffered.add(1);
+            self.bad_outcomes.add(1);
         }
     }
 
@@ -72,12 +72,12 @@ impl Symptoms {
         let cancelled = &self.cancelled[usize::from(kind == Kind::ReadRequest)];
         if cancelled.fetch_add(1, Relaxed) >= CANCELLED_PER_ANSWER {
             self.late[kind as usize].add(1);
-            self.suffered.add(1);
+            self.bad_outcomes.add(1);
         }
     }
 
     pub fn on_failed(&self, kind: Kind, count: u64) {
         self.failed[kind as usize].add(count);
-        self.suffered.add(1);
+        self.bad_outcomes.add(1);
     }
 }

@@ -218,17 +218,17 @@ impl Drop for PendingRead {
     #[inline]
     fn drop(&mut self) {
         let Some(reader) = &self.reader else { return };
-        let Timeline { sampling, wiring, .. } = &*reader.timeline;
+        let Timeline { sampling, binding, .. } = &*reader.timeline;
         let is_ok = self.outcome == Outcome::Ok;
         let now = now();
         let total_ns = (now - self.arrived).ns();
         let group = tachometer_engine::group();
-        wiring.read_counts[self.outcome as usize].add_in(&group, 1);
+        binding.read_counts[self.outcome as usize].add_in(&group, 1);
         if is_ok && sampling.skip(Kind::Read, total_ns, 1, now) {
             return;
         }
         if !is_ok {
-            wiring.failed_reads.record_in(&group, total_ns, 1);
+            binding.failed_reads.record_in(&group, total_ns, 1);
             sampling.note_failure(Kind::Read, 1);
             return sampling.on_trouble();
         }
@@ -239,8 +239,8 @@ impl Drop for PendingRead {
         {
             sampling.histogram(Kind::Read).record_in(&group, total_ns, 1);
             if quorum_ns.is_some() {
-                wiring.read_stages[0].add_in(&group, stages[0]);
-                wiring.read_stages[1].add_in(&group, stages[1]);
+                binding.read_stages[0].add_in(&group, stages[0]);
+                binding.read_stages[1].add_in(&group, stages[1]);
             }
         }
     }

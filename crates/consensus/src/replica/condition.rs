@@ -1,8 +1,8 @@
 //! Decides whether a node has a quorum and can serve clients, and exports the evidence for a
 //! diagnosis: the node's ID, the cause of its failure, and what its slowest writes waited for.
 
-use super::home::Home;
-use crate::primitives::presence::{Expectation, Silence};
+use super::registration::Registration;
+use crate::primitives::watchdog::{Expectation, Silence};
 use crate::series::summary::Service;
 use crate::time::STALL_LIMIT;
 use std::collections::BTreeSet;
@@ -13,7 +13,7 @@ use tachometer_engine::{Gauge, Stamp};
 use tachometer_support::sync::Mutex;
 
 /// A node's view of its place in the group.
-pub(crate) struct Standing<'a, Id> {
+pub(crate) struct GroupView<'a, Id> {
     pub id: &'a Id,
     /// Whether the node's membership lists it, as a voter or a learner.
     pub is_listed: bool,
@@ -22,11 +22,11 @@ pub(crate) struct Standing<'a, Id> {
     pub has_leader: bool,
     pub is_idle: bool,
     /// Set if this node is the leader.
-    pub leading: Option<Leading<'a, Id>>,
+    pub leading: Option<LeaderView<'a, Id>>,
 }
 
 /// A leader's view of its followers.
-pub(crate) struct Leading<'a, Id> {
+pub(crate) struct LeaderView<'a, Id> {
     /// Returns how long the leader has waited for a follower, or `None` if the follower responds.
     pub silence: &'a dyn Fn(&Id) -> Option<Duration>,
     /// If entries wait, the index that they wait behind.
@@ -52,7 +52,7 @@ pub(crate) struct Activity {
     pub unanswered: Duration,
 }
 
-impl<Id: Ord> Standing<'_, Id> {
+impl<Id: Ord> GroupView<'_, Id> {
     fn is_voter(&self) -> bool {
         self.voter_sets.iter().any(|voters| voters.contains(self.id))
     }
@@ -105,9 +105,9 @@ struct State {
     is_dormant: bool,
     /// When the node was first seen without a quorum, and for how long it had had none by then.
     quorum_lost: Option<(Stamp, Duration)>,
-    /// A leader's [`Leading::waiting_at`], and since when it has been the same.
+    /// A leader's [`LeaderView::waiting_at`], and since when it has been the same.
     commit_wait: Option<(u64, Stamp)>,
-    /// A leader's [`Leading::indexes`].
+    /// A leader's [`LeaderView::indexes`].
     indexes: (u64, u64),
     /// The time of the first snapshot during the oldest log write, and the last index at that time.
     log_wait: Option<(Stamp, u64)>,
@@ -120,11 +120,11 @@ struct State {
 }
 
 impl Condition {
-    pub fn new(home: &Home) -> Condition {
+    pub fn new(registration: &Registration) -> Condition {
         Condition {
             name: Default::default(),
             state: Mutex::default(),
-            last_identity: home.common(),
+            last_identity: registration.common(),
         }
     }
 
@@ -133,13 +133,13 @@ impl Condition {
         *self.last_identity.0.lock() = identity;
     }
 
-    /// Takes note of the standing of a running node.
-    pub fn update<Id: Ord>(&self, standing: &Standing<'_, Id>) {
-        let (absence, now) = (standing.quorum_absence(), Stamp::now());
+    /// Takes note of how a running node sees its group.
+    pub fn update<Id: Ord>(&self, view: &GroupView<'_, Id>) {
+        let (absence, now) = (view.quorum_absence(), Stamp::now());
         let mut state = self.state.lock();
-        let leading = standing.leading.as_ref();
+        let leading = view.leading.as_ref();
         state.can_commit = absence.is_none() && leading.is_some_and(|it| it.accepts_proposals);
-        state.is_dormant = standing.is_idle && !standing.has_leader;
+        state.is_dormant = view.is_idle && !view.has_leader;
         state.quorum_lost = absence.map(|absence| state.quorum_lost.unwrap_or((now, absence)));
         state.indexes = leading.map(|leading| leading.indexes).unwrap_or_default();
         let waiting_at = leading.and_then(|leading| leading.waiting_at);
@@ -250,14 +250,14 @@ mod tests {
             (&[&[1, 2, 4], &[2, 4]], Some(4)),
         ];
         for (voters, expected) in cases {
-            let leading = Some(Leading {
+            let leading = Some(LeaderView {
                 silence: &silence,
                 waiting_at: None,
                 indexes: (0, 0),
                 accepts_proposals: true,
             });
             let voter_sets = &sets(voters);
-            let standing = Standing {
+            let view = GroupView {
                 id: &1,
                 is_listed: true,
                 voter_sets,
@@ -265,7 +265,7 @@ mod tests {
                 is_idle: false,
                 leading,
             };
-            assert_eq!(standing.quorum_absence(), expected.map(Duration::from_secs), "{voters:?}");
+            assert_eq!(view.quorum_absence(), expected.map(Duration::from_secs), "{voters:?}");
         }
     }
 
@@ -282,7 +282,7 @@ mod tests {
         ];
         for (voters, [is_listed, is_member, lacks_quorum]) in cases {
             let voter_sets = &sets(voters);
-            let standing = Standing {
+            let view = GroupView {
                 id: &1,
                 is_listed,
                 voter_sets,
@@ -290,7 +290,7 @@ mod tests {
                 is_idle: false,
                 leading: None,
             };
-            let actual = [standing.is_member(), standing.quorum_absence().is_some()];
+            let actual = [view.is_member(), view.quorum_absence().is_some()];
             assert_eq!(actual, [is_member, lacks_quorum], "{voters:?}");
         }
     }

@@ -39,7 +39,7 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
         if let Some((_, member)) = list.iter().find(|(other, _)| other == id) {
             return member.clone();
         }
-        let member = timeline.wiring.add_member(&id.to_string());
+        let member = timeline.binding.add_member(&id.to_string());
         self.list.store(Arc::new([&list[..], &[(id.clone(), member.clone())]].concat()));
         member
     }

@@ -2,9 +2,9 @@
 
 pub(crate) mod clients;
 pub(crate) mod condition;
-pub(crate) mod home;
 pub(crate) mod members;
 pub(crate) mod operations;
+pub(crate) mod registration;
 pub(crate) mod requests;
 
 use crate::primitives::append_history::SharedHistory;
@@ -16,10 +16,10 @@ use crate::time::{RunningTime, now};
 use crate::timeline::Timeline;
 use arc_swap::Guard;
 use clients::{ReadState, Reads, WriteState, Writes};
-use condition::{Activity, Condition, Leading, Standing};
-use home::Home;
+use condition::{Activity, Condition, GroupView, LeaderView};
 use members::{Members, Roles};
 use operations::NodeOperations;
+use registration::Registration;
 use requests::Requests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::Relaxed;
@@ -99,7 +99,7 @@ pub(crate) struct Replica<Id> {
     pub condition: Condition,
 
     requests: OnceLock<Requests>,
-    pub home: Home,
+    pub registration: Registration,
     leadership: Mutex<Option<Leadership>>,
     elections: Mutex<Elections<Id>>,
 }
@@ -132,7 +132,7 @@ impl<Id> Drop for Replica<Id> {
     /// A probe that only follows an openraft node can end before it has seen the node stop. Its row stays, and must
     /// count as stopped before the members are dropped.
     fn drop(&mut self) {
-        if self.home.is_row() && self.timeline.summarize(|summary| summary.is_running) {
+        if self.registration.is_row() && self.timeline.summarize(|summary| summary.is_running) {
             self.publish_not_running();
             self.series().publish_no_followers();
         }
@@ -147,13 +147,13 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         operation: &'static str,
         is_polled: bool,
     ) -> Result<Self, Error> {
-        let (home, timeline) = Home::register(registry, is_polled)?;
-        let operations = NodeOperations::register(&home, &timeline, operation);
-        let condition = Condition::new(&home);
+        let (registration, timeline) = Registration::register(registry, is_polled)?;
+        let operations = NodeOperations::register(&registration, &timeline, operation);
+        let condition = Condition::new(&registration);
         Ok(Replica {
             timeline,
             writes: OnceLock::new(),
-            append_history: SharedHistory::smaller_by(if home.is_row() {
+            append_history: SharedHistory::smaller_by(if registration.is_row() {
                 ROW_COARSENESS
             } else {
                 1
@@ -164,7 +164,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
             has_sizes: true,
             reads: OnceLock::new(),
             requests: OnceLock::new(),
-            home,
+            registration,
             leadership: Mutex::default(),
             elections: Mutex::default(),
         })
@@ -172,7 +172,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
 
     /// Enables [sampled timing](crate::recording::sampling).
     pub fn sample_timing(&self) {
-        let Some(registry) = self.home.registry() else { return };
+        let Some(registry) = self.registration.registry() else { return };
         let sampling = &self.timeline.sampling;
         let help = "Observations in the histograms whose values sampled timing has estimated.";
         match giving_way(&registry)
@@ -188,9 +188,11 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
                     it.sampling.collect();
                     true
                 };
-                self.home.add_amending_collector(&self.timeline, collect, |it, amendments| {
-                    it.peers.count(|counter| amendments.counter(counter))
-                });
+                self.registration.add_amending_collector(
+                    &self.timeline,
+                    collect,
+                    |it, amendments| it.peers.count(|counter| amendments.counter(counter)),
+                );
             }
             Ok(false) => return,
             Err(error) => {
@@ -211,7 +213,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         self.operations.reset();
         self.condition.on_stopped(&self.series().condition);
         self.set_failure(None);
-        self.home.unregister();
+        self.registration.unregister();
         self.condition.keep_identity(None);
     }
 
@@ -225,18 +227,18 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
     }
 
     pub fn requests(&self) -> Requests {
-        self.requests.get_or_init(|| Requests::new(&self.home, &self.timeline)).clone()
+        self.requests.get_or_init(|| Requests::new(&self.registration, &self.timeline)).clone()
     }
 
-    /// Returns the node's [running time](crate::primitives::presence).
+    /// Returns the node's [running time](crate::primitives::watchdog).
     pub fn running(&self) -> RunningTime {
-        self.timeline.presence.running(now())
+        self.timeline.watchdog.running(now())
     }
 
     /// Returns the member `id` with its peer, and registers their series if they are new.
     pub fn peer(&self, id: &Id) -> Arc<Member> {
         let member = self.members.get_or_register(&self.timeline, id);
-        self.timeline.wiring.add_peer(&member, self.running(), &self.timeline.sampling);
+        self.timeline.binding.add_peer(&member, self.running(), &self.timeline.sampling);
         member
     }
 
@@ -294,21 +296,21 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         let peers = members.iter().filter(|(member, _)| member != id);
         let peers = peers.filter_map(|(member, series)| Some((member, &**series.peer.get()?)));
         self.publish_followers(id, status, liveness.timeout, peers, &silence);
-        let standing = Standing {
+        let view = GroupView {
             id,
             is_listed: roles.contains_key(id),
             voter_sets: &status.voter_sets,
             has_leader: status.leader.is_some(),
             is_idle: status.is_idle,
-            leading: status.replication.is_some().then_some(Leading {
+            leading: status.replication.is_some().then_some(LeaderView {
                 silence: &silence,
                 waiting_at: status.waiting_at,
                 accepts_proposals: status.accepts_proposals,
                 indexes: (status.last_applied, status.last_index),
             }),
         };
-        self.condition.update(&standing);
-        let is_member = standing.is_member();
+        self.condition.update(&view);
+        let is_member = view.is_member();
         series.condition.member.set(is_member.into());
         self.timeline.summarize(|summary| {
             summary.state = Some(status.state);
@@ -400,7 +402,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         let activity = Activity {
             log_write: ages.log_write,
             other_operation: ages.apply.max(ages.turn),
-            silence: self.timeline.presence.silence(now()),
+            silence: self.timeline.watchdog.silence(now()),
             is_blocked,
             open_writes: self.writes.get().and_then(|writes| writes.open()),
             unanswered: self.writes.get().map_or(Duration::ZERO, |writes| writes.unanswered()),
@@ -437,7 +439,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
     pub fn identify(&self, id: &Id) {
         self.members.get_or_register(&self.timeline, id);
         let identity =
-            self.timeline.wiring.identify(self.condition.name.get().unwrap_or(&id.to_string()));
+            self.timeline.binding.identify(self.condition.name.get().unwrap_or(&id.to_string()));
         self.condition.keep_identity(identity);
     }
 
@@ -509,7 +511,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         if let Some(campaign) = self.elections.lock().campaign.as_mut().filter(|it| it.term == term)
         {
             campaign.votes += 1;
-            self.timeline.wiring.set_votes_received(campaign.votes);
+            self.timeline.binding.set_votes_received(campaign.votes);
         }
     }
 

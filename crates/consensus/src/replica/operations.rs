@@ -4,7 +4,7 @@
 //! The node's own tasks report their operations in its [`Timeline`]. An operation that can end on any
 //! thread is tracked by [`Operations`].
 
-use super::home::Home;
+use super::registration::Registration;
 use crate::series::OPERATION_KINDS;
 use crate::series::summary::Ages;
 use crate::timeline::Timeline;
@@ -85,7 +85,7 @@ impl Kinds {
         if are_zero
             && self.are_zero.load(Relaxed)
             && self.scope.timelines.lock().len() == 1
-            && self.timeline.wiring.handovers() == 0
+            && self.timeline.binding.handovers() == 0
         {
             return;
         }
@@ -102,11 +102,15 @@ impl Kinds {
 
 impl NodeOperations {
     /// Registers the series for the kinds of operation that every node has, and for the kind `other`.
-    pub fn register(home: &Home, timeline: &Arc<Timeline>, other: &'static str) -> Self {
+    pub fn register(
+        registration: &Registration,
+        timeline: &Arc<Timeline>,
+        other: &'static str,
+    ) -> Self {
         let names = [LOG_WRITE, APPLY, SNAPSHOT_INSTALL, other];
-        home.series.in_progress(names);
+        registration.series.in_progress(names);
         let kinds = Arc::new(Kinds {
-            scope: home.common(),
+            scope: registration.common(),
             are_zero: AtomicBool::new(false),
             names,
             timeline: timeline.clone(),
@@ -142,8 +146,8 @@ impl NodeOperations {
     }
 
     /// Sets the gauges before each metrics snapshot, for a node whose own collector does not.
-    pub fn add_collector(&self, home: &Home) -> Option<Collector> {
-        home.add_collector(&self.kinds, Kinds::publish)
+    pub fn add_collector(&self, registration: &Registration) -> Option<Collector> {
+        registration.add_collector(&self.kinds, Kinds::publish)
     }
 
     pub fn were_none_published(&self) -> bool {

@@ -1,6 +1,6 @@
 //! Reports how an application answers its clients. This needs nothing from the consensus loop.
 
-use super::home::Home;
+use super::registration::Registration;
 use crate::series::summary::Clients;
 use crate::series::{Kind, OPERATIONS};
 use crate::time::{Instant, STALL_LIMIT, STALL_NS, now};
@@ -96,11 +96,11 @@ impl Requests {
     pub(crate) const OFF: Requests = Requests(None);
 
     /// Clients still come after the node has stopped, so the requests have their own collector.
-    pub(crate) fn new(home: &Home, timeline: &Arc<Timeline>) -> Requests {
+    pub(crate) fn new(registration: &Registration, timeline: &Arc<Timeline>) -> Requests {
         timeline.connect(|parts| parts.has_requests = true);
         let open = |is_read| Open::new(Operation { timeline: timeline.clone(), is_read });
         let state = Arc::new(State { open: [false, true].map(open), timeline: timeline.clone() });
-        home.add_collector(&state, State::publish_overdue);
+        registration.add_collector(&state, State::publish_overdue);
         Requests(Some(state))
     }
 
@@ -185,13 +185,13 @@ impl Drop for PendingRequest {
     #[inline]
     fn drop(&mut self) {
         let Some((operation, arrived)) = &self.open else { return };
-        let Timeline { sampling, wiring, .. } = &*operation.timeline;
+        let Timeline { sampling, binding, .. } = &*operation.timeline;
         let position = usize::from(operation.is_read);
         let kind = if operation.is_read { Kind::ReadRequest } else { Kind::WriteRequest };
         let now = now();
         let duration_ns = (now - *arrived).ns();
         let group = tachometer_engine::group();
-        wiring.request_results[position][self.reply as usize].add_in(&group, 1);
+        binding.request_results[position][self.reply as usize].add_in(&group, 1);
         match self.reply {
             Reply::Served | Reply::Ignored => sampling.note_answer(kind),
             Reply::Cancelled => sampling.note_cancellation(kind),

@@ -37,7 +37,7 @@ impl LogWriter {
     /// Returns rings in which another record can join the pending commits and `appends`, unless the
     /// largest are full.
     #[inline(always)]
-    fn marks_with_room(timeline: &Timeline, appends: usize) -> Option<&Marks> {
+    fn marks_with_capacity(timeline: &Timeline, appends: usize) -> Option<&Marks> {
         let marks = timeline.marks.get()?;
         let oldest = timeline.next_to_apply.load(Relaxed).max(timeline.first_commit.load(Relaxed));
         let pending = marks.commits.next_number().saturating_sub(oldest) + appends as u64;
@@ -55,7 +55,7 @@ impl LogWriter {
     /// Returns the number that the next append will have, if it will be marked.
     #[inline]
     pub fn next_append(&self, timeline: &Timeline) -> Option<AppendNumber> {
-        let marks = Self::marks_with_room(timeline, self.uncommitted.len())?;
+        let marks = Self::marks_with_capacity(timeline, self.uncommitted.len())?;
         Some(AppendNumber(marks.appends.next_number()))
     }
 
@@ -72,7 +72,7 @@ impl LogWriter {
         if is_gap || timeline.is_too_small.load(Relaxed) {
             self.adjust(timeline, is_gap);
         }
-        let Some(marks) = Self::marks_with_room(timeline, self.uncommitted.len()) else {
+        let Some(marks) = Self::marks_with_capacity(timeline, self.uncommitted.len()) else {
             timeline.recorder.dropped_timings.inc();
             match self.uncommitted.back_mut() {
                 Some(last) => last.indexes.end = indexes.end,
@@ -160,7 +160,7 @@ impl LogWriter {
                 self.uncommitted.remove_front();
             }
             last = (latency_ns >= MIN_QUORUM_WAIT_NS).then_some(append);
-            match Self::marks_with_room(timeline, 0) {
+            match Self::marks_with_capacity(timeline, 0) {
                 _ if append == NONE => {}
                 Some(marks) => marks.commits.push(Commit { indexes, append, moment }.to_words()),
                 None => timeline.recorder.dropped_timings.inc(),

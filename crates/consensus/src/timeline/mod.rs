@@ -21,12 +21,12 @@ mod writes;
 pub(crate) use log_writer::LogWriter;
 
 use crate::primitives::activity::{BusyClock, Calls, InProgress, Slot};
-use crate::primitives::presence::Presence;
+use crate::primitives::watchdog::Watchdog;
+use crate::recording::binding::{OptionalSeries, SeriesBinding};
 use crate::recording::member::TalliedPeers;
 use crate::recording::sampling::Sampling;
 use crate::recording::stages::{Moment, Timing, Write, WriteRecorder};
 use crate::recording::symptoms::Symptoms;
-use crate::recording::wiring::{Parts, Wiring};
 use crate::series::summary::Summary;
 use crate::series::{Kind, Series};
 use crate::time::Instant;
@@ -85,7 +85,7 @@ pub(crate) struct Timeline {
     /// The size with which the rings start.
     first_pending: u32,
 
-    pub presence: Presence,
+    pub watchdog: Watchdog,
     /// The turn of the loop that is in progress.
     pub turn: InProgress,
     pub calls: Calls,
@@ -104,7 +104,7 @@ pub(crate) struct Timeline {
     /// The first size is allocated when the node first leads.
     marks: Growing<Marks, SIZES>,
     pub recorder: WriteRecorder,
-    pub wiring: Wiring,
+    pub binding: SeriesBinding,
     pub peers: TalliedPeers,
     pub open_writes: OpenWrites,
 }
@@ -126,7 +126,7 @@ impl Timeline {
             first_pending: first_pending as u32,
             words: Words::default(),
             open_writes: OpenWrites::default(),
-            wiring: Wiring::new(series.clone()),
+            binding: SeriesBinding::new(series.clone()),
             log_writes: InProgress::default(),
             applies: InProgress::default(),
             turn: InProgress::default(),
@@ -140,7 +140,7 @@ impl Timeline {
             sampling: Sampling::new(symptoms),
             calls: Calls::default(),
             is_shared: AtomicBool::new(false),
-            presence: Presence::default(),
+            watchdog: Watchdog::default(),
             next_to_apply: AtomicU64::new(NONE),
             last_applied_commit: AtomicU64::new(NONE),
             first_append: AtomicU64::new(0),
@@ -155,24 +155,24 @@ impl Timeline {
         timeline
     }
 
-    /// See [`Wiring::series`].
+    /// See [`SeriesBinding::series`].
     pub fn series(&self) -> Guard<Arc<Series>> {
-        self.wiring.series()
+        self.binding.series()
     }
 
-    /// See [`Wiring::summarize`].
+    /// See [`SeriesBinding::summarize`].
     pub fn summarize<T>(&self, change: impl FnOnce(&mut Summary) -> T) -> T {
-        self.wiring.summarize(change)
+        self.binding.summarize(change)
     }
 
-    /// See [`Wiring::connect`].
-    pub fn connect(&self, change: impl FnOnce(&mut Parts)) {
-        self.wiring.connect(&self.sampling, &self.recorder, change);
+    /// See [`SeriesBinding::connect`].
+    pub fn connect(&self, change: impl FnOnce(&mut OptionalSeries)) {
+        self.binding.connect(&self.sampling, &self.recorder, change);
     }
 
-    /// See [`Wiring::hand_over`].
+    /// See [`SeriesBinding::hand_over`].
     pub fn hand_over(&self, series: &Arc<Series>) {
-        self.wiring.hand_over(series, &self.sampling, &self.recorder);
+        self.binding.hand_over(series, &self.sampling, &self.recorder);
     }
 
     /// Makes the next scan of a group's row run its collectors.
@@ -205,13 +205,13 @@ impl Timeline {
         (!is_busy).then(|| self.words.digest().wrapping_add(succeeded.into()))
     }
 
-    /// Prefetches what [`Timeline::progress`] reads, and the presence.
+    /// Prefetches what [`Timeline::progress`] reads, and the watchdog.
     #[inline]
     pub fn prefetch_progress(&self) {
         prefetch::value(&self.log_writes);
         prefetch::value(&self.applies);
         prefetch::value(&self.words);
-        prefetch::value(&self.presence);
+        prefetch::value(&self.watchdog);
         prefetch::value(&self.calls);
         prefetch::value(&self.open_writes);
     }
@@ -256,7 +256,7 @@ impl Timeline {
     #[inline(always)]
     pub fn moment(&self, now: Instant) -> Moment {
         let (log, machine) = (self.log.read(now), self.machine.read(now));
-        Moment { at: now, log, machine, delay: self.presence.delay(now) }
+        Moment { at: now, log, machine, delay: self.watchdog.delay(now) }
     }
 
     /// Returns the slot in which an append becomes durable, unless a later append has that slot.
@@ -298,7 +298,7 @@ impl Timeline {
         let (end, moment) = (indexes.end, self.moment(now));
         if self.has_clients() {
             let [at, log, machine, delay] = moment.to_words();
-            if let Some(applies) = self.applies_with_room(marks, next) {
+            if let Some(applies) = self.applies_with_capacity(marks, next) {
                 applies.push([indexes.start, end, at, log, machine, delay]);
             }
         }
@@ -308,7 +308,7 @@ impl Timeline {
 
     /// Returns the ring for an apply that begins in the commit with the number `commit`.
     #[inline(always)]
-    fn applies_with_room(&self, marks: &Marks, commit: u64) -> Option<&Ring<6>> {
+    fn applies_with_capacity(&self, marks: &Marks, commit: u64) -> Option<&Ring<6>> {
         let Some(applies) = self.applied.get() else { return self.grow_applies() };
         let is_continued = self.last_applied_commit.load(Relaxed) == commit;
         self.last_applied_commit.store(commit, Relaxed);

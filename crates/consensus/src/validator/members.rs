@@ -187,19 +187,19 @@ impl Power {
 
 /// Who has answered in a view that has failed or is overdue.
 #[derive(Clone, Copy)]
-pub(super) struct RollCall {
+pub(super) struct Responders {
     view: ViewSet,
     /// Whether the answers are votes to skip, which all should receive, rather than any votes.
     pub is_of_skips: bool,
 }
 
-impl RollCall {
-    pub fn new(view: ViewSet, members: &Members) -> RollCall {
+impl Responders {
+    pub fn new(view: ViewSet, members: &Members) -> Responders {
         let is_of_skips = match members.own {
             Some(own) => members.all[own].skipped & view != 0,
             None => members.heard(|it| it.skipped & view != 0).exceeds_third(),
         };
-        RollCall { view, is_of_skips }
+        Responders { view, is_of_skips }
     }
 
     fn has(self, member: &Member) -> bool {
@@ -227,7 +227,7 @@ pub(super) struct Members {
     /// Whether this node is too slow to tell who else is absent.
     pub is_held_up: bool,
     /// Whether this node has ever had voting power.
-    had_seat: bool,
+    had_power: bool,
     total: u128,
 }
 
@@ -255,12 +255,12 @@ impl Members {
             member.share.set(power as f64 / self.total as f64);
             self.all.push(member);
         }
-        self.had_seat |= self.seat().is_some();
+        self.had_power |= self.own_with_power().is_some();
         positions
     }
 
     /// Returns this node, if it has voting power.
-    fn seat(&self) -> Option<&Member> {
+    fn own_with_power(&self) -> Option<&Member> {
         self.own.map(|own| &self.all[own]).filter(|own| own.power > 0)
     }
 
@@ -283,36 +283,37 @@ impl Members {
         if is_alone { Power { part: 0, ..power } } else { power }
     }
 
-    /// Sets the gauges. A `roll_call` of the current view says more than the views before.
+    /// Sets the gauges. The `responders` of the current view say more than the views before.
     pub fn publish(
         &self,
         now: Duration,
-        roll_call: Option<RollCall>,
+        responders: Option<Responders>,
         metrics: &ParticipationMetrics,
     ) {
         // One who has voted for the block may still be waiting for it, so the wholly silent come first.
-        let any_votes = roll_call
-            .filter(|call| call.lacks_quorum(self))
-            .map(|call| RollCall { is_of_skips: false, ..call });
-        let roll_call = any_votes.into_iter().chain(roll_call).find(|call| call.lacks_quorum(self));
+        let any_votes = responders
+            .filter(|it| it.lacks_quorum(self))
+            .map(|it| Responders { is_of_skips: false, ..it });
+        let responders = any_votes.into_iter().chain(responders).find(|it| it.lacks_quorum(self));
         // Absent leaders are not the reason for a halt if the views of the others fail as well.
         let blame =
             |it: &Member| i64::from(it.excuses) * if it.misses_proposals() { 1 } else { -2 };
         let may_block = self.all.iter().map(blame).sum::<i64>() > 0;
-        let is_absent = |it: &Member| roll_call.map_or(it.is_absent(), |call| !call.has(it));
+        let is_absent =
+            |it: &Member| responders.map_or(it.is_absent(), |responders| !responders.has(it));
         let conduct = |it: &Member| it.conduct(is_absent(it), may_block, now);
         self.all.iter().for_each(|it| it.state.set(conduct(it).value()));
-        let (own, own_power) = match self.seat() {
+        let (own, own_power) = match self.own_with_power() {
             Some(own) => (conduct(own), own.power as f64 / self.total as f64),
             // A chain jails a validator for its misses, which has not mended their cause.
-            None if self.had_seat => (Conduct::DoesNotVote, 0.0),
+            None if self.had_power => (Conduct::DoesNotVote, 0.0),
             None => (Conduct::Outside, 0.0),
         };
         metrics.own_state.set(own.value());
         metrics.own_power.set(own_power);
         // This node collects no votes while the leader before it is dead, so only proposals show that.
         let is_unheard =
-            |it: &Member| roll_call.is_none() && it.silent_streak >= PROPOSALS_IN_A_ROW;
+            |it: &Member| responders.is_none() && it.silent_streak >= PROPOSALS_IN_A_ROW;
         metrics
             .spare_power
             .set(self.power(|it| !is_absent(it) && !is_unheard(it)).share() - 2.0 / 3.0);

@@ -375,20 +375,20 @@ impl Validator {
     fn publish(&mut self, now: Duration) {
         self.members.is_held_up = self.delays.is_held_up(now);
         self.views.judge_due(now, &mut self.members);
-        let roll_call = self.views.overdue_roll_call(now, &self.members);
+        let responders = self.views.overdue_responders(now, &self.members);
         // The validators of a new chain wait for each other in its first view.
         if self.views.current() > Some(1)
-            && roll_call.is_some_and(|call| call.is_of_skips && call.lacks_quorum(&self.members))
+            && responders.is_some_and(|it| it.is_of_skips && it.lacks_quorum(&self.members))
         {
             self.progress.on_quorum_missing();
         }
-        let heard = match roll_call {
-            Some(call) => call.share(&self.members),
+        let heard = match responders {
+            Some(responders) => responders.share(&self.members),
             None if self.members.is_held_up => None,
             None => self.views.last_heard,
         };
         self.participation.heard_power.set(heard.unwrap_or(f64::NAN));
-        self.members.publish(now, roll_call, &self.participation);
+        self.members.publish(now, responders, &self.participation);
     }
 }
 

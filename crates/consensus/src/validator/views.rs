@@ -7,7 +7,7 @@
 //! - A proposal, if its view failed while this node was in touch with the chain.
 //! - Neither, for another validator, while this node is [held up](super::delays).
 
-use super::members::{Members, RollCall, ViewSet};
+use super::members::{Members, Responders, ViewSet};
 use std::cmp::Ordering;
 use std::time::Duration;
 use tachometer_catalogue::hotstuff2::ViewChange;
@@ -194,7 +194,7 @@ impl Views {
             return None;
         }
         let (View { leader, failed_at, .. }, bit) = (self.ring[slot(view)], self.bit(view));
-        self.last_heard = RollCall::new(bit, members).share(members);
+        self.last_heard = Responders::new(bit, members).share(members);
         Some(Failure {
             at: failed_at.unwrap_or(now),
             reason: if failed_at.is_some() { ViewChange::Timeout } else { ViewChange::NewLeader },
@@ -220,8 +220,8 @@ impl Views {
         self.has_block(view, members) && !self.has_failed(view, members)
     }
 
-    /// Returns the roll call of the current view, once all answers should be in.
-    pub fn overdue_roll_call(&self, now: Duration, members: &Members) -> Option<RollCall> {
+    /// Returns who has answered in the current view, once all answers should be in.
+    pub fn overdue_responders(&self, now: Duration, members: &Members) -> Option<Responders> {
         if self.is_idle() || members.is_held_up {
             return None;
         }
@@ -229,7 +229,7 @@ impl Views {
         let View { began_at, failed_at, is_certified, .. } = self.ring[slot(current)];
         let due = failed_at.unwrap_or(began_at.saturating_add(self.timeout));
         (now.saturating_sub(due) >= LATENESS && (failed_at.is_some() || !is_certified))
-            .then(|| RollCall::new(self.bit(current), members))
+            .then(|| Responders::new(self.bit(current), members))
     }
 
     /// Judges the views whose late votes are in, and whose successors have ended.

@@ -2,7 +2,7 @@
 
 mod bft;
 mod consensus;
-mod crowd;
+mod many_groups;
 mod openraft;
 mod openraft_0_10;
 mod openraft_failures;

@@ -51,12 +51,12 @@ pub(super) fn update_gauges_from<C: RaftTypeConfig, K: Contents<C>>(
     has_run();
     let has_run: Arc<dyn Updater> = Arc::new(has_run);
     let for_any_thread = MaybeSend(&has_run).for_any_thread();
-    let local_pulse = for_any_thread.is_none().then(|| state.pulse.clone());
-    state.gauge_updates.stop(|| state.pulse.start(for_any_thread));
+    let local_monitor = for_any_thread.is_none().then(|| state.core_monitor.clone());
+    state.gauge_updates.stop(|| state.core_monitor.start(for_any_thread));
     let has_stopped = read().status.is_none();
     let read = move || {
-        if let Some(pulse) = &local_pulse {
-            pulse.record(has_run());
+        if let Some(core_monitor) = &local_monitor {
+            core_monitor.record(has_run());
         }
         read()
     };

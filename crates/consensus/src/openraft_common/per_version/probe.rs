@@ -104,7 +104,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     pub fn metrics(&self) -> Option<&RaftMetrics> {
         let shared = self.shared.as_ref()?;
         shared.direct_writes.leave_counting_to_the_application();
-        Some(&shared.replica.home.series.raft)
+        Some(&shared.replica.registration.series.raft)
     }
 
     /// Returns a handle that reports how the application answers its clients.

@@ -1,4 +1,4 @@
-//! A validator that had a seat must still have it, keep up with its peers, and cast its final vote.
+//! A validator that had voting power must still have it, keep up with its peers, and cast its final vote.
 
 use super::{Chain, Fault, pages, small};
 use test_support::run_isolated;
@@ -8,7 +8,7 @@ fn page(chain: &Chain) -> String {
 }
 
 /// Begins an epoch in which the first position has this name and power.
-fn seat(chain: &mut Chain, name: &str, power: u64) {
+fn set_power(chain: &mut Chain, name: &str, power: u64) {
     chain.nodes[0].set_validators([(name, power), ("v1", 30), ("v2", 20), ("v3", 20)]);
 }
 
@@ -21,7 +21,7 @@ fn a_jailed_validator_pages_until_it_is_back() {
                 chain.run_for(10_000);
                 assert!(page(chain).starts_with("Validator v0 does not vote"), "{}", page(chain));
 
-                seat(chain, name, power);
+                set_power(chain, name, power);
                 chain.faults[0] = Fault::None;
                 let jailed_ms = chain.now_ms;
                 let log = chain.run_for(30_000);
@@ -32,7 +32,7 @@ fn a_jailed_validator_pages_until_it_is_back() {
                     page(chain)
                 );
 
-                seat(chain, "v0", 30);
+                set_power(chain, "v0", 30);
                 chain.run_for(3_000);
                 assert_eq!(pages(&chain.run_for(10_000)).next(), None);
             });

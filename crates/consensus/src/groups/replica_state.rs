@@ -1,6 +1,6 @@
 //! What a row keeps of its probe's [`Summary`].
 
-use super::census::Nodes;
+use super::totals::Nodes;
 use super::trouble::{Condition, Conditions, NodeNumber};
 use crate::recording::member::Membership;
 use crate::series::summary::Summary;
@@ -13,9 +13,9 @@ pub(super) const LONG_WAIT: Duration = Duration::from_millis(1_500);
 /// The same for a snapshot, for which they begin at 30 s.
 const LONG_SNAPSHOT: Duration = Duration::from_secs(25);
 
-/// What the collectors have last found.
+/// The state of a replica, as its collectors have last found it.
 #[derive(Default)]
-pub(super) struct Known {
+pub(super) struct ReplicaState {
     pub conditions: Conditions,
     /// Whether they can find nothing new unless the probe's progress changes.
     pub is_settled: bool,
@@ -34,8 +34,8 @@ pub(super) struct Known {
     pub refusing_since: Option<Instant>,
 }
 
-impl Known {
-    pub fn new(summary: &Summary, nodes: &mut Nodes, now: Instant) -> Known {
+impl ReplicaState {
+    pub fn new(summary: &Summary, nodes: &mut Nodes, now: Instant) -> ReplicaState {
         use Condition::*;
         let Summary { service, ages, requests, reads, .. } = summary;
         let is_leader = summary.state == Some(NodeState::Leader);
@@ -55,7 +55,7 @@ impl Known {
         conditions.set(Serving, service.is_serving);
         conditions.set(Idle, summary.is_idle);
         conditions.set(Stopped, !summary.is_running);
-        Known {
+        ReplicaState {
             conditions,
             is_settled: !has_work && !requests.are_waiting && !reads.are_waiting,
             is_gone: summary.is_abandoned && !has_failed && !summary.is_member,

@@ -1,6 +1,6 @@
 //! The same seeded faults with full series and with `Groups` must give the same pages and causes.
 //!
-//! `CROWD_SEEDS=0..34` runs each fault with and without stale leaders. `TACHOMETER_STRESS_SECONDS` extends the
+//! `GROUPS_SEEDS=0..34` runs each fault with and without stale leaders. `TACHOMETER_STRESS_SECONDS` extends the
 //! time limit.
 
 mod counts;
@@ -11,7 +11,7 @@ mod run;
 
 use fault::GroupFault::{self, Failing, Late, Leaderless, Stuck};
 use fault::NodeFault::{self, CutOff, Dead, Deaf, HungDisk, Mute, OneWayLink, SlowDisk, ThreeDead};
-use run::{Plan, Told, culprit, run};
+use run::{Plan, Report, culprit, run};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use tachometer_alerting::rules::status::Survey;
@@ -42,15 +42,15 @@ const FAULTS: [(Option<NodeFault>, Option<GroupFault>); 17] = [
 ];
 
 fn seeds() -> Range<u64> {
-    let Ok(text) = std::env::var("CROWD_SEEDS") else { return 0..3 };
-    let (first, end) = text.split_once("..").expect("CROWD_SEEDS is a range, such as 0..10");
+    let Ok(text) = std::env::var("GROUPS_SEEDS") else { return 0..3 };
+    let (first, end) = text.split_once("..").expect("GROUPS_SEEDS is a range, such as 0..10");
     first.parse().unwrap()..end.parse().unwrap()
 }
 
 /// Returns when each alert first paged for `group`, or for any. Groups without series can only be counted.
-fn first_pages<'a>(told: &'a Told, group: Option<&str>) -> BTreeMap<&'a str, u64> {
+fn first_pages<'a>(report: &'a Report, group: Option<&str>) -> BTreeMap<&'a str, u64> {
     let mut first = BTreeMap::new();
-    for ((alert, own), &second) in &told.pages {
+    for ((alert, own), &second) in &report.pages {
         let alert = if alert == "RaftGroupsDown" { "RaftClusterDown" } else { alert };
         if alert != "RaftGroupsUnserved" && group.is_none_or(|group| group == own) {
             let earliest = first.entry(alert).or_insert(second);
@@ -126,8 +126,8 @@ fn shared_series_give_the_same_pages_and_causes() {
 fn the_sentence_counts_many_groups_and_names_one() {
     run_isolated(|| {
         let plan = Plan::new(0, Some(Dead), Some(Failing));
-        let (told, _) = run(&plan, true);
-        let ending = |fault: &str| told.sentences[fault].first().unwrap().rsplit("; ").next();
+        let (report, _) = run(&plan, true);
+        let ending = |fault: &str| report.sentences[fault].first().unwrap().rsplit("; ").next();
         assert_eq!(ending("1 down"), Some("this affects at least 18 groups."));
         assert_eq!(
             ending("- unknown").unwrap(),
@@ -140,8 +140,8 @@ fn the_sentence_counts_many_groups_and_names_one() {
 fn a_fault_of_one_group_does_not_get_the_extent_of_another_on_its_node() {
     run_isolated(|| {
         let plan = Plan { end: 40, ..Plan::new(16, Some(Mute), Some(Stuck)) };
-        let (told, _) = run(&plan, true);
-        let sentence = told.sentences["1 state_machine"].first().unwrap();
+        let (report, _) = run(&plan, true);
+        let sentence = report.sentences["1 state_machine"].first().unwrap();
         assert!(sentence.ends_with(&format!("the group {}.", plan.victim())), "{sentence}");
     });
 }
@@ -149,10 +149,10 @@ fn a_fault_of_one_group_does_not_get_the_extent_of_another_on_its_node() {
 #[test]
 fn dead_nodes_and_the_unserved_groups_of_the_others_are_counted() {
     run_isolated(|| {
-        let (told, _) = run(&Plan { end: 40, ..Plan::new(0, Some(ThreeDead), None) }, true);
+        let (report, _) = run(&Plan { end: 40, ..Plan::new(0, Some(ThreeDead), None) }, true);
         // Of the ten placements, one has no node left, and three have only node 4 or only node 5.
-        assert!(told.firing["RaftGroupsDown"].contains("gone (3)"), "{told:?}");
-        assert!(told.firing["RaftGroupsUnserved"].contains("serve 9 of"), "{told:?}");
+        assert!(report.firing["RaftGroupsDown"].contains("gone (3)"), "{report:?}");
+        assert!(report.firing["RaftGroupsUnserved"].contains("serve 9 of"), "{report:?}");
     });
 }
 
@@ -162,8 +162,8 @@ fn promotions_leave_no_trace_in_the_verdict() {
         // The examples still have their series at the first end, and not at the second.
         for end in [70, 125] {
             let plan = Plan { repair: 35, end, ..Plan::new(0, Some(CutOff), None) };
-            let (told, survey) = run(&plan, true);
-            assert!(told.pages.is_empty() && told.firing.is_empty(), "{told:?}");
+            let (report, survey) = run(&plan, true);
+            assert!(report.pages.is_empty() && report.firing.is_empty(), "{report:?}");
             assert!(survey.faults.is_empty() && survey.doubts.is_empty(), "{survey:?}");
             assert_eq!((survey.replicas, survey.groups), (90, 30));
             let [gap, loss] = &survey.unchecked[..] else { panic!("{survey:?}") };

@@ -11,16 +11,16 @@ use tachometer_engine::adapter::{Amendments, Carried};
 use tachometer_engine::{Error, WeakRegistry};
 
 /// What the scope of a group carries.
-pub(crate) struct Place {
+pub(crate) struct GroupScope {
     table: AssertUnwindSafe<Arc<Table>>,
     name: Arc<str>,
     /// Why the name is invalid.
     error: Option<Error>,
 }
 
-impl Place {
-    pub(super) fn new(table: Arc<Table>, name: &str, error: Option<Error>) -> Place {
-        Place { table: AssertUnwindSafe(table), name: name.into(), error }
+impl GroupScope {
+    pub(super) fn new(table: Arc<Table>, name: &str, error: Option<Error>) -> GroupScope {
+        GroupScope { table: AssertUnwindSafe(table), name: name.into(), error }
     }
 
     /// Returns the shared series and their scope.
@@ -30,18 +30,18 @@ impl Place {
     }
 
     /// Adds the row of a new probe.
-    pub fn take(&self, is_polled: bool) -> Result<Seat, Error> {
+    pub fn add_row(&self, is_polled: bool) -> Result<RowHandle, Error> {
         if let Some(error) = &self.error {
             return Err(error.clone());
         }
         let group =
             Arc::new(Group::new(self.name.clone(), &self.table.remainder.series, is_polled));
         self.table.shards.insert(&group);
-        Ok(Seat { table: AssertUnwindSafe(self.table.clone()), group })
+        Ok(RowHandle { table: AssertUnwindSafe(self.table.clone()), group })
     }
 }
 
-impl Carried for Place {
+impl Carried for GroupScope {
     fn unregister(&self) {
         if let Some(group) = self.table.shards.remove(&self.name, |_| true) {
             group.collect();
@@ -49,13 +49,13 @@ impl Carried for Place {
     }
 }
 
-/// A probe's hold on its row.
-pub(crate) struct Seat {
+/// A probe's handle of its row.
+pub(crate) struct RowHandle {
     table: AssertUnwindSafe<Arc<Table>>,
     group: Arc<Group>,
 }
 
-impl Seat {
+impl RowHandle {
     pub fn timeline(&self) -> &Arc<Timeline> {
         &self.group.timeline
     }
@@ -70,12 +70,12 @@ impl Seat {
     }
 
     /// Removes the row, unless it is that of a later probe. The caller must hold no lock that a collector takes.
-    pub fn leave(&self) {
+    pub fn remove(&self) {
         self.table.shards.remove(&self.group.name, |group| Arc::ptr_eq(group, &self.group));
     }
 }
 
-impl Drop for Seat {
+impl Drop for RowHandle {
     /// A scan can hold the last reference to the probe, so this leaves the row to the next one.
     fn drop(&mut self) {
         self.timeline().summarize(|summary| {

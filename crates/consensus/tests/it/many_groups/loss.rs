@@ -1,7 +1,7 @@
 //! Nodes 1 to 3 leave, with or without all voters of a group.
 
 use super::run::Event::{self, Abandon, Create, Kill, Move, Remove, Stop};
-use super::run::{Plan, Told, run};
+use super::run::{Plan, Report, run};
 use tachometer::catalogue::raft::RaftGroupsMetrics;
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
 use test_support::promql::memory::MemorySource;
@@ -10,16 +10,16 @@ use test_support::run_isolated;
 const APART: [(&str, [u64; 3]); 2] = [("a", [1, 2, 3]), ("b", [4, 5, 6])];
 const AT_ONCE: [(u64, Event); 3] = [(20, Kill(1)), (20, Kill(2)), (20, Kill(3))];
 
-fn told(groups: &[(&str, [u64; 3])], events: &[&[(u64, Event)]]) -> Told {
+fn report(groups: &[(&str, [u64; 3])], events: &[&[(u64, Event)]]) -> Report {
     let groups = groups.iter().map(|(name, members)| (name.to_string(), *members)).collect();
     let events = events.concat();
     run(&Plan { nodes: 6, groups, events, end: 45, ..Plan::new(0, None, None) }, true).0
 }
 
-fn assert_paged(told: &Told) {
-    let first = told.pages.get(&("RaftGroupsDown".to_owned(), "(other)".to_owned()));
-    assert_eq!(first, Some(&32), "{told:?}");
-    assert!(told.firing["RaftGroupsDown"].contains("gone (3)"), "{told:?}");
+fn assert_paged(report: &Report) {
+    let first = report.pages.get(&("RaftGroupsDown".to_owned(), "(other)".to_owned()));
+    assert_eq!(first, Some(&32), "{report:?}");
+    assert!(report.firing["RaftGroupsDown"].contains("gone (3)"), "{report:?}");
 }
 
 #[test]
@@ -28,7 +28,7 @@ fn new_groups_do_not_hide_a_lost_one() {
         for (name, second) in [("a", 20), ("a", 19), ("pinned", 25), ("a", 35)] {
             let created = [[4, 5, 6], [4, 5, 1], [4, 5, 2], [4, 5, 3]];
             let created = created.map(|members| (second, Create(members)));
-            assert_paged(&told(&[(name, [1, 2, 3]), APART[1]], &[&AT_ONCE, &created]));
+            assert_paged(&report(&[(name, [1, 2, 3]), APART[1]], &[&AT_ONCE, &created]));
         }
     });
 }
@@ -37,26 +37,26 @@ fn new_groups_do_not_hide_a_lost_one() {
 fn a_group_is_lost_with_the_last_of_its_voters() {
     run_isolated(|| {
         let events = [(5, Kill(1)), (12, Kill(2)), (15, Create([4, 5, 6])), (20, Kill(3))];
-        assert_paged(&told(&APART, &[&events]));
+        assert_paged(&report(&APART, &[&events]));
     });
 }
 
 #[test]
 fn a_graceful_shutdown_is_no_removal() {
     run_isolated(|| {
-        assert_paged(&told(&APART, &[&[(15, Stop(0))], &AT_ONCE]));
-        assert_paged(&told(&APART, &[&[(15, Abandon(0))], &AT_ONCE]));
+        assert_paged(&report(&APART, &[&[(15, Stop(0))], &AT_ONCE]));
+        assert_paged(&report(&APART, &[&[(15, Abandon(0))], &AT_ONCE]));
         // The groups that still run do not connect the three nodes.
         let groups = [APART[0], ("b", [4, 5, 1]), ("c", [4, 5, 2]), ("d", [4, 5, 3])];
-        assert_paged(&told(&groups, &[&[(15, Abandon(0))], &AT_ONCE]));
+        assert_paged(&report(&groups, &[&[(15, Abandon(0))], &AT_ONCE]));
     });
 }
 
 #[test]
 fn nodes_that_unregister_their_groups_do_not_page() {
     run_isolated(|| {
-        let told = told(&APART, &[&[(15, Remove(0))], &AT_ONCE]);
-        assert!(told.pages.is_empty(), "{told:?}");
+        let report = report(&APART, &[&[(15, Remove(0))], &AT_ONCE]);
+        assert!(report.pages.is_empty(), "{report:?}");
     });
 }
 
@@ -73,24 +73,24 @@ fn a_stopped_group_on_live_nodes_is_listed_as_not_checked() {
 fn nodes_that_are_replaced_in_turn_do_not_page() {
     run_isolated(|| {
         let turns = [1, 2, 3].map(|id| [(8 * id, Kill(id)), (8 * id + 5, Move(id, id + 3))]);
-        let told = told(&APART, &[&turns.concat()]);
-        assert!(told.pages.is_empty(), "{told:?}");
+        let report = report(&APART, &[&turns.concat()]);
+        assert!(report.pages.is_empty(), "{report:?}");
     });
 }
 
 #[test]
 fn nodes_that_hand_their_groups_over_do_not_page() {
     run_isolated(|| {
-        let told = told(&APART, &[&[1, 2, 3].map(|id| (18, Move(id, id + 3))), &AT_ONCE]);
-        assert!(told.pages.is_empty(), "{told:?}");
+        let report = report(&APART, &[&[1, 2, 3].map(|id| (18, Move(id, id + 3))), &AT_ONCE]);
+        assert!(report.pages.is_empty(), "{report:?}");
     });
 }
 
 #[test]
 fn nodes_that_share_no_group_do_not_page() {
     run_isolated(|| {
-        let told = told(&[("a", [1, 4, 5]), ("b", [5, 2, 6]), ("c", [6, 4, 3])], &[&AT_ONCE]);
-        assert!(told.pages.is_empty(), "{told:?}");
+        let report = report(&[("a", [1, 4, 5]), ("b", [5, 2, 6]), ("c", [6, 4, 3])], &[&AT_ONCE]);
+        assert!(report.pages.is_empty(), "{report:?}");
     });
 }
 

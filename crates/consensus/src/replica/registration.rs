@@ -1,6 +1,6 @@
 //! Where a replica is registered: in a scope with series of its own, or among the [groups](crate::groups) of a node.
 
-use crate::groups::{Place, Seat};
+use crate::groups::{GroupScope, RowHandle};
 use crate::series::Series;
 use crate::timeline::Timeline;
 use std::any::Any;
@@ -10,26 +10,29 @@ use tachometer_engine::adapter::{
 };
 use tachometer_engine::{Collector, Error, Registry, WeakRegistry};
 
-pub(crate) struct Home {
+pub(crate) struct Registration {
     /// The scope of `series`.
     registry: WeakRegistry,
     /// The series of the replica unless it is promoted. The application may record in them too.
     pub series: Arc<Series>,
-    seat: Option<Seat>,
+    row: Option<RowHandle>,
 }
 
-impl Home {
+impl Registration {
     /// `is_polled` says that only the replica's collectors can tell whether it has changed.
-    pub fn register(registry: &Registry, is_polled: bool) -> Result<(Home, Arc<Timeline>), Error> {
-        if let Some(place) = carried::<Place>(registry) {
-            let seat = place.take(is_polled)?;
-            let (registry, series) = place.remainder();
-            let timeline = seat.timeline().clone();
-            return Ok((Home { registry, series, seat: Some(seat) }, timeline));
+    pub fn register(
+        registry: &Registry,
+        is_polled: bool,
+    ) -> Result<(Registration, Arc<Timeline>), Error> {
+        if let Some(scope) = carried::<GroupScope>(registry) {
+            let row = scope.add_row(is_polled)?;
+            let (registry, series) = scope.remainder();
+            let timeline = row.timeline().clone();
+            return Ok((Registration { registry, series, row: Some(row) }, timeline));
         }
         let series = Series::register(registry)?;
         let timeline = Arc::new(Timeline::new(&series, None));
-        Ok((Home { registry: registry.downgrade(), series, seat: None }, timeline))
+        Ok((Registration { registry: registry.downgrade(), series, row: None }, timeline))
     }
 
     pub fn registry(&self) -> Option<Registry> {
@@ -38,7 +41,7 @@ impl Home {
 
     /// Returns `true` if the replica is one of a node's groups.
     pub fn is_row(&self) -> bool {
-        self.seat.is_some()
+        self.row.is_some()
     }
 
     /// Returns the `T` of all probes that set the same gauges.
@@ -56,30 +59,30 @@ impl Home {
         owner: &Arc<T>,
         collect: fn(&T),
     ) -> Option<Collector> {
-        let Some(seat) = &self.seat else {
+        let Some(row) = &self.row else {
             return Some(add_weak_collector(&self.registry()?, owner, collect));
         };
-        seat.add_collector(owner, collect, |_, _| ());
+        row.add_collector(owner, collect, |_, _| ());
         None
     }
 
-    /// Like [`Home::add_collector`], for [`add_amending_collector`]. A row is amended while it is promoted.
+    /// Like [`Registration::add_collector`], for [`add_amending_collector`]. A row is amended while it is promoted.
     pub fn add_amending_collector<T: Send + Sync + 'static>(
         &self,
         owner: &Arc<T>,
         collect: fn(&T) -> bool,
         amend: fn(&T, &mut Amendments),
     ) -> Option<Collector> {
-        let Some(seat) = &self.seat else {
+        let Some(row) = &self.row else {
             return Some(add_amending_collector(&self.registry()?, owner, collect, amend));
         };
-        seat.add_collector(owner, move |owner| _ = collect(owner), amend);
+        row.add_collector(owner, move |owner| _ = collect(owner), amend);
         None
     }
 
     pub fn unregister(&self) {
-        match &self.seat {
-            Some(seat) => seat.leave(),
+        match &self.row {
+            Some(row) => row.remove(),
             None => self.series.unregister(),
         }
     }

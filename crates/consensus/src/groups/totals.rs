@@ -47,7 +47,7 @@ pub(super) type Rank = (Reverse<u32>, u64);
 type Examples = Vec<(Rank, Arc<Group>)>;
 
 #[derive(Default)]
-pub(super) struct Census {
+pub(super) struct ScanTotals {
     /// The number of rows with each combination of conditions. Few combinations occur at once.
     combinations: Vec<(Conditions, u32)>,
     pub nodes: Vec<NodeCounts>,
@@ -76,7 +76,7 @@ fn entry<K: PartialEq, V: Default>(entries: &mut Vec<(K, V)>, key: K) -> &mut V 
     &mut entries[position].1
 }
 
-impl Census {
+impl ScanTotals {
     #[inline]
     pub fn node(&mut self, node: NodeNumber) -> &mut NodeCounts {
         at(&mut self.nodes, node as usize)
@@ -114,7 +114,7 @@ impl Census {
         }
     }
 
-    pub fn add(&mut self, other: &Census) {
+    pub fn add(&mut self, other: &ScanTotals) {
         for (conditions, count) in &other.combinations {
             *self.with_conditions(*conditions) += count;
         }

@@ -1,7 +1,7 @@
 //! Whether a node's loop runs. A node cannot see responses while it does not run, so that time is
 //! not charged to its peers.
 //!
-//! One task shows its presence regularly, and each time promises to be back within an allowance. The
+//! One task feeds the watchdog regularly, and each time promises to be back within an allowance. The
 //! *running time* is a clock that stands still once that promise is overdue.
 
 use crate::time::{Instant, MS, RunningTime, Span};
@@ -13,7 +13,7 @@ use tachometer_engine::adapter::probe::Published;
 /// What it means if the loop is silent.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Expectation {
-    /// Nothing, because no task shows its presence.
+    /// Nothing, because no task feeds the watchdog.
     None,
     /// It has never ticked, so it may be idle or wait for its peers.
     NoTicks,
@@ -31,7 +31,7 @@ pub(crate) struct Silence {
 
 #[derive(Debug, Default)]
 #[repr(C)]
-pub(crate) struct Presence {
+pub(crate) struct Watchdog {
     clock: RunningClock,
     /// The time for which something other than the log is known to have held up the loop.
     delay: Published,
@@ -40,7 +40,7 @@ pub(crate) struct Presence {
     expectation: Published,
 }
 
-impl Presence {
+impl Watchdog {
     /// Returns the running time at `now`.
     #[inline]
     pub fn running(&self, now: Instant) -> RunningTime {

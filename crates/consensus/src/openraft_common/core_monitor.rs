@@ -2,7 +2,7 @@
 //!
 //! The core sends its metrics after each round of its loop. In a long round, its appends show that it
 //! runs. Subscribing to the channel would cost a wake-up for each entry, so the collector and the
-//! [ticker](super::ticker) only look whether the channel or the log has changed.
+//! [ticker](super::ticker) only poll the channel and the log for a change.
 //!
 //! Up to openraft 0.10.0-alpha.37, a timer causes a round even on a node that hears from nobody. The core
 //! of 0.10.2 sleeps instead, and waking it would take a `Raft`, which keeps the node alive. It therefore
@@ -15,10 +15,10 @@ use crate::timeline::Timeline;
 use std::sync::Arc;
 use tachometer_support::sync::Mutex;
 
-/// Two looks that are further apart do not show whether the core has run recently.
+/// Two polls that are further apart do not show whether the core has run recently.
 const MAX_GAP_NS: u64 = 2_000 * MS;
 
-pub(crate) struct Pulse {
+pub(crate) struct CoreMonitor {
     timeline: Arc<Timeline>,
     /// `None` unless the probe follows a running node.
     watch: Mutex<Option<Watch>>,
@@ -27,7 +27,7 @@ pub(crate) struct Pulse {
 struct Watch {
     /// Returns whether the core has run since the last call. `None` if only the node's thread can tell.
     has_run: Option<SendUpdater>,
-    looked_at: Instant,
+    polled_at: Instant,
     /// When the core last ran. Unless `is_known`, it may have been much earlier.
     ran_at: Instant,
     is_known: bool,
@@ -38,7 +38,7 @@ struct Watch {
 impl Watch {
     fn record(&mut self, has_run: bool) {
         let now = now();
-        let gap = now - std::mem::replace(&mut self.looked_at, now);
+        let gap = now - std::mem::replace(&mut self.polled_at, now);
         if has_run {
             self.is_known = gap.ns() <= MAX_GAP_NS;
             self.ran_at = if self.is_known { now - gap / 2 } else { now };
@@ -46,16 +46,16 @@ impl Watch {
     }
 }
 
-impl Pulse {
-    pub fn new(timeline: Arc<Timeline>) -> Pulse {
-        Pulse { timeline, watch: Mutex::default() }
+impl CoreMonitor {
+    pub fn new(timeline: Arc<Timeline>) -> CoreMonitor {
+        CoreMonitor { timeline, watch: Mutex::default() }
     }
 
-    /// Watches a node. Without `has_run`, the node's thread must call [`Pulse::record`].
+    /// Watches a node. Without `has_run`, the node's thread must call [`CoreMonitor::record`].
     pub fn start(&self, has_run: Option<SendUpdater>) {
         let now = now();
         *self.watch.lock() =
-            Some(Watch { has_run, looked_at: now, ran_at: now, is_known: false, may_sleep: false });
+            Some(Watch { has_run, polled_at: now, ran_at: now, is_known: false, may_sleep: false });
     }
 
     /// Declares that the watched core has no periodic tick.
@@ -69,7 +69,7 @@ impl Pulse {
     pub fn on_unblocked(&self) {
         if let Some(watch) = self.watch.lock().as_mut().filter(|watch| watch.may_sleep) {
             let now = now();
-            (watch.looked_at, watch.ran_at, watch.is_known) = (now, now, true);
+            (watch.polled_at, watch.ran_at, watch.is_known) = (now, now, true);
         }
     }
 
@@ -85,7 +85,7 @@ impl Pulse {
         }
     }
 
-    pub fn look(&self) {
+    pub fn poll(&self) {
         if let Some(watch) = &mut *self.watch.lock()
             && let Some(has_run) = watch.has_run.as_ref().map(|has_run| has_run())
         {
@@ -95,7 +95,7 @@ impl Pulse {
 
     /// Called before each metrics snapshot, on whichever thread takes it.
     pub fn publish(&self) {
-        self.look();
+        self.poll();
         let Some(watch) = &*self.watch.lock() else { return };
         let silence_ns = (now() - watch.ran_at).ns();
         let is_known = watch.is_known || silence_ns > MAX_GAP_NS;

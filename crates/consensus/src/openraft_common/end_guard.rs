@@ -15,25 +15,25 @@ pub(crate) struct EndGuard<Id: NodeId, K> {
     /// The number of the node that this wrapper was made for, counted from 1.
     node: u64,
     /// Whether that node ends with this wrapper.
-    is_vital: bool,
+    ends_node: bool,
 }
 
 impl<Id: NodeId, K> EndGuard<Id, K> {
     pub fn new(state: Option<Arc<ProbeState<Id, K>>>) -> Self {
         let node = state.as_ref().map_or(0, |state| {
-            let mut lives = state.lives.lock();
-            lives.has_panicked = false;
-            lives.started + 1
+            let mut incarnations = state.incarnations.lock();
+            incarnations.has_panicked = false;
+            incarnations.started + 1
         });
-        EndGuard { state, node, is_vital: false }
+        EndGuard { state, node, ends_node: false }
     }
 
     /// Called when a node starts that cannot run without this wrapper.
     pub fn on_started(&mut self) {
         let Some(state) = &self.state else { return };
-        let mut lives = state.lives.lock();
-        lives.started += 1;
-        (self.node, self.is_vital) = (lives.started, true);
+        let mut incarnations = state.incarnations.lock();
+        incarnations.started += 1;
+        (self.node, self.ends_node) = (incarnations.started, true);
     }
 }
 
@@ -42,17 +42,17 @@ impl<Id: NodeId, K> Drop for EndGuard<Id, K> {
         let Some(state) = &self.state else { return };
         // A node may start before its predecessor is dropped, and a wrapper may never be used.
         let is_newest = || {
-            let lives = state.lives.lock();
-            self.node == lives.started.max(1) && !lives.is_unregistered
+            let incarnations = state.incarnations.lock();
+            self.node == incarnations.started.max(1) && !incarnations.is_unregistered
         };
         if !is_newest() {
             return;
         }
         if std::thread::panicking() {
-            state.lives.lock().has_panicked = true;
+            state.incarnations.lock().has_panicked = true;
             state.on_stopped();
             state.replica.set_failure(Some(Failure::Other));
-        } else if self.is_vital {
+        } else if self.ends_node {
             // The core has sent its fatal error, if any, before it drops its log.
             state.gauge_updates.update();
             state.gauge_updates.stop_if(is_newest, || state.publish_stopped());

@@ -7,7 +7,7 @@ use super::trouble::{Condition, Subject};
 use crate::recording::symptoms::{CLIENTS, Symptoms};
 use crate::series::{KINDS, Kind};
 
-/// The seconds in which a count halves. Work that has not suffered for this long is no trouble.
+/// The seconds in which a count halves. Work that has not failed or been late for this long is no trouble.
 const HALF_LIFE: f32 = 15.0;
 /// One bad operation among good ones is no trouble, but two within a half-life are.
 const LEAST_COUNT: f32 = 1.5;
@@ -21,15 +21,15 @@ const UNCOUNTED: [Kind; 3] = [Kind::Append, Kind::Apply, Kind::RoundTrip];
 
 /// The time between two scans.
 #[derive(Clone, Copy)]
-pub(super) struct Step {
+pub(super) struct ScanInterval {
     seconds: f32,
     /// What remains of a count.
     factor: f32,
 }
 
-impl Step {
-    pub fn of(seconds: f32) -> Step {
-        Step { seconds, factor: (-seconds / HALF_LIFE).exp2() }
+impl ScanInterval {
+    pub fn of(seconds: f32) -> ScanInterval {
+        ScanInterval { seconds, factor: (-seconds / HALF_LIFE).exp2() }
     }
 }
 
@@ -40,9 +40,9 @@ struct Bad {
 }
 
 impl Bad {
-    fn add(&mut self, count: u64, step: Step) {
-        self.count = self.count * step.factor + count as f32;
-        self.seconds_ago = if count > 0 { 0.0 } else { self.seconds_ago + step.seconds };
+    fn add(&mut self, count: u64, interval: ScanInterval) {
+        self.count = self.count * interval.factor + count as f32;
+        self.seconds_ago = if count > 0 { 0.0 } else { self.seconds_ago + interval.seconds };
     }
 
     /// Returns the share in `all`, or zero if that is no trouble.
@@ -56,17 +56,17 @@ impl Bad {
 
 /// The fading counts of each [`Kind`]. Of the [`UNCOUNTED`] ones, `late` counts the scans that found any.
 #[derive(Default)]
-pub(super) struct Suffering {
+pub(super) struct RecentOutcomes {
     all: [f32; KINDS],
     late: [Bad; KINDS],
     failed: [Bad; KINDS],
 }
 
-impl Suffering {
-    /// Adds what has happened during `step`.
+impl RecentOutcomes {
+    /// Adds what has happened during `interval`.
     pub fn add(
         &mut self,
-        step: Step,
+        interval: ScanInterval,
         arrivals: [u64; CLIENTS.len()],
         commits: u64,
         symptoms: Option<&Symptoms>,
@@ -81,10 +81,10 @@ impl Suffering {
                 failed = 0;
             }
             let all = client.map_or(commits.saturating_add(failed), |client| arrivals[client]);
-            self.all[kind] = self.all[kind] * step.factor + all as f32;
+            self.all[kind] = self.all[kind] * interval.factor + all as f32;
             let is_uncounted = UNCOUNTED.iter().any(|uncounted| *uncounted as usize == kind);
-            self.late[kind].add(if is_uncounted { late.min(1) } else { late }, step);
-            self.failed[kind].add(failed, step);
+            self.late[kind].add(if is_uncounted { late.min(1) } else { late }, interval);
+            self.failed[kind].add(failed, interval);
         }
     }
 
@@ -96,7 +96,7 @@ impl Suffering {
     }
 
     /// Returns the share of the recent clients that `hanging` ones are.
-    pub fn hanging_share(recent: Option<&Suffering>, hanging: f32) -> f32 {
+    pub fn hanging_share(recent: Option<&RecentOutcomes>, hanging: f32) -> f32 {
         let all = recent.map_or(0.0, |it| CLIENTS.iter().map(|kind| it.all[*kind as usize]).sum());
         hanging / (all.max(hanging) + ASSUMED_GOOD)
     }

@@ -1,4 +1,4 @@
-//! Connects a replica to its [`Series`], and hands it over to others when its [group](crate::consensus::Groups) is promoted.
+//! Binds a replica to its [`Series`], and hands it over to others when its [group](crate::consensus::Groups) is promoted.
 //!
 //! # Correctness
 //!
@@ -26,7 +26,7 @@ use tachometer_support::sync::Mutex;
 
 #[derive(Debug)]
 #[repr(C)]
-pub(crate) struct Wiring {
+pub(crate) struct SeriesBinding {
     /// The outlets of the clients, apart from the histograms that can be sampled.
     pub request_results: [[CounterOutlet; RESULTS.len()]; 2],
     pub read_counts: [CounterOutlet; 2],
@@ -40,7 +40,7 @@ pub(crate) struct Wiring {
 #[derive(Debug, Default)]
 struct State {
     summary: Summary,
-    parts: Parts,
+    parts: OptionalSeries,
     members: Vec<Weak<Member>>,
     /// Keeps the series with the node's ID registered.
     identity: Option<Gauge>,
@@ -48,7 +48,7 @@ struct State {
 
 /// Which of the optional series a replica has.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Parts {
+pub(crate) struct OptionalSeries {
     pub has_requests: bool,
     pub has_reads: bool,
     pub lacks_sizes: bool,
@@ -62,9 +62,9 @@ impl State {
     }
 }
 
-impl Wiring {
-    pub fn new(series: Arc<Series>) -> Wiring {
-        Wiring {
+impl SeriesBinding {
+    pub fn new(series: Arc<Series>) -> SeriesBinding {
+        SeriesBinding {
             request_results: Default::default(),
             read_counts: Default::default(),
             read_stages: Default::default(),
@@ -140,7 +140,7 @@ impl Wiring {
         &self,
         sampling: &Sampling,
         recorder: &WriteRecorder,
-        change: impl FnOnce(&mut Parts),
+        change: impl FnOnce(&mut OptionalSeries),
     ) {
         let mut state = self.state.lock();
         change(&mut state.parts);
@@ -163,7 +163,7 @@ impl Wiring {
     fn connect_outlets(
         &self,
         series: &Series,
-        parts: Parts,
+        parts: OptionalSeries,
         sampling: &Sampling,
         recorder: &WriteRecorder,
     ) {

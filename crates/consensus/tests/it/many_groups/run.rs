@@ -89,7 +89,7 @@ impl Plan {
 }
 
 #[derive(Debug, Default)]
-pub struct Told {
+pub struct Report {
     /// The second of each first page, by alert and group.
     pub pages: BTreeMap<(String, String), u64>,
     /// Each node and known cause that was ever named. A notifier sends a message for each.
@@ -104,7 +104,7 @@ pub fn culprit(diagnosis: Diagnosis<'_>) -> String {
     format!("{} {}", diagnosis.node.unwrap_or("-"), diagnosis.cause)
 }
 
-impl Told {
+impl Report {
     fn note(&mut self, rules: &Rules, second: u64) {
         (self.firing, self.sentences) = Default::default();
         for (_, name, alert) in rules.alerts().filter(|it| it.2.state == AlertState::Firing) {
@@ -159,7 +159,7 @@ impl Target {
 }
 
 /// Returns what the alerts say, and what `tacho diagnose` finds at the end.
-pub fn run(plan: &Plan, shares_series: bool) -> (Told, Survey) {
+pub fn run(plan: &Plan, shares_series: bool) -> (Report, Survey) {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1 << 30)));
     let engine = manual_engine_with_clock(&registry, &clock);
     let history = History::builder().start(&engine).unwrap();
@@ -177,7 +177,7 @@ pub fn run(plan: &Plan, shares_series: bool) -> (Told, Survey) {
         for (number, (name, members)) in plan.groups.iter().enumerate() {
             groups.push(Group::start(number, *members, |id| targets[id as usize - 1].group(name)));
         }
-        let mut told = Told::default();
+        let mut report = Report::default();
         let mut kept_probes = Vec::new();
         for second in 0..plan.end {
             let faults = plan.faults_at(second);
@@ -222,9 +222,9 @@ pub fn run(plan: &Plan, shares_series: bool) -> (Told, Survey) {
                 groups.iter_mut().for_each(|group| group.second_half(&faults, tick));
             }
             engine.refresh();
-            rules.read(|rules| told.note(rules, second + 1));
+            rules.read(|rules| report.note(rules, second + 1));
         }
         let now_ms = clock.now().unix.as_millis() as i64;
-        (told, survey(&history, now_ms, &Default::default(), None, &[]).unwrap())
+        (report, survey(&history, now_ms, &Default::default(), None, &[]).unwrap())
     })
 }
