@@ -48,7 +48,9 @@ impl Bad {
     /// Returns the share in `all`, or zero if that is no trouble.
     fn share_in(self, all: f32) -> f32 {
         let share = self.count / (all.max(self.count) + ASSUMED_GOOD);
-        let is_enough = self.count >= LEAST_COUNT || 2.0 * self.count > all;
+        // In a group with hardly any work, even one bad operation is most of it.
+        let is_majority = 2.0 * self.count > all;
+        let is_enough = self.count >= LEAST_COUNT || is_majority;
         let is_trouble = is_enough && share >= LEAST_SHARE && self.seconds_ago <= HALF_LIFE;
         if is_trouble { share } else { 0.0 }
     }
@@ -90,6 +92,7 @@ impl RecentOutcomes {
 
     /// Whether the counts no longer matter.
     pub fn has_faded(&self) -> bool {
+        // One more bad operation would not lift such a count to `LEAST_COUNT`.
         let is_small = |bad: &Bad| bad.count < LEAST_COUNT - 1.0;
         self.all.iter().all(|all| *all < ASSUMED_GOOD / 2.0)
             && self.late.iter().chain(&self.failed).all(is_small)

@@ -89,6 +89,7 @@ impl Remainder {
         count("troubled", &|row| row.has_any(Conditions::TROUBLED));
         count("unlisted", &|row| row.has(Condition::Unserved) && !row.has(Condition::Promoted));
         let is_any = |is_stopped| totals.count(|row| row.has(Condition::Stopped) == is_stopped) > 0;
+        // The node runs unless all of its replicas have stopped. One without any groups runs too.
         self.of_node.raft.running.set((is_any(false) || !is_any(true)).into());
 
         let mut shares = 0.0;

@@ -19,6 +19,7 @@ pub(super) struct ReplicaState {
     pub conditions: Conditions,
     /// Whether they can find nothing new unless the probe's progress changes.
     pub is_settled: bool,
+    /// Whether the row can end. That of a dropped probe stays to show a failure, or a member that is missing.
     pub is_gone: bool,
     pub node: Option<NodeNumber>,
     pub former_leader: Option<NodeNumber>,
@@ -47,6 +48,8 @@ impl ReplicaState {
         conditions.set(LoopStalled, has_work && service.is_loop_stalled);
         conditions.set(LogStalled, ages.log_write > LONG_WAIT);
         conditions.set(ApplyStalled, ages.apply > LONG_WAIT || ages.snapshot > LONG_SNAPSHOT);
+        // A turn includes the loop's appends and applies, so a long one is blamed on the loop only if
+        // nothing else explains it.
         if ages.turn > LONG_WAIT && !conditions.has_any(Conditions::TROUBLED) {
             conditions.set(LoopStalled, true);
         }
@@ -55,6 +58,10 @@ impl ReplicaState {
         conditions.set(Serving, service.is_serving);
         conditions.set(Idle, summary.is_idle);
         conditions.set(Stopped, !summary.is_running);
+        // A member that has failed still needs service, unlike one that was stopped.
+        let takes_part = summary.is_member && (summary.is_running || has_failed);
+        // An idle group looks for a leader only once it has work.
+        let is_idle_without_leader = summary.is_idle && !summary.has_leader;
         ReplicaState {
             conditions,
             is_settled: !has_work && !requests.are_waiting && !reads.are_waiting,
@@ -62,9 +69,7 @@ impl ReplicaState {
             node: summary.node.as_ref().map(|name| nodes.number(name)),
             former_leader: summary.former_leader.as_ref().map(|name| nodes.number(name)),
             is_last_leader: summary.last_leader == summary.node,
-            needs_leader: summary.is_member
-                && (summary.is_running || has_failed)
-                && (summary.has_leader || !summary.is_idle),
+            needs_leader: takes_part && !is_idle_without_leader,
             is_stopped_member: summary.is_member && !summary.is_running,
             membership: Membership::default(),
             voters: summary.voters as u32,

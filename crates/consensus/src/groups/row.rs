@@ -134,21 +134,12 @@ impl Row {
         let silence = self.loop_silence(scan);
         let mut hears_quorum = self.read_links(scan);
 
-        // A leader's recovery changes no index.
-        let state = self.state.conditions;
-        let may_have_recovered = state.has(Condition::Leading)
-            && !state.has(Condition::Serving)
-            && hears_quorum
-            && silence != Some(Expectation::Ticks);
+        // The collectors are the expensive part of a scan, so they run only if they may find something new.
+        // Work in progress has no digest, because its age grows.
+        let has_worked = progress.is_none() || progress != self.progress;
+        let has_news = has_changed || has_clients || has_worked;
         let mut commits = 0;
-        if !self.state.is_settled
-            || has_changed
-            || has_clients
-            || may_have_recovered
-            || progress.is_none()
-            || progress != self.progress
-            || self.conditions.has(Condition::Promoted)
-        {
+        if has_news || self.changes_with_time() || self.may_have_recovered(hears_quorum, silence) {
             self.progress = progress;
             commits = self.examine(scan);
             if self.state.is_gone {
@@ -158,12 +149,14 @@ impl Row {
         }
 
         let has_bad_outcomes = self.symptoms.bad_outcomes.take() > 0;
-        if has_bad_outcomes || has_clients || commits > 0 || self.outcomes.is_some() {
+        let has_load = has_clients || commits > 0;
+        // Counts that exist have to fade, even if nothing is added.
+        if has_bad_outcomes || has_load || self.outcomes.is_some() {
             let outcomes = self.outcomes.get_or_insert_default();
             let symptoms = has_bad_outcomes.then_some(&*self.symptoms);
             let is_leader = self.state.conditions.has(Condition::Leading);
             outcomes.add(scan.interval, arrivals, commits, symptoms, is_leader);
-            if !has_clients && commits == 0 && outcomes.has_faded() {
+            if !has_load && outcomes.has_faded() {
                 self.outcomes = None;
             }
         }
@@ -177,6 +170,22 @@ impl Row {
         }
         self.count(&mut scan.totals);
         true
+    }
+
+    /// Whether the collectors have to run even if the probe has done nothing. A replica that is not settled
+    /// may have waits that grow, and only the collectors set the gauges of a promoted group.
+    #[inline]
+    fn changes_with_time(&self) -> bool {
+        !self.state.is_settled || self.conditions.has(Condition::Promoted)
+    }
+
+    /// Whether a leader that did not serve has a quorum and a running loop again. That changes no index.
+    #[inline]
+    fn may_have_recovered(&self, hears_quorum: bool, silence: Option<Expectation>) -> bool {
+        let last = self.state.conditions;
+        let was_not_serving = last.has(Condition::Leading) && !last.has(Condition::Serving);
+        let is_loop_stalled = silence == Some(Expectation::Ticks);
+        was_not_serving && hears_quorum && !is_loop_stalled
     }
 
     #[inline]
@@ -227,6 +236,7 @@ impl Row {
             voters += 1;
             silent += u32::from(peer.is_silent);
         }
+        // The second set is empty outside a joint change, and then needs no majority.
         silent == 0 || 2 * silent < voters
     }
 
@@ -241,6 +251,7 @@ impl Row {
         let nodes = &mut *scan.nodes.lock();
         let before =
             std::mem::replace(&mut self.state, ReplicaState::new(&summary, nodes, scan.now));
+        // Only the collectors see the changes of a polled replica, and record the skipped operations.
         self.state.is_settled &= !self.group.is_polled && !self.timeline.sampling.is_skipping();
         if summary.refuses_proposals && self.state.conditions.has(Condition::Leading) {
             let since =
@@ -369,10 +380,11 @@ impl Row {
         let Row { state, conditions, .. } = self;
         *totals.with_conditions(*conditions) += 1;
         let Some(node) = state.node else { return };
-        let is_at_rest = conditions.has(Condition::Idle)
+        // A leader whose loop is silent without being stalled counts like one that is declared idle.
+        let is_idle_leader = conditions.has(Condition::Idle)
             && state.conditions.has(Condition::Serving)
             && !conditions.has(Condition::NoQuorum);
-        let served = u32::from(conditions.has(Condition::Serving) || is_at_rest);
+        let served = u32::from(conditions.has(Condition::Serving) || is_idle_leader);
         let is_leader = conditions.has(Condition::Leading);
         let own = totals.node(node);
         own.own += 1;

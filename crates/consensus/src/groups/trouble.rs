@@ -82,11 +82,11 @@ impl Conditions {
 
     /// Whether the series of such a replica page, unless another one is seen to serve its group.
     pub fn lacks_service(self) -> bool {
-        self.has(Condition::NoQuorum)
-            || self.has(Condition::Failed)
-            || self.has(Condition::Leading)
-                && !self.has(Condition::Serving)
-                && self.has_any(Conditions::TROUBLED)
+        // Without a trouble, a leader that is not seen to serve may just be idle.
+        let is_failing_leader = self.has(Condition::Leading)
+            && !self.has(Condition::Serving)
+            && self.has_any(Conditions::TROUBLED);
+        self.has(Condition::NoQuorum) || self.has(Condition::Failed) || is_failing_leader
     }
 }
 

@@ -145,6 +145,7 @@ impl<Id, K> Responses<Id, K> {
             if end <= acknowledged_end || !is_timed {
                 self.complete_oldest(is_timed);
             }
+            // A later request that ends at the same index, such as a heartbeat, gets its own response.
             let is_last = self.complete == sent || (end == acknowledged_end && is_timed);
             if end > acknowledged_end || is_last {
                 break;

@@ -178,6 +178,8 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
             let direct = shared.direct_writes.on_applied(last_index, own_commands, |direct| {
                 count_direct(timeline, &shared.direct_writes, direct)
             });
+            // The timeline must see each apply, so that comes first. An application that reports its writes
+            // times them itself.
             if timeline.has_led()
                 && let Some(parts) = timeline.on_applied(self.indexes.clone(), now)
                 && direct > 0

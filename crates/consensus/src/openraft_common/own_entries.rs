@@ -87,7 +87,10 @@ impl OwnEntries {
         if is_blank {
             self.is_elected.store(false, Relaxed);
         }
-        if is_leader && (is_blank || end != LEADING) {
+        // A leader that is elected again may have appended nothing as a follower in between. Only the blank
+        // entry then shows its new term.
+        let is_first_as_leader = is_leader && (is_blank || end != LEADING);
+        if is_first_as_leader {
             self.begin_term(end.min(index), index + u64::from(is_blank));
         } else if !is_leader && index < end {
             self.end.fetch_min(index, Relaxed);

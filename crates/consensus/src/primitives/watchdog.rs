@@ -10,6 +10,9 @@ use tachometer_adapters::probes::paused_within_last;
 use tachometer_engine::adapter::RunningClock;
 use tachometer_engine::adapter::probe::Published;
 
+/// The collector of process metrics measures no shorter pause.
+const SHORTEST_PAUSE_NS: u64 = 100 * MS;
+
 /// What it means if the loop is silent.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Expectation {
@@ -112,10 +115,12 @@ impl Watchdog {
 }
 
 /// Returns for how much of the last `span` this process did not run. Only the collector of process
-/// metrics measures that, for pauses of 100 ms or more.
+/// metrics measures that.
 pub(crate) fn paused(span: Span) -> Span {
     match span.ns() {
-        ns if ns >= 100 * MS => Span::of(Duration::from_nanos(paused_within_last(ns))).min(span),
+        ns if ns >= SHORTEST_PAUSE_NS => {
+            Span::of(Duration::from_nanos(paused_within_last(ns))).min(span)
+        }
         _ => Span::ZERO,
     }
 }

@@ -111,6 +111,8 @@ impl LoopTime {
     #[inline]
     pub fn check(&mut self, now: Instant, paused: Span, watchdog: &Watchdog) {
         let (gap, period) = (now - self.now, self.ticks.period.min(self.ticks.interval));
+        // The allowance follows the recent ticks, so a loop that is slow in every turn stays within it. Its
+        // gaps still exceed two periods of its timer.
         let is_late =
             watchdog.overdue(now) > Span::ZERO || gap > (period + self.check_interval) * 2;
         watchdog.on_seen(now, (self.ticks.interval + self.check_interval) * 2);

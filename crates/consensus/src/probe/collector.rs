@@ -120,6 +120,7 @@ impl Shared {
                 (replica.running(), members.iter().filter_map(|(_, it)| it.peer.get()));
             peers.all(|peer| is_responsive(*counts_ticks, &peer.link, peer.link.silence(running)))
         };
+        // Neither another probe of the scope nor a follower that goes down changes the inputs.
         let is_settled = state.settled == Some(self.inputs())
             && replica.timeline.is_alone()
             && (status.replication.is_none() || are_followers_up());
@@ -144,6 +145,7 @@ impl Shared {
             (&self.replica, &mut state.progress, self.replica.members.all());
         progress.refresh(&self.replica.timeline.words, &members);
         publish_traffic(progress, &members);
+        // Only an update removes those, so it must run again until they are gone.
         let has_unlisted_members = members.len() > status.roles.len().max(1);
         drop(members);
         let inputs = self.inputs();

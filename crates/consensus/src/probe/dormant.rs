@@ -92,6 +92,14 @@ impl Dormant {
         })
     }
 
+    /// Whether the loop has made any call. The fingerprint shows neither one that is still in progress, nor
+    /// `received`.
+    fn has_loop_run(&self, replica: &Replica<u64>) -> bool {
+        Fingerprint::read(replica) != self.fingerprint
+            || replica.timeline.calls.read().is_some()
+            || self.peers.iter().any(|it| it.link.total(Traffic::Received) != it.received)
+    }
+
     /// Sets the series, or returns `false` if anything has happened.
     pub fn publish(&mut self, replica: &Replica<u64>, now: Instant) -> bool {
         let timeline = &replica.timeline;
@@ -100,12 +108,7 @@ impl Dormant {
             .writes
             .get()
             .is_some_and(|it| it.open().is_some() || timeline.recorder.has_slowest());
-        if has_writes
-            || Fingerprint::read(replica) != self.fingerprint
-            || timeline.calls.read().is_some()
-            || !timeline.is_alone()
-            || self.peers.iter().any(|it| it.link.total(Traffic::Received) != it.received)
-        {
+        if has_writes || self.has_loop_run(replica) || !timeline.is_alone() {
             return false;
         }
         let elapsed = now - std::mem::replace(&mut self.published_at, now);

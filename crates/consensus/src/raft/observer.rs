@@ -425,9 +425,10 @@ impl Observer {
             node.received(message.from);
             return false;
         }
-        if kind == MessageType::MsgAppendResponse
-            && !message.reject
-            && message.term == raft.term
+        // This is the usual message on a leader. It needs no search if it answers the oldest request.
+        let is_acceptance =
+            kind == MessageType::MsgAppendResponse && !message.reject && message.term == raft.term;
+        if is_acceptance
             && let Some(sent_index) =
                 self.on_next_append_accepted(node, message.from, message.index)
         {

@@ -167,6 +167,8 @@ impl Condition {
             Some((_, since)) => elapsed(since).min(silence.duration),
             None => Duration::ZERO,
         });
+        // A loop that has never ticked may only wait for its peers. In a blocked one, the age of the
+        // operation shows the stall.
         let has_ticked = silence.is_some_and(|it| it.expectation != Expectation::NoTicks);
         let is_stopped = stopped_for > STALL_LIMIT && has_ticked && !activity.is_blocked;
         metrics.loop_stalled.set(if is_stopped { stopped_for.as_secs_f64() } else { 0.0 });

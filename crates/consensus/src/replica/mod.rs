@@ -525,7 +525,10 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
     pub fn on_leader(&self, term: u64, leader: &Id, is_this_node: bool) -> bool {
         let is_won = self.end_campaign(is_this_node.then_some(term));
         let known = self.elections.lock().known.replace((term, Some(leader.clone())));
-        if known.is_none_or(|(known, id)| known != term || id.is_some_and(|id| id != *leader)) {
+        // A restored term may lack its leader. Learning that one is no change.
+        let is_change =
+            known.is_none_or(|(known, id)| known != term || id.is_some_and(|id| id != *leader));
+        if is_change {
             let interruption_ns = self.append_history.lock().take_interruption_ns(Stamp::now());
             self.timeline.summarize(|it| it.leader_changes = it.leader_changes.wrapping_add(1));
             let series = self.series();

@@ -82,11 +82,10 @@ impl Kinds {
         let all = self.read();
         let are_zero = all == [NOTHING; OPERATION_KINDS];
         // Another node of the scope may have set the gauges, and a promoted group gets new ones.
-        if are_zero
-            && self.are_zero.load(Relaxed)
-            && self.scope.timelines.lock().len() == 1
-            && self.timeline.binding.handovers() == 0
-        {
+        let is_only_writer =
+            || self.scope.timelines.lock().len() == 1 && self.timeline.binding.handovers() == 0;
+        let is_unchanged = are_zero && self.are_zero.load(Relaxed);
+        if is_unchanged && is_only_writer() {
             return;
         }
         self.are_zero.store(are_zero, Relaxed);

@@ -197,7 +197,9 @@ impl Timeline {
         let (count, [_, _, applied @ ..]) =
             applies.newest().take_while(is_later).enumerate().last()?;
         let (applied, held) = (Moment::from_words(applied), applies.numbers());
-        if held.start == 0 || count as u64 + 1 < held.end - held.start {
+        // It is the first apply of the entry if the ring has lost none, or still has an earlier one.
+        let is_exact = held.start == 0 || count as u64 + 1 < held.end - held.start;
+        if is_exact {
             return Some(applied);
         }
         // The apply may be older than all that are remembered. It took at most the state machine's time.

@@ -47,7 +47,9 @@ impl Default for Delays {
 impl Delays {
     /// Returns the timeout from which the limits now follow.
     pub fn on_view(&mut self, timeout: Duration) -> Duration {
-        if timeout < self.timeout || (timeout > self.timeout && !self.has_view_since_commit) {
+        // Only the first view after a commit may raise the timeout.
+        let is_raised = timeout > self.timeout && !self.has_view_since_commit;
+        if timeout < self.timeout || is_raised {
             self.timeout = timeout;
             self.limits = limits_for(timeout);
         }

@@ -295,7 +295,8 @@ impl Members {
             .filter(|it| it.lacks_quorum(self))
             .map(|it| Responders { is_of_skips: false, ..it });
         let responders = any_votes.into_iter().chain(responders).find(|it| it.lacks_quorum(self));
-        // Absent leaders are not the reason for a halt if the views of the others fail as well.
+        // Absent leaders are not the reason for a halt if the views of the others fail as well. They
+        // must explain over two thirds of the failures, so each of the others counts twice against them.
         let blame =
             |it: &Member| i64::from(it.excuses) * if it.misses_proposals() { 1 } else { -2 };
         let may_block = self.all.iter().map(blame).sum::<i64>() > 0;

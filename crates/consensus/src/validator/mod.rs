@@ -272,6 +272,7 @@ impl Validator {
     /// Reports that this node has committed one block. A `height` that has not risen is ignored, unless
     /// an epoch has just restarted both the views and the heights.
     pub fn committed(&mut self, height: u64) {
+        // A view has at most one block, so a height beyond the views is a trailing one of the former epoch.
         let may_be_new = self.views.current().is_some_and(|view| height <= view.saturating_add(1));
         let restarts = Some(height) < self.restart_height && may_be_new;
         self.restart_height.take_if(|it| restarts || height.saturating_sub(*it) > TRAILING_COMMITS);

@@ -156,10 +156,13 @@ impl Progress {
             self.excuses.saturating_add(if has_quorum { 1 } else { EXCUSES_WITHOUT_QUORUM });
         let Some(suspect) = suspect else { return false };
         members.all[suspect].excuses = members.all[suspect].excuses.saturating_add(1);
-        self.excuses <= EXCUSES
-            && members.all[suspect].excuses <= EXCUSES_PER_LEADER
-            // Any one view can fail, whatever the power of its leader.
-            && (self.excuses == 1 || !members.power(|it| it.excuses > 0).exceeds_third())
+        let is_within_limits =
+            self.excuses <= EXCUSES && members.all[suspect].excuses <= EXCUSES_PER_LEADER;
+        // A chain tolerates faulty leaders with up to a third of the power. Any one view can fail, whatever
+        // the power of its leader.
+        let are_tolerated =
+            || self.excuses == 1 || !members.power(|it| it.excuses > 0).exceeds_third();
+        is_within_limits && are_tolerated()
     }
 
     fn clear_excuses(&mut self, members: &mut Members) {

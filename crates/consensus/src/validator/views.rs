@@ -228,7 +228,9 @@ impl Views {
         let current = self.current?;
         let View { began_at, failed_at, is_certified, .. } = self.ring[slot(current)];
         let due = failed_at.unwrap_or(began_at.saturating_add(self.timeout));
-        (now.saturating_sub(due) >= LATENESS && (failed_at.is_some() || !is_certified))
+        // Validators need not answer once there is a certificate, unless the view fails all the same.
+        let needs_answers = failed_at.is_some() || !is_certified;
+        (now.saturating_sub(due) >= LATENESS && needs_answers)
             .then(|| Responders::new(self.bit(current), members))
     }
 
@@ -278,11 +280,13 @@ impl Views {
         self.judge_leader(view, answers.exceeds_third(), has_support, members);
 
         for (position, member) in members.all.iter_mut().enumerate() {
+            // If too few final votes came here, only a validator that gave no answer at all has missed one.
             let is_due = if member.skipped & bit == 0 {
                 has_votes || (lacks_answers && member.prevoted & bit == 0)
             } else {
                 has_votes && !may_skip
             };
+            // This node always sees its own votes, even in a view that it skipped or while it is held up.
             let is_missed = if Some(position) == members.own {
                 was_entered && is_due || is_own_due
             } else {
@@ -317,9 +321,12 @@ impl Views {
             && self.ring[slot(view + 1)].leader != Some(leader)
             && self.has_block(view + 1, members);
         let is_in_touch = is_in_touch || self.has_succeeded(view + 1, members);
+        // A proposal after this node's timeout is the leader's fault only if others have given up too.
         let is_late = self.ring[slot(view)].is_late
             && members.heard(|it| it.skipped & self.bit(view) != 0).exceeds_third();
-        if has_failed && is_in_touch && (!has_block || is_lost || is_late) {
+        let lacks_timely_proposal = !has_block || is_lost || is_late;
+        // A node that is cut off sees no proposal either.
+        if has_failed && is_in_touch && lacks_timely_proposal {
             if is_own || !members.is_held_up {
                 members.all[leader].on_missed_proposal();
             }
