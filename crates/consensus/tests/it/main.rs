@@ -2,6 +2,7 @@
 
 mod bft;
 mod consensus;
+mod layers;
 mod many_groups;
 mod openraft;
 mod openraft_0_10;
