@@ -26,6 +26,7 @@ use tacho::raft::types::{NodeId, Value, Vote};
 use tacho::system::System as _;
 use tacho::timeline::Timeline;
 use tachometer::catalogue::raft::RaftMetrics;
+use test_support::loopback::wait_until;
 use tokio::task::JoinSet;
 
 /// The written value of each key.
@@ -215,10 +216,11 @@ async fn every_metric_of_the_catalogue_is_filled() {
     };
     let cluster = cluster_with(config).await;
     let mut missing: BTreeSet<&str> = RaftMetrics::NAMES.iter().copied().collect();
-    let on_poll = || drop(scrape(address, &mut missing));
+    let first_leader = (crate::common::leader(&cluster).await, cluster.status().await.term);
+    let on_poll = || drop(scrape(address, first_leader, &mut missing));
     let LeftBehind { leader, follower, load } = leave_behind(&cluster, 4, on_poll).await;
     until("the follower has the snapshot", async || {
-        let scraped = scrape(address, &mut missing);
+        let scraped = scrape(address, first_leader, &mut missing);
         let installed = "raft_snapshot_apply_duration_seconds_count";
         scraped.sum_where(installed, |series| series.has("replica", &follower.to_string())) > 0.0
     })
@@ -245,8 +247,12 @@ async fn every_metric_of_the_catalogue_is_filled() {
 
 /// Scrapes the running cluster and checks causality: an effect never appears without its cause,
 /// even though different nodes' threads record them. Removes the metrics that have data from
-/// `missing`.
-fn scrape(address: SocketAddr, missing: &mut BTreeSet<&str>) -> ScrapeResponse {
+/// `missing`. `leader` has led in `term` before the first write.
+fn scrape(
+    address: SocketAddr,
+    (leader, term): (NodeId, u64),
+    missing: &mut BTreeSet<&str>,
+) -> ScrapeResponse {
     let scraped = ScrapeResponse::fetch(address);
     missing.retain(|name| !scraped.has_data(&format!("raft_{name}")));
     let sent = scraped.sum("raft_append_entries_sent_total");
@@ -258,7 +264,16 @@ fn scrape(address: SocketAddr, missing: &mut BTreeSet<&str>) -> ScrapeResponse {
     let committed = scraped.sum("raft_commit_batch_entries_sum");
     let acknowledged =
         scraped.sum_where("raft_proposals_total", |series| series.has("result", "ok"));
-    assert!(acknowledged <= committed, "{acknowledged} acknowledged, {committed} committed");
+    // Only a leader counts batches, but a deposed one still acknowledges what it applies. So nothing but the
+    // end of the first leader's term explains a shortfall. Its gauge can show that end a little later.
+    if acknowledged > committed {
+        let what =
+            format!("a new term to explain {acknowledged} acknowledged, {committed} committed");
+        let is_leader = |series: &Sample| series.has("replica", &leader.to_string());
+        wait_until(&what, || {
+            ScrapeResponse::fetch(address).sum_where("raft_current_term", is_leader) > term as f64
+        });
+    }
     scraped
 }
 
