@@ -18,6 +18,13 @@ pub(crate) struct BindingSlot {
     bytes: usize,
 }
 
+impl BindingSlot {
+    /// Returns the size of the bindings.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+}
+
 /// A clone is empty, because copies of a rule's state are only read and never evaluated.
 impl Clone for BindingSlot {
     fn clone(&self) -> BindingSlot {
@@ -35,10 +42,9 @@ pub(crate) struct BindingBudget {
 }
 
 impl BindingBudget {
-    /// Recomputes the total size of the bindings, because rules may have been replaced since the
-    /// last call.
-    pub(crate) fn recount<'a>(&mut self, slots: impl Iterator<Item = &'a BindingSlot>) {
-        self.bytes = slots.map(|slot| slot.bytes).sum();
+    /// Sets the total size of all slots, because rules may have been replaced since the last call.
+    pub(crate) fn set_used(&mut self, bytes: usize) {
+        self.bytes = bytes;
         self.allowance.set_used(self.bytes);
     }
 

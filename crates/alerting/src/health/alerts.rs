@@ -199,7 +199,7 @@ pub(super) fn summarize(
 
     *failing_since = still_failing;
     summary.diagnoses = diagnoses(rules, now_ms);
-    summary.unchecked = rules.verdict.unchecked.iter().map(|text| truncate_text(text)).collect();
+    summary.unchecked = rules.verdict.unchecked().iter().map(|text| truncate_text(text)).collect();
     for (name, candidates) in components.by_name {
         summary.components.push(candidates.into_report(name));
     }

@@ -294,8 +294,8 @@ impl Rules {
             groups, silences, recorded, settings, orphans, binding_budget, verdict, ..
         } = self;
         let states = groups.iter().flat_map(|group| &group.rules);
-        binding_budget
-            .recount(states.map(|state| &state.bindings).chain(verdict.reader.bindings()));
+        let binding_bytes: usize = states.map(|state| state.bindings.bytes()).sum();
+        binding_budget.set_used(binding_bytes + verdict.binding_bytes());
         let overlay = Overlay { recorded, base: source };
         let overlay_bind = bind.map(|base| Layers { recorded: &*recorded, base });
         let mut evaluation = Evaluation::default();
@@ -411,7 +411,7 @@ impl Rules {
         }
 
         if has_new_texts || (evaluation.groups > 0 && !evaluation.transitions.is_empty()) {
-            verdict.reader.expected_latency = expected_latency(groups).map(|it| it.as_secs_f64());
+            let latency = expected_latency(groups);
             let mut reading =
                 Reading { source, bind, budget: binding_budget, now_ms, settings: &settings.query };
             let states = groups.iter_mut().flat_map(|group| &mut group.rules);
@@ -419,7 +419,7 @@ impl Rules {
             let alerts = states.flat_map(|state| state.alerts.values_mut()).chain(copies);
             let active =
                 alerts.filter(|it| it.is_active()).map(|it| (&it.labels, &mut it.annotations));
-            verdict.annotate(active.collect(), &mut reading);
+            verdict.annotate(active.collect(), latency, &mut reading);
         }
         evaluation.end_removed(recorded, now_ms, ending.into_rest(groups));
         recorded.write().expire(now_ms, duration_to_ms(settings.recorded_retention));

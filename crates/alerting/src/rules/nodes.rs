@@ -7,10 +7,10 @@
 use super::alert::Alert;
 use super::engine::Rules;
 use super::own_series::OwnSeries;
-use crate::verdict::causes::is_diagnosed;
+use crate::verdict::Verdict;
+use crate::verdict::is_reviewed;
 use crate::verdict::pace::SHORTEST_INTERVAL;
-use crate::verdict::reader::{Reader, Reading};
-use crate::verdict::unchecked::routes;
+use crate::verdict::reader::Reading;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use tachometer_query::bound::Bind;
 use tachometer_query::{Labels, QueryError, Source};
@@ -30,13 +30,17 @@ pub(crate) struct Hearing {
 }
 
 impl Hearing {
-    fn update(&mut self, reader: &mut Reader, reading: &mut Reading<'_>) -> Result<(), QueryError> {
+    fn update(
+        &mut self,
+        verdict: &mut Verdict,
+        reading: &mut Reading<'_>,
+    ) -> Result<(), QueryError> {
         let now = reading.now_ms as f64 / 1e3;
         self.unheard.retain(|_, until| now <= *until);
-        let times = reader.sample_times(reading)?;
+        let times = verdict.sample_times(reading)?;
         let mut interval = 0.0;
         if times.iter().any(|(_, time)| now - time > UNHEARD_INTERVALS * SHORTEST_INTERVAL) {
-            interval = reader.pace(reading)?.interval;
+            interval = verdict.scrape_interval(reading)?;
         }
         self.heard.clear();
         for (replica, time) in times {
@@ -75,7 +79,6 @@ impl Rules {
         source: &dyn Source,
         bind: Option<&dyn Bind>,
     ) {
-        let is_reviewed = |name: &str| is_diagnosed(name) || routes::is_reviewed(name);
         if !self.iter().any(|(group, rule, _)| group.is_from_bundle && is_reviewed(&rule.name)) {
             self.hearing = Hearing::default();
             return;
@@ -88,12 +91,12 @@ impl Rules {
         self.verdict.review(reading);
         if has_page {
             // The rules read the same series, so they report an error and keep their alerts.
-            let _ = self.hearing.update(&mut self.verdict.reader, reading);
+            let _ = self.hearing.update(&mut self.verdict, reading);
         } else {
             self.hearing = Hearing::default();
         }
-        if self.roles != self.verdict.reader.roster.roles {
-            self.roles = self.verdict.reader.roster.roles.clone();
+        if self.roles != *self.verdict.roles() {
+            self.roles = self.verdict.roles().clone();
             self.replace(self.files());
         }
     }

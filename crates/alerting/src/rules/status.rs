@@ -55,6 +55,6 @@ pub fn cluster_labels(rules: &Rules) -> Vec<String> {
 /// Whether the diagnosis, a built-in rule or a rule that pages failed in its last evaluation.
 pub fn is_blind(rules: &Rules) -> bool {
     let mut failing = rules.iter().filter(|(_, _, state)| state.status.last_error.is_some());
-    rules.verdict.error.is_some()
+    rules.verdict.error().is_some()
         || failing.any(|(group, rule, _)| group.is_from_bundle || rule.pages())
 }

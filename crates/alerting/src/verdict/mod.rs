@@ -20,8 +20,10 @@ pub(crate) mod served;
 pub(crate) mod survey;
 pub(crate) mod unchecked;
 
+use crate::binding::BindingSlot;
 use reader::{Reader, Reading};
 use roster::roles::Roles;
+use std::time::Duration;
 use tachometer_query::{Labels, QueryError};
 
 /// The finite floats in the result of a query.
@@ -33,14 +35,21 @@ pub(crate) type Run<'a> = &'a mut dyn FnMut(&str) -> Result<Samples, QueryError>
 /// How often the roster is read while no alert needs a diagnosis.
 const REVIEW_MS: u64 = 10_000;
 
-/// What the rule engine keeps between evaluations.
+/// Whether a [review](Verdict::review) lists what the alert with this name lacks.
+pub fn is_reviewed(alert_name: &str) -> bool {
+    causes::is_diagnosed(alert_name)
+        || matches!(
+            alert_name,
+            "HttpClientsUnserved" | "HttpErrors" | "ControlPlaneClientsUnserved"
+        )
+}
+
+/// What the diagnosis keeps between the evaluations of a rule engine.
 #[derive(Debug, Default)]
-pub(crate) struct Verdict {
-    pub reader: Reader,
-    /// What could not be checked, one sentence each.
-    pub unchecked: Vec<String>,
-    /// Why the last diagnosis failed.
-    pub error: Option<String>,
+pub struct Verdict {
+    reader: Reader,
+    unchecked: Vec<String>,
+    error: Option<String>,
     reviewed_ms: Option<i64>,
 }
 
@@ -50,6 +59,11 @@ impl Verdict {
         self.reader.configure(given);
         self.reviewed_ms = None;
         self.unchecked.clear();
+    }
+
+    /// Sets whether the source has dropped some series that the diagnosis reads.
+    pub fn set_lacks_series(&mut self, lacks_series: bool) {
+        self.reader.lacks_series = lacks_series;
     }
 
     /// Updates the roster and what is unchecked, if that is due.
@@ -65,8 +79,49 @@ impl Verdict {
     }
 
     /// Adds a diagnosis to the annotations of active alerts. Each item has an alert's labels first.
-    pub fn annotate(&mut self, alerts: Vec<(&Labels, &mut Labels)>, reading: &mut Reading<'_>) {
+    pub fn annotate(
+        &mut self,
+        alerts: Vec<(&Labels, &mut Labels)>,
+        expected_latency: Option<Duration>,
+        reading: &mut Reading<'_>,
+    ) {
+        self.reader.expected_latency = expected_latency.map(|it| it.as_secs_f64());
         let result = causes::annotate(alerts, &mut self.reader, reading);
         self.error = result.err().map(|error| error.to_string());
+    }
+
+    /// Returns the time of each replica's newest sample, in Unix seconds.
+    pub fn sample_times(&mut self, reading: &mut Reading<'_>) -> Result<Samples, QueryError> {
+        self.reader.sample_times(reading)
+    }
+
+    /// Returns how often the nodes are scraped, in seconds, or 0 if that is unknown.
+    pub fn scrape_interval(&mut self, reading: &Reading<'_>) -> Result<f64, QueryError> {
+        Ok(self.reader.pace(reading)?.interval)
+    }
+
+    /// Returns the roles of labels, both given and inferred.
+    pub fn roles(&self) -> &Roles {
+        &self.reader.roster.roles
+    }
+
+    /// Returns the labels of the nodes that run, and then of those that should.
+    pub fn nodes(&self) -> impl Iterator<Item = &Labels> {
+        self.reader.roster.processes.iter().chain(&self.reader.roster.absent)
+    }
+
+    /// Returns what the last review could not check, one sentence each.
+    pub fn unchecked(&self) -> &[String] {
+        &self.unchecked
+    }
+
+    /// Returns why the last diagnosis failed.
+    pub fn error(&self) -> Option<&str> {
+        self.error.as_deref()
+    }
+
+    /// Returns the memory of its queries' bindings.
+    pub fn binding_bytes(&self) -> usize {
+        self.reader.bindings().map(BindingSlot::bytes).sum()
     }
 }

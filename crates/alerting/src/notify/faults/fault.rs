@@ -36,7 +36,8 @@ impl Fault {
     /// Whether an alert of this fault still shows it. Without a diagnosis, its labels may name the node.
     pub(super) fn is_shown_by(&self, diagnosis: Option<Diagnosis<'_>>) -> bool {
         let Some(diagnosis) = diagnosis else { return self.node.is_some() && !self.has_cause() };
-        diagnosis.fault() == [self.node.as_deref(), self.instance.as_deref(), Some(&*self.cause)]
+        [diagnosis.node, diagnosis.instance, Some(diagnosis.cause)]
+            == [self.node.as_deref(), self.instance.as_deref(), Some(&*self.cause)]
     }
 
     /// Whether this fault stands, although its alert now has `diagnosis`. Evidence often fades before the alerts do.
@@ -77,8 +78,7 @@ fn cluster_of(alert: &Labels, rules: &Rules) -> Labels {
     let names = cluster_labels(rules);
     let mut labels = alert;
     if let Some(instance) = alert.get("instance").or(alert.get("source")) {
-        let roster = &rules.verdict.reader.roster;
-        for node in roster.processes.iter().chain(&roster.absent) {
+        for node in rules.verdict.nodes() {
             let agrees =
                 |name: &String| alert.get(name).is_none() || alert.get(name) == node.get(name);
             if node.get("instance") == Some(instance) && names.iter().all(agrees) {

@@ -81,7 +81,7 @@ pub(super) fn selectors(rules: &Rules) -> RuleSelectors {
 
 /// Tells the diagnosis if it is `starved` of series, and has the alert `HistoryTooSmall` while pages are.
 pub(super) fn follow_shortage(starved: Purpose, rules: &mut Rules) {
-    rules.verdict.reader.lacks_series = starved >= Purpose::Explanations;
+    rules.verdict.set_lacks_series(starved >= Purpose::Explanations);
     let is_too_small = starved == Purpose::Pages;
     if is_too_small != rules.groups.iter().any(|group| group.file == FILE) {
         let others = rules.files().into_iter().filter(|file| file.name != FILE);

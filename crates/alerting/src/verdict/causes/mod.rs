@@ -82,12 +82,6 @@ impl<'a> Diagnosis<'a> {
         })
     }
 
-    /// Returns what stays the same while the figures in the sentence change.
-    #[cfg(feature = "notify")]
-    pub(crate) fn fault(&self) -> [Option<&'a str>; 3] {
-        [self.node, self.instance, Some(self.cause)]
-    }
-
     /// Returns what to do about the cause, unless it is unknown.
     pub fn advice(&self) -> Option<&'static str> {
         FaultCause::named(self.cause).advice

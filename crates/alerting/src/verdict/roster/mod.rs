@@ -30,7 +30,6 @@ pub(crate) struct Roster {
     /// One of those for each process and Raft ID.
     pub processes: Vec<Labels>,
     /// The last identities of the replicas that should be there, and are not.
-    #[cfg_attr(not(feature = "notify"), allow(dead_code, reason = "only a notifier reads it"))]
     pub absent: Vec<Labels>,
     /// The values of `cluster_labels` in each cluster.
     clusters: HashSet<Vec<String>>,

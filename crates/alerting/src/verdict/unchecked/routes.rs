@@ -121,11 +121,6 @@ const GAPS: [Gap; 11] = [
     },
 ];
 
-/// Whether [`unchecked`] lists what the alert with this name lacks.
-pub(crate) fn is_reviewed(alert_name: &str) -> bool {
-    matches!(alert_name, "HttpClientsUnserved" | "HttpErrors" | "ControlPlaneClientsUnserved")
-}
-
 /// Whether any series shows a service that could have a gap. If not, this one query spares a server all others.
 pub(super) fn has_services(run: Run<'_>) -> Result<bool, QueryError> {
     let signs = GAPS.iter().map(|gap| gap.has).chain(COUNTERS.map(|(counter, _)| counter));
