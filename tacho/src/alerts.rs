@@ -9,7 +9,7 @@ use tachometer::catalogue::raft::RaftGroupsMetrics;
 use tachometer::catalogue::served::raft_group_bundles;
 use tachometer::config::{Config, RulesConfig, Span};
 use tachometer::rules::{Alert, AlertState, Evaluation, RuleFile, RuleObserver, Rules, Transition};
-use tachometer_alerting::rules::status::Diagnosis;
+use tachometer_diagnosis::Diagnosis;
 
 use crate::timeline::{AlertChange, Event};
 

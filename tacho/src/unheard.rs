@@ -19,8 +19,8 @@ use std::time::Duration;
 
 use tachometer::declare::{Alert, Bundle, Series, Severity};
 use tachometer::rules::RuleFile;
-use tachometer_alerting::rules::pushgateway::{self, MAX_PUSH_AGE, NODE};
-use tachometer_alerting::rules::status::Layout;
+use tachometer_catalogue::pushgateway::{self, MAX_PUSH_AGE, NODE};
+use tachometer_diagnosis::Layout;
 
 use crate::terminal;
 

@@ -7,16 +7,10 @@
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
 
-#[cfg(feature = "rules")]
-mod binding;
 #[cfg(feature = "generate")]
 pub mod generate;
 #[cfg(feature = "health")]
 pub mod health;
-#[cfg(feature = "thresholds")]
-mod label_role;
-#[cfg(feature = "rules")]
-mod latency;
 #[cfg(feature = "notify")]
 pub mod notify;
 #[cfg(feature = "rules")]
@@ -26,12 +20,10 @@ pub mod severity;
 mod span;
 #[cfg(feature = "thresholds")]
 mod thresholds;
-#[cfg(feature = "rules")]
-mod verdict;
 
 #[cfg(feature = "thresholds")]
 pub use {
-    label_role::check_label_role,
     span::Span,
+    tachometer_catalogue::labels::check_label_role,
     thresholds::{AlertConfig, ConsensusKind, check_expected_latency},
 };

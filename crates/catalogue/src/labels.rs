@@ -12,3 +12,36 @@ pub const PROCESS_LABELS: [&str; 6] =
 
 /// Labels in which the replicas of a group can differ within one process.
 pub const REPLICA_LABELS: [&str; 2] = ["replica", "node_id"];
+
+/// Whether a query can have the label `name` without quotes.
+#[inline]
+fn is_plain_label(name: &str) -> bool {
+    name.starts_with(|c: char| !c.is_ascii_digit())
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+}
+
+/// Checks that the label `name` can be given `role`.
+#[inline]
+pub fn check_label_role(name: &str, role: &str) -> Result<(), String> {
+    let fixed = [
+        "__name__",
+        "instance",
+        "node",
+        "exported_node",
+        "follower",
+        "peer",
+        "le",
+        "operation",
+        "result",
+        "stage",
+    ];
+    if !["node", "cluster"].contains(&role) {
+        Err(format!("the role of the label {name:?} must be \"node\" or \"cluster\", not {role:?}"))
+    } else if !is_plain_label(name) {
+        Err(format!("{name:?} is not a label name; use letters, digits and underscores"))
+    } else if fixed.contains(&name) || role == "node" && GROUP_LABELS.contains(&name) {
+        Err(format!("the label {name:?} has a fixed meaning; give the targets another label"))
+    } else {
+        Ok(())
+    }
+}

@@ -25,6 +25,8 @@ pub mod meaning;
 pub mod mixnet;
 pub mod node;
 pub mod process;
+#[doc(hidden)]
+pub mod pushgateway;
 pub mod raft;
 #[doc(hidden)]
 pub mod served;

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use clap::Args;
 use tachometer::query::{Settings, Source};
-use tachometer_alerting::rules::status::{Layout, survey};
+use tachometer_diagnosis::{Layout, survey};
 
 use crate::access::{Access, url};
 use crate::mapping::Mapped;

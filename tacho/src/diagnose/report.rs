@@ -3,7 +3,7 @@
 use std::fmt;
 
 use serde_json::{Map, Value, json};
-use tachometer_alerting::rules::status::Fault;
+use tachometer_diagnosis::Fault;
 use tachometer_query::calendar::rfc3339;
 
 use crate::terminal::escape;

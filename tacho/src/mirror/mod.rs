@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use tachometer::Backend;
 use tachometer::backend::BackendError;
 use tachometer::query::{Answer, Matcher, Query, QueryError, Series, Settings, Source, noted};
-use tachometer_alerting::rules::status::is_of_diagnosis;
+use tachometer_diagnosis::is_of_diagnosis;
 use tachometer_query::syntax::Inspect as _;
 use tachometer_query::{METRIC_NAME, Times, forward_source};
 

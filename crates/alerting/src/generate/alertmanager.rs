@@ -3,9 +3,9 @@
 //! Pages and warnings are separate groups, because a page that joined a group of warnings would wait for
 //! that group's interval. Only the symptoms listed here are inhibited, so a new alert is never hidden.
 
-use crate::verdict::roster::roles::Roles;
 use tachometer_catalogue::labels::GROUP_LABELS;
 use tachometer_catalogue::meaning::OUTAGES;
+use tachometer_diagnosis::Roles;
 
 /// The alerts that a fault of a cluster may cause.
 const OF_CLUSTER: &str =

@@ -6,11 +6,12 @@ use super::report::{
 };
 use super::rollup::RuleSummary;
 use super::{METRICS, OTHER};
-use crate::rules::status::{Diagnosis, RowAlert, rows};
+use crate::rules::status::{RowAlert, rows};
 use crate::rules::{Alert, AlertState, Group, Rule, Rules};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
+use tachometer_diagnosis::Diagnosis;
 use tachometer_engine::limits::MAX_LABELS;
 use tachometer_query::syntax::Inspect;
 use tachometer_support::limits::{MAX_HEALTH_COMPONENTS, MAX_HEALTH_ISSUES, MAX_HEALTH_NAME_BYTES};

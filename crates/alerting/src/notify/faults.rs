@@ -15,12 +15,12 @@ pub(super) use fault::Fault;
 
 use super::notification::{Headline, ReportedAlert};
 use crate::rules::incidents::GroupName;
-use crate::rules::status::Diagnosis;
 use crate::rules::{Alert, Rules};
 use episode::{Episode, LAPSE_MS, Situation};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_catalogue::meaning::is_about_safety;
+use tachometer_diagnosis::Diagnosis;
 use tachometer_query::Labels;
 use tachometer_support::limits::MAX_WEBHOOK_ALERTS;
 use tachometer_support::sort;

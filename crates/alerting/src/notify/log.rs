@@ -3,12 +3,11 @@
 use super::notification::{Notice, Notification};
 use super::settings::DeliverySettings;
 use crate::rules::AlertState;
-use crate::rules::status::Diagnosis;
-use crate::verdict::causes::is_diagnosed;
 use std::collections::HashMap;
 use std::fmt::Write as _;
 use std::io::{self, ErrorKind, Write};
 use std::sync::Arc;
+use tachometer_diagnosis::{Diagnosis, is_diagnosed};
 use tachometer_engine::diagnostics::{escape, needs_escape};
 use tachometer_net::delivery::{Outcome, Reason};
 use tachometer_query::calendar::rfc3339_millis;

@@ -4,11 +4,11 @@
 use super::alertmanager::{serialize_labels, serialize_time};
 use super::faults::Fault;
 use crate::rules::incidents::Incident;
-use crate::rules::status::Diagnosis;
 use crate::rules::{Alert, AlertState};
 use serde::{Serialize, Serializer};
 use std::ops::Range;
 use std::sync::Arc;
+use tachometer_diagnosis::Diagnosis;
 use tachometer_query::Labels;
 
 /// A state change of one alert, as passed to handlers.

@@ -17,12 +17,12 @@ use super::faults::{Changes, Fault, Faults};
 use super::notification::{GroupChange, Notice, PostableAlert, ReportedAlert};
 use super::pending;
 use crate::rules::incidents::{GroupName, Incident, Ledger};
-use crate::rules::status::Diagnosis;
 use crate::rules::{Alert, AlertState, Evaluation, Rules};
 use round::{Round, RuleContext};
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
+use tachometer_diagnosis::Diagnosis;
 use tachometer_query::Labels;
 
 /// The kinds of notification that the handlers need, and the labels to add to them.

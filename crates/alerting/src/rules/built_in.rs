@@ -2,20 +2,20 @@
 //! roles of labels, and to the operator's own rules. This module is only for the other tachometer crates.
 
 use super::file::{Group, Rule, RuleFile};
+use super::roster;
 use super::rule_state::GroupState;
 use super::sampling::visit;
-use crate::latency::{move_limit, without_guard};
-use crate::verdict::roster::memory;
-use crate::verdict::roster::roles::{ROLE_SERIES, Roles};
 use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 use tachometer_catalogue::meaning;
 use tachometer_catalogue::thresholds::{DEFAULT_LATENCY, EXPECTED_LATENCY_SERIES, Latencies};
+use tachometer_diagnosis::latency::{move_limit, without_guard};
+use tachometer_diagnosis::{ROLE_SERIES, Roles};
 use tachometer_engine::declare::Bound;
 use tachometer_query::Query;
 use tachometer_query::syntax::{Inspect, Node, Op};
 
-pub use memory::Scraper;
+pub use roster::Scraper;
 
 /// Returns the limit of `alert` in seconds, if it follows from the expected `latency`.
 fn limit(alert: &str, latency: f64) -> Option<f64> {
@@ -84,7 +84,7 @@ fn record_setting(files: &mut Vec<RuleFile>, name: &str, rules: Vec<Rule>) {
 /// Returns `raft_targets.yml`, which remembers the nodes that `scraper` scrapes every `interval`.
 pub fn roster_rules(scraper: Scraper, interval: Duration) -> RuleFile {
     let mut file =
-        RuleFile::parse("raft_targets.yml", &memory::rules(scraper)).expect("the rules are valid");
+        RuleFile::parse("raft_targets.yml", &roster::rules(scraper)).expect("the rules are valid");
     file.groups.iter_mut().for_each(|group| group.is_from_bundle = true);
     file.sampled_every(interval)
 }

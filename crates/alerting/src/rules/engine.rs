@@ -19,15 +19,12 @@ use super::silence::{Silence, Silences};
 use super::text_budget::TextBudget;
 use super::tracked_source::TrackedSource;
 use super::windows::{self, Uptime, WindowCheck};
-use crate::binding::BindingBudget;
-use crate::verdict::Verdict;
-use crate::verdict::reader::Reading;
-use crate::verdict::roster::roles::Roles;
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
+use tachometer_diagnosis::{Roles, Verdict};
 use tachometer_engine::WeakRegistry;
-use tachometer_query::bound::{Bind, Inputs};
+use tachometer_query::bound::{Bind, BindingBudget, Inputs, Reading};
 use tachometer_query::{Labels, QueryError, STALE, Sample, Settings, Source};
 use tachometer_support::limits::DEFAULT_RECORDED_RETENTION;
 

@@ -10,10 +10,9 @@ use super::rule_state::RuleState;
 use super::template::{Template, TemplateInputs};
 use super::text_budget::TextAllowance;
 use super::windows::{Interruption, WindowCheck};
-use crate::binding::BindingBudget;
 use std::collections::HashSet;
 use std::time::Duration;
-use tachometer_query::bound::{Inputs, Laziness, Outcome};
+use tachometer_query::bound::{BindingBudget, Inputs, Laziness, Outcome};
 use tachometer_query::{
     Answer, InstantSample, Labels, METRIC_NAME, MatchOp, Matcher, Query, QueryError, Sample,
     SharedLabel, Source, clone_labels,

@@ -27,12 +27,11 @@ mod parse;
 #[doc(hidden)]
 pub mod portable;
 mod presence;
-#[doc(hidden)]
-pub mod pushgateway;
 pub mod recipes;
 mod recorded;
 mod refresh;
 mod replace;
+mod roster;
 mod rows;
 mod rule_state;
 mod sampling;

@@ -7,12 +7,9 @@
 use super::alert::Alert;
 use super::engine::Rules;
 use super::own_series::OwnSeries;
-use crate::verdict::Verdict;
-use crate::verdict::is_reviewed;
-use crate::verdict::pace::SHORTEST_INTERVAL;
-use crate::verdict::reader::Reading;
 use std::collections::{BTreeSet, HashMap, HashSet};
-use tachometer_query::bound::Bind;
+use tachometer_diagnosis::{SHORTEST_INTERVAL, Verdict, is_reviewed};
+use tachometer_query::bound::{Bind, Reading};
 use tachometer_query::{Labels, QueryError, Source};
 
 /// After so many scrape intervals without a sample, the shortest window is about to have no rate.

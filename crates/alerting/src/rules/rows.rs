@@ -3,8 +3,8 @@
 
 use super::alert::severity_rank;
 use crate::rules::{AlertState, Cause, causes_by_state};
-use crate::verdict::causes::Diagnosis;
 use std::collections::HashMap;
+use tachometer_diagnosis::Diagnosis;
 use tachometer_query::Labels;
 use tachometer_support::sort;
 

@@ -9,12 +9,12 @@ use super::missing_metrics::MetricCheck;
 use super::output::{AlertSeries, OutputLabels};
 use super::refresh::KeptTexts;
 use super::windows::Windows;
-use crate::binding::BindingSlot;
-use crate::verdict::roster::roles::Roles;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use tachometer_diagnosis::Roles;
 use tachometer_query::Labels;
+use tachometer_query::bound::BindingSlot;
 
 /// The alerts and the status of a rule.
 #[derive(Clone, Debug, Default)]

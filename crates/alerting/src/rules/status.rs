@@ -9,12 +9,6 @@ pub use crate::rules::max_age::beyond_retention;
 pub use crate::rules::rows::{RowAlert, rows};
 pub use crate::rules::rule_state::{GroupState, RuleState};
 pub use crate::rules::stored_alerts::{StoredAlert, file_of_stored_alerts, stored_alerts};
-pub use crate::verdict::causes::Diagnosis;
-pub use crate::verdict::causes::write::explain_write;
-pub use crate::verdict::layout::Layout;
-pub use crate::verdict::pace::is_of_diagnosis;
-pub use crate::verdict::survey::{Fault, Survey, survey};
-pub use crate::verdict::unchecked::groups::MISSING_SERIES;
 
 use super::{Evaluation, Rule, RuleFile, Rules};
 use std::time::Duration;

@@ -19,7 +19,7 @@ use tachometer::catalogue::raft::Rpc;
 use tachometer::facade::consensus::{Node, Probe, Role};
 use tachometer::rules::{AlertState, RuleFile, RuleManager};
 use tachometer::{Clock as _, Engine, History, ManualClock, Registry};
-use tachometer_alerting::rules::status::{Survey, survey};
+use tachometer_diagnosis::{Survey, survey};
 use test_support::manual_engine_with_clock;
 
 /// An engine with the rules of the Raft bundles.

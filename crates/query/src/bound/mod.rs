@@ -11,6 +11,7 @@
 //! has histograms, or if evaluating it would return an error. Both evaluators give the same results
 //! in the same order, and the same errors.
 
+mod budget;
 mod groups;
 mod histograms;
 mod insertion;
@@ -21,6 +22,7 @@ mod selectors;
 mod series_table;
 
 pub use crate::matcher::{any_of, listed_values};
+pub use budget::{BindingBudget, BindingSlot, Reading};
 pub use insertion::insert_all;
 pub use outcome::{Outcome, SeriesKey};
 pub use selection::{

@@ -199,7 +199,7 @@ struct Api {
     dashboard_cache: live::DashboardCache,
     /// What the last call of `/page/roles` found, which all viewers share.
     #[cfg(all(feature = "history", feature = "rules"))]
-    layout: tachometer_support::sync::Mutex<tachometer_alerting::rules::status::Layout>,
+    layout: tachometer_support::sync::Mutex<tachometer_diagnosis::Layout>,
 }
 
 tachometer_engine::debug! { QueryConfig {} }

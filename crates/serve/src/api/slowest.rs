@@ -14,7 +14,7 @@ use super::{Api, ApiError, Form, JsonResult};
 use crate::json::{Value, list, map, object, omit_if_none};
 use std::cmp::Reverse;
 #[cfg(feature = "rules")]
-use tachometer_alerting::rules::status::explain_write;
+use tachometer_diagnosis::explain_write;
 use tachometer_engine::SlowOperation;
 use tachometer_query::{Labels, METRIC_NAME, Request};
 use tachometer_support::sort::sort_by_key;

@@ -7,7 +7,7 @@ use tachometer::catalogue;
 use tachometer::query::{
     Answer, Labels, METRIC_NAME, MatchOp, Matcher, Query, QueryError, Settings, Source,
 };
-use tachometer_alerting::rules::status::MISSING_SERIES;
+use tachometer_diagnosis::MISSING_SERIES;
 
 use crate::time::to_ms;
 

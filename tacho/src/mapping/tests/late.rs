@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use tachometer::rules::AlertState;
 use tachometer::{Backend, Engine, Listener, Registry, catalogue};
-use tachometer_alerting::rules::status::{Survey, cluster_labels, survey};
+use tachometer_alerting::rules::status::cluster_labels;
+use tachometer_diagnosis::{Survey, survey};
 use test_support::promql::memory::MemorySeries;
 
 use super::recordings::{LAST, built_in, load};

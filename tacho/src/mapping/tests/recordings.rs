@@ -6,7 +6,7 @@ use serde_json::Value;
 use tachometer::rules::AlertState;
 use tachometer::{catalogue, generate};
 use tachometer_alerting::rules::built_in::{Scraper, roster_rules};
-use tachometer_alerting::rules::status::survey;
+use tachometer_diagnosis::survey;
 
 use super::*;
 

@@ -1,6 +1,6 @@
 //! Checks the windows of the built-in rules, the mapping and the diagnosis against the scrape interval.
 
-use tachometer_alerting::rules::status::survey;
+use tachometer_diagnosis::survey;
 use tachometer_query::syntax::Node;
 
 use super::recordings::{LAST, built_in, load};

@@ -4,8 +4,8 @@ use super::Fault;
 use super::harm::Harm;
 use crate::notify::notification::ReportedAlert;
 use crate::rules::incidents::GroupName;
-use crate::rules::status::Diagnosis;
 use std::sync::Arc;
+use tachometer_diagnosis::Diagnosis;
 use tachometer_support::sorted_map::SortedMap;
 
 /// How long an announced fault or severity stands without an alert that confirms it.

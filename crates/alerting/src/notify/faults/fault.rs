@@ -1,8 +1,8 @@
 //! What an alert about a Raft cluster or a BFT chain is due to.
 
-use crate::rules::status::{Diagnosis, cluster_labels};
+use crate::rules::status::cluster_labels;
 use crate::rules::{Alert, Rules};
-use crate::verdict::causes::is_diagnosed;
+use tachometer_diagnosis::{Diagnosis, is_diagnosed};
 use tachometer_query::Labels;
 
 const UNKNOWN: &str = "unknown";

@@ -3,9 +3,8 @@
 use crate::rules::evaluate::duration_to_ms;
 use crate::rules::presence::reads_any;
 use crate::rules::{Group, Rule, RuleFile, Rules};
-use crate::verdict::causes::is_diagnosed;
-use crate::verdict::reader::all_queries;
 use std::collections::HashSet;
+use tachometer_diagnosis::{all_queries, is_diagnosed};
 use tachometer_engine::declare::Severity;
 use tachometer_history::rules::{Purpose, RuleSelectors};
 use tachometer_query::Matcher;

@@ -5,7 +5,6 @@
 
 use super::error::RecipeError;
 use super::{Bound, Recipe, Severity, Span};
-use crate::latency::{count_at_bounds, guarded_comparison};
 use crate::rules::file::{Rule, RuleFile};
 use crate::rules::sampling::visit;
 use crate::thresholds::{AlertConfig, ConsensusKind};
@@ -13,6 +12,7 @@ use std::time::Duration;
 use tachometer_catalogue::hotstuff2::HotStuffMetrics;
 use tachometer_catalogue::meaning::is_about_safety;
 use tachometer_catalogue::node::NodeMetrics;
+use tachometer_diagnosis::latency::{count_at_bounds, guarded_comparison};
 use tachometer_engine::declare::{Alert, Bundle, Condition};
 use tachometer_query::duration;
 use tachometer_query::syntax::{Inspect, Node, Op};

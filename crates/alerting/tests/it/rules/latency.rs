@@ -9,7 +9,7 @@ use tachometer::query::{Answer, Bucket, Distribution, Query, Settings};
 use tachometer::rules::recipes::{AlertConfig, Span};
 use tachometer::rules::{RuleFile, RuleSettings, Rules};
 use tachometer_alerting::rules::built_in::expect_latency;
-use tachometer_alerting::rules::status::survey;
+use tachometer_diagnosis::survey;
 use test_support::promql::memory::MemorySource;
 
 const NOW_MS: i64 = 120_000;

@@ -8,7 +8,7 @@ use tachometer::query::{Matcher, QueryError, STALE, Series, Settings, Source};
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
 use tachometer::{catalogue, declare::Bundle};
 use tachometer_alerting::rules::built_in::{Scraper, fix_roles, record_roles, roster_rules};
-use tachometer_alerting::rules::status::{Layout, Survey, survey};
+use tachometer_diagnosis::{Layout, Survey, survey};
 use test_support::promql::memory::MemorySource;
 
 const INTERVAL: i64 = 5;

@@ -14,7 +14,7 @@ use fault::NodeFault::{self, CutOff, Dead, Deaf, HungDisk, Mute, OneWayLink, Slo
 use run::{Plan, Report, culprit, run};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use tachometer_alerting::rules::status::Survey;
+use tachometer_diagnosis::Survey;
 use test_support::run_isolated;
 
 /// The seconds by which a page may come later.

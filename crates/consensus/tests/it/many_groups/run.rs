@@ -8,7 +8,7 @@ use tachometer::facade::consensus::Groups;
 use tachometer::rules::{AlertState, RuleFile, RuleManager, Rules};
 use tachometer::{Clock as _, Gauge, History, ManualClock, Registry, catalogue};
 use tachometer_alerting::rules::built_in::{Scraper, roster_rules};
-use tachometer_alerting::rules::status::{Diagnosis, Survey, survey};
+use tachometer_diagnosis::{Diagnosis, Survey, survey};
 use test_support::manual_engine_with_clock;
 use test_support::random::Random;
 

@@ -5,7 +5,7 @@ use super::{Fleet, MS, Node};
 use tachometer::Gauge;
 use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics, Rpc, RpcError};
 use tachometer::query::Settings;
-use tachometer_alerting::rules::status::survey;
+use tachometer_diagnosis::survey;
 
 /// Gives each node's process a start time, and restarts them all a few seconds later.
 fn restart_all(fleet: &Fleet) {

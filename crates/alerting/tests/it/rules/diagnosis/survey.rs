@@ -6,7 +6,7 @@ use tachometer::Unregister as _;
 use tachometer::catalogue::raft::{NodeState, WriteStage};
 use tachometer::query::{STALE, Settings};
 use tachometer::rules::{RuleFile, RuleSettings, Rules};
-use tachometer_alerting::rules::status::{Survey, survey};
+use tachometer_diagnosis::{Survey, survey};
 use test_support::promql::memory::MemorySource;
 
 fn survey_at(fleet: &Fleet, seconds: f64, latency: Option<Duration>) -> Survey {

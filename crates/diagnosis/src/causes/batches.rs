@@ -1,0 +1,248 @@
+//! Tells batches that are slow because the load has made them large from a slow state machine.
+//!
+//! The load is the same for all nodes, so all of them must be busy or have slow batches. The time per
+//! entry and the rate of entries are then compared with those from before the batches became slow.
+//! Where an entry holds several writes, it grows with the load, so the writes are counted instead.
+
+use super::evidence::{Batches, Evidence, LONG_ABSENCE, Replica, Work, mean};
+use super::fault::{GroupFault, Unit};
+use super::finding::Finding;
+use super::queries::{beyond, quantile_in, rate_in, recent};
+use crate::Run;
+use tachometer_catalogue::thresholds::{FAILED_SHARE, PEER_RATIO};
+use tachometer_query::QueryError;
+
+const APPLIES: &str = "raft_apply_duration_seconds";
+/// The least share of the time that the batches fill. A leader and its followers may take turns.
+const BUSY_SHARE: f64 = 0.3;
+/// The factor by which the load or the time per entry must grow to count as a change.
+const GROWTH: f64 = 1.5;
+/// A group with fewer entries per second is idle, and they have no commands.
+const IDLE_RATE: f64 = 0.2;
+/// Searching the past is costly. With more replicas it is left out, and the cause is unknown.
+const MAX_SEARCHED_REPLICAS: usize = 100;
+
+fn share(window: &str) -> String {
+    rate_in("sum", APPLIES, window)
+}
+
+/// Like the time of a batch, its entries count when it ends.
+fn entries(window: &str) -> String {
+    format!("(rate(raft_last_applied[{window}]) > 0)")
+}
+
+fn time_per_entry(window: &str) -> String {
+    format!("{} / {}", share(window), entries(window))
+}
+
+/// The application's own count comes first, because one proposal can hold many of its writes.
+fn writes(result: &str, window: &str) -> String {
+    let requests = format!(r#"raft_requests_total{{operation="write", result="{result}"}}"#);
+    let proposals = format!(r#"raft_proposals_total{{result="{result}"}}"#);
+    let rate = |counter| format!("sum without (operation, result) (rate({counter}[{window}]))");
+    format!("({} or {})", rate(requests), rate(proposals))
+}
+
+/// Retries during an outage also multiply the requests, but hardly by [`PEER_RATIO`].
+fn surge() -> String {
+    let growth = recent(|window| format!("deriv(raft_requests_overdue[{window}])"));
+    let served = "max_over_time(rate(raft_requests_total{result=\"ok\"}[1m])[10m:10s])";
+    format!("{growth} > 1 > ignoring (result) {PEER_RATIO} * ({served} > 0)")
+}
+
+impl Evidence {
+    /// Reads [`Replica::surge`] and [`Replica::batches`], as far as they can matter.
+    pub fn read_batches(&mut self, run: Run<'_>) -> Result<(), QueryError> {
+        let may_search = self.replicas.len() <= MAX_SEARCHED_REPLICAS;
+        if may_search && self.replicas.iter().any(|it| it.late_requests > 0.0) {
+            self.of_replica(run, &surge(), |it, _, rate| it.surge = it.surge.max(rate))?;
+        }
+        if !self.replicas.iter().any(has_long_applies) {
+            return Ok(());
+        }
+        let limit = self.limits.apply;
+        // A longer window counts only if no batch has ended in the shorter ones.
+        let busy = recent(|window| format!("{} > 0", share(window)));
+        let p99 =
+            recent(|window| format!("{} > 0", quantile_in(0.99, APPLIES, &format!("[{window}]"))));
+        let is_slow = beyond(&p99, limit);
+        let is_busy = format!("{busy} > {BUSY_SHARE}");
+        self.of_replica(run, &is_slow, |replica, _, _| replica.batches.are_slow = true)?;
+        self.of_replica(run, &is_busy, |replica, _, _| replica.batches.are_busy = true)?;
+        self.of_batches(run, &recent(entries), |batches, rate| batches.entries.rate = rate)?;
+        self.of_batches(run, &recent(time_per_entry), |batches, time| {
+            batches.entries.time_each = time
+        })?;
+        if (0..self.groups.len()).all(|group| self.all_loaded(group).is_none()) {
+            return Ok(());
+        }
+        let served = recent(|window| writes("ok", window));
+        self.of_batches(run, &served, |batches, rate| batches.writes = rate)?;
+        if !may_search {
+            return Ok(());
+        }
+        let failed = recent(|window| writes("error", window));
+        self.of_batches(run, &failed, |batches, rate| batches.failed_writes = rate)?;
+        let longest = quantile_in(1.0, APPLIES, "[1m]");
+        let calm = format!("{longest} <= {limit} and {} > {IDLE_RATE}", entries("1m"));
+        let earlier = |value: String| format!("last_over_time(({value} and {calm})[10m:10s])");
+        // A rate over the whole minute is too low if the load began within it.
+        self.of_batches(run, &earlier(recent(entries)), |batches, rate| {
+            batches.earlier_entries.rate = rate
+        })?;
+        self.of_batches(run, &earlier(time_per_entry("1m")), |batches, time| {
+            batches.earlier_entries.time_each = time
+        })?;
+        self.of_batches(run, &earlier(served), |batches, rate| batches.earlier_writes = rate)
+    }
+
+    /// Like [`Self::of_replica`], for the replicas that are busy or have slow batches.
+    fn of_batches(
+        &mut self,
+        run: Run<'_>,
+        query: &str,
+        set: fn(&mut Batches, f64),
+    ) -> Result<(), QueryError> {
+        self.of_replica(run, query, |replica, _, value| {
+            if replica.batches.are_slow || replica.batches.are_busy {
+                set(&mut replica.batches, value);
+            }
+        })
+    }
+
+    /// Returns the seconds beyond which a group's batches do not explain a stall or a lost leader.
+    pub fn beyond_batches(&self, group: usize) -> f64 {
+        self.members(group).map(|it| PEER_RATIO * it.applies.longest).fold(LONG_ABSENCE, f64::max)
+    }
+
+    /// Returns whether a member hangs or is cut off, whatever the size of the batches.
+    pub fn has_dropped_out(&self, group: usize, member: &Replica) -> bool {
+        let limit = self.beyond_batches(group);
+        member.stalled.get("apply").is_some_and(|age| *age > limit)
+            || (member.quorum_absent > limit && self.members(group).any(|it| it.is_serving))
+    }
+
+    /// Returns the working members of a group, if each is busy or has slow batches.
+    fn all_loaded(&self, group: usize) -> Option<Vec<&Replica>> {
+        let runs = |it: &&Replica| {
+            !(it.is_stopped
+                || it.is_outsider
+                || self.is_lost(it)
+                || self.has_dropped_out(group, it))
+        };
+        let members: Vec<_> = self.members(group).filter(runs).collect();
+        // A follower that sees only itself may be catching up.
+        let is_group = members.len() > 1 || members.iter().any(|it| it.follows(&it.id));
+        let are_loaded = members.iter().all(|member| member.batches.entries.time_each > 0.0);
+        (is_group && are_loaded && members.iter().copied().any(has_long_applies)).then_some(members)
+    }
+
+    /// Returns the finding about a group's slow batches, unless a state machine is to blame for them.
+    pub fn large_batches(&self, group: usize) -> Option<Finding> {
+        let members = self.all_loaded(group)?;
+        let entries = Load::of_entries(&members);
+        let served: f64 = members.iter().map(|member| member.batches.writes).sum();
+        let failed: f64 = members.iter().map(|member| member.batches.failed_writes).sum();
+        let exceeds_entries = |writes: f64| writes > GROWTH * entries.now.rate;
+
+        let mut fault = if exceeds_entries(served) {
+            self.judge_load(&members, &Load::of_writes(&members, served))
+        } else {
+            self.judge_load(&members, &entries)
+        };
+        // A write that has failed may have been applied too late, or refused and retried.
+        if fault.is_none() && exceeds_entries(served + failed) {
+            let offered = Load::of_writes(&members, served + failed);
+            if offered.growth > GROWTH && offered.slowdown <= GROWTH {
+                fault = Some(GroupFault::LargeBatches(Unit::Entries, entries.now));
+            }
+        }
+        Some(Finding::of_group(members[0], fault?))
+    }
+
+    fn judge_load(&self, members: &[&Replica], load: &Load) -> Option<GroupFault> {
+        // An overload also slows each entry down a little, so the larger change decides.
+        if load.slowdown > GROWTH.max(load.growth)
+            || PEER_RATIO * load.time_without_past > self.limits.apply
+        {
+            return None;
+        }
+        let has_risen = load.growth > GROWTH;
+        let are_all_saturated =
+            members.iter().all(|member| member.batches.are_slow && member.batches.are_busy);
+        if has_risen && load.slowdown <= GROWTH {
+            Some(GroupFault::RisenLoad(load.unit, load.now))
+        } else if has_risen || are_all_saturated {
+            Some(GroupFault::LargeBatches(load.unit, load.now))
+        } else {
+            None
+        }
+    }
+}
+
+/// Whether a replica's applies could be taken for those of a slow state machine.
+fn has_long_applies(replica: &Replica) -> bool {
+    let writes_suffer = replica.writes.slow > 0.0 || replica.writes.error_share > FAILED_SHARE;
+    replica.has_slow_applies() || (replica.applies.longest > 0.0 && writes_suffer)
+}
+
+/// The work of a group's state machines, compared with that before their batches became slow.
+/// A value is 0 if it is unknown.
+struct Load {
+    unit: Unit,
+    /// The mean over the members.
+    now: Work,
+    /// The factor by which the rate has grown.
+    growth: f64,
+    /// The largest factor by which a member's time per unit has grown.
+    slowdown: f64,
+    /// The longest time per unit among the members whose earlier time is unknown.
+    time_without_past: f64,
+}
+
+impl Load {
+    fn of_entries(members: &[&Replica]) -> Load {
+        Load::new(Unit::Entries, members, |batches| (batches.entries, batches.earlier_entries))
+    }
+
+    /// Each member applies the writes of the whole group, which has `rate` of them per second.
+    fn of_writes(members: &[&Replica], rate: f64) -> Load {
+        let earlier_rate = members.iter().map(|member| member.batches.earlier_writes).sum();
+        Load::new(Unit::Writes, members, |batches| {
+            (spread(batches.entries, rate), spread(batches.earlier_entries, earlier_rate))
+        })
+    }
+
+    /// `work` returns a member's present and earlier work.
+    fn new(unit: Unit, members: &[&Replica], work: impl Fn(&Batches) -> (Work, Work)) -> Load {
+        let mut load =
+            Load { unit, now: Work::default(), growth: 0.0, slowdown: 0.0, time_without_past: 0.0 };
+        let mut earlier_rates = Vec::new();
+        for member in members {
+            let (now, earlier) = work(&member.batches);
+            load.now.rate += now.rate / members.len() as f64;
+            load.now.time_each += now.time_each / members.len() as f64;
+            if earlier.time_each == 0.0 {
+                load.time_without_past = load.time_without_past.max(now.time_each);
+                continue;
+            }
+            load.slowdown = load.slowdown.max(now.time_each / earlier.time_each);
+            // For any other member, the last minute without a slow batch may be the present one.
+            if member.batches.are_slow || has_long_applies(member) {
+                earlier_rates.push(earlier.rate);
+            }
+        }
+        if let Some(earlier_rate) = mean(earlier_rates.into_iter()) {
+            load.growth = load.now.rate / earlier_rate;
+        }
+        load
+    }
+}
+
+/// Divides the time of `entries` among `rate` writes per second.
+fn spread(entries: Work, rate: f64) -> Work {
+    if rate == 0.0 {
+        return Work::default();
+    }
+    Work { rate, time_each: entries.rate * entries.time_each / rate }
+}

@@ -1,0 +1,328 @@
+//! The evidence about groups that share their series, and what it adds to the findings.
+//!
+//! Each node has one *remainder*, which counts all of its replicas by condition, and a few *promoted* replicas
+//! with full series. Nodes may promote different groups. A remainder therefore stands in for a peer that has no
+//! series, and what one example leaves open is taken from another.
+
+use super::cause::{DISK, NETWORK, STATE_MACHINE, STUCK_LOOP, UNKNOWN};
+use super::evidence::{Evidence, Follower, Replica, label};
+use super::finding::{Finding, Node, Strength, Subject};
+use super::symptom::Symptom;
+use crate::Run;
+use crate::roster::id_of;
+use std::collections::{BTreeSet, HashMap};
+use std::fmt;
+use tachometer_catalogue::raft::rows::EXAMPLES;
+use tachometer_catalogue::served::{PROMOTED_REPLICAS, unserved_groups};
+use tachometer_query::{Labels, QueryError};
+use tachometer_support::sort;
+use tachometer_support::sorted_map::SortedMap;
+
+/// The conditions in which a replica may not respond, whatever its link to this leader does.
+const SILENCING: [&str; 7] =
+    ["no_quorum", "failed", "stopped", "idle", "loop_stalled", "log_stalled", "apply_stalled"];
+/// Those in which it may respond late.
+const SLOWING: [&str; 4] = ["log_slow", "apply_slow", "log_stalled", "apply_stalled"];
+
+/// The counts of a node's groups. One that is 0 may be missing.
+#[derive(Debug, Default)]
+pub(crate) struct Counts {
+    by_condition: SortedMap<String, f64>,
+    /// The groups that it serves, by member.
+    served: SortedMap<String, f64>,
+    /// The groups that it leads, by silent follower.
+    awaiting: SortedMap<String, f64>,
+    /// Its groups that no visible leader serves.
+    unserved: f64,
+    shares: f64,
+}
+
+impl Counts {
+    /// Returns the largest count among the `conditions`.
+    fn most(&self, conditions: &[&str]) -> f64 {
+        conditions.iter().filter_map(|it| self.by_condition.get(*it).copied()).fold(0.0, f64::max)
+    }
+
+    /// Whether a group of this node has no leader that is known to serve it.
+    pub fn lacks_leader(&self) -> bool {
+        self.unserved > 0.0 || self.most(&["leading"]) > self.most(&["serving"])
+    }
+
+    /// Whether the node `id` responds in all groups that this node leads, and is in any.
+    pub fn hears(&self, id: &str) -> bool {
+        self.served.contains_key(id) && !self.awaiting.contains_key(id)
+    }
+
+    /// Whether a replica without series could itself be the reason for what its leader sees.
+    pub fn may_hide_fault(&self, seen: &Follower) -> bool {
+        self.most(if seen.is_silent() { &SILENCING } else { &SLOWING }) > 0.0
+    }
+}
+
+impl Evidence {
+    pub(super) fn read_counts(&mut self, run: Run<'_>) -> Result<(), QueryError> {
+        // Without any replicas, the caller wants to learn all queries.
+        if !self.replicas.is_empty() && !self.roster.has_remainder() {
+            return Ok(());
+        }
+        self.of_replica(run, PROMOTED_REPLICAS, |replica, labels, _| {
+            replica.promoted = Some(label(labels, "group"))
+        })?;
+        self.of_replica(run, "raft_node_state{remainder!=\"\"}", |remainder, labels, _| {
+            remainder.members.insert(id_of(labels).to_owned());
+            // Only the series of one group tell a slow state machine from large batches.
+            remainder.applies.slow = 0.0;
+        })?;
+        let unserved = unserved_groups(&self.roster.roles.nodes());
+        let mut read = |query: &str, set: fn(&mut Counts, &Labels, f64)| {
+            self.of_replica(run, query, |remainder, labels, value| {
+                set(remainder.counts.get_or_insert_default(), labels, value)
+            })
+        };
+        read("raft_groups > 0", |counts, labels, value| {
+            counts.by_condition.insert(label(labels, "condition"), value);
+        })?;
+        read("raft_groups_served > 0", |counts, labels, value| {
+            counts.served.insert(label(labels, "member"), value);
+        })?;
+        read("raft_groups_awaiting > 0", |counts, labels, value| {
+            counts.awaiting.insert(label(labels, "follower"), value);
+        })?;
+        read("raft_groups_shares", |counts, _, value| counts.shares = value)?;
+        read(&unserved, |counts, _, value| counts.unserved = value)
+    }
+
+    fn remainders(&self, cluster: &[String]) -> Vec<(&Replica, &Counts)> {
+        let of_cluster = self.replicas.iter().filter(|it| it.cluster == cluster);
+        of_cluster.filter_map(|it| Some((it, it.counts.as_deref()?))).collect()
+    }
+
+    /// Returns the remainder of the node `id`, unless several nodes have that ID.
+    fn remainder(&self, cluster: &[String], id: &str) -> Option<(&Replica, &Counts)> {
+        let mut found = self.remainders(cluster);
+        found.retain(|(remainder, _)| remainder.id == id);
+        found.pop().filter(|_| found.is_empty())
+    }
+
+    /// Returns the remainders of the known members of `group` that have not promoted it.
+    pub(super) fn stand_ins(&self, group: usize) -> SortedMap<&str, &Replica> {
+        let mut stand_ins = SortedMap::new();
+        for replica in self.members(group).filter(|replica| replica.promoted.is_some()) {
+            for id in replica.members.iter().chain(replica.followers.keys()) {
+                if self.members(group).all(|member| member.id != *id)
+                    && let Some((remainder, _)) = self.remainder(&replica.cluster, id)
+                {
+                    stand_ins.insert(id.as_str(), remainder);
+                }
+            }
+        }
+        stand_ins
+    }
+
+    /// Returns the number of visible replicas, and the least number of groups that they form.
+    pub fn census(&self) -> (usize, usize) {
+        let (mut replicas, mut groups) = (0.0, 0.0);
+        for group in 0..self.groups.len() {
+            let (mut shares, mut most) = (0.0, 0.0);
+            for replica in self.members(group).filter(|replica| replica.promoted.is_none()) {
+                let own = replica.counts.as_ref().map_or(1.0, |counts| counts.most(&["all"]));
+                shares += replica.counts.as_ref().map_or(0.0, |counts| counts.shares);
+                replicas += own;
+                most = own.max(most);
+            }
+            groups += f64::max(shares, most).round();
+        }
+        (replicas as usize, groups as usize)
+    }
+}
+
+/// The groups that a fault affects.
+#[derive(Clone, Debug)]
+pub(crate) enum Extent {
+    Named(Vec<String>),
+    AtLeast(usize),
+}
+
+impl fmt::Display for Extent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Extent::Named(names) if names.len() == 1 => write!(f, "the group {}", names[0]),
+            Extent::Named(names) => write!(f, "the groups {}", names.join(", ")),
+            Extent::AtLeast(1) => write!(f, "at least 1 group"),
+            Extent::AtLeast(count) => write!(f, "at least {count} groups"),
+        }
+    }
+}
+
+/// A symptom with its explanation.
+pub(crate) struct Case<'a> {
+    origin: Option<&'a Replica>,
+    symptom: Symptom<'a>,
+    pub finding: Finding,
+    /// Whether its own group shows that fault, rather than another of the same node, or one that has passed.
+    is_affected: bool,
+}
+
+impl<'a> Case<'a> {
+    /// `own` is the finding of the symptom's group, which was merged into the one that is `shown`.
+    pub fn new(
+        origin: Option<&'a Replica>,
+        symptom: Symptom<'a>,
+        own: &Finding,
+        shown: &Finding,
+    ) -> Self {
+        let lingers = own.node.is_none()
+            && own.strength == Strength::Undecided
+            && shown.strength != Strength::Undecided;
+        Case {
+            origin,
+            symptom,
+            finding: shown.clone(),
+            is_affected: own.cause == shown.cause && !lingers,
+        }
+    }
+}
+
+/// Explains the `cases` that lack series by the others, and gives each finding its extent. `shown` has the
+/// merged findings.
+pub(crate) fn complete(
+    evidence: &Evidence,
+    shown: &HashMap<Subject, Finding>,
+    cases: &mut [Case<'_>],
+) {
+    if !evidence.roster.has_remainder() {
+        return;
+    }
+    for case in &mut *cases {
+        if let Some(finding) = by_other_groups(evidence, shown, case) {
+            case.finding = finding.clone();
+        }
+    }
+    for index in 0..cases.len() {
+        if let Some(finding) = by_examples(evidence, shown, &cases[index], cases) {
+            cases[index].finding = finding.clone();
+        }
+    }
+
+    let fault_of = |case: &Case<'_>| (case.finding.subject(), case.finding.cause);
+    let mut by_fault: HashMap<_, Vec<_>> = HashMap::new();
+    for case in &*cases {
+        by_fault.entry(fault_of(case)).or_default().push(case);
+    }
+    let extents: HashMap<_, _> =
+        by_fault.into_iter().map(|(fault, cases)| (fault, extent(evidence, &cases))).collect();
+    for case in cases {
+        case.finding.extent = extents[&fault_of(case)].clone();
+    }
+}
+
+/// Returns the fault of the network that other groups show, for a replica that has lost touch with peers
+/// that have no series.
+fn by_other_groups<'a>(
+    evidence: &Evidence,
+    shown: &'a HashMap<Subject, Finding>,
+    case: &Case<'_>,
+) -> Option<&'a Finding> {
+    let origin = case.origin.filter(|it| it.promoted.is_some() && case.finding.cause == UNKNOWN)?;
+    let has_lost_touch = origin.quorum_absent > 0.0 || matches!(case.symptom, Symptom::Peer(_));
+    if !has_lost_touch || evidence.stand_ins(origin.group).is_empty() {
+        return None;
+    }
+    let own = shown.get(&Subject::Node(Node::of(evidence, origin).key));
+    let of_links = shown.get(&Subject::Cluster(origin.cluster.clone(), NETWORK));
+    own.filter(|finding| finding.cause == NETWORK).or(of_links)
+}
+
+/// Returns the finding for a symptom of a remainder: the one that most promoted replicas with that symptom have,
+/// if possible on the same node.
+fn by_examples<'a>(
+    evidence: &Evidence,
+    shown: &'a HashMap<Subject, Finding>,
+    case: &Case<'_>,
+    all: &'a [Case<'_>],
+) -> Option<&'a Finding> {
+    let origin = case.origin.filter(|origin| origin.counts.is_some())?;
+    if let Symptom::Peer(id) = case.symptom
+        && case
+            .finding
+            .node
+            .as_ref()
+            .is_some_and(|node| node.id == id && case.finding.cause != UNKNOWN)
+    {
+        return None;
+    }
+    // The clients' alerts are those of all nodes together.
+    let is_shared = case.symptom == Symptom::Clients;
+    let mut examples = Vec::new();
+    for other in all.iter().filter(|other| other.symptom == case.symptom) {
+        let Some(example) = other.origin.filter(|it| it.promoted.is_some()) else { continue };
+        if example.cluster == origin.cluster && (is_shared || example.id == origin.id) {
+            examples.push(&other.finding);
+        }
+    }
+    let votes = |finding: &Finding| {
+        examples.iter().filter(|other| other.subject() == finding.subject()).count()
+    };
+    let common = examples.iter().copied().max_by_key(|it| (votes(it), it.strength));
+    let own = shown.get(&Subject::Node(Node::of(evidence, origin).key));
+    common.or(own.filter(|_| !is_shared && case.finding.cause == UNKNOWN))
+}
+
+/// Returns the groups that the common finding of `cases` affects.
+fn extent(evidence: &Evidence, cases: &[&Case<'_>]) -> Option<Extent> {
+    let finding = &cases.first()?.finding;
+    let cases = cases.iter().filter(|case| case.is_affected);
+    let names: BTreeSet<_> =
+        sort::inserted(cases.clone().filter_map(|it| it.origin?.promoted.as_deref()));
+    let mut counted = finding.node.as_ref().map_or(0.0, |it| groups_of(evidence, finding, it));
+    if finding.node.is_none() && names.len() >= EXAMPLES {
+        for case in cases {
+            let remainder = case.origin.and_then(|it| evidence.remainder(&it.cluster, &it.id));
+            let alike = remainder.map_or(0.0, |(_, counts)| with_symptom(counts, case.symptom));
+            counted = counted.max(alike);
+        }
+    }
+    let count = names.len().max(counted as usize);
+    if count == 0 {
+        None
+    } else if count == names.len() && count < EXAMPLES {
+        Some(Extent::Named(names.into_iter().map(str::to_owned).collect()))
+    } else {
+        Some(Extent::AtLeast(count))
+    }
+}
+
+/// Returns the least number of groups in which `node` has the fault of `finding`.
+fn groups_of(evidence: &Evidence, finding: &Finding, node: &Node) -> f64 {
+    let own = |conditions: &[&str]| {
+        let remainder = evidence.remainder(&finding.cluster, &node.id);
+        remainder.map_or(0.0, |(_, counts)| counts.most(conditions))
+    };
+    if finding.cause == DISK {
+        return own(&["log_stalled", "log_slow", "failed"]);
+    } else if finding.cause == STATE_MACHINE {
+        return own(&["apply_stalled", "apply_slow", "failed"]);
+    } else if finding.cause == STUCK_LOOP {
+        return own(&["loop_stalled"]);
+    } else if finding.strength == Strength::Recovered {
+        return 0.0;
+    }
+    let leaders = evidence.remainders(&finding.cluster);
+    let awaited: f64 = leaders.iter().filter_map(|(_, it)| it.awaiting.get(&node.id)).sum();
+    awaited.max(own(&["no_quorum"]))
+}
+
+/// Returns the number of a node's replicas that have `symptom`.
+fn with_symptom(counts: &Counts, symptom: Symptom<'_>) -> f64 {
+    match symptom {
+        Symptom::Peer(id) => counts.awaiting.get(id).copied().unwrap_or_default(),
+        Symptom::Clients => counts.most(&["failing", "late", "hanging"]),
+        Symptom::SlowWrites | Symptom::SlowReads => counts.most(&["late"]),
+        Symptom::FailingWrites | Symptom::FailingReads => counts.most(&["failing"]),
+        Symptom::SlowStage("log_write") => counts.most(&["log_slow"]),
+        Symptom::SlowStage(_) => counts.most(&["apply_slow"]),
+        Symptom::LeaderChanges => counts.most(&["flapping"]),
+        Symptom::Consensus => counts.most(&["no_quorum", "commits_stalled"]),
+        Symptom::SlowTurns | Symptom::SeveralLeaders | Symptom::Own | Symptom::Metrics => 0.0,
+    }
+}

@@ -1,0 +1,473 @@
+//! What the visible replicas and processes say about themselves and about each other.
+//! [`queries`](super::queries) fills it in. Durations are in seconds.
+
+use crate::Samples;
+use crate::pace::Pace;
+use crate::roster::relays::Relays;
+use crate::roster::{Roster, id_of, values};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
+use tachometer_catalogue::thresholds::{Latencies, PEER_RATIO};
+use tachometer_query::Labels;
+use tachometer_support::sorted_map::SortedMap;
+
+/// A follower that has not responded for this many seconds is silent, and so is a loop.
+pub(crate) const SILENCE: f64 = 3.0;
+/// The seconds without a quorum that no election accounts for.
+pub(crate) const LONG_ABSENCE: f64 = 10.0;
+/// The seconds after which a stuck node shows it in its own series.
+pub(crate) const TIME_TO_SHOW: f64 = 2.0;
+/// The seconds after which a history repeats the samples of a scrape with a later time.
+const REPEATED_AFTER: f64 = 240.0;
+/// The share of a slow write that one operation must take to account for it.
+const STALL_SHARE: f64 = 0.5;
+
+/// One replica whose series are visible. A value is 0 if it is negligible or unknown.
+#[derive(Debug, Default)]
+pub(crate) struct Replica {
+    pub id: String,
+    /// The `instance` label, or an empty string.
+    pub instance: String,
+    /// The values of [`Roster::cluster_labels`].
+    pub cluster: Vec<String>,
+    /// An index into [`Evidence::groups`].
+    pub group: usize,
+    /// The values of [`Roster::group_labels`].
+    pub group_key: Vec<String>,
+    /// The age of its newest sample. Use [`Evidence::age`].
+    pub sample_age: f64,
+    /// What it sees of its chain, if it is a node of one.
+    pub chain: Option<Box<super::sight::Sight>>,
+    /// The counts of its node's groups, if it is their remainder.
+    pub counts: Option<Box<super::crowd::Counts>>,
+    /// The name of its group, if it is promoted from a remainder.
+    pub promoted: Option<String>,
+    pub is_stopped: bool,
+    /// If it is stopped, whether its node still runs in another group.
+    pub runs_elsewhere: bool,
+    /// How often it was seen to stop in the last minute.
+    pub stops: f64,
+    /// Whether it has started in the last seconds, in a process that ran before.
+    pub has_started_late: bool,
+    /// Whether it waits to be added to its group, or has been removed.
+    pub is_outsider: bool,
+    pub voters: f64,
+    /// The value of `raft_failure_cause`.
+    pub failure: u8,
+    pub is_serving: bool,
+    pub quorum_absent: f64,
+    /// The IDs of the members that it knows. They are read only if it has no quorum or is a remainder.
+    pub members: BTreeSet<String>,
+    /// The ID of the leader that it follows.
+    pub leader: Option<f64>,
+    pub term: f64,
+    /// Whether it is known to have neither a term nor an entry.
+    pub is_empty: bool,
+    /// The changes of leader in the last minute, and whether there was one in the last seconds.
+    pub leader_changes: f64,
+    pub has_new_leader: bool,
+    /// The highest share of appends that it lost in the last minute to one follower.
+    pub lost_appends: f64,
+    /// The elections that it has begun in the last minute.
+    pub elections: f64,
+    /// The peers that have recently answered its requests for votes.
+    pub reaches: BTreeSet<String>,
+    /// Whether it has recently received entries or heartbeats.
+    pub hears_leader: bool,
+    /// A learner has no election timeout, so it follows a dead leader until there is another.
+    pub is_learner: bool,
+    /// The age of the oldest operation in progress, by kind.
+    pub stalled: SortedMap<String, f64>,
+    /// For how long its loop has not run, although it should have.
+    pub loop_stalled: f64,
+    /// For how long its loop has not run, if it says.
+    pub loop_silence: Option<f64>,
+    /// The longest such silence in its last samples.
+    pub recent_silence: f64,
+    /// Whether one of its last samples showed that its loop was stalled or blocked.
+    pub was_stalled: bool,
+    pub has_ready_loop: bool,
+    /// Whether it counts the slow turns that both append and apply separately. If a `Ready` loop does
+    /// not, its slow appends and applies may include each other's time.
+    pub counts_slow_turns: bool,
+    /// The mean of those turns, however rare they are, and the share of the time that they fill.
+    pub slow_turn: f64,
+    pub slow_turn_share: f64,
+    pub appends: Operations,
+    pub applies: Operations,
+    pub batches: Batches,
+    /// Whether it appends or applies without reporting that, so that its storage may be slow.
+    pub has_unseen_work: bool,
+    /// The snapshots that it has failed to send in the last minute.
+    pub failed_snapshots: f64,
+    /// The followers by ID. Empty unless the replica is a leader.
+    pub followers: SortedMap<String, Follower>,
+    /// Whether its round trips have been slow ever since it started.
+    pub has_only_slow_links: bool,
+    pub commits_per_second: f64,
+    pub median_commit: f64,
+    pub writes: Requests,
+    pub reads: Requests,
+    /// The share of the application's recent writes or reads that failed, whichever is larger.
+    pub failed_requests: f64,
+    /// Their 95th percentile, if it exceeds the limit, or else the least age of those that hang.
+    pub late_requests: f64,
+    /// The requests per second that pile up, if that is several times as many as it has lately served.
+    pub surge: f64,
+    /// The recent time of the slowest writes, by stage.
+    pub slow_stages: SortedMap<String, f64>,
+}
+
+/// The recent appends or applies of a replica.
+#[derive(Debug, Default)]
+pub(crate) struct Operations {
+    /// The 99th percentile, if it exceeds its limit because of more than a single operation.
+    pub slow: f64,
+    pub median: f64,
+    /// The median, if it comes from many operations or has lasted for a while.
+    pub steady_median: f64,
+    /// The longest one, however rare such operations are, if it alone makes a write slow.
+    pub longest: f64,
+    /// Whether a pause of the process may account for the long ones.
+    pub is_interrupted: bool,
+    /// The share of the time that they fill. An operation's whole time counts when it ends, so this
+    /// says nothing about the load after a [stall](Replica::stall).
+    pub share: f64,
+}
+
+/// The load on a replica's state machine. It is read only if some replica has long applies.
+#[derive(Debug, Default)]
+pub(crate) struct Batches {
+    /// Whether their 99th percentile exceeds its limit.
+    pub are_slow: bool,
+    /// Whether they fill much of the time.
+    pub are_busy: bool,
+    /// The entries that it applies, if either of those holds.
+    pub entries: Work,
+    /// The writes per second that succeed on this replica, and those that fail.
+    pub writes: f64,
+    pub failed_writes: f64,
+    /// The entries and the successful writes in the last minute without a slow batch, if that was recent.
+    pub earlier_entries: Work,
+    pub earlier_writes: f64,
+}
+
+/// How many entries or writes a state machine applies per second, and the time that each takes.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Work {
+    pub rate: f64,
+    pub time_each: f64,
+}
+
+/// The recent writes or reads of a replica.
+#[derive(Debug, Default)]
+pub(crate) struct Requests {
+    /// The 99th percentile, if it exceeds its limit because of more than a single delay.
+    pub slow: f64,
+    /// It is read only for writes.
+    pub median: f64,
+    pub error_share: f64,
+    /// The time per second of all successful requests, by stage.
+    pub stages: SortedMap<String, f64>,
+}
+
+/// A leader's view of one follower.
+#[derive(Debug, Default)]
+pub(crate) struct Follower {
+    pub silence: f64,
+    pub lag: f64,
+    pub round_trip: f64,
+    /// The fastest round trip of the last half minute.
+    pub steady_round_trip: f64,
+    /// Whether round trips were already slow one sample ago.
+    pub was_slow: bool,
+    /// The share of the latest requests that failed.
+    pub error_share: f64,
+    pub needs_snapshot: bool,
+    pub quorum_wait: f64,
+}
+
+/// How the last scrape of a process failed.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum ScrapeFailure {
+    Refused,
+    /// It accepted the connection, but did not respond.
+    NoResponse,
+    Other,
+}
+
+/// A process.
+#[derive(Debug, Default)]
+pub(crate) struct Process {
+    /// The Raft IDs that it had at its last successful scrape.
+    pub ids: BTreeSet<String>,
+    /// The values of [`Roster::cluster_labels`], as far as they are known.
+    pub cluster: Vec<String>,
+    /// Its `instance` label, which is empty for the local process.
+    pub instance: String,
+    /// If it cannot be scraped, the values of [`Roster::group_labels`] in the groups that it had, as
+    /// far as they are known.
+    pub groups: HashSet<Vec<String>>,
+    /// Whether it had a remainder, and so any group.
+    pub had_remainder: bool,
+    /// If it cannot be scraped, a rank that is higher the more recently it could.
+    pub recency: u8,
+    /// The seconds from its start to its newest sample, which two different clocks have measured.
+    pub uptime: Option<f64>,
+    pub failure: Option<ScrapeFailure>,
+    /// Whether it can be scraped, but no longer has the series of its node.
+    pub lacks_node: bool,
+    /// Whether it was down or has restarted in the last seconds.
+    pub was_down: bool,
+    /// Whether several of its last scrapes failed.
+    pub was_lost: bool,
+    /// Its restarts in the last two minutes.
+    pub restarts: f64,
+    /// The seconds since a fleet last scraped it.
+    pub age: f64,
+    /// The age of the sample that says so.
+    pub sample_age: f64,
+    /// The share of the last seconds during which it did not run.
+    pub paused: f64,
+    /// The same for the last minute. It exceeds 1 after a pause that began earlier.
+    pub paused_in_minute: f64,
+    /// The seconds per second for which its threads ran, waited for a CPU, and waited for their quota.
+    pub cpu: f64,
+    pub cpu_wait: f64,
+    pub throttled: f64,
+    pub cpu_wait_in_minute: f64,
+    /// The most seconds for which it may have been paused in the last minute, also before its first sample.
+    pub most_paused: f64,
+}
+
+#[derive(Debug)]
+pub(crate) struct Evidence {
+    pub limits: Latencies,
+    /// Stretches the windows, so that a "minute" here can be several.
+    pub pace: Pace,
+    /// The replicas of the groups that have alerts, and possibly others.
+    pub replicas: Vec<Replica>,
+    /// The indices of the replicas in each group.
+    pub groups: Vec<Vec<usize>>,
+    /// The processes of Raft nodes by their instance and cluster.
+    pub processes: BTreeMap<(String, Vec<String>), Process>,
+    /// A fleet's targets that cannot be scraped and have no known Raft ID.
+    pub unidentified: SortedMap<String, ScrapeFailure>,
+    pub roster: Arc<Roster>,
+    pub relays: Relays,
+    /// The index of each replica, by the values of [`Roster::replica_labels`]. The first replica of
+    /// a group also stands for labels that name the group but no replica.
+    by_labels: HashMap<Vec<String>, usize>,
+}
+
+pub(crate) fn label(labels: &Labels, name: &str) -> String {
+    labels.get(name).unwrap_or_default().to_owned()
+}
+
+/// Returns the key with the largest value, if that is at least half of the sum.
+pub(crate) fn dominant<'a>(
+    values: impl Iterator<Item = (&'a String, &'a f64)> + Clone,
+) -> Option<&'a str> {
+    let sum: f64 = values.clone().map(|(_, value)| value).sum();
+    let (key, largest) = values.max_by(|a, b| a.1.total_cmp(b.1))?;
+    (*largest > 0.0 && *largest >= sum / 2.0).then_some(key)
+}
+
+/// Returns the mean of `values`, unless there are none.
+pub(crate) fn mean(values: impl Iterator<Item = f64>) -> Option<f64> {
+    let (count, sum) = values.fold((0.0, 0.0), |(count, sum), value| (count + 1.0, sum + value));
+    (count > 0.0).then(|| sum / count)
+}
+
+/// Whether two lists of label values are equal where both have a value.
+fn may_be_equal(a: &[String], b: &[String]) -> bool {
+    a.iter().zip(b).all(|(a, b)| a.is_empty() || b.is_empty() || a == b)
+}
+
+impl Process {
+    pub fn keeps_restarting(&self) -> bool {
+        self.restarts > 1.0
+    }
+
+    /// Whether its node should be there, and is not seen.
+    pub fn is_absent(&self) -> bool {
+        self.failure.is_some() || self.lacks_node
+    }
+
+    /// Whether this process may have had a replica in the group of `peer`.
+    pub fn may_know(&self, peer: &Replica) -> bool {
+        may_be_equal(&self.cluster, &peer.cluster)
+            && (self.groups.is_empty()
+                || self.groups.contains(&peer.group_key)
+                || self.had_remainder && peer.promoted.is_some())
+    }
+}
+
+impl Follower {
+    pub fn is_silent(&self) -> bool {
+        self.silence > SILENCE
+    }
+}
+
+impl Replica {
+    /// Whether its loop has lately not run while that of `leader` did. A silence that both shared is
+    /// that of an idle group.
+    pub fn was_stuck(&self, leader: &Replica) -> bool {
+        self.was_stalled || self.recent_silence > leader.recent_silence + SILENCE
+    }
+
+    /// Returns the stage of an unusually long append or apply that accounts for its slow or failed writes.
+    pub fn stall(&self) -> Option<&'static str> {
+        let least = if self.writes.slow > 0.0 {
+            SILENCE.min(STALL_SHARE * self.writes.slow)
+        } else {
+            SILENCE
+        };
+        let all = [("log_write", &self.appends), ("apply", &self.applies)].into_iter();
+        let stalls = all.filter(|(_, it)| it.longest > least.max(PEER_RATIO * it.median));
+        stalls.max_by(|a, b| a.1.longest.total_cmp(&b.1.longest)).map(|(stage, _)| stage)
+    }
+
+    pub fn has_slow_applies(&self) -> bool {
+        self.applies.slow > 0.0 || self.stalled.contains_key("apply")
+    }
+
+    pub fn follows(&self, id: &str) -> bool {
+        self.leader.is_some() && self.leader == id.parse().ok()
+    }
+}
+
+impl Evidence {
+    pub fn new(roster: Arc<Roster>, relays: Relays, limits: Latencies) -> Evidence {
+        let (replicas, groups, processes, unidentified, by_labels) = Default::default();
+        let mut evidence = Evidence {
+            limits,
+            pace: Pace::default(),
+            replicas,
+            groups,
+            processes,
+            unidentified,
+            roster,
+            relays,
+            by_labels,
+        };
+        for labels in &Arc::clone(&evidence.roster).processes {
+            evidence.add_process(labels);
+        }
+        evidence
+    }
+
+    fn index_of(&self, labels: &Labels) -> Option<usize> {
+        self.by_labels.get(&values::<String>(labels, &self.roster.replica_labels)).copied()
+    }
+
+    /// Returns the replica that a series or an alert comes from.
+    pub fn replica_of(&self, labels: &Labels) -> Option<&Replica> {
+        self.index_of(labels).map(|index| &self.replicas[index])
+    }
+
+    pub fn replica_mut(&mut self, labels: &Labels) -> Option<&mut Replica> {
+        self.index_of(labels).map(|index| &mut self.replicas[index])
+    }
+
+    /// Returns the replicas of a group.
+    pub fn members(&self, group: usize) -> impl Iterator<Item = &Replica> + Clone {
+        self.groups[group].iter().map(|index| &self.replicas[*index])
+    }
+
+    /// Whether all replicas of a group have stopped without an error, while their nodes run others.
+    pub fn is_removed(&self, group: usize) -> bool {
+        self.members(group).all(|replica| replica.runs_elsewhere && replica.failure == 0)
+    }
+
+    /// Returns the age of a replica's series in seconds.
+    pub fn age(&self, replica: &Replica) -> f64 {
+        match self.process_of(replica) {
+            // They were relayed together with the age that they had by then.
+            Some(process) if process.sample_age == replica.sample_age => {
+                replica.sample_age + process.age
+            }
+            // A fleet's history has them at the time of the scrape, until it repeats them.
+            Some(process) if process.age >= REPEATED_AFTER => replica.sample_age.max(process.age),
+            _ => replica.sample_age,
+        }
+    }
+
+    /// Whether the last scrape of a replica's process failed.
+    pub fn is_lost(&self, replica: &Replica) -> bool {
+        self.process_of(replica).is_some_and(|process| process.failure.is_some())
+    }
+
+    pub fn process_of(&self, replica: &Replica) -> Option<&Process> {
+        self.processes.get(&(replica.instance.clone(), replica.cluster.clone()))
+    }
+
+    /// Returns the keys of the processes with this `instance` whose cluster agrees with `labels`.
+    /// Without `labels`, any cluster does, as for a fleet's series, whose targets have unique names.
+    pub fn processes_at(
+        &self,
+        instance: &str,
+        labels: Option<&Labels>,
+    ) -> Vec<(String, Vec<String>)> {
+        let cluster: Vec<String> = labels.map(|it| self.roster.cluster_of(it)).unwrap_or_default();
+        let keys = self.processes.range((instance.to_owned(), Vec::new())..).map(|(key, _)| key);
+        let named = keys.take_while(|(name, _)| name == instance);
+        named.filter(|(_, own)| may_be_equal(own, &cluster)).cloned().collect()
+    }
+
+    /// Adds the process of a series that has one of its Raft IDs.
+    pub fn add_process(&mut self, labels: &Labels) -> &mut Process {
+        let instance = self.relays.process(labels).unwrap_or_default().to_owned();
+        let cluster: Vec<String> = self.roster.cluster_of(labels);
+        let process = (self.processes.entry((instance.clone(), cluster.clone())))
+            .or_insert_with(|| Process { instance, cluster, ..Process::default() });
+        process.ids.insert(id_of(labels).to_owned());
+        process
+    }
+
+    /// Sets [`Replica::runs_elsewhere`] from the `identities` of all replicas that run.
+    pub fn find_partial_stops(&mut self, identities: &Samples) {
+        let mut running = HashSet::new();
+        for (labels, _) in identities {
+            let instance = self.relays.process(labels).unwrap_or_default();
+            running.insert(self.roster.node_key(
+                &self.roster.cluster_of(labels),
+                id_of(labels),
+                instance,
+            ));
+        }
+        for replica in self.replicas.iter_mut().filter(|replica| replica.is_stopped) {
+            let key = self.roster.node_key(&replica.cluster, &replica.id, &replica.instance);
+            replica.runs_elsewhere = running.contains(&key);
+        }
+    }
+
+    /// Adds a replica for each sample of `raft_node_info`.
+    pub fn add_replicas(&mut self, identities: &Samples) {
+        let Roster { replica_labels: names, group_labels, .. } = &*self.roster;
+        let mut groups = HashMap::new();
+        for (labels, _) in identities {
+            let group = *groups.entry(values::<&str>(labels, group_labels)).or_insert_with(|| {
+                self.groups.push(Vec::new());
+                self.groups.len() - 1
+            });
+            let instance = self.relays.process(labels).unwrap_or_default().to_owned();
+            self.groups[group].push(self.replicas.len());
+            self.by_labels.insert(values(labels, names), self.replicas.len());
+            let of_group = names.iter().map(|name| {
+                if self.roster.roles.is_node(name) { String::new() } else { label(labels, name) }
+            });
+            self.by_labels.entry(of_group.collect()).or_insert(self.replicas.len());
+            let (id, cluster) = (id_of(labels).to_owned(), self.roster.cluster_of(labels));
+            let group_key = values(labels, group_labels);
+            self.replicas.push(Replica {
+                id,
+                instance,
+                cluster,
+                group,
+                group_key,
+                ..Replica::default()
+            });
+        }
+    }
+}

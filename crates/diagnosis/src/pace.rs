@@ -1,0 +1,87 @@
+//! Makes the windows of the diagnosis follow the measured scrape interval.
+//!
+//! Its queries are written for intervals of up to [`WRITTEN_FOR`]. For a longer one, their ranges and
+//! offsets are stretched, so that they hold as many samples as they would at that interval.
+
+use super::Run;
+use super::roster::Roster;
+use tachometer_query::syntax::{Inspect, Node};
+use tachometer_query::{Query, QueryError};
+
+/// Shorter intervals are measured as this one, in seconds.
+pub const SHORTEST_INTERVAL: f64 = 5.0;
+/// The longest interval that needs no stretching, in seconds.
+const WRITTEN_FOR: f64 = 15.0;
+/// Longer ranges search the past. They only grow as far as this one does.
+const LONGEST_WINDOW_MS: i64 = 120_000;
+/// With more replicas, the interval is measured on one group.
+const MAX_MEASURED_REPLICAS: usize = 100;
+
+/// Ends each query of the diagnosis. It also identifies them in a server's query log.
+const COMMENT: &str = " # diagnosis\n";
+
+/// Whether the diagnosis asks `query`, which then needs no series of other targets than the nodes.
+pub fn is_of_diagnosis(query: &Query) -> bool {
+    query.text().trim_end().ends_with(COMMENT.trim_end())
+}
+
+/// How often the nodes are scraped.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) struct Pace {
+    /// In whole seconds, or 0 if unknown. See also [`SHORTEST_INTERVAL`].
+    pub interval: f64,
+}
+
+impl Pace {
+    /// Returns the pace of the slowest node, unless none has had two scrapes in a row lately.
+    pub fn measure(roster: &Roster, run: Run<'_>) -> Result<Option<Pace>, QueryError> {
+        let mut series = "raft_node_info".to_owned();
+        if let Some(labels) = roster.identities.get(MAX_MEASURED_REPLICAS) {
+            let name = roster.dividing_label.as_ref().map_or("instance", |(name, _)| name);
+            let value = Node::Text(labels.get(name).unwrap_or_default().to_owned());
+            series += &format!("{{{name}={value}}}");
+        }
+        let gaps = format!("timestamp({series}) - timestamp({series} offset 5s) > 0");
+        let found = run(&format!("max(quantile_over_time(0.25, ({gaps})[5m:5s]))"))?;
+        Ok(found.first().map(|(_, seconds)| Pace { interval: seconds.round() }))
+    }
+
+    /// Returns the factor by which windows are stretched.
+    fn stretch(self) -> f64 {
+        (self.interval / WRITTEN_FOR).max(1.0)
+    }
+
+    /// Returns the words for what a window of `count` minutes becomes, as in "the last minute".
+    pub fn minutes(self, count: u8) -> String {
+        match (f64::from(count) * self.stretch()).round() {
+            1.0 => "minute".to_owned(),
+            minutes => format!("{minutes} minutes"),
+        }
+    }
+
+    /// Parses a query of the diagnosis, and stretches its windows.
+    pub fn parse(self, text: &str) -> Result<Query, QueryError> {
+        if self.interval <= WRITTEN_FOR {
+            return Query::parse(&format!("{text}{COMMENT}"));
+        }
+        let mut root = Query::parse(text)?.root().clone();
+        self.apply(&mut root);
+        Query::parse(&format!("{root}{COMMENT}"))
+    }
+
+    fn apply(self, node: &mut Node) {
+        let stretch = |ms: &mut i64| {
+            *ms = (*ms).max(((*ms).min(LONGEST_WINDOW_MS) as f64 * self.stretch()).round() as i64);
+        };
+        match node {
+            Node::Selector(selector) => stretch(&mut selector.time_modifiers.offset_ms),
+            Node::Matrix(selector, range_ms) => {
+                stretch(range_ms);
+                stretch(&mut selector.time_modifiers.offset_ms);
+            }
+            Node::Subquery(subquery) => stretch(&mut subquery.range_ms),
+            _ => {}
+        }
+        node.children_mut().into_iter().for_each(|child| self.apply(child));
+    }
+}

@@ -1,0 +1,338 @@
+//! Runs the queries for the [evidence](super::causes::evidence), at a cost that follows the number of groups
+//! with alerts.
+//!
+//! The queries about replicas select only the series of those groups. Like rules, all queries stay
+//! bound to their series from one evaluation to the next.
+
+use super::causes::evidence::Evidence;
+use super::examples::{self, Place};
+use super::pace::Pace;
+use super::roster::memory;
+use super::roster::roles::{ROLE_SERIES, Roles};
+use super::{Samples, unchecked};
+use crate::roster::Roster;
+use crate::roster::relays::{RELAYS, Relays};
+use std::collections::HashMap;
+use std::sync::Arc;
+use tachometer_catalogue::labels::check_label_role;
+use tachometer_catalogue::thresholds::{EXPECTED_LATENCY_SERIES, Latencies};
+use tachometer_query::bound::{
+    Bind, BindingSlot, Inputs, Laziness, Outcome, Reading, Selection, SeriesKey, any_of,
+};
+use tachometer_query::{Answer, Labels, Matcher, Query, QueryError, Source, forward_source};
+use tachometer_support::sort;
+
+/// A group stays selected for this many milliseconds after its last alert, so that an alert that
+/// comes and goes does not bind the queries again each time.
+const LINGER_MS: u64 = 300_000;
+
+/// How long the scrape interval, and a server's memory of absent replicas, are taken to be unchanged.
+const RECHECK_MS: u64 = 60_000;
+
+pub(super) const IDENTITIES: &str = "raft_node_info == 1";
+const RUNNING: &str = "raft_node_info == 1 unless ignoring (node, exported_node) raft_running == 0";
+
+/// Returns the queries that a diagnosis runs on a process's own history.
+pub fn all_queries() -> Result<Vec<Query>, QueryError> {
+    let mut queries = vec![Query::parse(IDENTITIES)?];
+    let run = &mut |text: &str| {
+        queries.push(Query::parse(text)?);
+        Ok(Vec::new())
+    };
+    let mut evidence = Evidence::new(Arc::default(), Relays::default(), Latencies::DEFAULT);
+    evidence.read_targets(&[], run)?;
+    evidence.read_processes(run)?;
+    evidence.read_replicas(run)?;
+    Ok(queries)
+}
+
+/// Runs a query that is too rare to stay bound to its series.
+pub(crate) fn run_once(reading: &Reading<'_>, text: &str) -> Result<Samples, QueryError> {
+    let query = Pace::default().parse(text)?;
+    Ok(finite_floats(query.instant(reading.source, reading.now_ms, reading.settings)?.into()))
+}
+
+/// What the diagnosis keeps between evaluations.
+#[derive(Debug, Default)]
+pub(crate) struct Reader {
+    last_read_ms: i64,
+    pub roster: Arc<Roster>,
+    /// The roles that the operator has given.
+    pub given: Roles,
+    /// The identities of the replicas that should be there, and are not.
+    absent: Vec<Labels>,
+    /// When they were searched for.
+    absent_ms: Option<i64>,
+    /// The latency that the rules expect. A remote source does not have the series that they record.
+    pub expected_latency: Option<f64>,
+    /// Whether the history has no room for some series that the diagnosis reads.
+    pub lacks_series: bool,
+    /// When the scrape interval was measured.
+    paced_ms: Option<i64>,
+    /// When `roster` was computed.
+    roster_ms: Option<i64>,
+    /// Identifies the series from which `roster` was computed.
+    identities: SeriesKey,
+    /// The values of the [dividing label](Roster::dividing_label) in recent alerts, and when each
+    /// was last seen.
+    alerting: HashMap<String, i64>,
+    /// The queries about processes, and about the identities of all replicas.
+    of_all: Queries,
+    /// The queries about the groups that have alerts.
+    of_alerting: Queries,
+    /// The queries for what is unchecked.
+    of_review: Queries,
+    /// The roles and the latency that those were written for.
+    reviewed_for: (Roles, f64),
+}
+
+impl Reader {
+    /// Creates a reader with the roles that the source has recorded, over which the `given` ones take precedence.
+    pub fn with_recorded_roles(
+        reading: &Reading<'_>,
+        given: &[(String, String)],
+    ) -> Result<Reader, QueryError> {
+        let recorded = run_once(reading, ROLE_SERIES)?;
+        let recorded =
+            recorded.iter().filter_map(|(labels, _)| labels.get("label").zip(labels.get("role")));
+        let recorded = recorded.filter(|(name, role)| check_label_role(name, role).is_ok());
+        let given = given.iter().map(|(name, role)| (&**name, &**role));
+        Ok(Reader { given: Roles::default().with(recorded.chain(given)), ..Reader::default() })
+    }
+
+    pub fn configure(&mut self, given: Roles) {
+        if given != self.given {
+            *self = Reader { given, ..Reader::default() };
+        }
+    }
+
+    /// Whether the roster is empty although there are nodes now. A server is not asked.
+    pub fn sees_first_nodes(&mut self, reading: &mut Reading<'_>) -> bool {
+        self.roster.identities.is_empty()
+            && !reading.source.evaluates()
+            && self.of_all.run(reading, IDENTITIES).is_ok_and(|found| !found.is_empty())
+    }
+
+    /// Brings the roster up to date.
+    pub fn read_roster(&mut self, reading: &mut Reading<'_>) -> Result<Arc<Roster>, QueryError> {
+        let outcome = self.of_all.evaluate(reading, IDENTITIES)?;
+        let key = outcome.key();
+        let may_differ = outcome.values_of(&self.identities).is_none();
+        let identities = may_differ
+            .then(|| Vec::from_iter(finite_floats(outcome).into_iter().map(|(labels, _)| labels)));
+        let identities = identities.filter(|identities| *identities != self.roster.identities);
+        // The search reads a whole day, which is too costly for a server to repeat at each evaluation.
+        let is_known = reading.source.evaluates()
+            && identities.is_none()
+            && self.absent_ms.is_some_and(|ms| reading.now_ms.abs_diff(ms) < RECHECK_MS);
+        let mut absent = self.absent.clone();
+        if !is_known {
+            absent = memory::absent(&mut |text| self.of_all.run(reading, text))?;
+            self.absent_ms = Some(reading.now_ms);
+        }
+        let is_due = self.roster_ms.is_none_or(|ms| {
+            self.roster.needs_memberships && reading.now_ms.abs_diff(ms) >= super::REVIEW_MS
+        });
+        if is_due || identities.is_some() || absent != self.absent {
+            let identities = identities.unwrap_or_else(|| self.roster.identities.clone());
+            let roster = self
+                .roster
+                .next(&self.given, identities, &absent, &mut |text| run_once(reading, text))?;
+            (self.roster, self.absent, self.roster_ms) =
+                (Arc::new(roster), absent, Some(reading.now_ms));
+        }
+        self.identities = key;
+        Ok(self.roster.clone())
+    }
+
+    /// Brings the roster up to date, and returns what cannot be checked.
+    pub fn read_unchecked(&mut self, reading: &mut Reading<'_>) -> Result<Vec<String>, QueryError> {
+        let roster = self.read_roster(reading)?;
+        let latency = self.limits(reading)?.request;
+        if self.reviewed_for.0 != roster.roles || self.reviewed_for.1 != latency {
+            self.of_review = Queries::default();
+            self.reviewed_for = (roster.roles.clone(), latency);
+        }
+        let ages = unchecked::late::ages(&mut |text| self.of_review.run(reading, text))?;
+        let pace = if ages.is_empty() { Pace::default() } else { self.pace(reading)? };
+        let late = unchecked::late::sentence(&ages, pace);
+        unchecked::all(&roster, latency, late, &mut |text| self.of_review.run(reading, text))
+    }
+
+    /// Returns the time of each replica's newest sample, in Unix seconds.
+    pub fn sample_times(&mut self, reading: &mut Reading<'_>) -> Result<Samples, QueryError> {
+        self.of_all.run(reading, "timestamp(raft_commit_index)")
+    }
+
+    /// Returns how often the nodes are scraped, and measures that if it is due.
+    pub fn pace(&mut self, reading: &Reading<'_>) -> Result<Pace, QueryError> {
+        let now_ms = reading.now_ms;
+        if self.paced_ms.is_none_or(|ms| now_ms.abs_diff(ms) >= RECHECK_MS)
+            && let Some(pace) = Pace::measure(&self.roster, &mut |text| run_once(reading, text))?
+        {
+            self.paced_ms = Some(now_ms);
+            self.of_all.follow(pace);
+            self.of_alerting.follow(pace);
+        }
+        Ok(self.of_all.pace)
+    }
+
+    /// Chooses examples among the `alerts` of many groups. The [roster](Self::read_roster) must be up to date.
+    pub(super) fn places(&self, alerts: &[&Labels]) -> Option<Vec<Place>> {
+        let (name, _) = self.roster.dividing_label.as_ref()?;
+        examples::places(alerts, name, |group| self.alerting.contains_key(group))
+    }
+
+    /// Returns the limits for the latency that the rules expect.
+    fn limits(&mut self, reading: &mut Reading<'_>) -> Result<Latencies, QueryError> {
+        if let Some(latency) = self.expected_latency {
+            return Ok(Latencies::expecting(latency));
+        }
+        let recorded = self.of_all.run(reading, &format!("max({EXPECTED_LATENCY_SERIES} > 0)"))?;
+        Ok(recorded
+            .first()
+            .map_or(Latencies::DEFAULT, |(_, latency)| Latencies::expecting(*latency)))
+    }
+
+    /// Reads the evidence for the alerts with these labels, or for all groups if there are none.
+    /// The roster must be up to date. `are_examples` is set if the alerts stand for many others.
+    pub(crate) fn read(
+        &mut self,
+        reading: &mut Reading<'_>,
+        alerts: &[&Labels],
+        are_examples: bool,
+        expected_latency: Option<f64>,
+    ) -> Result<Evidence, QueryError> {
+        let now_ms = reading.now_ms;
+        self.last_read_ms = now_ms;
+        let pace = self.pace(reading)?;
+        let limits = match expected_latency {
+            Some(latency) => Latencies::expecting(latency),
+            None => self.limits(reading)?,
+        };
+        let relays = Relays::new(&self.of_all.run(reading, RELAYS)?);
+        let mut evidence = Evidence::new(self.roster.clone(), relays, limits);
+        evidence.pace = pace;
+        evidence.read_targets(&self.absent, &mut |text| self.of_all.run(reading, text))?;
+        if evidence.processes.is_empty() {
+            return Ok(evidence);
+        }
+        evidence.read_processes(&mut |text| self.of_all.run(reading, text))?;
+
+        let mut selected = None;
+        if let Some((name, value_count)) = &self.roster.dividing_label {
+            for labels in alerts {
+                self.alerting.insert(labels.get(name).unwrap_or_default().to_owned(), now_ms);
+            }
+            self.alerting.retain(|_, seen_ms| now_ms.abs_diff(*seen_ms) <= LINGER_MS);
+            // Any group can show that a process that is not scraped still takes part. A source that
+            // evaluates queries itself must get them as they are. Promoted groups are few.
+            let has_failure = evidence.processes.values().any(|process| process.failure.is_some());
+            let needs_all = (has_failure && !are_examples)
+                || reading.source.evaluates()
+                || self.roster.has_remainder();
+            if !needs_all && !self.alerting.is_empty() && 2 * self.alerting.len() <= *value_count {
+                selected = Some(any_of(name, sort::inserted(self.alerting.keys().cloned())));
+            }
+        }
+        self.of_alerting.restrict(selected);
+
+        evidence.add_replicas(&self.of_alerting.run(reading, IDENTITIES)?);
+        if !evidence.replicas.is_empty() {
+            evidence.read_replicas(&mut |text| self.of_alerting.run(reading, text))?;
+            evidence.read_batches(&mut |text| self.of_alerting.run(reading, text))?;
+            if evidence.replicas.iter().any(|replica| replica.is_stopped) {
+                evidence.find_partial_stops(&self.of_all.run(reading, RUNNING)?);
+            }
+        }
+        Ok(evidence)
+    }
+
+    /// Frees the queries for the evidence if none has been needed for a while.
+    pub(crate) fn release_if_unused(&mut self, now_ms: i64) {
+        if now_ms.abs_diff(self.last_read_ms) > LINGER_MS {
+            (self.alerting, self.of_all, self.of_alerting) = Default::default();
+            self.paced_ms = None;
+            self.last_read_ms = now_ms;
+        }
+    }
+
+    pub(crate) fn bindings(&self) -> impl Iterator<Item = &BindingSlot> {
+        let queries = [&self.of_all, &self.of_alerting, &self.of_review];
+        queries.into_iter().flat_map(|queries| queries.by_text.values()).map(|(_, slot)| slot)
+    }
+}
+
+/// Parsed queries with their bindings.
+#[derive(Debug, Default)]
+struct Queries {
+    by_text: HashMap<String, (Query, BindingSlot)>,
+    /// A matcher that is added to every selector.
+    restriction: Option<Matcher>,
+    pace: Pace,
+}
+
+impl Queries {
+    fn follow(&mut self, pace: Pace) {
+        if std::mem::replace(&mut self.pace, pace) != pace {
+            self.by_text.clear();
+        }
+    }
+
+    fn restrict(&mut self, restriction: Option<Matcher>) {
+        fn key(matcher: Option<&Matcher>) -> Option<(&str, &str)> {
+            matcher.map(|matcher| (matcher.name(), matcher.value()))
+        }
+        if key(restriction.as_ref()) != key(self.restriction.as_ref()) {
+            *self = Queries { by_text: HashMap::new(), restriction, pace: self.pace };
+        }
+    }
+
+    /// Returns the finite floats in the result of the query `text`.
+    fn run(&mut self, reading: &mut Reading<'_>, text: &str) -> Result<Samples, QueryError> {
+        self.evaluate(reading, text).map(finite_floats)
+    }
+
+    fn evaluate(&mut self, reading: &mut Reading<'_>, text: &str) -> Result<Outcome, QueryError> {
+        let Reading { now_ms, settings, .. } = *reading;
+        let (query, slot) = match self.by_text.get_mut(text) {
+            Some(known) => known,
+            None => {
+                let parsed = (self.pace.parse(text)?, BindingSlot::default());
+                self.by_text.entry(text.to_owned()).or_insert(parsed)
+            }
+        };
+        let restriction = self.restriction.as_slice();
+        let restricted = Restricted(reading.source, restriction);
+        let source: &dyn Source = if restriction.is_empty() { reading.source } else { &restricted };
+        match reading.bind {
+            Some(bind) => reading.budget.with_bindings(slot, |bindings| {
+                let inputs =
+                    Inputs { source, bind: &Restricted(bind, restriction), on_read: &|_| {} };
+                bindings.set_laziness(Laziness::Always);
+                bindings.evaluate(query, inputs, now_ms, settings)
+            }),
+            None => query.instant(source, now_ms, settings).map(Outcome::from),
+        }
+    }
+}
+
+fn finite_floats(outcome: Outcome) -> Samples {
+    let Answer::Vector(samples) = outcome.into_answer() else { return Vec::new() };
+    let floats =
+        samples.into_iter().filter_map(|sample| Some((sample.labels, sample.value.as_float()?)));
+    floats.filter(|(_, value)| value.is_finite()).collect()
+}
+
+/// Adds matchers to each selector that reads a source.
+struct Restricted<'a, S>(S, &'a [Matcher]);
+
+impl Bind for Restricted<'_, &dyn Bind> {
+    fn bind(&self, matchers: &Arc<[Matcher]>) -> Box<dyn Selection> {
+        self.0.bind(&[&matchers[..], self.1].concat().into())
+    }
+}
+
+impl Source for Restricted<'_, &dyn Source> {
+    forward_source!(self => self.0, given => &[given, self.1].concat(); select, latest, ends);
+}

@@ -1,0 +1,72 @@
+//! Finds the nodes and groups that should be there, and are not.
+
+use super::roles::Roles;
+use crate::Run;
+use tachometer_catalogue::continuity;
+use tachometer_catalogue::labels::GROUP_LABELS;
+use tachometer_query::{Labels, QueryError};
+
+/// Has a series for each replica that should be there, with the time at which it was last seen. A last
+/// value of 0 means that it was removed.
+pub const KNOWN: &str = "raft:node_known:timestamp_seconds";
+
+/// How long a node is remembered after it has left service discovery, because it may have been
+/// removed on purpose. A node is remembered for as long as it is a target.
+pub const MEMORY_HOURS: u64 = 24;
+
+/// Returns the last identities of the replicas on the targets that have none now, unless they were removed.
+/// This needs none of the rules.
+pub(crate) fn absent(run: Run<'_>) -> Result<Vec<Labels>, QueryError> {
+    let earlier = format!("last_over_time(raft_node_info[{MEMORY_HOURS}h])");
+    let mut absent = Vec::new();
+    for (up, target) in [("up", "on (instance, job)"), ("fleet_target_up", "on (instance)")] {
+        let bare = format!("({up} == 0 or {up} unless {target} raft_node_info)");
+        if !run(&format!("count({bare})"))?.is_empty() {
+            let removed =
+                format!("max by (instance, job) (last_over_time({KNOWN}[{MEMORY_HOURS}h])) == 0");
+            absent
+                .extend(run(&format!("{earlier} and {target} {bare} unless {target} {removed}"))?);
+        }
+    }
+    Ok(absent.into_iter().map(|(labels, _)| labels).collect())
+}
+
+/// Returns the clusters that have left service discovery, and the groups that have left their processes,
+/// without evidence of their removal.
+pub(crate) fn vanished(roles: &Roles, run: Run<'_>) -> Result<Vec<Labels>, QueryError> {
+    let (nodes, cluster, groups) =
+        (roles.nodes(), roles.clusters().join(", "), GROUP_LABELS.join(", "));
+    let grouped = GROUP_LABELS.map(|name| format!("{KNOWN}{{{name}!=\"\"}} > 0")).join(" or ");
+    let mut vanished = run(&format!(
+        "group by ({cluster}, {groups}) ({grouped}) unless on ({cluster}, {groups}) raft_commit_index"
+    ))?;
+    if !run("count(up)")?.is_empty() {
+        // The series of a promoted group end while it runs, so its node's remainder stands for it.
+        let remainder =
+            format!("last_over_time(raft_node_info{{remainder!=\"\"}}[{MEMORY_HOURS}h])");
+        vanished.extend(run(&format!(
+            "group without (exported_node, {nodes}) \
+             (({remainder} or on (instance, job) last_over_time(raft_node_info[{MEMORY_HOURS}h])) \
+             unless on (instance) up unless on ({cluster}, pod) raft_node_info{{pod!=\"\"}}) \
+             unless group without (exported_node, {nodes}) (raft_node_info)"
+        ))?);
+    }
+    Ok(vanished.into_iter().map(|(labels, _)| labels).collect())
+}
+
+/// Returns a sentence for each group that has fallen apart, or has lost entries that it had committed.
+pub(crate) fn discontinuities(roles: &Roles, run: Run<'_>) -> Result<Vec<String>, QueryError> {
+    let [divided, behind] = continuity::without_rules(&roles.nodes());
+    let mut sentences = Vec::new();
+    for (group, leaders) in run(&divided)? {
+        sentences.push(format!(
+            "The group {group} has a split brain: {leaders} of its nodes lead separate memberships."
+        ));
+    }
+    for (leader, index) in run(&behind)? {
+        sentences.push(format!(
+            "The leader {leader} has lost data: its group had committed the entries up to {index}, and it has fewer."
+        ));
+    }
+    Ok(sentences)
+}

@@ -1,0 +1,113 @@
+//! Which labels separate clusters, and which separate the nodes of a group.
+//!
+//! A label without a role separates groups. If that is wrong, a lost node pages, whereas the opposite
+//! mistake would let a healthy cluster hide a dead one.
+
+use std::collections::BTreeSet;
+use tachometer_catalogue::labels::{CLUSTER_LABELS, GROUP_LABELS, PROCESS_LABELS, REPLICA_LABELS};
+use tachometer_query::syntax::Grouping;
+
+/// The recorded series with the operator's setting, in the labels `label` and `role`.
+pub const ROLE_SERIES: &str = "raft:label_role:info";
+
+/// Further labels with which people separate clusters.
+const STAGE_LABELS: [&str; 2] = ["env", "environment"];
+
+/// Further labels that Kubernetes and people usually give to each node, or change in a rolling update.
+pub(super) const USUAL_NODE_LABELS: [&str; 13] = [
+    "app_kubernetes_io_version",
+    "apps_kubernetes_io_pod_index",
+    "availability_zone",
+    "az",
+    "controller_revision_hash",
+    "helm_sh_chart",
+    "hostname",
+    "kubernetes_node",
+    "kubernetes_pod_name",
+    "node_name",
+    "pod_name",
+    "pod_template_hash",
+    "statefulset_kubernetes_io_pod_name",
+];
+
+/// The labels that have another role than in the bundles' alerts. None has both.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Roles {
+    pub(super) node: BTreeSet<String>,
+    pub(super) cluster: BTreeSet<String>,
+}
+
+impl Roles {
+    /// Returns the roles for rules that are written before any series is seen.
+    pub fn usual() -> Roles {
+        Roles::default().with(USUAL_NODE_LABELS.map(|name| (name, "node")))
+    }
+
+    /// Gives each label the role `node` or `cluster`.
+    pub fn with<'a>(mut self, roles: impl IntoIterator<Item = (&'a str, &'a str)>) -> Roles {
+        for (name, role) in roles {
+            let (to, from) = match role {
+                "node" => (&mut self.node, &mut self.cluster),
+                _ => (&mut self.cluster, &mut self.node),
+            };
+            from.remove(name);
+            to.insert(name.to_owned());
+        }
+        self
+    }
+
+    /// Whether the replicas of one group can differ in the label `name`.
+    pub fn is_node(&self, name: &str) -> bool {
+        self.node_labels().any(|it| it == name)
+    }
+
+    /// Whether the series of the nodes may decide the role of the label `name`.
+    pub(super) fn leaves_open(&self, name: &str) -> bool {
+        let mut fixed = GROUP_LABELS.iter().chain(&STAGE_LABELS).chain(&["cluster", "remainder"]);
+        !(self.node.contains(name) || self.cluster.contains(name) || fixed.any(|it| *it == name))
+    }
+
+    pub(crate) fn node_labels(&self) -> impl Iterator<Item = &str> {
+        let usual = PROCESS_LABELS.into_iter().chain(REPLICA_LABELS).chain(["node"]);
+        usual.filter(|it| !self.cluster.contains(*it)).chain(self.node.iter().map(String::as_str))
+    }
+
+    /// Returns the labels that separate nodes, for a query.
+    pub fn nodes(&self) -> String {
+        Vec::from_iter(self.node_labels()).join(", ")
+    }
+
+    /// Returns the labels that separate clusters.
+    pub fn clusters(&self) -> Vec<String> {
+        let mut names = CLUSTER_LABELS.into_iter().chain(STAGE_LABELS).map(str::to_owned).collect();
+        exchange(&mut names, &self.node, &self.cluster);
+        names
+    }
+
+    /// Applies the roles to a list in a built-in rule, if it has all default labels of nodes or of clusters.
+    ///
+    /// Only its contents show what a list is for. A bundle's rule arrives as the text of
+    /// `declare::Alert::expression`, which programs may pass to Prometheus, so it can hold no placeholder.
+    /// Nor can that released struct gain a field, because programs may construct it.
+    pub fn apply(&self, grouping: &mut Grouping) {
+        let default = Roles::default();
+        match grouping {
+            Grouping::Without(names)
+                if PROCESS_LABELS.iter().all(|it| names.iter().any(|name| name == it)) =>
+            {
+                exchange(names, &self.cluster, &self.node);
+            }
+            Grouping::Only(names) if default.clusters().iter().all(|it| names.contains(it)) => {
+                // A list that names a process needs all of its labels.
+                let keeps_all = names.iter().any(|name| name == "instance");
+                exchange(names, if keeps_all { &default.node } else { &self.node }, &self.cluster);
+            }
+            _ => {}
+        }
+    }
+}
+
+fn exchange(names: &mut Vec<String>, removed: &BTreeSet<String>, added: &BTreeSet<String>) {
+    names.retain(|name| !removed.contains(name) && !added.contains(name));
+    names.extend(added.iter().cloned());
+}

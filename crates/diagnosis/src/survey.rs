@@ -1,0 +1,243 @@
+//! Diagnoses every group in a source at one time, without rules or alerts.
+
+use super::causes::Diagnosis;
+use super::causes::chain::ChainFindings;
+use super::causes::crowd::{self, Case};
+use super::causes::evidence::{Evidence, Replica};
+use super::causes::facts::facts;
+use super::causes::finding::{Finding, Strength, duration, merge, percent};
+use super::causes::group::GroupFindings;
+use super::causes::node::of_process;
+use super::causes::symptom::Symptom;
+use super::reader::{Reader, run_once};
+use super::roster::memory::{MEMORY_HOURS, discontinuities, vanished};
+use super::{served, unchecked};
+use std::cmp::Reverse;
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::time::Duration;
+use tachometer_query::bound::{BindingBudget, Reading};
+use tachometer_query::{QueryError, Settings, Source};
+use tachometer_support::sort;
+
+/// Samples that are older, in seconds, say nothing about the present, even if a relay repeats them.
+const OLDEST_SAMPLE: f64 = 120.0;
+/// The seconds in which a node that a leader has added learns that it is a member.
+const TIME_TO_JOIN: f64 = 30.0;
+
+/// Queries that have a result if the series are complete enough, each with what is wrong otherwise.
+const PRECONDITIONS: [(&str, &str); 2] = [
+    (
+        "count(count_over_time(raft_node_info[5m]) > 1)",
+        "There is only one sample from the five minutes before, so no rate can be computed.",
+    ),
+    (
+        "count(raft_log_append_duration_seconds) or count(raft_log_append_duration_seconds_bucket)",
+        "The histogram raft_log_append_duration_seconds is missing, so a slow disk would not show.",
+    ),
+];
+
+/// The result of [`survey`].
+#[derive(Clone, Debug)]
+pub struct Survey {
+    /// The number of replicas that have current series.
+    pub replicas: usize,
+    /// The number of groups that those replicas form.
+    pub groups: usize,
+    /// What is wrong, the most important first.
+    pub faults: Vec<Fault>,
+    /// The reasons why the absence of faults does not prove health, one sentence each.
+    pub doubts: Vec<String>,
+    /// What could not be checked, although the verdict does not need it, one sentence each.
+    pub unchecked: Vec<String>,
+}
+
+/// One faulty node, or one problem that no single node causes.
+#[derive(Clone, Debug)]
+pub struct Fault {
+    node: Option<(String, String)>,
+    cause: &'static str,
+    text: String,
+    /// The labels that identify its cluster, if there are any.
+    pub cluster: Vec<(String, String)>,
+    /// The measurements behind the sentence, one short phrase each.
+    pub evidence: Vec<String>,
+}
+
+impl Fault {
+    /// Returns the node, the cause and the sentence.
+    pub fn diagnosis(&self) -> Diagnosis<'_> {
+        let node = self.node.as_ref();
+        let instance = node.map(|(_, instance)| &**instance).filter(|name| !name.is_empty());
+        Diagnosis { node: node.map(|(id, _)| &**id), instance, cause: self.cause, text: &self.text }
+    }
+}
+
+/// Diagnoses the groups in `source` as they were at `time_ms`. `expected_latency` and the
+/// `label_roles` take precedence over those that the source has recorded.
+pub fn survey(
+    source: &dyn Source,
+    time_ms: i64,
+    settings: &Settings,
+    expected_latency: Option<Duration>,
+    label_roles: &[(String, String)],
+) -> Result<Survey, QueryError> {
+    let budget = &mut BindingBudget::default();
+    let mut reading = Reading { source, bind: None, budget, now_ms: time_ms, settings };
+    let mut reader = Reader::with_recorded_roles(&reading, label_roles)?;
+    let latency = expected_latency.map(|latency| latency.as_secs_f64());
+    reader.read_roster(&mut reading)?;
+    let evidence = &reader.read(&mut reading, &[], false, latency)?;
+
+    let (mut findings, mut doubts) = (Vec::new(), BTreeSet::new());
+    let (roster, run) = (&*evidence.roster, &mut |text: &str| run_once(&reading, text));
+    if let Some(labels) =
+        vanished(&roster.roles, run)?.first().filter(|_| !evidence.replicas.is_empty())
+    {
+        doubts.insert(format!(
+            "The group {labels} has no nodes any more, and nothing shows that it was removed. It is \
+             remembered for {MEMORY_HOURS} hours after it has left the targets."
+        ));
+    }
+    doubts.extend(discontinuities(&roster.roles, run)?);
+    doubts.extend(unchecked::groups::missing(1, run)?);
+    doubts.extend(unchecked::groups::missing_requests(roster, evidence.limits.request, run)?);
+    let mut unserved = HashMap::new();
+    for (labels, share) in served::unserved(evidence, run)? {
+        // A sum over groups has no replica, and a canary can fail for a reason outside its group.
+        if let Some(replica) = evidence.replica_of(&labels)
+            && labels.get("canary").is_none()
+        {
+            unserved.insert(replica.group, replica);
+        } else {
+            let share = percent(share);
+            doubts.insert(format!("Of the requests of {labels}, {share} fail, are late or hang."));
+        }
+    }
+    for group in (0..evidence.groups.len()).filter(|group| !evidence.is_removed(*group)) {
+        if let Some(chain) = ChainFindings::new(evidence, group) {
+            let of_clients = unserved.get(&group).map(|replica| chain.explain_clients(replica));
+            findings.extend(chain.all().cloned().chain(of_clients).map(|it| (it, Some(group))));
+            doubts.extend(old_samples(evidence, evidence.members(group)));
+            let text = "No visible node of a chain is known to commit blocks.";
+            doubts.extend((!chain.commits()).then(|| text.to_owned()));
+            continue;
+        }
+        let found = GroupFindings::new(evidence, group);
+        let of_clients = unserved.get(&group).and_then(|replica| found.explain_clients(replica));
+        findings.extend(
+            of_group(&found).into_iter().chain(of_clients).map(|finding| (finding, Some(group))),
+        );
+        doubts.extend(doubt(&found));
+    }
+    // A dead process that no visible group knows has been removed, unless all its voters are gone.
+    let voters = evidence
+        .replicas
+        .iter()
+        .filter(|it| it.chain.is_some() || !(it.is_outsider || it.is_learner));
+    for process in evidence.processes.values().filter(|process| process.is_absent()) {
+        if !voters.clone().any(|replica| process.may_know(replica)) {
+            findings.extend(of_process(evidence, process, None).map(|finding| (finding, None)));
+        }
+    }
+    for (query, doubt) in PRECONDITIONS.iter().filter(|_| !evidence.replicas.is_empty()) {
+        if run(query)?.is_empty() {
+            doubts.insert((*doubt).to_owned());
+        }
+    }
+    let late = unchecked::late::sentence(&unchecked::late::ages(run)?, evidence.pace);
+    doubts.extend(late.clone());
+    doubts.extend(unchecked::late::of_old_values(&roster.roles.clusters(), evidence.pace, run)?);
+    let unchecked = unchecked::all(roster, evidence.limits.request, late, run)?;
+
+    let shown = merge(evidence, &mut findings.iter().map(|(finding, _)| finding));
+    let mut cases = Vec::new();
+    for (finding, group) in &findings {
+        let origin = group.and_then(|group| evidence.members(group).next());
+        let symptom = match &finding.node {
+            Some(node) => Symptom::Peer(&node.id),
+            None if group.is_some_and(|group| unserved.contains_key(&group)) => Symptom::Clients,
+            None => Symptom::Consensus,
+        };
+        cases.push(Case::new(origin, symptom, finding, &shown[&finding.subject()]));
+    }
+    crowd::complete(evidence, &shown, &mut cases);
+    let mut rows: Vec<_> =
+        cases.iter().zip(&findings).map(|(case, (_, group))| (&case.finding, *group)).collect();
+    let mut seen = HashSet::new();
+    rows.retain(|(finding, _)| seen.insert(finding.subject()));
+    sort::sort_by_key(&mut rows, |(finding, _)| Reverse(finding.strength));
+    let (replicas, groups) = evidence.census();
+    Ok(Survey {
+        replicas,
+        groups,
+        faults: rows.into_iter().map(|(finding, group)| fault(evidence, finding, group)).collect(),
+        doubts: doubts.into_iter().collect(),
+        unchecked,
+    })
+}
+
+/// Returns the current faults of a group's members, and the explanations of what its clients suffer.
+fn of_group(found: &GroupFindings<'_>) -> Vec<Finding> {
+    // A member that has lost its log takes itself for a newcomer, but its leader knows better.
+    let lag = |id: &str| Some(found.serving?.followers.get(id)?.lag);
+    let is_outsider = |id: &str| {
+        found.replicas.get(id).is_some_and(|replica| replica.is_outsider)
+            && lag(id).is_none_or(|lag| lag < TIME_TO_JOIN)
+    };
+    let faulty = found.faulty.iter().filter(|(id, _)| !is_outsider(id)).map(|(_, finding)| finding);
+    let explanations = found.replicas.values().flat_map(|replica| {
+        found.symptoms(replica).filter_map(|symptom| found.explain(symptom, replica))
+    });
+    let current = faulty.chain(&found.unattributed).filter(|it| it.strength != Strength::Recovered);
+    current.cloned().chain(explanations).collect()
+}
+
+/// Returns why a group without faults is not known to be healthy.
+fn doubt(found: &GroupFindings<'_>) -> Option<String> {
+    let mut members = found.replicas.values().filter(|replica| !replica.is_outsider).peekable();
+    if members.peek().is_none() {
+        let text = "No visible node of a group is a member of it: they wait to be added, have been \
+                    removed, or have lost their logs.";
+        return Some(text.to_owned());
+    }
+
+    if let Some(doubt) = old_samples(found.evidence, members.copied()) {
+        return Some(doubt);
+    }
+    if found.serving.is_some_and(|leader| (leader.followers.len() as f64) < leader.voters - 1.0) {
+        return Some("A leader does not report on all of its followers.".to_owned());
+    }
+    let text = "A group has no visible leader that is known to serve it: the leader is not scraped, \
+                is being elected, has a silent loop or leaves writes waiting, or raft_serving is missing.";
+    // The counts include the promoted groups, whose leaders may have no series.
+    let lacks_leader = |replica: &&Replica| match &replica.counts {
+        Some(counts) => counts.lacks_leader(),
+        None => replica.promoted.is_none() && found.serving.is_none(),
+    };
+    found.replicas.values().any(lacks_leader).then(|| text.to_owned())
+}
+
+fn old_samples<'a>(
+    evidence: &Evidence,
+    nodes: impl Iterator<Item = &'a Replica>,
+) -> Option<String> {
+    let age = nodes.map(|replica| evidence.age(replica)).fold(0.0, f64::max);
+    (age > OLDEST_SAMPLE.max(2.0 * evidence.pace.interval))
+        .then(|| format!("The newest samples of a node are {} old.", duration(age)))
+}
+
+fn fault(evidence: &Evidence, finding: &Finding, group: Option<usize>) -> Fault {
+    let cluster = evidence
+        .roster
+        .cluster_labels
+        .iter()
+        .zip(&finding.cluster)
+        .filter(|(_, value)| !value.is_empty());
+    Fault {
+        node: finding.node.as_ref().map(|node| (node.id.clone(), node.instance.clone())),
+        cause: finding.cause.name,
+        text: finding.text(),
+        cluster: cluster.map(|(name, value)| ((*name).to_owned(), value.clone())).collect(),
+        evidence: facts(evidence, finding, group),
+    }
+}

@@ -1,0 +1,74 @@
+//! Samples that are too old to say anything about the present. Either they arrive late, or their
+//! nodes push them and have died.
+
+use crate::pace::{Pace, SHORTEST_INTERVAL};
+use crate::{Run, Samples};
+use tachometer_catalogue::pushgateway::{self, MAX_PUSH_AGE, NODE};
+use tachometer_query::QueryError;
+
+/// After so many scrape intervals without a sample, the shortest window has no rate.
+const LATE_INTERVALS: f64 = 3.0;
+
+/// Returns the age from which a sample is late at this scrape `interval`. Both are in seconds.
+fn age_limit(interval: f64) -> f64 {
+    LATE_INTERVALS * interval
+}
+
+/// Returns the age in seconds of the newest sample of each replica that is late at some pace.
+pub(crate) fn ages(run: Run<'_>) -> Result<Samples, QueryError> {
+    run(&format!("time() - timestamp(raft_commit_index) >= {}", age_limit(SHORTEST_INTERVAL)))
+}
+
+/// Says so if some of the [`ages`] are late at this `pace`.
+pub(crate) fn sentence(ages: &Samples, pace: Pace) -> Option<String> {
+    let limit = age_limit(pace.interval);
+    let count = ages.iter().filter(|(_, age)| *age >= limit).count();
+    if count == 0 || pace.interval == 0.0 {
+        return None;
+    }
+    let noun = if count == 1 { "replica" } else { "replicas" };
+    Some(format!(
+        "The newest samples of {count} {noun} are at least {limit} s old, so the present is not \
+         checked. Check that the nodes run, their clocks, and the delay of scrapes and remote writes."
+    ))
+}
+
+/// Says so if old values would pass for health at this `pace`: those of a late canary, and those of a replica
+/// that a Pushgateway repeats. `cluster` has the labels that identify a cluster.
+pub(crate) fn of_old_values(
+    cluster: &[String],
+    pace: Pace,
+    run: Run<'_>,
+) -> Result<Vec<String>, QueryError> {
+    let canary_limit = age_limit(pace.interval.max(SHORTEST_INTERVAL));
+    let push_limit = MAX_PUSH_AGE.as_secs_f64().max(age_limit(pace.interval));
+    let age = r#"time() - timestamp(canary_requests_total{canary!=""})"#;
+    let dead = format!("time() - push_time_seconds > {push_limit}");
+    // Most servers have neither, and so get only this request.
+    let old = run(&format!("group by (canary) ({age} >= {canary_limit}) or group({dead})"))?;
+    let canaries = old.iter().filter(|(labels, _)| labels.get("canary").is_some()).count();
+
+    let mut sentences = Vec::new();
+    if canaries > 0 {
+        sentences.push(format!(
+            "The newest samples of a canary are at least {canary_limit} s old, so its requests are not checked."
+        ));
+    }
+    // One dead group is enough for a doubt, unless its other labels name another node.
+    let repeated = pushgateway::repeated("raft_commit_index", &cluster.join(", "), |shared| {
+        let mut absent = Vec::new();
+        for label in NODE.split(", ") {
+            if !shared.split(", ").any(|name| name == label) {
+                absent.push(format!("{label}=\"\""));
+            }
+        }
+        format!("time() - push_time_seconds{{{}}} > {push_limit}", absent.join(", "))
+    });
+    if old.len() > canaries && !run(&repeated)?.is_empty() {
+        sentences.push(format!(
+            "A Pushgateway repeats the values of a node that has not pushed for {push_limit} s. Check that \
+             the node runs, or delete its group."
+        ));
+    }
+    Ok(sentences)
+}
