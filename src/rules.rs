@@ -79,12 +79,13 @@
 
 #[allow(deprecated, reason = "the warning is for its users")]
 #[doc(inline)]
-pub use tachometer_alerting::rules::RAFT_RULES;
+pub use tachometer_alerting::built_in::RAFT_RULES;
+#[doc(inline)]
+pub use tachometer_alerting::causes::{Cause, causes, causes_by_state};
 #[doc(inline)]
 pub use tachometer_alerting::rules::{
-    Alert, AlertState, Cause, Evaluation, Group, Overlay, Restored, Rule, RuleError, RuleErrors,
-    RuleFile, RuleObserver, RuleSettings, RuleStatus, Rules, RulesState, Silence, Transition,
-    causes, causes_by_state, recipes,
+    Alert, AlertState, Evaluation, Group, Overlay, Restored, Rule, RuleError, RuleErrors, RuleFile,
+    RuleObserver, RuleSettings, RuleStatus, Rules, RulesState, Silence, Transition, recipes,
 };
 #[cfg(feature = "history")]
 #[doc(inline)]

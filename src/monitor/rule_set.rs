@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use tachometer_alerting::built_in::{expect_latency, record_roles, remove_overridden};
 use tachometer_alerting::health::{Health, set_rules_off};
-use tachometer_alerting::rules::built_in::{expect_latency, record_roles, remove_overridden};
 use tachometer_alerting::rules::recipes::AlertConfig;
 use tachometer_alerting::rules::{RuleFile, RuleManager};
 use tachometer_engine::diagnostics::{Level, log_message};

@@ -12,11 +12,10 @@ use tachometer::catalogue::http::HttpMetrics;
 use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::declare::Bundle;
 use tachometer::generate::{self, Scrape};
-use tachometer_alerting::generate::{alertmanager_config, draw_expected_latency};
-use tachometer_alerting::rules::built_in::{
-    Scraper, evaluate_every, expect_latency, fix_roles, roster_rules,
+use tachometer_alerting::built_in::{
+    Scraper, evaluate_every, expect_latency, fix_roles, make_portable, roster_rules,
 };
-use tachometer_alerting::rules::portable::make_portable;
+use tachometer_alerting::generate::{alertmanager_config, draw_expected_latency};
 
 use crate::{access, alerts, output, unheard};
 

@@ -7,6 +7,12 @@
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
 
+#[cfg(feature = "rules")]
+pub mod built_in;
+#[cfg(feature = "rules")]
+pub mod causes;
+#[cfg(feature = "rules")]
+mod clusters;
 #[cfg(feature = "generate")]
 pub mod generate;
 #[cfg(feature = "health")]

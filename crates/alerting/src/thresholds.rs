@@ -1,4 +1,4 @@
-//! [`AlertConfig`]: the alert thresholds that an operator sets. `recipes::alerts` turns them into
+//! [`AlertConfig`]: the alert thresholds that an operator sets. `built_in` turns them into
 //! rules. This module is available without the `rules` feature, so that every build accepts the
 //! same configuration files.
 

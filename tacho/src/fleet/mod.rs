@@ -55,12 +55,9 @@ use tachometer::query::{Settings, Source};
 use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::source::Sources;
 use tachometer::{Engine, Listener, Monitor, Registry, generate};
-use tachometer_alerting::rules::portable::make_portable;
+use tachometer_alerting::built_in::make_portable;
 
-use crate::alerts;
-use crate::listen;
-use crate::settings;
-use crate::terminal;
+use crate::{alerts, listen, settings, terminal};
 use backend::Watched;
 use dashboard::{Dashboard, Node};
 use environment::Environment;

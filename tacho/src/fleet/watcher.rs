@@ -12,8 +12,6 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use anyhow::Context;
-use tachometer::Snapshot;
-use tachometer::catalogue;
 use tachometer::catalogue::event_store::EventStoreMetrics;
 use tachometer::catalogue::fleet::Reload;
 use tachometer::catalogue::raft::RaftMetrics;
@@ -22,7 +20,8 @@ use tachometer::limits::MAX_CONFIG_BYTES;
 use tachometer::query::Settings;
 use tachometer::rules::{AlertState, Group, Rules};
 use tachometer::source::SourceStatus;
-use tachometer_alerting::rules::built_in::{Scraper, roster_rules};
+use tachometer::{Snapshot, catalogue};
+use tachometer_alerting::built_in::{Scraper, roster_rules};
 use tachometer_alerting::rules::status::cluster_labels;
 use tachometer_engine::adapter::declare_bundle;
 use tachometer_engine::diagnostics::{Condition, Level, Part, registry_condition};
@@ -33,8 +32,7 @@ use super::backend::Contents;
 use super::left_out::LeftOutReporter;
 use super::pacing::Pacing;
 use super::{Shared, WatcherContext, bundle_rules, peers, replicas, targets};
-use crate::mapping;
-use crate::terminal;
+use crate::{mapping, terminal};
 
 /// The interval between calls to [`Watcher::step`].
 pub(super) const UPDATE_INTERVAL: Duration = Duration::from_secs(1);

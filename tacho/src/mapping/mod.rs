@@ -60,7 +60,7 @@ pub(crate) fn add_names<'a, N: Ord + Borrow<str> + From<&'a str>>(names: &mut BT
 
 /// Returns the recording rules. They must be evaluated before the rules that read their results.
 pub(crate) fn rule_file() -> RuleFile {
-    tachometer_alerting::rules::built_in::unbiased(FILE.clone())
+    tachometer_alerting::built_in::unbiased(FILE.clone())
 }
 
 /// Returns the current samples of `metrics` that the rules have recorded in `source`. A failure is

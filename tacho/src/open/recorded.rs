@@ -4,15 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde_json::json;
-use tachometer::Health;
 use tachometer::declare::Bundle;
-use tachometer::generate;
 use tachometer::health::{CheckOutcome, HealthBuilder, HealthState};
 use tachometer::limits::MAX_HEALTH_COMPONENTS;
 use tachometer::query::{Answer, InstantSample, Labels, MatchOp, Matcher, Query, Settings, Source};
 use tachometer::rules::{AlertState, RuleFile};
+use tachometer::{Health, generate};
+use tachometer_alerting::built_in::expect_latency;
 use tachometer_alerting::health::probe::state_of_severity;
-use tachometer_alerting::rules::built_in::expect_latency;
 use tachometer_alerting::rules::status::{StoredAlert, file_of_stored_alerts, stored_alerts};
 use tachometer_catalogue::thresholds::EXPECTED_LATENCY_SERIES;
 

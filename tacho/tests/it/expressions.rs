@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tachometer::config::{AlertConfig, Span};
 use tachometer::rules::{Group, RuleFile};
 use tachometer::{ManualClock, Monitor, Registry, catalogue, generate};
-use tachometer_alerting::rules::built_in::{Scraper, fix_roles, roster_rules};
+use tachometer_alerting::built_in::{Scraper, fix_roles, roster_rules};
 use test_support::http::client::get;
 use test_support::loopback::wait_for;
 use test_support::push::fake::FakeServer;

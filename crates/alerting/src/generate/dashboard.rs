@@ -2,7 +2,7 @@
 
 use super::name::Name;
 use super::panel;
-use crate::rules::built_in::bound_expecting;
+use crate::built_in::bound_expecting;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tachometer_engine::Kind;

@@ -6,7 +6,7 @@ use super::report::{
 };
 use super::rollup::RuleSummary;
 use super::{METRICS, OTHER};
-use crate::rules::status::{RowAlert, rows};
+use crate::causes::{RowAlert, rows};
 use crate::rules::{Alert, AlertState, Group, Rule, Rules};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};

@@ -227,6 +227,6 @@ fn prune_resolved(alerts: &mut BTreeMap<Labels, Alert>) {
 }
 
 /// The rank of an alert's severity, where 0 is `page`, 1 is `critical`, and higher is less severe.
-pub(super) fn severity_rank(labels: &Labels) -> usize {
+pub(crate) fn severity_rank(labels: &Labels) -> usize {
     crate::severity::rank(labels.get("severity").unwrap_or_default())
 }

@@ -1,13 +1,11 @@
 //! [`Rules`]: groups of rules with their alerts and recorded series, evaluated on demand.
 
 use super::alert::{Alert, AlertState, Transition};
-use super::built_in::{expected_latency, given_roles};
 use super::confirmation::Evidence;
 use super::evaluate::{RuleContext, RuleOutput, Samples, duration_to_ms};
 use super::file::{Group, Rule, RuleFile};
 use super::handover::hand_over;
 use super::incidents::Ledgers;
-use super::nodes::Hearing;
 use super::orphans::Orphans;
 use super::output::replace_series;
 use super::presence::reads_any;
@@ -19,6 +17,8 @@ use super::silence::{Silence, Silences};
 use super::text_budget::TextBudget;
 use super::tracked_source::TrackedSource;
 use super::windows::{self, Uptime, WindowCheck};
+use crate::built_in::{expected_latency, given_roles};
+use crate::clusters::Hearing;
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -183,8 +183,8 @@ pub struct Rules {
     #[cfg_attr(not(feature = "notify"), allow(dead_code, reason = "only a notifier reads this"))]
     pub(crate) ledgers: Arc<Ledgers>,
     /// Limits the total memory of the rules' bindings.
-    pub(super) binding_budget: BindingBudget,
-    pub(super) hearing: Hearing,
+    pub(crate) binding_budget: BindingBudget,
+    pub(crate) hearing: Hearing,
     pub(crate) verdict: Verdict,
     /// The roles of labels that the built-in rules in `groups` have.
     pub(crate) roles: Roles,

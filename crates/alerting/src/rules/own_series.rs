@@ -6,10 +6,10 @@ use tachometer_query::{Labels, SharedLabel};
 /// The greatest value for each label set. The sets have only the labels that occur in alerts, and are
 /// grouped by their label names, under the first set that has them.
 #[derive(Default)]
-pub(super) struct OwnSeries<T>(Vec<(Labels, HashMap<Labels, T, foldhash::fast::RandomState>)>);
+pub(crate) struct OwnSeries<T>(Vec<(Labels, HashMap<Labels, T, foldhash::fast::RandomState>)>);
 
 impl OwnSeries<()> {
-    pub(super) fn new(series: impl IntoIterator<Item = Labels>, names: &BTreeSet<&str>) -> Self {
+    pub(crate) fn new(series: impl IntoIterator<Item = Labels>, names: &BTreeSet<&str>) -> Self {
         let mut all = OwnSeries::default();
         series.into_iter().for_each(|labels| all.add(&labels, names, ()));
         all
@@ -37,7 +37,7 @@ impl<T: Copy + Ord> OwnSeries<T> {
         values.max().copied()
     }
 
-    pub(super) fn has(&self, alert: &Labels) -> bool {
+    pub(crate) fn has(&self, alert: &Labels) -> bool {
         self.of(alert).is_some()
     }
 

@@ -1,7 +1,6 @@
 //! What the evaluator keeps for each rule and each group between evaluations.
 
 use super::alert::Alert;
-use super::built_in::apply_roles;
 use super::engine::{RuleSettings, RuleStatus};
 use super::file::{Group, RuleFile};
 use super::handover::Tenure;
@@ -9,6 +8,7 @@ use super::missing_metrics::MetricCheck;
 use super::output::{AlertSeries, OutputLabels};
 use super::refresh::KeptTexts;
 use super::windows::Windows;
+use crate::built_in::apply_roles;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

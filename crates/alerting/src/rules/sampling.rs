@@ -115,7 +115,7 @@ fn is_age(node: &Node) -> bool {
 }
 
 /// Calls `visitor` with `node` and all of its descendants.
-pub(super) fn visit(node: &mut Node, visitor: &mut dyn FnMut(&mut Node)) {
+pub(crate) fn visit(node: &mut Node, visitor: &mut dyn FnMut(&mut Node)) {
     visitor(node);
     node.children_mut().into_iter().for_each(|child| visit(child, visitor));
 }

@@ -6,7 +6,6 @@ pub use crate::rules::manager::{
     EvaluationEvent, EvaluationSubscriber, Evaluator, self_monitoring_declarations,
 };
 pub use crate::rules::max_age::beyond_retention;
-pub use crate::rules::rows::{RowAlert, rows};
 pub use crate::rules::rule_state::{GroupState, RuleState};
 pub use crate::rules::stored_alerts::{StoredAlert, file_of_stored_alerts, stored_alerts};
 

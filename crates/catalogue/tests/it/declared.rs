@@ -36,7 +36,7 @@ fn the_raft_rule_file_matches_the_bundle() {
     assert_eq!(rules.iter().filter(is_added).count(), added_alerts.len());
     let rules: Vec<String> = rules.iter().filter(|rule| !is_added(rule)).cloned().collect();
     assert_current(
-        "crates/alerting/src/rules/raft.yml",
+        "crates/alerting/src/built_in/raft.yml",
         &format!("{header}{}", rules.join("\n  - ")),
     );
 }

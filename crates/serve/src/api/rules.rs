@@ -8,7 +8,7 @@ use super::{ActiveAlerts, AlertFilter, ApiError, Form, JsonResult, RulesProvider
 use crate::events::{EventLog, LazyEvent};
 use crate::json::{self, Json, Value, list, object, omit_if_none};
 use crate::query_string::excerpt;
-use tachometer_alerting::rules::built_in::{
+use tachometer_alerting::built_in::{
     bound_expecting, expected_latency, limit_in_force, recorded_roles,
 };
 use tachometer_alerting::rules::status::{

@@ -10,7 +10,7 @@ use tachometer::declare::Severity;
 use tachometer::health::CheckOutcome;
 use tachometer::rules::{Group, RuleFile};
 use tachometer::{Backend, catalogue, generate};
-use tachometer_alerting::rules::built_in::{Scraper, roster_rules};
+use tachometer_alerting::built_in::{Scraper, roster_rules};
 use tachometer_alerting::severity;
 
 /// The names of the rules that `tacho generate` writes.

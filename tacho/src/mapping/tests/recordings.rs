@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::Value;
 use tachometer::rules::AlertState;
 use tachometer::{catalogue, generate};
-use tachometer_alerting::rules::built_in::{Scraper, roster_rules};
+use tachometer_alerting::built_in::{Scraper, roster_rules};
 use tachometer_diagnosis::survey;
 
 use super::*;

@@ -28,7 +28,7 @@ groups:
 
 /// The path of the built-in Raft rules.
 pub const BUILT_IN_RULES: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/../crates/alerting/src/rules/raft.yml");
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../crates/alerting/src/built_in/raft.yml");
 
 /// Writes [`election_rule`] to `folder`, and returns the flags that load only it and [`BUILT_IN_RULES`].
 pub fn rules(folder: &Path, window: &str) -> Vec<String> {

@@ -14,7 +14,7 @@ pub struct RecipeError {
 }
 
 impl RecipeError {
-    pub(super) fn new(recipe: &str, (setting, reason): SettingError) -> RecipeError {
+    pub(crate) fn new(recipe: &str, (setting, reason): SettingError) -> RecipeError {
         RecipeError { recipe: recipe.to_owned(), setting: setting.to_owned(), reason }
     }
 }

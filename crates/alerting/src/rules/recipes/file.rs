@@ -69,7 +69,7 @@ fn invalid_name(name: &str, kind: &str) -> String {
 
 /// Parses a complete expression. This can fail even if its parts were validated, because together
 /// they may exceed a limit of the parser.
-pub(super) fn parse_query(expr: &str) -> Result<Query, SettingError> {
+pub(crate) fn parse_query(expr: &str) -> Result<Query, SettingError> {
     Query::parse(expr).map_err(|error| ("expression", format!("{expr:?}: {error}")))
 }
 

@@ -43,9 +43,7 @@
 //!
 //! [`AlertConfig`] builds such a file from operator-defined thresholds.
 
-mod alerts;
 mod anomaly;
-mod bundle;
 mod burn_rate;
 mod draft;
 mod error;
@@ -59,6 +57,8 @@ pub use anomaly::Anomaly;
 pub use burn_rate::{BURN_WINDOWS, BurnRate, BurnWindows};
 pub use error::RecipeError;
 pub use tachometer_engine::declare::{Bound, Severity};
+
+pub(crate) use file::parse_query;
 
 use draft::Draft;
 use error::SettingError;

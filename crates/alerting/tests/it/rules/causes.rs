@@ -3,7 +3,8 @@
 //! An alert accuses the node in its `peer` or `follower` label. A consensus or network alert that
 //! accuses no node is a complaint.
 
-use tachometer_alerting::rules::{AlertState, Cause, causes, causes_by_state};
+use tachometer_alerting::causes::{Cause, causes, causes_by_state};
+use tachometer_alerting::rules::AlertState;
 use tachometer_query::Labels;
 
 /// Parses `name label=value …`.

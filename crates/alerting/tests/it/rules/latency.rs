@@ -8,7 +8,7 @@ use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics};
 use tachometer::query::{Answer, Bucket, Distribution, Query, Settings};
 use tachometer::rules::recipes::{AlertConfig, Span};
 use tachometer::rules::{RuleFile, RuleSettings, Rules};
-use tachometer_alerting::rules::built_in::expect_latency;
+use tachometer_alerting::built_in::expect_latency;
 use tachometer_diagnosis::survey;
 use test_support::promql::memory::MemorySource;
 

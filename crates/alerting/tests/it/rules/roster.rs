@@ -7,7 +7,7 @@ use std::time::Duration;
 use tachometer::query::{Matcher, QueryError, STALE, Series, Settings, Source};
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
 use tachometer::{catalogue, declare::Bundle};
-use tachometer_alerting::rules::built_in::{Scraper, fix_roles, record_roles, roster_rules};
+use tachometer_alerting::built_in::{Scraper, fix_roles, record_roles, roster_rules};
 use tachometer_diagnosis::{Layout, Survey, survey};
 use test_support::promql::memory::MemorySource;
 

@@ -6,8 +6,7 @@ use tachometer::catalogue::raft::RaftConditionMetrics;
 use tachometer::facade::consensus::{PendingRequest, Probe, Reply, Requests};
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
 use tachometer::{Clock as _, History, ManualClock, Registry};
-use tachometer_alerting::rules::built_in::expect_latency;
-use tachometer_alerting::rules::portable::make_portable;
+use tachometer_alerting::built_in::{expect_latency, make_portable};
 use test_support::{manual_engine_with_clock, run_isolated};
 
 const PAGE: &str = "RaftClientsUnserved";

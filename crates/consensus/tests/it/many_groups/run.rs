@@ -7,7 +7,7 @@ use std::time::Duration;
 use tachometer::facade::consensus::Groups;
 use tachometer::rules::{AlertState, RuleFile, RuleManager, Rules};
 use tachometer::{Clock as _, Gauge, History, ManualClock, Registry, catalogue};
-use tachometer_alerting::rules::built_in::{Scraper, roster_rules};
+use tachometer_alerting::built_in::{Scraper, roster_rules};
 use tachometer_diagnosis::{Diagnosis, Survey, survey};
 use test_support::manual_engine_with_clock;
 use test_support::random::Random;

@@ -10,7 +10,7 @@ use tachometer::catalogue::fleet::FleetMetrics;
 use tachometer::declare::Bundle;
 use tachometer::query::Labels;
 use tachometer::rules::{AlertState, Group, Rule, RuleFile, RuleSettings, Rules};
-use tachometer_alerting::rules::built_in::{Scraper, roster_rules};
+use tachometer_alerting::built_in::{Scraper, roster_rules};
 
 /// Returns the rules with which a fleet pages, if it scrapes every `seconds`. The names of the alerts begin
 /// with `_`, which spares the time for their diagnosis.

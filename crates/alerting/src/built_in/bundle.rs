@@ -1,10 +1,9 @@
 //! Builds rules from metric bundles. A [`Bundle`] declares a set of metrics, and may also declare
 //! alerts and derived series. A derived series is computed from an expression.
 
-use super::file::parse_query;
-use super::{Recipe, RecipeError};
-use crate::rules::built_in::set_latency;
-use crate::rules::file::{Group, Rule, RuleFile};
+use super::set_latency;
+use crate::rules::recipes::{Recipe, RecipeError, parse_query};
+use crate::rules::{Group, Rule, RuleFile};
 use std::collections::HashSet;
 use tachometer_catalogue::thresholds::DEFAULT_LATENCY;
 use tachometer_engine::declare::{Alert, Bundle};

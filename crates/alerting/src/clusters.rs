@@ -4,9 +4,7 @@
 //! A node that pushes leaves no staleness marker when it dies. Its windows become empty, which an
 //! expression cannot tell from a recovery. So a page does not end while none of its nodes is heard.
 
-use super::alert::Alert;
-use super::engine::Rules;
-use super::own_series::OwnSeries;
+use crate::rules::{Alert, OwnSeries, Rules};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use tachometer_diagnosis::{SHORTEST_INTERVAL, Verdict, is_reviewed};
 use tachometer_query::bound::{Bind, Reading};
@@ -52,7 +50,7 @@ impl Hearing {
     }
 
     /// Returns the labels of the `alerts` that have replicas, of which none is heard.
-    pub(super) fn unheard(&self, alerts: &[&Alert]) -> HashSet<Labels> {
+    pub(crate) fn unheard(&self, alerts: &[&Alert]) -> HashSet<Labels> {
         if self.unheard.is_empty() || alerts.is_empty() {
             return HashSet::new();
         }
@@ -70,7 +68,7 @@ impl Hearing {
 impl Rules {
     /// Reloads the built-in rules if the roster has found other roles for labels. While one of them
     /// pages, this also updates the [`Hearing`].
-    pub(super) fn follow_nodes(
+    pub(crate) fn follow_nodes(
         &mut self,
         now_ms: i64,
         source: &dyn Source,

@@ -1,7 +1,6 @@
-//! Adapts the built-in rules to a server that may not be Prometheus. This module is only for the other
-//! tachometer crates.
+//! Adapts the built-in rules to a server that may not be Prometheus.
 
-use super::file::RuleFile;
+use crate::rules::RuleFile;
 use tachometer_catalogue::served::{LATE_REQUESTS, portable_late_requests};
 use tachometer_query::Query;
 use tachometer_query::syntax::Inspect as _;

@@ -1,10 +1,13 @@
-//! Adapts the rules of bundles to the operator's settings: to the latency that clients expect, to the
-//! roles of labels, and to the operator's own rules. This module is only for the other tachometer crates.
+//! Makes the rules of bundles, and adapts them to the operator's settings: to the latency that clients
+//! expect, to the roles of labels, and to the operator's own rules. Apart from `RAFT_RULES`, this module is
+//! only for the other tachometer crates.
 
-use super::file::{Group, Rule, RuleFile};
-use super::roster;
-use super::rule_state::GroupState;
-use super::sampling::visit;
+mod bundle;
+mod portable;
+mod roster;
+mod thresholds;
+
+use crate::rules::{Group, GroupState, Rule, RuleFile, visit};
 use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 use tachometer_catalogue::meaning;
@@ -15,7 +18,16 @@ use tachometer_engine::declare::Bound;
 use tachometer_query::Query;
 use tachometer_query::syntax::{Inspect, Node, Op};
 
+pub use portable::make_portable;
 pub use roster::Scraper;
+
+/// A rule file with alerts for a Raft node that records `catalogue::raft`.
+///
+/// It covers a missing leader, leader flapping, follower lag, commit latency, stalled commits, RPC
+/// errors and stale data. These are the alerts of tachometer's first release. To include newer
+/// alerts, such as the alert for a silent follower, build the file with [`RuleFile::of_bundles`].
+#[deprecated(since = "0.1.4", note = "lacks the newer alerts; use `RuleFile::of_bundles`")]
+pub const RAFT_RULES: &str = include_str!("raft.yml");
 
 /// Returns the limit of `alert` in seconds, if it follows from the expected `latency`.
 fn limit(alert: &str, latency: f64) -> Option<f64> {
@@ -53,7 +65,7 @@ pub fn expect_latency(files: &mut Vec<RuleFile>, latency: Duration) {
 }
 
 /// Gives the rules of a bundle the limits for the expected `latency`, as counts at bucket bounds.
-pub(super) fn set_latency(group: &mut Group, latency: f64) {
+fn set_latency(group: &mut Group, latency: f64) {
     for rule in &mut group.rules {
         // A recording rule begins with its bundle's prefix, which the name of the group does not depend on.
         let declared = match rule.name.split_once(':') {
@@ -126,7 +138,7 @@ pub fn fix_roles(files: &mut Vec<RuleFile>, roles: &BTreeMap<String, String>) {
     record_roles(files, roles);
 }
 
-pub(super) fn given_roles(groups: &[GroupState]) -> Roles {
+pub(crate) fn given_roles(groups: &[GroupState]) -> Roles {
     Roles::default().with(recorded_roles(groups))
 }
 
@@ -141,7 +153,7 @@ pub fn recorded_roles(groups: &[GroupState]) -> impl Iterator<Item = (&str, &str
 }
 
 /// Applies `roles` to a built-in group. Returns the group as it was, unless it is sure to be unchanged.
-pub(super) fn apply_roles(group: &mut Group, roles: &Roles) -> Option<Group> {
+pub(crate) fn apply_roles(group: &mut Group, roles: &Roles) -> Option<Group> {
     let written = (group.is_from_bundle && *roles != Roles::default()).then(|| group.clone())?;
     for rule in &mut group.rules {
         let mut root = rule.query.root().clone();

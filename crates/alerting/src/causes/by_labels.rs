@@ -1,5 +1,5 @@
 //! Groups alerts by their cause, from their labels alone. This is for alerts without
-//! [evidence](super::evidence), such as those of plain bundles or those that another server evaluates.
+//! a diagnosis, such as those of plain bundles or those that another server evaluates.
 //!
 //! A dead node raises no alerts, while the remaining nodes do, so the alerts come from every node
 //! but the faulty one. [`causes`] therefore uses the labels that name a peer to decide which node
@@ -24,17 +24,13 @@
 //! These rules apply within each consensus group. The results are then merged across groups, so
 //! that a node has one cause however many groups it belongs to.
 
-mod cause;
-
-use super::alert::severity_rank;
-use crate::rules::AlertState;
+use super::cause::Cause;
+use crate::rules::{AlertState, severity_rank};
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
 use tachometer_catalogue::labels::{CLUSTER_LABELS, GROUP_LABELS};
 use tachometer_query::Labels;
 use tachometer_support::sort;
-
-pub use cause::Cause;
 
 /// Labels that name the peer an alert accuses.
 const ACCUSED_LABELS: [&str; 3] = ["peer", "follower", "validator"];

@@ -1,8 +1,8 @@
 //! Groups alerts into the rows that an operator reads: one for each diagnosis, and one for each
-//! [cause](crate::rules::causes_by_state) of the alerts that have no diagnosis.
+//! [cause](causes_by_state) of the alerts that have no diagnosis.
 
-use super::alert::severity_rank;
-use crate::rules::{AlertState, Cause, causes_by_state};
+use super::{Cause, causes_by_state};
+use crate::rules::{AlertState, severity_rank};
 use std::collections::HashMap;
 use tachometer_diagnosis::Diagnosis;
 use tachometer_query::Labels;

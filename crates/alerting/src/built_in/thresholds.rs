@@ -3,10 +3,8 @@
 //! [`AlertConfig::limits`] says which alert of a bundle each threshold belongs to. The threshold's own
 //! alert is that declaration under its own name.
 
-use super::error::RecipeError;
-use super::{Bound, Recipe, Severity, Span};
-use crate::rules::file::{Rule, RuleFile};
-use crate::rules::sampling::visit;
+use crate::rules::recipes::{Bound, Recipe, RecipeError, Severity, Span};
+use crate::rules::{Rule, RuleFile, visit};
 use crate::thresholds::{AlertConfig, ConsensusKind};
 use std::time::Duration;
 use tachometer_catalogue::hotstuff2::HotStuffMetrics;
