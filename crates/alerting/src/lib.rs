@@ -1,8 +1,9 @@
 //! Recording and alerting rules, and what is derived from them: notifications, health, and files
 //! for Prometheus and Grafana.
 //!
-//! Applications use each module through the module of the same name in `tachometer`, and find the
-//! alert thresholds in `tachometer::config`.
+//! Applications use `rules`, `notify`, `health` and `generate` through the modules of the same names in
+//! `tachometer`, and find the alert thresholds in `tachometer::config`. `rules` is the general engine.
+//! What knows consensus is above it, in `built_in`, `causes` and `clusters`.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
@@ -12,7 +13,7 @@ pub mod built_in;
 #[cfg(feature = "rules")]
 pub mod causes;
 #[cfg(feature = "rules")]
-mod clusters;
+pub mod clusters;
 #[cfg(feature = "generate")]
 pub mod generate;
 #[cfg(feature = "health")]

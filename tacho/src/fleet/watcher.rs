@@ -22,7 +22,7 @@ use tachometer::rules::{AlertState, Group, Rules};
 use tachometer::source::SourceStatus;
 use tachometer::{Snapshot, catalogue};
 use tachometer_alerting::built_in::{Scraper, roster_rules};
-use tachometer_alerting::rules::status::cluster_labels;
+use tachometer_alerting::clusters::cluster_labels;
 use tachometer_engine::adapter::declare_bundle;
 use tachometer_engine::diagnostics::{Condition, Level, Part, registry_condition};
 use tachometer_engine::runtime::EngineExt as _;

@@ -7,6 +7,7 @@ use super::report::{
 use super::rollup::RuleSummary;
 use super::{METRICS, OTHER};
 use crate::causes::{RowAlert, rows};
+use crate::clusters::Clusters;
 use crate::rules::{Alert, AlertState, Group, Rule, Rules};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -200,7 +201,8 @@ pub(super) fn summarize(
 
     *failing_since = still_failing;
     summary.diagnoses = diagnoses(rules, now_ms);
-    summary.unchecked = rules.verdict.unchecked().iter().map(|text| truncate_text(text)).collect();
+    summary.unchecked =
+        Clusters::of(rules).verdict.unchecked().iter().map(|text| truncate_text(text)).collect();
     for (name, candidates) in components.by_name {
         summary.components.push(candidates.into_report(name));
     }

@@ -2,6 +2,7 @@
 
 use super::alert::{Alert, AlertState, Transition};
 use super::confirmation::Evidence;
+use super::diagnoser::Diagnoser;
 use super::evaluate::{RuleContext, RuleOutput, Samples, duration_to_ms};
 use super::file::{Group, Rule, RuleFile};
 use super::handover::hand_over;
@@ -17,12 +18,9 @@ use super::silence::{Silence, Silences};
 use super::text_budget::TextBudget;
 use super::tracked_source::TrackedSource;
 use super::windows::{self, Uptime, WindowCheck};
-use crate::built_in::{expected_latency, given_roles};
-use crate::clusters::Hearing;
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_diagnosis::{Roles, Verdict};
 use tachometer_engine::WeakRegistry;
 use tachometer_query::bound::{Bind, BindingBudget, Inputs, Reading};
 use tachometer_query::{Labels, QueryError, STALE, Sample, Settings, Source};
@@ -183,11 +181,8 @@ pub struct Rules {
     #[cfg_attr(not(feature = "notify"), allow(dead_code, reason = "only a notifier reads this"))]
     pub(crate) ledgers: Arc<Ledgers>,
     /// Limits the total memory of the rules' bindings.
-    pub(crate) binding_budget: BindingBudget,
-    pub(crate) hearing: Hearing,
-    pub(crate) verdict: Verdict,
-    /// The roles of labels that the built-in rules in `groups` have.
-    pub(crate) roles: Roles,
+    binding_budget: BindingBudget,
+    pub(crate) diagnoser: Box<dyn Diagnoser>,
     uptime: Uptime,
     /// Whether texts and diagnoses are brought up to date only if an alert changes its state.
     pub(crate) defers_explanations: bool,
@@ -202,12 +197,13 @@ pub struct Rules {
 }
 
 impl Rules {
-    /// Creates a rule set from `files`, without evaluating it. To reload files later, use
-    /// [`Rules::replace`].
-    pub fn new(files: impl IntoIterator<Item = RuleFile>, settings: RuleSettings) -> Rules {
-        let (mut verdict, roles) = (Verdict::default(), Roles::default());
-        let mut groups = GroupState::from_files(files, &settings, &roles);
-        verdict.configure(given_roles(&groups));
+    pub(crate) fn with_diagnoser(
+        files: impl IntoIterator<Item = RuleFile>,
+        settings: RuleSettings,
+        mut diagnoser: Box<dyn Diagnoser>,
+    ) -> Rules {
+        let mut groups = GroupState::from_files(files, &settings);
+        diagnoser.load(&mut groups);
         windows::assign(&mut groups);
         Rules {
             groups,
@@ -218,9 +214,7 @@ impl Rules {
             removed_series: RemovedSeries::new(),
             ledgers: Arc::default(),
             binding_budget: BindingBudget::default(),
-            hearing: Hearing::default(),
-            verdict,
-            roles,
+            diagnoser,
             uptime: Uptime::default(),
             defers_explanations: false,
             evaluations: 0,
@@ -278,7 +272,11 @@ impl Rules {
         if is_fresh {
             self.uptime.advance_to(now_ms, call_interval);
         }
-        self.follow_nodes(now_ms, source, bind);
+        let (budget, settings) = (&mut self.binding_budget, &self.settings.query);
+        let mut reading = Reading { source, bind, budget, now_ms, settings };
+        if self.diagnoser.prepare(&self.groups, &mut reading) {
+            self.replace(self.files());
+        }
         let evidence = snapshot_ms.map(|time_ms| Evidence::new(time_ms, now_ms, &self.groups));
         // Track the output series of rules that are failing, or that depend on a failing rule. A
         // rule that reads one of these series lacks input, so its alerts must not resolve.
@@ -288,11 +286,11 @@ impl Rules {
         failing_outputs.extend(self.await_changed(now_ms, call_interval));
 
         let Rules {
-            groups, silences, recorded, settings, orphans, binding_budget, verdict, ..
+            groups, silences, recorded, settings, orphans, binding_budget, diagnoser, ..
         } = self;
         let states = groups.iter().flat_map(|group| &group.rules);
         let binding_bytes: usize = states.map(|state| state.bindings.bytes()).sum();
-        binding_budget.set_used(binding_bytes + verdict.binding_bytes());
+        binding_budget.set_used(binding_bytes + diagnoser.binding_bytes());
         let overlay = Overlay { recorded, base: source };
         let overlay_bind = bind.map(|base| Layers { recorded: &*recorded, base });
         let mut evaluation = Evaluation::default();
@@ -362,7 +360,7 @@ impl Rules {
                     limit,
                     lacks_input,
                     evidence: evidence.as_ref(),
-                    hearing: group.is_from_bundle.then_some(&self.hearing),
+                    diagnoser: group.is_from_bundle.then_some(&**diagnoser),
                     is_from_bundle: group.is_from_bundle,
                     refresh,
                     windows: WindowCheck { end_ms: query_time_ms, ..windows },
@@ -408,7 +406,6 @@ impl Rules {
         }
 
         if has_new_texts || (evaluation.groups > 0 && !evaluation.transitions.is_empty()) {
-            let latency = expected_latency(groups);
             let mut reading =
                 Reading { source, bind, budget: binding_budget, now_ms, settings: &settings.query };
             let states = groups.iter_mut().flat_map(|group| &mut group.rules);
@@ -416,7 +413,7 @@ impl Rules {
             let alerts = states.flat_map(|state| state.alerts.values_mut()).chain(copies);
             let active =
                 alerts.filter(|it| it.is_active()).map(|it| (&it.labels, &mut it.annotations));
-            verdict.annotate(active.collect(), latency, &mut reading);
+            diagnoser.annotate(active.collect(), &mut reading);
         }
         evaluation.end_removed(recorded, now_ms, ending.into_rest(groups));
         recorded.write().expire(now_ms, duration_to_ms(settings.recorded_retention));

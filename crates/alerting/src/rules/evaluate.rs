@@ -2,6 +2,7 @@
 
 use super::alert::{self, Alert, AlertState, Results, StateChanges};
 use super::confirmation::Evidence;
+use super::diagnoser::Diagnoser;
 use super::engine::RuleSettings;
 use super::file::Rule;
 use super::refresh::Refresh;
@@ -9,7 +10,6 @@ use super::rule_state::RuleState;
 use super::template::{Template, TemplateInputs};
 use super::text_budget::TextAllowance;
 use super::windows::{Interruption, WindowCheck};
-use crate::clusters::Hearing;
 use std::collections::HashSet;
 use std::time::Duration;
 use tachometer_query::bound::{BindingBudget, Inputs, Laziness, Outcome};
@@ -50,7 +50,7 @@ pub(crate) struct RuleContext<'a> {
     /// What confirms pending alerts. With `None`, time alone fires them, as in Prometheus.
     pub(crate) evidence: Option<&'a Evidence>,
     /// What keeps a page whose nodes send no samples. With `None`, it ends as in Prometheus.
-    pub(crate) hearing: Option<&'a Hearing>,
+    pub(crate) diagnoser: Option<&'a dyn Diagnoser>,
     /// Checks the windows that end at `query_time_ms`.
     pub(crate) windows: WindowCheck<'a>,
 }
@@ -226,10 +226,10 @@ impl RuleContext<'_> {
         let alerts = Vec::from_iter(missing.chain(state.undecided.values()));
         let mut undecided =
             self.windows.undecided(&state.windows, Interruption::of(state), &alerts);
-        if let Some(hearing) = self.hearing
+        if let Some(diagnoser) = self.diagnoser
             && rule.pages()
         {
-            undecided.extend(hearing.unheard(&alerts));
+            undecided.extend(diagnoser.undecided(&alerts));
         }
         state.undecided.retain(|labels, _| self.lacks_input || undecided.contains(labels));
         undecided

@@ -118,7 +118,7 @@ fn preview(
             limit: 0,
             lacks_input: false,
             evidence: None,
-            hearing: None,
+            diagnoser: None,
             is_from_bundle: false,
             refresh: super::refresh::Refresh::Always,
             windows: WindowCheck { end_ms: query_time_ms, ..windows },

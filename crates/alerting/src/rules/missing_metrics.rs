@@ -4,22 +4,18 @@
 //! A metric exists if it has series, if a rule records it, or if this process has registered it.
 //! Registration counts because a metric has no series before its first update. A missing metric is
 //! not reported if the rule can have a result without it, as with `b` in `a or b`, `a unless b` and
-//! `absent(b)`. Nor is a Raft metric if groups share their series, because it may appear only in an incident.
+//! `absent(b)`. Nor is one that the diagnoser expects to appear later.
 
 use super::engine::Rules;
 use super::evaluate::{ALERTS, ALERTS_FOR_STATE, duration_to_ms};
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Arc, LazyLock};
-use tachometer_catalogue::served::raft_group_bundles;
+use std::sync::Arc;
 use tachometer_engine::WeakRegistry;
 use tachometer_engine::naming::registered_names;
 use tachometer_query::spelling::nearest;
 use tachometer_query::syntax::{Inspect, Node, Op};
 use tachometer_query::{METRIC_NAME, MatchOp, Matcher, Source};
 use tachometer_support::limits::RULE_METRICS_PERIOD;
-
-/// A metric that exists wherever Raft groups share their series.
-const SHARED_GROUPS: &str = "raft_groups_shares";
 
 /// The result of checking that one rule's metrics exist.
 #[derive(Clone, Debug, Default)]
@@ -73,16 +69,6 @@ fn missing_metrics<'a>(node: &'a Node, exists: &mut dyn FnMut(&str) -> bool) -> 
         }
         _ => Vec::new(),
     }
-}
-
-/// Whether a Raft group has the metric `name` once it is promoted.
-fn comes_with_promotion(name: &str) -> bool {
-    static NAMES: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
-        let bundles = raft_group_bundles();
-        let series = bundles.iter().flat_map(|bundle| bundle.series());
-        series.map(|series| series.full_name().to_owned()).collect()
-    });
-    name.starts_with("raft_") && NAMES.contains(name)
 }
 
 /// Returns a message that names each `missing` metric and the most similar of the existing `names`.
@@ -156,8 +142,12 @@ impl Rules {
             let matcher = Matcher::new(METRIC_NAME, MatchOp::Equal, name).ok()?;
             Some(names.contains(name) || !stored_names(&[matcher])?.is_empty())
         };
-        let look_up =
-            |name: &String| Some(has(name)? || (comes_with_promotion(name) && has(SHARED_GROUPS)?));
+        let look_up = |name: &String| {
+            if has(name)? {
+                return Some(true);
+            }
+            self.diagnoser.announced_by(name).map_or(Some(false), has)
+        };
 
         let mut exists_by_name: HashMap<String, Option<bool>> = HashMap::new();
         let mut failed_checks = Vec::new();

@@ -2,10 +2,13 @@
 //!
 //! Applications use this module through `tachometer::rules`, which has the overview. The [`status`]
 //! module is only for the other tachometer crates.
+//!
+//! The engine knows no particular system. It asks a `Diagnoser`, which [`Rules::new`] provides.
 
 mod alert;
 mod changed;
 mod confirmation;
+mod diagnoser;
 mod engine;
 mod error;
 mod evaluate;
@@ -50,6 +53,7 @@ pub use silence::Silence;
 pub use state::{Restored, RulesState};
 
 pub(crate) use alert::severity_rank;
+pub(crate) use diagnoser::Diagnoser;
 #[cfg(feature = "notify")]
 pub(crate) use evaluate::duration_to_ms;
 pub(crate) use own_series::OwnSeries;

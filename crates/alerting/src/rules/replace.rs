@@ -168,8 +168,8 @@ impl Rules {
     fn replace_files(&mut self, files: Vec<RuleFile>) {
         let unchanged = self.iter().filter(|(_, rule, state)| !rule.is_alert && !state.is_changed);
         let known = unchanged.map(|(_, rule, _)| recording_key(rule)).collect();
-        let new_groups = GroupState::from_files(files, &self.settings, &self.roles);
-        self.verdict.configure(crate::built_in::given_roles(&new_groups));
+        let mut new_groups = GroupState::from_files(files, &self.settings);
+        self.diagnoser.load(&mut new_groups);
         let keys = |groups: &[GroupState]| {
             rules_of(groups).map(|(.., rule)| recording_key(rule)).collect::<HashSet<_>>()
         };

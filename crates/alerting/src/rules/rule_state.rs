@@ -8,11 +8,9 @@ use super::missing_metrics::MetricCheck;
 use super::output::{AlertSeries, OutputLabels};
 use super::refresh::KeptTexts;
 use super::windows::Windows;
-use crate::built_in::apply_roles;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_diagnosis::Roles;
 use tachometer_query::Labels;
 use tachometer_query::bound::BindingSlot;
 
@@ -74,7 +72,7 @@ pub struct GroupState {
     pub file: String,
     /// The group that is evaluated.
     pub group: Arc<Group>,
-    /// The group as it was written, if the roles of labels have changed it.
+    /// The group as it was written, if the diagnoser has rewritten it.
     pub(crate) written: Option<Arc<Group>>,
     /// The group's evaluation interval, or the default from the settings.
     pub interval: Duration,
@@ -92,11 +90,10 @@ impl GroupState {
     pub(crate) fn from_files(
         files: impl IntoIterator<Item = RuleFile>,
         settings: &RuleSettings,
-        roles: &Roles,
     ) -> Vec<GroupState> {
         let groups_in = |RuleFile { name, groups, .. }: RuleFile| {
-            groups.into_iter().map(move |mut group| GroupState {
-                written: apply_roles(&mut group, roles).map(Arc::new),
+            groups.into_iter().map(move |group| GroupState {
+                written: None,
                 file: name.clone(),
                 interval: group.interval.unwrap_or(settings.interval),
                 rules: vec![RuleState::default(); group.rules.len()],

@@ -40,14 +40,9 @@ pub fn evaluator(manager: &crate::rules::RuleManager) -> &std::sync::Arc<Evaluat
     &manager.evaluator
 }
 
-/// Returns the names of the labels that separate clusters, according to the roster.
-pub fn cluster_labels(rules: &Rules) -> Vec<String> {
-    rules.roles.clusters()
-}
-
 /// Whether the diagnosis, a built-in rule or a rule that pages failed in its last evaluation.
 pub fn is_blind(rules: &Rules) -> bool {
     let mut failing = rules.iter().filter(|(_, _, state)| state.status.last_error.is_some());
-    rules.verdict.error().is_some()
+    rules.diagnoser.error().is_some()
         || failing.any(|(group, rule, _)| group.is_from_bundle || rule.pages())
 }

@@ -18,7 +18,8 @@ use tachometer::config::{HistoryConfig, Span};
 use tachometer::health::{CheckOutcome, HealthBuilder};
 use tachometer::query::Source;
 use tachometer::rules::{AlertState, Evaluation, RuleFile, RuleObserver, Rules};
-use tachometer_alerting::rules::status::{cluster_labels, is_blind};
+use tachometer_alerting::clusters::cluster_labels;
+use tachometer_alerting::rules::status::is_blind;
 use tachometer_diagnosis::Layout;
 
 use crate::mapping::Mapped;

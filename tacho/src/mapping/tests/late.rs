@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tachometer::rules::AlertState;
 use tachometer::{Backend, Engine, Listener, Registry, catalogue};
-use tachometer_alerting::rules::status::cluster_labels;
+use tachometer_alerting::clusters::cluster_labels;
 use tachometer_diagnosis::{Survey, survey};
 use test_support::promql::memory::MemorySeries;
 

@@ -1,6 +1,6 @@
 //! What an alert about a Raft cluster or a BFT chain is due to.
 
-use crate::rules::status::cluster_labels;
+use crate::clusters::{Clusters, cluster_labels};
 use crate::rules::{Alert, Rules};
 use tachometer_diagnosis::{Diagnosis, is_diagnosed};
 use tachometer_query::Labels;
@@ -78,7 +78,7 @@ fn cluster_of(alert: &Labels, rules: &Rules) -> Labels {
     let names = cluster_labels(rules);
     let mut labels = alert;
     if let Some(instance) = alert.get("instance").or(alert.get("source")) {
-        for node in rules.verdict.nodes() {
+        for node in Clusters::of(rules).verdict.nodes() {
             let agrees =
                 |name: &String| alert.get(name).is_none() || alert.get(name) == node.get(name);
             if node.get("instance") == Some(instance) && names.iter().all(agrees) {

@@ -91,7 +91,7 @@ impl Conditions {
     pub(super) fn on_evaluation(&self, rules: &Rules) {
         let effect = "cannot be evaluated";
         raise_or_clear(&self.failing, rules, effect, |state| state.status.last_error.as_deref());
-        match rules.verdict.error() {
+        match rules.diagnoser.error() {
             Some(error) => self
                 .undiagnosed
                 .raise(Level::Warn, format_args!("alerts cannot be diagnosed: {error}")),

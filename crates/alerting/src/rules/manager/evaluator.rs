@@ -2,11 +2,11 @@
 
 use super::clock::EvaluationClock;
 use super::conditions::Conditions;
+use super::deferral::Deferral;
 use super::inputs::{self, is_at_least_critical};
 use super::mailbox::{Mailbox, Message};
 use super::metrics::Manager as ManagerMetrics;
 use super::state_file::{LoadResult, StateFile};
-use super::thrift::Thrift;
 use crate::rules::evaluate::duration_to_ms;
 use crate::rules::max_age::beyond_retention;
 use crate::rules::recorded::Recorded;
@@ -213,13 +213,13 @@ impl Evaluator {
     fn run(&self) {
         let mut clock = EvaluationClock::default();
         let mut snapshot_ms = i64::MIN;
-        let mut thrift = Thrift::default();
+        let mut deferral = Deferral::default();
         loop {
             match self.mailbox.receive() {
                 Message::Snapshot(generation, now_ms) => {
                     snapshot_ms = now_ms;
                     let is_throttled = !CpuUsage::now().rules_step.is_zero();
-                    self.rules.lock().defers_explanations = thrift.defers(now_ms, is_throttled);
+                    self.rules.lock().defers_explanations = deferral.defers(now_ms, is_throttled);
                     self.evaluate(Some(generation), clock.with_snapshot(now_ms), snapshot_ms);
                 }
                 Message::Overdue => {

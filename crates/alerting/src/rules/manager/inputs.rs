@@ -4,7 +4,6 @@ use crate::rules::evaluate::duration_to_ms;
 use crate::rules::presence::reads_any;
 use crate::rules::{Group, Rule, RuleFile, Rules};
 use std::collections::HashSet;
-use tachometer_diagnosis::{all_queries, is_diagnosed};
 use tachometer_engine::declare::Severity;
 use tachometer_history::rules::{Purpose, RuleSelectors};
 use tachometer_query::Matcher;
@@ -68,11 +67,9 @@ pub(super) fn selectors(rules: &Rules) -> RuleSelectors {
         read_by(group, rule)
             .for_each(|(matchers, age_ms)| selectors.add(matchers, age_ms, purpose));
     }
-    if rules.iter().any(|(_, rule, _)| rule.is_alert && is_diagnosed(&rule.name)) {
-        for query in all_queries().unwrap_or_default() {
-            for (matchers, age_ms) in query.selectors() {
-                selectors.add(matchers, age_ms, Purpose::Explanations);
-            }
+    for query in rules.diagnoser.queries(&rules.groups) {
+        for (matchers, age_ms) in query.selectors() {
+            selectors.add(matchers, age_ms, Purpose::Explanations);
         }
     }
     selectors
@@ -80,7 +77,7 @@ pub(super) fn selectors(rules: &Rules) -> RuleSelectors {
 
 /// Tells the diagnosis if it is `starved` of series, and has the alert `HistoryTooSmall` while pages are.
 pub(super) fn follow_shortage(starved: Purpose, rules: &mut Rules) {
-    rules.verdict.set_lacks_series(starved >= Purpose::Explanations);
+    rules.diagnoser.set_lacks_series(starved >= Purpose::Explanations);
     let is_too_small = starved == Purpose::Pages;
     if is_too_small != rules.groups.iter().any(|group| group.file == FILE) {
         let others = rules.files().into_iter().filter(|file| file.name != FILE);

@@ -8,12 +8,12 @@
 mod builder;
 mod clock;
 mod conditions;
+mod deferral;
 mod evaluator;
 mod inputs;
 mod mailbox;
 mod metrics;
 mod state_file;
-mod thrift;
 
 pub use builder::RuleManagerBuilder;
 pub use evaluator::{EvaluationEvent, EvaluationSubscriber, Evaluator};

@@ -14,6 +14,7 @@ mod faults;
 mod files;
 mod lab;
 mod latency;
+mod layers;
 mod life_cycle;
 mod live;
 mod loading;

@@ -7,12 +7,12 @@ const LASTS_MS: u64 = 60_000;
 const EVERY_MS: u64 = 15_000;
 
 #[derive(Debug, Default)]
-pub(super) struct Thrift {
+pub(super) struct Deferral {
     throttled_ms: Option<i64>,
     explained_ms: i64,
 }
 
-impl Thrift {
+impl Deferral {
     /// Returns whether the evaluation at `now_ms` defers its explanations.
     pub(super) fn defers(&mut self, now_ms: i64, is_throttled: bool) -> bool {
         if is_throttled {
@@ -33,9 +33,9 @@ mod tests {
 
     #[test]
     fn explanations_are_rare_until_a_minute_after_the_last_delay() {
-        let mut thrift = Thrift::default();
+        let mut deferral = Deferral::default();
         let explained =
-            (0..72).filter(|second| !thrift.defers(second * 1_000, (2..=10).contains(second)));
+            (0..72).filter(|second| !deferral.defers(second * 1_000, (2..=10).contains(second)));
         assert_eq!(Vec::from_iter(explained), [0, 1, 16, 31, 46, 61, 70, 71]);
     }
 }
