@@ -15,7 +15,7 @@ const EXAMPLES: usize = 3;
 
 /// An alert among those of many groups.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Place {
+pub(crate) struct Place {
     /// The same for the corresponding alerts of groups that are alike.
     pub kind: (usize, u64),
     pub is_example: bool,
@@ -23,7 +23,7 @@ pub(super) struct Place {
 
 /// Returns the place of each of the `alerts`, unless they are few. The label `divider` tells their groups
 /// apart. A group that `is_selected` already is preferred, because the queries are bound to it.
-pub(super) fn places(
+pub(crate) fn places(
     alerts: &[&Labels],
     divider: &str,
     is_selected: impl Fn(&str) -> bool,

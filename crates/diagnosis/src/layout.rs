@@ -1,9 +1,8 @@
 //! The roles of labels in a source, for a dashboard, which may have no rules behind it.
 
-use super::REVIEW_MS;
-use super::reader::{IDENTITIES, Reader, run_once};
-use super::roster::roles::Roles;
-use super::roster::{Roster, is_identity};
+use crate::reader::{IDENTITIES, REVIEW_MS, Reader, run_once};
+use crate::roster::roles::Roles;
+use crate::roster::{Roster, is_identity};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tachometer_catalogue::labels::GROUP_LABELS;

@@ -3,8 +3,8 @@
 //! Its queries are written for intervals of up to [`WRITTEN_FOR`]. For a longer one, their ranges and
 //! offsets are stretched, so that they hold as many samples as they would at that interval.
 
-use super::Run;
-use super::roster::Roster;
+use crate::Run;
+use crate::roster::Roster;
 use tachometer_query::syntax::{Inspect, Node};
 use tachometer_query::{Query, QueryError};
 

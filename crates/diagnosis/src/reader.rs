@@ -1,17 +1,15 @@
-//! Runs the queries for the [evidence](super::causes::evidence), at a cost that follows the number of groups
+//! Runs the queries for the [evidence](crate::evidence), at a cost that follows the number of groups
 //! with alerts.
 //!
 //! The queries about replicas select only the series of those groups. Like rules, all queries stay
 //! bound to their series from one evaluation to the next.
 
-use super::causes::evidence::Evidence;
-use super::examples::{self, Place};
-use super::pace::Pace;
-use super::roster::memory;
-use super::roster::roles::{ROLE_SERIES, Roles};
-use super::{Samples, unchecked};
-use crate::roster::Roster;
-use crate::roster::relays::{RELAYS, Relays};
+use crate::evidence::Evidence;
+use crate::examples::{self, Place};
+use crate::pace::Pace;
+use crate::roster::roles::{ROLE_SERIES, Roles};
+use crate::roster::{RELAYS, Relays, Roster, memory};
+use crate::{Samples, unchecked};
 use std::collections::HashMap;
 use std::sync::Arc;
 use tachometer_catalogue::labels::check_label_role;
@@ -22,6 +20,9 @@ use tachometer_query::bound::{
 use tachometer_query::{Answer, Labels, Matcher, Query, QueryError, Source, forward_source};
 use tachometer_support::sort;
 
+/// How often the roster is read while no alert needs a diagnosis.
+pub(crate) const REVIEW_MS: u64 = 10_000;
+
 /// A group stays selected for this many milliseconds after its last alert, so that an alert that
 /// comes and goes does not bind the queries again each time.
 const LINGER_MS: u64 = 300_000;
@@ -29,7 +30,7 @@ const LINGER_MS: u64 = 300_000;
 /// How long the scrape interval, and a server's memory of absent replicas, are taken to be unchanged.
 const RECHECK_MS: u64 = 60_000;
 
-pub(super) const IDENTITIES: &str = "raft_node_info == 1";
+pub(crate) const IDENTITIES: &str = "raft_node_info == 1";
 const RUNNING: &str = "raft_node_info == 1 unless ignoring (node, exported_node) raft_running == 0";
 
 /// Returns the queries that a diagnosis runs on a process's own history.
@@ -131,7 +132,7 @@ impl Reader {
             self.absent_ms = Some(reading.now_ms);
         }
         let is_due = self.roster_ms.is_none_or(|ms| {
-            self.roster.needs_memberships && reading.now_ms.abs_diff(ms) >= super::REVIEW_MS
+            self.roster.needs_memberships && reading.now_ms.abs_diff(ms) >= REVIEW_MS
         });
         if is_due || identities.is_some() || absent != self.absent {
             let identities = identities.unwrap_or_else(|| self.roster.identities.clone());
@@ -178,7 +179,7 @@ impl Reader {
     }
 
     /// Chooses examples among the `alerts` of many groups. The [roster](Self::read_roster) must be up to date.
-    pub(super) fn places(&self, alerts: &[&Labels]) -> Option<Vec<Place>> {
+    pub(crate) fn places(&self, alerts: &[&Labels]) -> Option<Vec<Place>> {
         let (name, _) = self.roster.dividing_label.as_ref()?;
         examples::places(alerts, name, |group| self.alerting.contains_key(group))
     }

@@ -1,8 +1,8 @@
 //! Are a group's clients served? The bundles share the [rule](tachometer_catalogue::served) that decides it.
 
-use super::causes::evidence::Evidence;
-use super::{Run, Samples};
+use crate::evidence::Evidence;
 use crate::latency::move_limit;
+use crate::{Run, Samples};
 use tachometer_catalogue::served::{OUTAGE_SHARE, groups_and_canaries, share};
 use tachometer_catalogue::thresholds::{DEFAULT_LATENCY, FAILED_SHARE};
 use tachometer_query::syntax::Inspect as _;
@@ -10,7 +10,7 @@ use tachometer_query::{Query, QueryError};
 
 /// Returns the share of the requests that suffer, for each operation of a group and for each canary where that
 /// is large enough for a page. Unlike the page, this does not wait to see whether it lasts.
-pub(super) fn unserved(evidence: &Evidence, run: Run<'_>) -> Result<Samples, QueryError> {
+pub(crate) fn unserved(evidence: &Evidence, run: Run<'_>) -> Result<Samples, QueryError> {
     let mut lately = suffering_shares(evidence, 15, run)?;
     if !lately.is_empty() {
         let minute = suffering_shares(evidence, 60, run)?;
@@ -39,7 +39,7 @@ fn suffering_shares(
 }
 
 /// Returns `query` with `latency` in place of the default, as the rules have it.
-pub(super) fn expecting(latency: f64, query: &str) -> Result<String, QueryError> {
+pub(crate) fn expecting(latency: f64, query: &str) -> Result<String, QueryError> {
     let mut root = Query::parse(query)?.root().clone();
     move_limit(&mut root, DEFAULT_LATENCY, latency);
     Ok(root.to_string())

@@ -1,17 +1,18 @@
 //! Diagnoses every group in a source at one time, without rules or alerts.
 
-use super::causes::Diagnosis;
-use super::causes::chain::ChainFindings;
-use super::causes::crowd::{self, Case};
-use super::causes::evidence::{Evidence, Replica};
-use super::causes::facts::facts;
-use super::causes::finding::{Finding, Strength, duration, merge, percent};
-use super::causes::group::GroupFindings;
-use super::causes::node::of_process;
-use super::causes::symptom::Symptom;
-use super::reader::{Reader, run_once};
-use super::roster::memory::{MEMORY_HOURS, discontinuities, vanished};
-use super::{served, unchecked};
+use crate::annotate::Diagnosis;
+use crate::checks::chain::ChainFindings;
+use crate::checks::crowd::{self, Case};
+use crate::checks::group::GroupFindings;
+use crate::checks::node::of_process;
+use crate::checks::symptom::Symptom;
+use crate::evidence::{Evidence, Replica};
+use crate::finding::facts::facts;
+use crate::finding::fault::{Strength, duration, percent};
+use crate::finding::{Finding, merge};
+use crate::reader::{Reader, run_once};
+use crate::roster::memory::{MEMORY_HOURS, discontinuities, vanished};
+use crate::{served, unchecked};
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
@@ -99,8 +100,8 @@ pub fn survey(
         ));
     }
     doubts.extend(discontinuities(&roster.roles, run)?);
-    doubts.extend(unchecked::groups::missing(1, run)?);
-    doubts.extend(unchecked::groups::missing_requests(roster, evidence.limits.request, run)?);
+    doubts.extend(unchecked::missing(1, run)?);
+    doubts.extend(unchecked::missing_requests(roster, evidence.limits.request, run)?);
     let mut unserved = HashMap::new();
     for (labels, share) in served::unserved(evidence, run)? {
         // A sum over groups has no replica, and a canary can fail for a reason outside its group.

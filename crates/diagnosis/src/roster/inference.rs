@@ -3,8 +3,7 @@
 //! If a replica's group lacks a member, and a replica elsewhere has that ID and is short of the first,
 //! then the labels in which the two differ separate nodes. No role is kept that gives a group an ID twice.
 
-use super::roles::{Roles, USUAL_NODE_LABELS};
-use super::{id_of, is_identity};
+use super::roles::{Roles, USUAL_NODE_LABELS, id_of, is_identity};
 use crate::{Run, Samples};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use tachometer_catalogue::labels::GROUP_LABELS;

@@ -1,20 +1,26 @@
 //! Who should be there? The clusters, groups and nodes, for the rules, the fleet and the diagnosis.
 //!
 //! [`roles`] say which labels tell them apart. The operator can give those, and [`inference`] finds the
-//! others. The rules in [`memory`] keep a node expected until there is evidence of its removal.
+//! others. By [`memory`], a node is expected until there is evidence of its removal.
 
 mod inference;
 pub(crate) mod memory;
-pub(crate) mod relays;
 pub(crate) mod roles;
 
-use super::Run;
+pub(crate) use roles::{id_of, is_identity};
+
+use crate::{Run, Samples};
 use inference::Inference;
 use roles::Roles;
 use std::collections::{BTreeSet, HashSet};
 use tachometer_catalogue::labels::{GROUP_LABELS, REPLICA_LABELS};
-use tachometer_query::{Labels, METRIC_NAME, QueryError};
+use tachometer_query::{Labels, QueryError};
 use tachometer_support::sort;
+
+/// Finds the relays. Only a relay has these series about other processes, whereas any process may
+/// give its series an `instance` label of its own.
+pub(crate) const RELAYS: &str = "group by (instance) (up{exported_instance!=\"\"} \
+                                 or fleet_target_age_seconds{exported_instance!=\"\"})";
 
 #[derive(Debug, Default)]
 pub(crate) struct Roster {
@@ -42,17 +48,6 @@ pub(crate) struct Roster {
     /// The label that divides the groups most finely, and its number of values. All series of a
     /// group have the same value.
     pub dividing_label: Option<(String, usize)>,
-}
-
-/// Whether the label `name` is on `raft_node_info`, but not on all other series of a replica.
-pub(crate) fn is_identity(name: &str) -> bool {
-    [METRIC_NAME, "node", "exported_node"].contains(&name)
-}
-
-/// Returns the Raft ID in the label `node`, which a scraper renames if its target has such a label too,
-/// as is common in Kubernetes.
-pub(crate) fn id_of(labels: &Labels) -> &str {
-    labels.get("exported_node").or(labels.get("node")).unwrap_or_default()
 }
 
 /// Returns the values of the labels `names`. A missing label has the empty value.
@@ -165,5 +160,28 @@ impl Roster {
             roles,
             ..Roster::default()
         }
+    }
+}
+
+/// The `instance` labels of the targets that relay other processes' series, such as Prometheus's `/federate`
+/// or a fleet. Those processes have their own name in `exported_instance`.
+#[derive(Debug, Default)]
+pub(crate) struct Relays(HashSet<String>);
+
+impl Relays {
+    /// Reads the result of [`RELAYS`].
+    pub fn new(samples: &Samples) -> Relays {
+        Relays(
+            samples
+                .iter()
+                .map(|(labels, _)| labels.get("instance").unwrap_or_default().to_owned())
+                .collect(),
+        )
+    }
+
+    /// Returns the name of the process that a series or an alert comes from, if it has one.
+    pub fn process<'a>(&self, labels: &'a Labels) -> Option<&'a str> {
+        let instance = labels.get("instance")?;
+        labels.get("exported_instance").filter(|_| self.0.contains(instance)).or(Some(instance))
     }
 }

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use tachometer_catalogue::labels::{CLUSTER_LABELS, GROUP_LABELS, PROCESS_LABELS, REPLICA_LABELS};
 use tachometer_query::syntax::Grouping;
+use tachometer_query::{Labels, METRIC_NAME};
 
 /// The recorded series with the operator's setting, in the labels `label` and `role`.
 pub const ROLE_SERIES: &str = "raft:label_role:info";
@@ -110,4 +111,15 @@ impl Roles {
 fn exchange(names: &mut Vec<String>, removed: &BTreeSet<String>, added: &BTreeSet<String>) {
     names.retain(|name| !removed.contains(name) && !added.contains(name));
     names.extend(added.iter().cloned());
+}
+
+/// Whether the label `name` is on `raft_node_info`, but not on all other series of a replica.
+pub(crate) fn is_identity(name: &str) -> bool {
+    [METRIC_NAME, "node", "exported_node"].contains(&name)
+}
+
+/// Returns the Raft ID in the label `node`, which a scraper renames if its target has such a label too,
+/// as is common in Kubernetes.
+pub(crate) fn id_of(labels: &Labels) -> &str {
+    labels.get("exported_node").or(labels.get("node")).unwrap_or_default()
 }

@@ -3,10 +3,10 @@
 //! Each check holds the evidence for one cause. The first check that finds something decides, so a
 //! fault comes before those that it can mimic.
 
-use super::evidence::{Evidence, Operations, Process, Replica, ScrapeFailure, mean};
-use super::fault::{NodeFault, Starvation, Storage};
-use super::finding::{Finding, Node, Strength};
-use super::queries::FREQUENT_SHARE;
+use crate::evidence::queries::FREQUENT_SHARE;
+use crate::evidence::{Evidence, Operations, Process, Replica, ScrapeFailure, mean};
+use crate::finding::fault::{NodeFault, Starvation, Storage, Strength};
+use crate::finding::{Finding, Node};
 use tachometer_catalogue::thresholds::{
     AWAITED_SHARE, PAUSED_SHARE, PEER_RATIO, STARVED_SHARE, WAITED_SHARE,
 };

@@ -5,14 +5,14 @@
 //! cause is known, and returns only text. A label with the stage would restart the alert whenever the stage
 //! changes, and a further annotation would appear in rule files and notifications.
 
-use super::cause::{DISK, FaultCause, NETWORK, STATE_MACHINE};
+use crate::finding::cause::{DISK, FaultCause, NETWORK, STATE_MACHINE};
 
 /// Precedes the name of a stage at the end of the descriptions of slow writes.
 const SLOWEST_STAGE: &str = " The slowest writes spent the most time in ";
 
 /// Returns a `description` that agrees with `cause`, or `None` if it already does. It may be the result for an
 /// earlier cause, because an alert keeps its description until its rule is evaluated again.
-pub(super) fn reconciled(description: &str, cause: FaultCause) -> Option<String> {
+pub(crate) fn reconciled(description: &str, cause: FaultCause) -> Option<String> {
     // This search is many times faster than the one for the position.
     if !description.contains(SLOWEST_STAGE) {
         return None;
@@ -36,8 +36,8 @@ pub(super) fn reconciled(description: &str, cause: FaultCause) -> Option<String>
 
 #[cfg(test)]
 mod tests {
-    use super::super::cause::UNKNOWN;
     use super::*;
+    use crate::finding::cause::UNKNOWN;
     use tachometer_catalogue::raft::RaftMetrics;
 
     #[test]

@@ -1,22 +1,15 @@
 //! What a diagnosis finds, and how the findings of many groups become one for each faulty node.
 
-use super::cause::{FaultCause, UNKNOWN};
-use super::crowd::Extent;
-use super::evidence::{Evidence, Replica};
-use super::fault::{GroupFault, NodeFault, Unexplained};
-use std::collections::{BTreeMap, HashMap};
-use std::fmt::Display;
+pub(crate) mod cause;
+pub(crate) mod chain;
+pub(crate) mod facts;
+pub(crate) mod fault;
 
-/// How much a finding explains, in ascending order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Strength {
-    Undecided,
-    Recovered,
-    Slow,
-    Unreachable,
-    Stuck,
-    Gone,
-}
+use crate::evidence::{Evidence, Replica};
+use cause::{FaultCause, UNKNOWN};
+use fault::{GroupFault, NodeFault, Strength, Unexplained};
+use std::collections::{BTreeMap, HashMap};
+use std::fmt::{self, Display};
 
 /// A faulty node.
 #[derive(Clone, Debug)]
@@ -41,6 +34,24 @@ pub(crate) struct Finding {
     statement: Statement,
 }
 
+/// The groups that a fault affects.
+#[derive(Clone, Debug)]
+pub(crate) enum Extent {
+    Named(Vec<String>),
+    AtLeast(usize),
+}
+
+impl fmt::Display for Extent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Extent::Named(names) if names.len() == 1 => write!(f, "the group {}", names[0]),
+            Extent::Named(names) => write!(f, "the groups {}", names.join(", ")),
+            Extent::AtLeast(1) => write!(f, "at least 1 group"),
+            Extent::AtLeast(count) => write!(f, "at least {count} groups"),
+        }
+    }
+}
+
 /// What a finding says.
 #[derive(Clone, Debug)]
 enum Statement {
@@ -50,7 +61,7 @@ enum Statement {
         count: usize,
         example: Box<Finding>,
     },
-    /// A [chain](super::chain) words its own faults, once it has weighed them.
+    /// A [chain] words its own faults, once it has weighed them.
     Chain(String),
 }
 
@@ -233,18 +244,4 @@ pub(crate) fn merge(
     }
     shown.extend(of_all);
     shown
-}
-
-pub(crate) fn duration(seconds: f64) -> String {
-    match seconds {
-        ..0.000_999_5 => format!("{:.0} µs", seconds * 1e6),
-        ..0.009_95 => format!("{:.1} ms", seconds * 1e3),
-        ..0.9995 => format!("{:.0} ms", seconds * 1e3),
-        ..9.95 => format!("{seconds:.1} s"),
-        _ => format!("{seconds:.0} s"),
-    }
-}
-
-pub(crate) fn percent(share: f64) -> String {
-    format!("{:.0} %", share.min(1.0) * 100.0)
 }

@@ -2,18 +2,18 @@
 //! the cause only if the group's own series show that clients suffer from it.
 
 use super::chain::ChainFindings;
-use super::evidence::{Evidence, Replica};
-use super::fault::Unexplained;
-use super::finding::{Finding, Strength};
 use super::group::GroupFindings;
 use super::node;
+use crate::evidence::{Evidence, Replica};
+use crate::finding::Finding;
+use crate::finding::fault::{Strength, Unexplained};
 use crate::roster::values;
 use tachometer_catalogue::thresholds::ERROR_SHARE;
 use tachometer_query::Labels;
 
 /// Returns the finding for a canary's alert, if that has exactly the labels that identify a group. Any
 /// other canary may be a client of an unrelated service.
-pub(super) fn explain(evidence: &Evidence, alert: &Labels) -> Option<Finding> {
+pub(crate) fn explain(evidence: &Evidence, alert: &Labels) -> Option<Finding> {
     let key: Vec<String> = values(alert, &evidence.roster.group_labels);
     let Some(replica) = evidence.replicas.iter().find(|replica| replica.group_key == key) else {
         let mut processes = evidence.processes.values();

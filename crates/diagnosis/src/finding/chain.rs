@@ -1,10 +1,10 @@
 //! What can be wrong with a validator or with its chain, and the sentence for each.
 
-use crate::causes::cause::{ABSENT, BYZANTINE, DISK, DOWN, FaultCause, NETWORK, UNKNOWN};
-use crate::causes::evidence::Replica;
-use crate::causes::fault::NodeFault;
-use crate::causes::finding::Strength::{self, Gone, Slow, Unreachable};
-use crate::causes::finding::{Finding, Node, duration, percent};
+use super::cause::{ABSENT, BYZANTINE, DISK, DOWN, FaultCause, NETWORK, UNKNOWN};
+use super::fault::Strength::{self, Gone, Slow, Unreachable};
+use super::fault::{NodeFault, duration, percent};
+use super::{Finding, Node};
+use crate::evidence::Replica;
 use tachometer_catalogue::hotstuff2::Conduct;
 use tachometer_support::sort;
 
@@ -12,7 +12,7 @@ use tachometer_support::sort;
 const MAX_NAMES: usize = 5;
 
 /// Why a validator fails. Times are in seconds, and powers are shares of the total.
-pub(super) enum Reason {
+pub(crate) enum Reason {
     /// A cause that any node can have.
     OfNode(NodeFault),
     /// Its process runs without it.
@@ -105,7 +105,7 @@ impl Reason {
 }
 
 /// How a visible validator fails.
-pub(super) enum Symptom {
+pub(crate) enum Symptom {
     /// Its last commit has this age.
     Stalled(f64),
     Unseated,
@@ -131,7 +131,7 @@ impl Symptom {
 }
 
 /// What is wrong with one validator.
-pub(super) struct Fault {
+pub(crate) struct Fault {
     pub node: Node,
     pub reason: Reason,
     pub symptom: Option<Symptom>,
@@ -161,7 +161,7 @@ impl Fault {
 }
 
 /// Why a chain commits nothing. A validator is given by its name and its power.
-pub(super) enum Halt<'a> {
+pub(crate) enum Halt<'a> {
     /// These validators do not vote.
     Silent(Vec<(&'a str, f64)>),
     /// The views of this leader fail.

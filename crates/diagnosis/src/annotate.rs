@@ -1,50 +1,18 @@
-//! Why are the clients not served? Names the node and the cause behind the alerts of a cluster. A cause
-//! explains an alert, and never decides whether one fires.
-//!
-//! After an evaluation that leaves an alert about a node active, the [`Reader`] runs the [`queries`] for the
-//! [`evidence`] about the groups that have alerts. Then:
-//!
-//! 1. [`node`] finds what each node shows about itself, and [`group`] weighs what the nodes report
-//!    about each other, or [`chain`] if they are BFT validators. They state a [`cause`] only with evidence for it.
-//! 2. [`symptom`] chooses the [`finding`] that explains each alert. [`crowd`] completes those of groups
-//!    that share their series.
-//! 3. Each finding's [`fault`] is put into words, and attached to its alerts as annotations. The dashboard,
-//!    the health report, `tacho top` and notifications all read those, so they agree with each other.
-//!
-//! [`mod@write`] explains one slow write.
+//! Attaches a [`Diagnosis`] to the alerts of a cluster. The dashboard, the health report, `tacho top` and
+//! notifications all read these annotations, so they agree with each other.
 
-mod batches;
-mod canary;
-mod cause;
-pub(super) mod chain;
-mod clients;
-pub(super) mod crowd;
-mod description;
-pub(super) mod evidence;
-pub(super) mod facts;
-mod fault;
-pub(super) mod finding;
-pub(super) mod group;
-mod held_up;
-mod links;
-mod membership;
-pub(super) mod node;
-mod overload;
-mod queries;
-mod sight;
-pub(super) mod symptom;
-pub(crate) mod write;
-
-use super::reader::Reader;
-use super::roster;
-use cause::{DISK, FaultCause, STATE_MACHINE, UNKNOWN};
-use chain::ChainFindings;
-use evidence::{Evidence, Process};
-use finding::{Finding, Node, Strength, Subject};
-use group::GroupFindings;
+use crate::checks::chain::ChainFindings;
+use crate::checks::group::GroupFindings;
+use crate::checks::symptom::{Symptom, name_of, topic_of};
+use crate::checks::{canary, crowd, node};
+use crate::evidence::{Evidence, Process};
+use crate::finding::cause::{DISK, FaultCause, STATE_MACHINE, UNKNOWN};
+use crate::finding::fault::Strength;
+use crate::finding::{Finding, Node, Subject, merge};
+use crate::reader::Reader;
+use crate::{description, roster};
 use std::cell::LazyCell;
 use std::collections::HashMap;
-use symptom::Symptom;
 use tachometer_catalogue::meaning::{Topic, topic};
 use tachometer_query::bound::Reading;
 use tachometer_query::{Labels, QueryError, SharedLabel};
@@ -99,14 +67,6 @@ pub fn is_diagnosed(alert_name: &str) -> bool {
     topic(alert_name).is_some_and(|topic| topic != Topic::Process)
 }
 
-fn name_of(alert: &Labels) -> &str {
-    alert.get("alertname").unwrap_or_default()
-}
-
-fn topic_of(alert: &Labels) -> Option<Topic> {
-    topic(name_of(alert))
-}
-
 /// Whether an alert comes from a bundle of the nodes.
 fn is_of_nodes(alert: &Labels) -> bool {
     !matches!(topic_of(alert), None | Some(Topic::Target | Topic::Process))
@@ -138,7 +98,7 @@ fn process_for<'a>(evidence: &'a Evidence, alert: &Labels) -> Option<&'a Process
 }
 
 /// Changes the annotations of the active `alerts`. Each item has an alert's labels first.
-pub(super) fn annotate(
+pub(crate) fn annotate(
     mut alerts: Vec<(&Labels, &mut Labels)>,
     reader: &mut Reader,
     reading: &mut Reading<'_>,
@@ -291,7 +251,7 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
     let of_groups = groups.iter().flatten().flat_map(|group| group.faulty.values());
     let of_groups = of_groups.chain(chains.values().flatten().flat_map(ChainFindings::all));
     let mut all = of_groups.chain(explained.iter().map(|(_, finding)| finding)).chain(&own);
-    let shown = finding::merge(evidence, &mut all);
+    let shown = merge(evidence, &mut all);
     let mut second = HashMap::new();
     let merged = explained.iter().map(|(alert, finding)| {
         // An alert about a peer can outlast the evidence in its own group, but not that in others.

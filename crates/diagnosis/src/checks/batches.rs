@@ -4,11 +4,11 @@
 //! entry and the rate of entries are then compared with those from before the batches became slow.
 //! Where an entry holds several writes, it grows with the load, so the writes are counted instead.
 
-use super::evidence::{Batches, Evidence, LONG_ABSENCE, Replica, Work, mean};
-use super::fault::{GroupFault, Unit};
-use super::finding::Finding;
-use super::queries::{beyond, quantile_in, rate_in, recent};
 use crate::Run;
+use crate::evidence::queries::{beyond, quantile_in, rate_in, recent};
+use crate::evidence::{Batches, Evidence, LONG_ABSENCE, Replica, Work, mean};
+use crate::finding::Finding;
+use crate::finding::fault::{GroupFault, Unit};
 use tachometer_catalogue::thresholds::{FAILED_SHARE, PEER_RATIO};
 use tachometer_query::QueryError;
 

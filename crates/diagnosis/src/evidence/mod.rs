@@ -1,15 +1,23 @@
 //! What the visible replicas and processes say about themselves and about each other.
-//! [`queries`](super::queries) fills it in. Durations are in seconds.
+//! [`queries`] fills it in. Durations are in seconds.
+
+pub(crate) mod queries;
 
 use crate::Samples;
 use crate::pace::Pace;
-use crate::roster::relays::Relays;
-use crate::roster::{Roster, id_of, values};
+use crate::roster::{Relays, Roster, id_of, values};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
+use tachometer_catalogue::hotstuff2::Conduct;
 use tachometer_catalogue::thresholds::{Latencies, PEER_RATIO};
 use tachometer_query::Labels;
 use tachometer_support::sorted_map::SortedMap;
+
+/// The conditions in which a replica may not respond, whatever its link to this leader does.
+const SILENCING: [&str; 7] =
+    ["no_quorum", "failed", "stopped", "idle", "loop_stalled", "log_stalled", "apply_stalled"];
+/// Those in which it may respond late.
+const SLOWING: [&str; 4] = ["log_slow", "apply_slow", "log_stalled", "apply_stalled"];
 
 /// A follower that has not responded for this many seconds is silent, and so is a loop.
 pub(crate) const SILENCE: f64 = 3.0;
@@ -37,9 +45,9 @@ pub(crate) struct Replica {
     /// The age of its newest sample. Use [`Evidence::age`].
     pub sample_age: f64,
     /// What it sees of its chain, if it is a node of one.
-    pub chain: Option<Box<super::sight::Sight>>,
+    pub chain: Option<Box<Sight>>,
     /// The counts of its node's groups, if it is their remainder.
-    pub counts: Option<Box<super::crowd::Counts>>,
+    pub counts: Option<Box<Counts>>,
     /// The name of its group, if it is promoted from a remainder.
     pub promoted: Option<String>,
     pub is_stopped: bool,
@@ -185,6 +193,85 @@ pub(crate) struct Follower {
     pub error_share: f64,
     pub needs_snapshot: bool,
     pub quorum_wait: f64,
+}
+
+/// What one node sees. Times are in seconds, and powers are shares of the total.
+#[derive(Debug, Default)]
+pub(crate) struct Sight {
+    pub own: Conduct,
+    /// Whether it had voting power, and has lost it.
+    pub is_unseated: bool,
+    /// The age of the last commit if the next is overdue, and 0 if the node is known to commit.
+    pub stalled: Option<f64>,
+    /// The highest of its recent heights, once it has committed.
+    pub height: Option<f64>,
+    /// Its height [a while ago](tachometer_catalogue::hotstuff2::limits::BEHIND_WINDOW), unless that was higher than now.
+    pub earlier_height: Option<f64>,
+    pub spare_power: Option<f64>,
+    /// The power that it has heard from in a view that has just failed.
+    pub heard_power: Option<f64>,
+    pub powers: SortedMap<String, f64>,
+    /// The validators that miss their duties.
+    pub absent: SortedMap<String, Conduct>,
+    /// A kind of recent misbehaviour, by validator.
+    pub misbehaviors: SortedMap<String, String>,
+    /// The kind of a safety violation since it started.
+    pub violation: Option<String>,
+    /// The typical round trip to its nearest peer, if even that is slow.
+    pub slow_round_trip: Option<f64>,
+    /// The share of its storage in use, if that is nearly all.
+    pub full_storage: Option<f64>,
+}
+
+impl Sight {
+    pub fn stalled_for(&self) -> Option<f64> {
+        self.stalled.filter(|age| *age > 0.0)
+    }
+
+    /// Whether it hears too few validators to judge the others.
+    pub fn is_cut_off(&self) -> bool {
+        self.heard_power.is_some_and(|power| power <= 1.0 / 3.0)
+    }
+
+    /// Whether it sees no votes of the validator `name`.
+    pub fn misses_votes_of(&self, name: &str) -> bool {
+        self.absent.get(name).is_some_and(|conduct| *conduct >= Conduct::DoesNotVote)
+    }
+}
+
+/// The counts of a node's groups. One that is 0 may be missing.
+#[derive(Debug, Default)]
+pub(crate) struct Counts {
+    pub by_condition: SortedMap<String, f64>,
+    /// The groups that it serves, by member.
+    pub served: SortedMap<String, f64>,
+    /// The groups that it leads, by silent follower.
+    pub awaiting: SortedMap<String, f64>,
+    /// Its groups that no visible leader serves.
+    pub unserved: f64,
+    pub shares: f64,
+}
+
+impl Counts {
+    /// Returns the largest count among the `conditions`.
+    pub fn most(&self, conditions: &[&str]) -> f64 {
+        conditions.iter().filter_map(|it| self.by_condition.get(*it).copied()).fold(0.0, f64::max)
+    }
+
+    /// Whether a group of this node has no leader that is known to serve it.
+    pub fn lacks_leader(&self) -> bool {
+        self.unserved > 0.0 || self.most(&["leading"]) > self.most(&["serving"])
+    }
+
+    /// Whether the node `id` responds in all groups that this node leads, and is in any.
+    pub fn hears(&self, id: &str) -> bool {
+        self.served.contains_key(id) && !self.awaiting.contains_key(id)
+    }
+
+    /// Whether a replica without series could itself be the reason for what its leader sees.
+    pub fn may_hide_fault(&self, seen: &Follower) -> bool {
+        self.most(if seen.is_silent() { &SILENCING } else { &SLOWING }) > 0.0
+    }
 }
 
 /// How the last scrape of a process failed.
@@ -469,5 +556,48 @@ impl Evidence {
                 ..Replica::default()
             });
         }
+    }
+
+    pub fn remainders(&self, cluster: &[String]) -> Vec<(&Replica, &Counts)> {
+        let of_cluster = self.replicas.iter().filter(|it| it.cluster == cluster);
+        of_cluster.filter_map(|it| Some((it, it.counts.as_deref()?))).collect()
+    }
+
+    /// Returns the remainder of the node `id`, unless several nodes have that ID.
+    pub fn remainder(&self, cluster: &[String], id: &str) -> Option<(&Replica, &Counts)> {
+        let mut found = self.remainders(cluster);
+        found.retain(|(remainder, _)| remainder.id == id);
+        found.pop().filter(|_| found.is_empty())
+    }
+
+    /// Returns the remainders of the known members of `group` that have not promoted it.
+    pub fn stand_ins(&self, group: usize) -> SortedMap<&str, &Replica> {
+        let mut stand_ins = SortedMap::new();
+        for replica in self.members(group).filter(|replica| replica.promoted.is_some()) {
+            for id in replica.members.iter().chain(replica.followers.keys()) {
+                if self.members(group).all(|member| member.id != *id)
+                    && let Some((remainder, _)) = self.remainder(&replica.cluster, id)
+                {
+                    stand_ins.insert(id.as_str(), remainder);
+                }
+            }
+        }
+        stand_ins
+    }
+
+    /// Returns the number of visible replicas, and the least number of groups that they form.
+    pub fn census(&self) -> (usize, usize) {
+        let (mut replicas, mut groups) = (0.0, 0.0);
+        for group in 0..self.groups.len() {
+            let (mut shares, mut most) = (0.0, 0.0);
+            for replica in self.members(group).filter(|replica| replica.promoted.is_none()) {
+                let own = replica.counts.as_ref().map_or(1.0, |counts| counts.most(&["all"]));
+                shares += replica.counts.as_ref().map_or(0.0, |counts| counts.shares);
+                replicas += own;
+                most = own.max(most);
+            }
+            groups += f64::max(shares, most).round();
+        }
+        (replicas as usize, groups as usize)
     }
 }

@@ -1,5 +1,4 @@
-//! The causes that a diagnosis can state. The checks in [`node`](super::node) and
-//! [`group`](super::group) hold the evidence that each one needs.
+//! The causes that a diagnosis can state. The [checks](crate::checks) hold the evidence that each one needs.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct FaultCause {

@@ -1,16 +1,14 @@
-//! Weighs what the nodes of a BFT chain [see](super::sight), as [`group`](super::group) does for Raft.
+//! Weighs what the nodes of a BFT chain see, as [`group`](super::group) does for Raft.
 //! The causes within a node are those that [`node`] finds.
 
-mod fault;
-
-use super::cause::{ABSENT, CPU, DISK, NETWORK, PAUSED, SAFETY, STATE_MACHINE, UNKNOWN};
-use super::evidence::{Evidence, Replica};
-use super::fault::NodeFault;
-use super::finding::Strength::{Gone, Recovered, Slow, Stuck};
-use super::finding::{Finding, Node, duration};
 use super::node;
-use super::sight::Sight;
-use fault::{Fault, Halt, Reason, Symptom};
+use super::symptom::topic_of;
+use crate::evidence::{Evidence, Replica, Sight};
+use crate::finding::cause::{ABSENT, CPU, DISK, NETWORK, PAUSED, SAFETY, STATE_MACHINE, UNKNOWN};
+use crate::finding::chain::{Fault, Halt, Reason, Symptom};
+use crate::finding::fault::Strength::{Gone, Recovered, Slow, Stuck};
+use crate::finding::fault::{NodeFault, duration};
+use crate::finding::{Finding, Node};
 use tachometer_catalogue::hotstuff2::{Conduct, limits};
 use tachometer_catalogue::meaning::Topic;
 use tachometer_query::Labels;
@@ -327,7 +325,7 @@ impl<'a> ChainFindings<'a> {
             names.filter_map(|name| self.faulty.get(&**name)).max_by_key(|it| it.strength)
         };
         let is_shared = matches!(alert.get("component"), Some("consensus" | "network"));
-        let finding = match (super::topic_of(alert)?, alert.get("validator"), alert.get("peer")) {
+        let finding = match (topic_of(alert)?, alert.get("validator"), alert.get("peer")) {
             (Topic::Clients, ..) => return Some(self.explain_clients(origin)),
             (Topic::Safety, ..) => self.violation.as_ref(),
             (_, Some(name), _) => self.faulty.get(name).or_else(|| self.held_up_accuser(name)),

@@ -5,7 +5,7 @@
 //! it. That period includes other writes, so a cause is named only if it is large enough to explain
 //! the wait, and no other cause is likely.
 
-use super::finding::duration;
+use crate::finding::fault::duration;
 use crate::roster::{id_of, is_identity};
 use tachometer_catalogue::thresholds::PEER_RATIO;
 use tachometer_engine::SlowOperation;

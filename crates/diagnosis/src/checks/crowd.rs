@@ -1,158 +1,17 @@
-//! The evidence about groups that share their series, and what it adds to the findings.
+//! Completes the findings about groups that share their series.
 //!
 //! Each node has one *remainder*, which counts all of its replicas by condition, and a few *promoted* replicas
 //! with full series. Nodes may promote different groups. A remainder therefore stands in for a peer that has no
 //! series, and what one example leaves open is taken from another.
 
-use super::cause::{DISK, NETWORK, STATE_MACHINE, STUCK_LOOP, UNKNOWN};
-use super::evidence::{Evidence, Follower, Replica, label};
-use super::finding::{Finding, Node, Strength, Subject};
 use super::symptom::Symptom;
-use crate::Run;
-use crate::roster::id_of;
+use crate::evidence::{Counts, Evidence, Replica};
+use crate::finding::cause::{DISK, NETWORK, STATE_MACHINE, STUCK_LOOP, UNKNOWN};
+use crate::finding::fault::Strength;
+use crate::finding::{Extent, Finding, Node, Subject};
 use std::collections::{BTreeSet, HashMap};
-use std::fmt;
 use tachometer_catalogue::raft::rows::EXAMPLES;
-use tachometer_catalogue::served::{PROMOTED_REPLICAS, unserved_groups};
-use tachometer_query::{Labels, QueryError};
 use tachometer_support::sort;
-use tachometer_support::sorted_map::SortedMap;
-
-/// The conditions in which a replica may not respond, whatever its link to this leader does.
-const SILENCING: [&str; 7] =
-    ["no_quorum", "failed", "stopped", "idle", "loop_stalled", "log_stalled", "apply_stalled"];
-/// Those in which it may respond late.
-const SLOWING: [&str; 4] = ["log_slow", "apply_slow", "log_stalled", "apply_stalled"];
-
-/// The counts of a node's groups. One that is 0 may be missing.
-#[derive(Debug, Default)]
-pub(crate) struct Counts {
-    by_condition: SortedMap<String, f64>,
-    /// The groups that it serves, by member.
-    served: SortedMap<String, f64>,
-    /// The groups that it leads, by silent follower.
-    awaiting: SortedMap<String, f64>,
-    /// Its groups that no visible leader serves.
-    unserved: f64,
-    shares: f64,
-}
-
-impl Counts {
-    /// Returns the largest count among the `conditions`.
-    fn most(&self, conditions: &[&str]) -> f64 {
-        conditions.iter().filter_map(|it| self.by_condition.get(*it).copied()).fold(0.0, f64::max)
-    }
-
-    /// Whether a group of this node has no leader that is known to serve it.
-    pub fn lacks_leader(&self) -> bool {
-        self.unserved > 0.0 || self.most(&["leading"]) > self.most(&["serving"])
-    }
-
-    /// Whether the node `id` responds in all groups that this node leads, and is in any.
-    pub fn hears(&self, id: &str) -> bool {
-        self.served.contains_key(id) && !self.awaiting.contains_key(id)
-    }
-
-    /// Whether a replica without series could itself be the reason for what its leader sees.
-    pub fn may_hide_fault(&self, seen: &Follower) -> bool {
-        self.most(if seen.is_silent() { &SILENCING } else { &SLOWING }) > 0.0
-    }
-}
-
-impl Evidence {
-    pub(super) fn read_counts(&mut self, run: Run<'_>) -> Result<(), QueryError> {
-        // Without any replicas, the caller wants to learn all queries.
-        if !self.replicas.is_empty() && !self.roster.has_remainder() {
-            return Ok(());
-        }
-        self.of_replica(run, PROMOTED_REPLICAS, |replica, labels, _| {
-            replica.promoted = Some(label(labels, "group"))
-        })?;
-        self.of_replica(run, "raft_node_state{remainder!=\"\"}", |remainder, labels, _| {
-            remainder.members.insert(id_of(labels).to_owned());
-            // Only the series of one group tell a slow state machine from large batches.
-            remainder.applies.slow = 0.0;
-        })?;
-        let unserved = unserved_groups(&self.roster.roles.nodes());
-        let mut read = |query: &str, set: fn(&mut Counts, &Labels, f64)| {
-            self.of_replica(run, query, |remainder, labels, value| {
-                set(remainder.counts.get_or_insert_default(), labels, value)
-            })
-        };
-        read("raft_groups > 0", |counts, labels, value| {
-            counts.by_condition.insert(label(labels, "condition"), value);
-        })?;
-        read("raft_groups_served > 0", |counts, labels, value| {
-            counts.served.insert(label(labels, "member"), value);
-        })?;
-        read("raft_groups_awaiting > 0", |counts, labels, value| {
-            counts.awaiting.insert(label(labels, "follower"), value);
-        })?;
-        read("raft_groups_shares", |counts, _, value| counts.shares = value)?;
-        read(&unserved, |counts, _, value| counts.unserved = value)
-    }
-
-    fn remainders(&self, cluster: &[String]) -> Vec<(&Replica, &Counts)> {
-        let of_cluster = self.replicas.iter().filter(|it| it.cluster == cluster);
-        of_cluster.filter_map(|it| Some((it, it.counts.as_deref()?))).collect()
-    }
-
-    /// Returns the remainder of the node `id`, unless several nodes have that ID.
-    fn remainder(&self, cluster: &[String], id: &str) -> Option<(&Replica, &Counts)> {
-        let mut found = self.remainders(cluster);
-        found.retain(|(remainder, _)| remainder.id == id);
-        found.pop().filter(|_| found.is_empty())
-    }
-
-    /// Returns the remainders of the known members of `group` that have not promoted it.
-    pub(super) fn stand_ins(&self, group: usize) -> SortedMap<&str, &Replica> {
-        let mut stand_ins = SortedMap::new();
-        for replica in self.members(group).filter(|replica| replica.promoted.is_some()) {
-            for id in replica.members.iter().chain(replica.followers.keys()) {
-                if self.members(group).all(|member| member.id != *id)
-                    && let Some((remainder, _)) = self.remainder(&replica.cluster, id)
-                {
-                    stand_ins.insert(id.as_str(), remainder);
-                }
-            }
-        }
-        stand_ins
-    }
-
-    /// Returns the number of visible replicas, and the least number of groups that they form.
-    pub fn census(&self) -> (usize, usize) {
-        let (mut replicas, mut groups) = (0.0, 0.0);
-        for group in 0..self.groups.len() {
-            let (mut shares, mut most) = (0.0, 0.0);
-            for replica in self.members(group).filter(|replica| replica.promoted.is_none()) {
-                let own = replica.counts.as_ref().map_or(1.0, |counts| counts.most(&["all"]));
-                shares += replica.counts.as_ref().map_or(0.0, |counts| counts.shares);
-                replicas += own;
-                most = own.max(most);
-            }
-            groups += f64::max(shares, most).round();
-        }
-        (replicas as usize, groups as usize)
-    }
-}
-
-/// The groups that a fault affects.
-#[derive(Clone, Debug)]
-pub(crate) enum Extent {
-    Named(Vec<String>),
-    AtLeast(usize),
-}
-
-impl fmt::Display for Extent {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Extent::Named(names) if names.len() == 1 => write!(f, "the group {}", names[0]),
-            Extent::Named(names) => write!(f, "the groups {}", names.join(", ")),
-            Extent::AtLeast(1) => write!(f, "at least 1 group"),
-            Extent::AtLeast(count) => write!(f, "at least {count} groups"),
-        }
-    }
-}
 
 /// A symptom with its explanation.
 pub(crate) struct Case<'a> {

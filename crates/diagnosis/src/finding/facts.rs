@@ -1,7 +1,8 @@
 //! Lists the measurements behind a finding, for a reader who wants to check it.
 
-use super::evidence::{Evidence, Operations, Process, Replica, Work, dominant};
-use super::finding::{Finding, Node, duration, percent};
+use super::fault::{duration, percent};
+use super::{Finding, Node};
+use crate::evidence::{Evidence, Operations, Process, Replica, Sight, Work, dominant};
 use crate::pace::Pace;
 use tachometer_support::sorted_map::SortedMap;
 
@@ -110,11 +111,16 @@ fn of_replica(replica: &Replica, pace: Pace) -> Vec<String> {
             format!("{} of requests to node {id} fail", percent(share))
         })
     });
-    let of_chain = replica.chain.iter().flat_map(|sight| sight.facts());
-    of_chain
-        .chain(own.into_iter().flatten())
-        .chain(stalled)
-        .chain(followers)
-        .chain(errors)
-        .collect()
+    let chain = replica.chain.iter().flat_map(|sight| of_chain(sight));
+    chain.chain(own.into_iter().flatten()).chain(stalled).chain(followers).chain(errors).collect()
+}
+
+fn of_chain(sight: &Sight) -> impl Iterator<Item = String> {
+    let facts = [
+        Some(sight.own.text().to_owned()),
+        sight.stalled_for().map(|age| format!("no commit for {}", duration(age))),
+        sight.heard_power.map(|power| format!("hears {} of the power", percent(power))),
+        sight.spare_power.map(|power| format!("spare power {}", percent(power))),
+    ];
+    facts.into_iter().flatten()
 }

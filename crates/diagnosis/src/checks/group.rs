@@ -1,0 +1,712 @@
+//! Weighs what the nodes of one group report about each other.
+//!
+//! What a [node](super::node) shows about itself comes first, then elections and overload, which make
+//! healthy nodes look slow or silent. What a leader reports about its links counts only
+//! if it is not itself at fault or held up.
+
+use super::node::{of_process, of_replica, starvation, waits_for};
+use crate::evidence::{
+    Evidence, Follower, LONG_ABSENCE, Replica, SILENCE, ScrapeFailure, TIME_TO_SHOW, dominant, mean,
+};
+use crate::finding::cause::{DISK, NETWORK, STATE_MACHINE, UNKNOWN};
+use crate::finding::fault::Strength::{Gone, Recovered, Slow};
+use crate::finding::fault::{
+    Elections, GroupFault, Harm, LinkProblem, NodeFault, Running, Saturation, Starvation, Strength,
+    Unexplained,
+};
+use crate::finding::{Finding, Node};
+use std::collections::BTreeSet;
+use tachometer_catalogue::thresholds::{
+    ERROR_SHARE, FAILED_SHARE, LEADER_CHANGES, PAUSED_SHARE, PEER_RATIO,
+};
+use tachometer_support::sort;
+use tachometer_support::sorted_map::SortedMap;
+
+/// The most changes of leader that one stop of a node explains.
+const CHANGES_PER_STOP: f64 = 2.0;
+
+/// The share of the time for which a node that can take no more is busy.
+const SATURATED_SHARE: f64 = 0.5;
+/// The CPUs that a loop uses if it computes all the time.
+const SATURATED_CPUS: f64 = 0.8;
+/// In a queue that does not drain, the median write takes at least this share of the 99th percentile.
+const STANDING_SHARE: f64 = 0.1;
+/// A node that commits fewer entries per second is stuck rather than busy.
+const LEAST_COMMIT_RATE: f64 = 1.0;
+
+/// A follower that has responded within this many seconds has not begun to hang since its own sample.
+const JUST_HEARD: f64 = 1.0;
+/// A follower's storage explains a round trip of up to this many typical appends and applies.
+const WORK_PER_ROUND_TRIP: f64 = 2.0;
+
+/// The findings about one group.
+pub(crate) struct GroupFindings<'a> {
+    pub evidence: &'a Evidence,
+    pub replicas: SortedMap<&'a str, &'a Replica>,
+    /// The remainders of the members that have not promoted this group.
+    pub stand_ins: SortedMap<&'a str, &'a Replica>,
+    /// The leader that serves the group.
+    pub serving: Option<&'a Replica>,
+    /// The findings by the ID of the faulty node.
+    pub faulty: SortedMap<&'a str, Finding>,
+    /// A problem that cannot be attributed to one node.
+    pub unattributed: Option<Finding>,
+    /// Whether that problem is the amount of work, which makes every stage of a request look slow.
+    pub is_saturated: bool,
+}
+
+impl<'a> GroupFindings<'a> {
+    pub fn new(evidence: &'a Evidence, group: usize) -> Self {
+        let members = evidence.members(group);
+        let replicas: SortedMap<_, _> =
+            members.clone().map(|replica| (&*replica.id, replica)).collect();
+        let stand_ins = evidence.stand_ins(group);
+        let mut faulty: SortedMap<&str, Finding> =
+            (members.clone().chain(stand_ins.values().copied()))
+                .filter_map(|replica| Some((&*replica.id, of_replica(evidence, replica)?)))
+                .collect();
+
+        // A process that cannot be scraped, or has only just started, has no series of this group. Only
+        // its IDs link it to the group.
+        let processes = evidence.processes.values();
+        let mut lost: Vec<_> =
+            processes.filter(|it| it.is_absent() || it.keeps_restarting()).collect();
+        // A retired target may have had the same ID. The last one is kept.
+        sort::sort_by_key(&mut lost, |process| (process.failure.is_some(), process.recency));
+        for process in lost {
+            let is_known = |(peer, id): &(&Replica, &str)| {
+                let is_followed = process.keeps_restarting() && peer.follows(id);
+                (peer.followers.contains_key(*id) || peer.members.contains(*id) || is_followed)
+                    && !replicas.contains_key(id)
+                    && process.may_know(peer)
+            };
+            let ids = |peer| process.ids.iter().map(move |id| (peer, id.as_str()));
+            let member = members.clone().flat_map(ids).find(is_known);
+            faulty.extend(
+                member.and_then(|(_, id)| Some((id, of_process(evidence, process, member)?))),
+            );
+        }
+
+        // An old sample can show a leader that has since been replaced.
+        let serving = members.clone().filter(|replica| replica.is_serving);
+        let serving = serving.max_by(|a, b| a.term.total_cmp(&b.term));
+        let mut findings = GroupFindings {
+            evidence,
+            replicas,
+            stand_ins,
+            serving,
+            faulty,
+            unattributed: None,
+            is_saturated: false,
+        };
+        // The elections and the load of many groups add up to more than any of them has.
+        if members.clone().any(|replica| replica.counts.is_some()) {
+            return findings;
+        }
+        findings.find_split_brain();
+        let serving = findings.serving;
+        if let Some(finding) = findings.shortage(group) {
+            if let Some(leader) = serving {
+                findings.find_isolated(leader, evidence.beyond_batches(group));
+            }
+            return GroupFindings { unattributed: Some(finding), is_saturated: true, ..findings };
+        }
+        let elections = findings.elections();
+        let overload = match serving {
+            Some(leader) if elections.is_none() => findings.overload(leader),
+            _ => findings.collapse(),
+        };
+        findings.is_saturated = overload.is_some();
+        findings.unattributed = overload.or(elections);
+        let is_disturbed = findings.unattributed.is_some();
+        if let Some(leader) = serving {
+            findings.find_isolated(leader, if is_disturbed { LONG_ABSENCE } else { TIME_TO_SHOW });
+        }
+        let leaders = members.filter(|replica| serving.is_none_or(|it| std::ptr::eq(it, *replica)));
+        for leader in leaders.filter(|leader| leader.loop_silence.is_none_or(|it| it <= SILENCE)) {
+            let is_held_up = is_disturbed
+                || findings.has_current_fault(leader)
+                || findings.blame_starved_ends(leader);
+            if !is_held_up {
+                findings.weigh_accusations(leader);
+            } else if leader.is_serving && !findings.is_deaf(leader) {
+                // A slow leader makes its followers look slow, but it hears from its quorum.
+                findings.accuse_silent(leader);
+            }
+        }
+        if findings.unattributed.as_ref().is_none_or(|it| it.cause == UNKNOWN) {
+            findings.unattributed = findings.unseen_members().or(findings.unattributed.take());
+        }
+        if is_disturbed {
+            // A problem that lasts explains more than one that has passed.
+            findings.faulty.retain(|_, finding| finding.strength != Recovered);
+        }
+        findings
+    }
+
+    /// Returns the replica with this ID, or else the remainder of its node.
+    fn peer(&self, id: &str) -> Option<&'a Replica> {
+        self.replicas.get(id).or(self.stand_ins.get(id)).copied()
+    }
+
+    /// Finds elections that follow each other although no node is at fault.
+    fn elections(&self) -> Option<Finding> {
+        if self.faulty.values().any(|finding| finding.strength >= Slow) {
+            return None;
+        }
+        let voters: Vec<_> =
+            self.replicas.values().filter(|replica| !replica.is_outsider).collect();
+        // Pauses that move with the lead are spread over the nodes, so that none need stand out.
+        let processes = voters.iter().filter_map(|voter| self.evidence.process_of(voter));
+        let paused: f64 = processes.map(|process| process.paused_in_minute).sum();
+        if paused > PAUSED_SHARE {
+            return None;
+        }
+        // One node that is cut off holds elections on its own.
+        let of_majority = |count: &dyn Fn(&Replica) -> f64| {
+            let mut counts: Vec<_> = voters.iter().map(|replica| count(replica)).collect();
+            sort::sort_by(&mut counts, f64::total_cmp);
+            counts.get(counts.len().saturating_sub(1) / 2).copied().unwrap_or_default()
+        };
+        let changes = of_majority(&|it| if it.has_new_leader { it.leader_changes } else { 0.0 });
+        let failures = of_majority(&|replica| {
+            let is_failing = replica.quorum_absent > TIME_TO_SHOW && !replica.reaches.is_empty();
+            if is_failing { replica.elections } else { 0.0 }
+        });
+        let pace = self.evidence.pace;
+        // Each restart may have cost an election.
+        let limit = LEADER_CHANGES + self.faulty.len() as f64;
+        // A process that restarts has a finding of its own.
+        let has_kept_process =
+            |it: &Replica| self.evidence.process_of(it).is_none_or(|it| it.restarts == 0.0);
+        let stops: f64 = voters.iter().filter(|it| has_kept_process(it)).map(|it| it.stops).sum();
+        if changes > limit && CHANGES_PER_STOP * stops >= changes {
+            return Some(Finding::of_group(
+                voters[0],
+                GroupFault::NodesKeepStopping { stops, pace },
+            ));
+        }
+        let elections = if changes > limit {
+            Elections::Won(changes, pace)
+        } else if failures > limit
+            && self.serving.is_none()
+            && voters.len() as f64 >= voters[0].voters
+        {
+            Elections::Failed(failures, pace)
+        } else {
+            return None;
+        };
+        // A fault that comes and goes between the samples leaves only these losses.
+        let lost_appends = voters.iter().map(|voter| voter.lost_appends).fold(0.0, f64::max);
+        Some(Finding::of_group(voters[0], GroupFault::Elections { elections, lost_appends }))
+    }
+
+    /// Returns for how long a problem had lasted when the series of `replica` were taken, if it had
+    /// lasted for `seconds` when those of `observer` were taken.
+    fn time_into(&self, replica: &Replica, observer: &Replica, seconds: f64) -> f64 {
+        seconds + self.evidence.age(observer) - self.evidence.age(replica)
+    }
+}
+
+/// Compares the members that a group's nodes know with the nodes that are there.
+impl GroupFindings<'_> {
+    /// Explains a lost quorum by the targets that have been down ever since a fleet started.
+    fn unseen_members(&self) -> Option<Finding> {
+        let origin = self.replicas.values().find(|it| it.quorum_absent > TIME_TO_SHOW)?;
+        let is_unseen = |id: &&str| {
+            !self.replicas.contains_key(id)
+                && self.faulty.get(id).is_none_or(|it| it.strength == Strength::Undecided)
+        };
+        let members = origin.members.iter().chain(origin.followers.keys()).map(String::as_str);
+        let unseen: BTreeSet<_> = sort::inserted(members.filter(is_unseen));
+        let targets = &self.evidence.unidentified;
+        if self.serving.is_some() || unseen.is_empty() || targets.is_empty() {
+            return None;
+        }
+        let all_refuse = targets.values().all(|it| *it == ScrapeFailure::Refused);
+        let fault = GroupFault::UnseenMembers {
+            members: unseen.into_iter().map(str::to_owned).collect(),
+            targets: targets.keys().cloned().collect(),
+            all_refuse,
+        };
+        Some(Finding::of_group(origin, fault))
+    }
+
+    /// Finds the members that serve another membership, while their leader serves and waits for them.
+    fn find_split_brain(&mut self) {
+        let serves = |it: &&Replica| it.is_serving && !it.is_outsider && !self.evidence.is_lost(it);
+        let leaders: Vec<_> = self.replicas.values().copied().filter(serves).collect();
+        for (&leader, &rival) in leaders.iter().flat_map(|a| leaders.iter().map(move |b| (a, b))) {
+            // The rival's sample must be from the time of its silence, not from an earlier membership.
+            let is_missed = leader.followers.get(&rival.id).is_some_and(|it| {
+                it.is_silent() && self.time_into(rival, leader, it.silence) > TIME_TO_SHOW
+            });
+            let lists_all = (1.0..=rival.followers.len() as f64 + 1.0).contains(&rival.voters);
+            if is_missed && lists_all && !rival.followers.contains_key(&leader.id) {
+                let fault = NodeFault::LeadsAnotherMembership { leader: leader.id.clone() };
+                self.faulty.insert(&rival.id, Node::of(self.evidence, rival).finding(fault));
+                // The terms of different memberships cannot be compared.
+                self.serving = Some(leader);
+            }
+        }
+    }
+}
+
+/// Whether nearly all writes fail. Those have no stages.
+fn times_out(replica: &Replica) -> bool {
+    replica.writes.error_share > 1.0 - FAILED_SHARE
+}
+
+fn busy_share(replica: &Replica) -> f64 {
+    replica.appends.share + replica.applies.share + replica.slow_turn_share
+}
+
+/// Tells a group that has more work than it can do from one whose storage is slow or stalls.
+impl GroupFindings<'_> {
+    /// Finds a shortage that all nodes share, and withdraws the findings about single nodes that it mimics.
+    fn shortage(&mut self, group: usize) -> Option<Finding> {
+        self.large_batches(group).or_else(|| self.surge())
+    }
+
+    /// A node that is in a long batch seems stuck to itself, and silent to the others.
+    fn large_batches(&mut self, group: usize) -> Option<Finding> {
+        let finding = self.evidence.large_batches(group)?;
+        self.faulty.retain(|id, it| {
+            it.strength == Gone
+                || (it.strength != Recovered && it.cause != STATE_MACHINE)
+                || self.replicas.get(id).is_some_and(|it| {
+                    it.stalled.contains_key("apply") && self.evidence.has_dropped_out(group, it)
+                })
+        });
+        Some(finding)
+    }
+
+    /// The time of an asynchronous append or apply includes the wait for an executor that is flooded
+    /// with requests.
+    fn surge(&mut self) -> Option<Finding> {
+        let is_mimicked =
+            |it: &Finding| it.strength != Gone && [DISK, STATE_MACHINE].contains(&it.cause);
+        let flooded = Vec::from_iter(self.replicas.values().copied().filter(|it| it.surge > 0.0));
+        let is_suspect = |it: &&&Replica| {
+            !it.has_ready_loop && self.faulty.get(&*it.id).is_some_and(is_mimicked)
+        };
+        let suspect = flooded.iter().find(is_suspect)?;
+        // Clients that leave one slow node can flood another.
+        if 2 * flooded.len() <= self.replicas.len() {
+            return None;
+        }
+        self.faulty.retain(|_, finding| !is_mimicked(finding));
+        let rate = flooded.iter().map(|replica| replica.surge).sum();
+        Some(Finding::of_group(suspect, GroupFault::Surge { rate }))
+    }
+
+    /// Finds an overload that has cost the group its leader, or keeps its leader from serving. Elections
+    /// with another cause leave the storage idle while they make writes fail.
+    fn collapse(&self) -> Option<Finding> {
+        let replicas = self.replicas.values().copied();
+        let has_successes = |it: &Replica| it.writes.median > 0.0 && !times_out(it);
+        if !self.faulty.is_empty()
+            || replicas.clone().any(|it| has_successes(it) || it.stall().is_some())
+        {
+            return None;
+        }
+        // Clients that retry at once can make nearly all writes fail within seconds of any outage. The
+        // busy time is then from before it, and went into writes that succeeded.
+        let is_in_vain = |it: &Replica| it.writes.median == 0.0 || it.writes.slow > 0.0;
+        let failing = replicas.filter(|it| {
+            times_out(it) && is_in_vain(it) && it.commits_per_second >= LEAST_COMMIT_RATE
+        });
+        let busiest = failing.max_by(|a, b| busy_share(a).total_cmp(&busy_share(b)))?;
+        if busy_share(busiest) <= SATURATED_SHARE {
+            return None;
+        }
+        let fault = GroupFault::Collapse {
+            commit_rate: busiest.commits_per_second,
+            busy_share: busy_share(busiest),
+            error_share: busiest.writes.error_share,
+        };
+        Some(Finding::of_group(busiest, fault))
+    }
+
+    /// Finds a leader that works as fast as it can, and whose clients wait for their turn.
+    fn overload(&self, leader: &Replica) -> Option<Finding> {
+        let writes = &leader.writes;
+        let is_at_fault = |id: &str| self.faulty.get(id).is_some_and(|it| it.strength >= Slow);
+        let stage = dominant(writes.stages.iter());
+        // Without ticks, a wait for the followers looks like one for the loop.
+        let is_waiting = stage == Some("waiting") && leader.loop_silence.is_some();
+        let is_standing = writes.slow > 0.0 && writes.median > STANDING_SHARE * writes.slow;
+        let is_queued = is_standing && (is_waiting || stage == Some("apply"));
+        if is_at_fault(&leader.id)
+            || leader.stall().is_some()
+            || leader.commits_per_second < LEAST_COMMIT_RATE
+            || !(is_queued || times_out(leader))
+            || leader.followers.keys().any(|id| is_at_fault(id) && waits_for(leader, id, 0.0))
+        {
+            return None;
+        }
+        let storage = busy_share(leader);
+        let cpu = self.evidence.process_of(leader).map_or(0.0, |process| process.cpu);
+        let has_fast_commits =
+            leader.median_commit > 0.0 && leader.median_commit < self.evidence.limits.request;
+        // The time that writes wait per second is the mean length of their queue.
+        let queued = writes.stages.get("waiting").copied().unwrap_or_default();
+        let saturation = if storage > SATURATED_SHARE {
+            Saturation::Storage { busy_share: storage }
+        } else if is_queued && has_fast_commits && queued > 1.0 {
+            Saturation::Queue { writes: queued }
+        } else if cpu > SATURATED_CPUS && has_fast_commits {
+            Saturation::Cpus(cpu)
+        } else {
+            return None;
+        };
+        let harm = if writes.error_share > FAILED_SHARE {
+            Harm::Fail { share: writes.error_share }
+        } else {
+            Harm::Late(writes.slow)
+        };
+        let commit_rate = leader.commits_per_second;
+        Some(Finding::of_group(leader, GroupFault::Overload { commit_rate, saturation, harm }))
+    }
+}
+
+/// An observer that is held up accuses nobody. What a leader measures on a link includes the time that
+/// both ends spend waiting for their own CPU, storage or loop, so those come before the network.
+impl<'a> GroupFindings<'a> {
+    fn has_current_fault(&self, replica: &Replica) -> bool {
+        self.faulty.get(&*replica.id).is_some_and(|found| found.strength != Strength::Recovered)
+    }
+
+    /// Whether a fault of its own may be why `leader` hears from no follower.
+    fn is_deaf(&self, leader: &Replica) -> bool {
+        self.has_current_fault(leader)
+            && !leader.followers.is_empty()
+            && leader.followers.values().all(|follower| follower.is_silent())
+    }
+
+    /// Whether a stall of `leader` that has just ended can account for its trouble with the follower `id`.
+    fn was_held_up(&self, leader: &Replica, id: &str) -> bool {
+        let longest = leader.appends.longest.max(leader.applies.longest);
+        let is_steadily_slow =
+            leader.followers[id].steady_round_trip > self.evidence.limits.round_trip;
+        (leader.was_stalled || longest > TIME_TO_SHOW) && !is_steadily_slow
+    }
+
+    /// Blames the slow or failing links of `leader` on the ends that wait for a CPU, even if their
+    /// waits do not stand out from those of their peers. Returns whether the leader is such an end.
+    fn blame_starved_ends(&mut self, leader: &'a Replica) -> bool {
+        for (id, follower) in &leader.followers {
+            let Some(problem) = self.link_problem(leader, id) else { continue };
+            // Waits that were long enough for a silence would show as pauses.
+            if self.faulty.contains_key(id.as_str()) || matches!(problem, LinkProblem::Silent(_)) {
+                continue;
+            }
+            // The series of the follower may have yet to show a slow disk.
+            if let Some(replica) = self.peer(id)
+                && !self.is_seen_running(replica, leader, follower)
+            {
+                continue;
+            }
+            // A good link shows that the waits at its two ends do no harm.
+            let well_reached = self.well_reached(leader, problem);
+            if well_reached.is_empty() {
+                if let Some(finding) = self.starvation_of_all(leader) {
+                    self.unattributed = Some(finding);
+                    return true;
+                }
+                if self.blame_if_starved(&leader.id) {
+                    return true;
+                }
+            }
+            if well_reached.iter().all(|other| self.starvation_of(other).is_none()) {
+                self.blame_if_starved(id);
+            }
+        }
+        false
+    }
+
+    /// Returns the followers whose links are far from having `problem`.
+    fn well_reached(&self, leader: &'a Replica, problem: LinkProblem) -> Vec<&'a str> {
+        let mut ids = Vec::new();
+        for (id, follower) in &leader.followers {
+            let is_close = matches!(problem, LinkProblem::Slow(time) if PEER_RATIO * follower.round_trip > time);
+            if !is_close && self.link_problem(leader, id).is_none() {
+                ids.push(id.as_str());
+            }
+        }
+        ids
+    }
+
+    fn blame_if_starved(&mut self, id: &'a str) -> bool {
+        let Some((how, replica)) = self.starvation_of(id).zip(self.peer(id)) else { return false };
+        let node = Node::of(self.evidence, replica);
+        self.faulty.insert(id, node.finding(NodeFault::Starved(how)));
+        true
+    }
+
+    fn starvation_of(&self, id: &str) -> Option<Starvation> {
+        starvation(self.evidence.process_of(self.peer(id)?)?)
+    }
+
+    /// Returns the finding about nodes that all wait for their CPUs, so that none stands out.
+    pub fn starvation_of_all(&self, leader: &Replica) -> Option<Finding> {
+        if self
+            .replicas
+            .keys()
+            .chain(self.stand_ins.keys())
+            .any(|id| self.starvation_of(id).is_none())
+        {
+            return None;
+        }
+        let on_leader = self.starvation_of(&leader.id)?;
+        Some(Finding::of_group(leader, GroupFault::Starved { on_leader }))
+    }
+
+    /// Returns the finding about nodes that have all had an append of seconds among their fast ones.
+    /// A stopped loop or a blocked executor leaves the same trace as a disk.
+    pub fn stalls_of_all(&self, leader: &Replica) -> Option<Finding> {
+        let mut longest = 0.0;
+        for replica in self.replicas.values() {
+            if replica.appends.longest <= TIME_TO_SHOW {
+                return None;
+            }
+            longest = replica.appends.longest.max(longest);
+        }
+        Some(Finding::unexplained(leader, Unexplained::AppendsStall { longest }))
+    }
+}
+
+/// Weighs what a leader reports about its followers. The network is blamed only between nodes that
+/// are seen to run.
+impl<'a> GroupFindings<'a> {
+    /// Whether `replica` or its process started at about the time of the series of `leader`, or later.
+    fn has_just_started(&self, replica: &Replica, leader: &Replica) -> bool {
+        let uptime = self.evidence.process_of(replica).and_then(|process| process.uptime);
+        replica.has_started_late
+            || uptime.is_some_and(|uptime| {
+                uptime > -SILENCE && self.time_into(leader, replica, uptime) < LONG_ABSENCE
+            })
+    }
+
+    /// Whether `replica` is seen to have run well during the problem that `leader` has with it.
+    fn is_seen_running(&self, replica: &Replica, leader: &Replica, follower: &Follower) -> bool {
+        let was_lost = self.evidence.process_of(replica).is_some_and(|process| process.was_lost);
+        if replica.was_stuck(leader) || was_lost || self.has_just_started(replica, leader) {
+            return false;
+        }
+        if replica.counts.as_ref().is_some_and(|counts| counts.may_hide_fault(follower)) {
+            return false;
+        }
+        if !follower.is_silent() {
+            // It responds, so it runs. Its disk or its process may be what delays the responses.
+            let is_newer = self.time_into(replica, leader, 0.0) >= 0.0;
+            let is_slow = follower.round_trip > self.evidence.limits.round_trip;
+            let is_shown =
+                is_newer || if is_slow { follower.was_slow } else { follower.silence < JUST_HEARD };
+            return is_shown && !replica.has_unseen_work;
+        }
+        let time = self.time_into(replica, leader, follower.silence);
+        match replica.loop_silence {
+            Some(silence) => silence <= SILENCE && time - silence > TIME_TO_SHOW,
+            // Its node counts a stall only once that has lasted.
+            None if replica.counts.is_some() => time > SILENCE + TIME_TO_SHOW,
+            None => {
+                let has_timed_out = replica.quorum_absent > 0.0 && replica.followers.is_empty();
+                time > TIME_TO_SHOW
+                    && (has_timed_out || replica.hears_leader && time > LONG_ABSENCE)
+            }
+        }
+    }
+
+    /// Returns what is wrong with the link from `leader` to the follower `id`.
+    fn link_problem(&self, leader: &Replica, id: &str) -> Option<LinkProblem> {
+        let follower = leader.followers.get(id)?;
+        let limits = self.evidence.limits;
+        let round_trip = follower.round_trip;
+        let others =
+            leader.followers.iter().filter(|(other, it)| *other != id && it.round_trip > 0.0);
+        // A response may wait for the follower's log and its state machine.
+        let work = self.peer(id).map_or(0.0, |it| it.appends.median + it.applies.median);
+        let usual = mean(others.map(|(_, other)| other.round_trip)).filter(|usual| {
+            let least = limits.noticeable.max(PEER_RATIO * usual).max(WORK_PER_ROUND_TRIP * work);
+            follower.steady_round_trip > least && waits_for(leader, id, round_trip)
+        });
+        if follower.is_silent() {
+            Some(LinkProblem::Silent(follower.silence))
+        } else if round_trip > limits.round_trip {
+            Some(LinkProblem::Slow(round_trip))
+        } else if let Some(usual) = usual {
+            Some(LinkProblem::SlowerThanOthers { own: round_trip, usual })
+        } else if follower.error_share > ERROR_SHARE && !leader.has_new_leader {
+            Some(LinkProblem::Errors(follower.error_share))
+        } else {
+            None
+        }
+    }
+
+    /// Finds the replicas that have had no quorum for `seconds`, although `leader` serves the group.
+    fn find_isolated(&mut self, leader: &Replica, seconds: f64) {
+        if self.is_deaf(leader) {
+            return;
+        }
+        for (id, replica) in &self.replicas {
+            let absence = replica.quorum_absent;
+            if absence <= seconds
+                || self.time_into(leader, replica, absence) <= TIME_TO_SHOW
+                || self.faulty.contains_key(id)
+            {
+                continue;
+            }
+            let fault = match leader.followers.get(*id) {
+                None => NodeFault::NotInMembership { leader: leader.id.clone() },
+                // Its sample may be from before the leader was elected.
+                Some(follower)
+                    if !follower.is_silent()
+                        || !self.is_seen_running(replica, leader, follower) =>
+                {
+                    continue;
+                }
+                Some(_) if self.cut_link(leader, replica).is_some() => continue,
+                Some(_) => NodeFault::CutOff {
+                    running: how_it_runs(replica),
+                    leader: leader.id.clone(),
+                    time: absence,
+                },
+            };
+            self.faulty.insert(id, Node::of(self.evidence, replica).finding(fault));
+        }
+    }
+
+    /// Returns the finding about a silent follower that reaches another node, as its leader does.
+    fn cut_link(&self, leader: &Replica, replica: &Replica) -> Option<Finding> {
+        let is_heard = |id: &&String| leader.followers.get(*id).is_some_and(|it| !it.is_silent());
+        let reached = replica.reaches.iter().find(is_heard)?.clone();
+        if replica.quorum_absent <= TIME_TO_SHOW || replica.reaches.contains(&leader.id) {
+            return None;
+        }
+        let fault = GroupFault::CutLink {
+            leader: leader.id.clone(),
+            follower: replica.id.clone(),
+            reached,
+        };
+        Some(Finding::of_group(leader, fault))
+    }
+
+    fn accuse_silent(&mut self, leader: &'a Replica) {
+        for (id, _) in leader.followers.iter().filter(|(_, follower)| follower.is_silent()) {
+            if !self.faulty.contains_key(id.as_str()) {
+                self.accuse(leader, id);
+            }
+        }
+    }
+
+    /// Explains the problems that `leader` has with followers that are not known to be faulty.
+    fn weigh_accusations(&mut self, leader: &'a Replica) {
+        let unexplained =
+            leader.followers.keys().filter(|id| !self.faulty.contains_key(id.as_str()));
+        let (accused, unaffected): (Vec<_>, Vec<_>) =
+            unexplained.map(String::as_str).partition(|id| self.link_problem(leader, id).is_some());
+        // The leader's own link is suspect if it reaches no follower well, or too few for a quorum.
+        let is_leader_suspect = if leader.is_serving {
+            unaffected.is_empty() && accused.len() > 1
+        } else {
+            accused.len() > unaffected.len() && !self.faulty.values().any(|it| it.cause == NETWORK)
+        };
+        if is_leader_suspect {
+            return self.suspect_leader(leader, &accused, unaffected.is_empty());
+        }
+        let (lagging, current): (Vec<_>, Vec<_>) =
+            unaffected.into_iter().partition(|id| leader.followers[*id].lag > 0.0);
+        if current.is_empty() && lagging.len() > 1 {
+            let known = Unexplained::FollowersBehind { leader: leader.id.clone() };
+            self.unattributed = Some(Finding::unexplained(leader, known));
+        } else {
+            lagging.into_iter().for_each(|id| self.accuse(leader, id));
+        }
+        accused.into_iter().for_each(|id| self.accuse(leader, id));
+    }
+
+    fn suspect_leader(&mut self, leader: &'a Replica, accused: &[&str], are_all: bool) {
+        let Some(problem) = self.link_problem(leader, accused[0]) else { return };
+        let followers = Vec::from_iter(accused.iter().map(|&id| id.to_owned()));
+        let is_running = |&id: &&str| {
+            let replica = self.peer(id);
+            replica
+                .is_some_and(|replica| self.is_seen_running(replica, leader, &leader.followers[id]))
+        };
+        let has_leader = |id: &&str| self.peer(id).is_some_and(|it| it.quorum_absent == 0.0);
+        let fault = if !accused.iter().all(is_running) {
+            GroupFault::TroubleReaching { leader: leader.id.clone(), followers }
+        } else if accused.iter().all(|id| self.was_held_up(leader, id)) {
+            GroupFault::TroubleAfterStall { leader: leader.id.clone(), followers }
+        } else if are_all && leader.is_serving && leader.has_only_slow_links {
+            GroupFault::AlwaysSlowLinks(problem)
+        } else if are_all && accused.len() > 1 && accused.iter().all(has_leader) {
+            // Followers that could not reach each other either would be without a leader.
+            let fault = NodeFault::BadLinksToFollowers { followers, problem };
+            self.faulty.insert(&leader.id, Node::of(self.evidence, leader).finding(fault));
+            return;
+        } else {
+            GroupFault::FailingNetwork { leader: leader.id.clone(), followers }
+        };
+        self.unattributed = Some(Finding::of_group(leader, fault));
+    }
+
+    /// Adds the finding about a follower that `leader` has a problem with.
+    fn accuse(&mut self, leader: &'a Replica, id: &'a str) {
+        let replica = self.peer(id);
+        let follower = &leader.followers[id];
+        let running = replica.filter(|replica| self.is_seen_running(replica, leader, follower));
+        if let Some(link) = running.and_then(|replica| self.cut_link(leader, replica)) {
+            self.unattributed = Some(link);
+            return;
+        }
+        // Only a good link to another node shows that the leader's end works.
+        let has_problem = |id: &String| self.link_problem(leader, id).is_some();
+        if replica.is_some() && !follower.is_silent() && leader.followers.keys().all(has_problem) {
+            return self.suspect_leader(leader, &[id], false);
+        }
+        let loop_silence =
+            replica.and_then(|replica| replica.loop_silence).filter(|it| *it > SILENCE);
+        // In a group that starts as a whole, no follower has been missing.
+        let was_down = replica.is_some_and(|replica| self.has_just_started(replica, leader))
+            && !self.has_just_started(leader, leader);
+        let fault = match (self.link_problem(leader, id), loop_silence, running) {
+            _ if was_down => NodeFault::WasDown,
+            (None, ..) if follower.needs_snapshot => NodeFault::NeedsSnapshot {
+                lag: follower.lag,
+                failed_transfers: leader.failed_snapshots,
+                pace: self.evidence.pace,
+            },
+            (None, ..) => NodeFault::Behind(follower.lag),
+            (Some(problem), None, Some(running)) => NodeFault::BadLink {
+                running: how_it_runs(running),
+                leader: leader.id.clone(),
+                problem,
+            },
+            // A node that has gone idle and is then cut off looks the same.
+            (Some(problem), Some(silence), _) => {
+                NodeFault::SilentLoop { silence, leader: leader.id.clone(), problem }
+            }
+            (Some(_), None, None) if replica.is_some_and(|replica| replica.was_stuck(leader)) => {
+                NodeFault::HadSilentLoop
+            }
+            (Some(problem), None, None) => NodeFault::NotKeepingUp {
+                leader: leader.id.clone(),
+                problem,
+                is_visible: replica.is_some(),
+            },
+        };
+        let instance = replica.map_or("", |replica| &replica.instance);
+        self.faulty
+            .insert(id, Node::new(self.evidence, &leader.cluster, id, instance).finding(fault));
+    }
+}
+
+/// Only a `Ready` loop always reports when its entries are durable.
+fn how_it_runs(replica: &Replica) -> Running {
+    if replica.has_unseen_work || replica.appends.median == 0.0 {
+        return Running::Untimed;
+    }
+    Running::Appends { median: replica.appends.median, includes_flush: replica.has_ready_loop }
+}

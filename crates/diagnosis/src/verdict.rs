@@ -1,0 +1,100 @@
+//! [`Verdict`]: the diagnosis as a rule engine uses it.
+
+use crate::Samples;
+use crate::annotate::{annotate, is_diagnosed};
+use crate::reader::{REVIEW_MS, Reader};
+use crate::roster::roles::Roles;
+use std::time::Duration;
+use tachometer_query::bound::{BindingSlot, Reading};
+use tachometer_query::{Labels, QueryError};
+
+/// Whether a [review](Verdict::review) lists what the alert with this name lacks.
+pub fn is_reviewed(alert_name: &str) -> bool {
+    is_diagnosed(alert_name)
+        || matches!(
+            alert_name,
+            "HttpClientsUnserved" | "HttpErrors" | "ControlPlaneClientsUnserved"
+        )
+}
+
+/// What the diagnosis keeps between the evaluations of a rule engine.
+#[derive(Debug, Default)]
+pub struct Verdict {
+    reader: Reader,
+    unchecked: Vec<String>,
+    error: Option<String>,
+    reviewed_ms: Option<i64>,
+}
+
+impl Verdict {
+    /// Makes the next [`review`](Self::review) due, with the roles that the operator has given.
+    pub fn configure(&mut self, given: Roles) {
+        self.reader.configure(given);
+        self.reviewed_ms = None;
+        self.unchecked.clear();
+    }
+
+    /// Sets whether the source has dropped some series that the diagnosis reads.
+    pub fn set_lacks_series(&mut self, lacks_series: bool) {
+        self.reader.lacks_series = lacks_series;
+    }
+
+    /// Updates the roster and what is unchecked, if that is due.
+    pub fn review(&mut self, reading: &mut Reading<'_>) {
+        let is_recent = self.reviewed_ms.is_some_and(|ms| reading.now_ms.abs_diff(ms) < REVIEW_MS);
+        if is_recent && !self.reader.sees_first_nodes(reading) {
+            return;
+        }
+        self.reviewed_ms = Some(reading.now_ms);
+        let unchecked = self.reader.read_unchecked(reading);
+        self.unchecked =
+            unchecked.unwrap_or_else(|error| vec![format!("The roster cannot be read: {error}")]);
+    }
+
+    /// Adds a diagnosis to the annotations of active alerts. Each item has an alert's labels first.
+    pub fn annotate(
+        &mut self,
+        alerts: Vec<(&Labels, &mut Labels)>,
+        expected_latency: Option<Duration>,
+        reading: &mut Reading<'_>,
+    ) {
+        self.reader.expected_latency = expected_latency.map(|it| it.as_secs_f64());
+        let result = annotate(alerts, &mut self.reader, reading);
+        self.error = result.err().map(|error| error.to_string());
+    }
+
+    /// Returns the time of each replica's newest sample, in Unix seconds.
+    pub fn sample_times(&mut self, reading: &mut Reading<'_>) -> Result<Samples, QueryError> {
+        self.reader.sample_times(reading)
+    }
+
+    /// Returns how often the nodes are scraped, in seconds, or 0 if that is unknown.
+    pub fn scrape_interval(&mut self, reading: &Reading<'_>) -> Result<f64, QueryError> {
+        Ok(self.reader.pace(reading)?.interval)
+    }
+
+    /// Returns the roles of labels, both given and inferred.
+    pub fn roles(&self) -> &Roles {
+        &self.reader.roster.roles
+    }
+
+    /// Returns the labels of the nodes that run, and then of those that should.
+    pub fn nodes(&self) -> impl Iterator<Item = &Labels> {
+        self.reader.roster.processes.iter().chain(&self.reader.roster.absent)
+    }
+
+    /// Returns what the last review could not check, one sentence each.
+    pub fn unchecked(&self) -> &[String] {
+        &self.unchecked
+    }
+
+    /// Returns why the last diagnosis failed.
+    pub fn error(&self) -> Option<&str> {
+        self.error.as_deref()
+    }
+
+    /// Returns the memory of its queries' bindings.
+    pub fn binding_bytes(&self) -> usize {
+        self.reader.bindings().map(BindingSlot::bytes).sum()
+    }
+}
