@@ -110,7 +110,7 @@ impl Diagnoser for Clusters {
         if !rules.any(|rule| rule.is_alert && tachometer_diagnosis::is_diagnosed(&rule.name)) {
             return Vec::new();
         }
-        tachometer_diagnosis::all_queries().unwrap_or_default()
+        tachometer_diagnosis::evidence_queries().unwrap_or_default()
     }
 
     #[cfg(feature = "history")]

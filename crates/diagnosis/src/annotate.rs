@@ -4,7 +4,7 @@
 use crate::checks::chain::ChainFindings;
 use crate::checks::group::GroupFindings;
 use crate::checks::symptom::{Symptom, name_of, topic_of};
-use crate::checks::{canary, crowd, node};
+use crate::checks::{canary, node, shared_series};
 use crate::evidence::{Evidence, Process};
 use crate::finding::cause::{DISK, FaultCause, STATE_MACHINE, UNKNOWN};
 use crate::finding::fault::Strength;
@@ -118,14 +118,14 @@ pub(crate) fn annotate(
     let labels: Vec<_> = alerts.iter().map(|(labels, _)| *labels).collect();
     // Without complete evidence, a diagnosis could blame a healthy node, so none is given.
     let read = reader.read_roster(reading).and_then(|_| {
-        let places = reader.places(&labels);
-        let is_example = |index: &usize| places.as_ref().is_none_or(|all| all[*index].is_example);
+        let classes = reader.classify(&labels);
+        let is_example = |index: &usize| classes.as_ref().is_none_or(|all| all[*index].is_example);
         let examples =
             Vec::from_iter((0..labels.len()).filter(is_example).map(|index| labels[index]));
-        let evidence = reader.read(reading, &examples, places.is_some(), None)?;
-        Ok((diagnose(&evidence, &examples), places.unwrap_or_default()))
+        let evidence = reader.read(reading, &examples, classes.is_some(), None)?;
+        Ok((diagnose(&evidence, &examples), classes.unwrap_or_default()))
     });
-    let (findings, places) = read.inspect_err(|error| {
+    let (findings, classes) = read.inspect_err(|error| {
         for (_, texts) in alerts.iter_mut().filter(|(alert, _)| is_of_nodes(alert)) {
             **texts = with_error(texts, error);
         }
@@ -134,16 +134,16 @@ pub(crate) fn annotate(
     let explanation =
         |alert| Some(Explanation::new(alert, findings.get(alert)?, reader.lacks_series));
     let mut of_kinds = HashMap::with_hasher(foldhash::fast::RandomState::default());
-    for (alert, place) in labels.iter().zip(&places).filter(|(_, place)| place.is_example) {
+    for (alert, class) in labels.iter().zip(&classes).filter(|(_, class)| class.is_example) {
         let own = explanation(alert);
-        let common = of_kinds.entry(place.kind).or_insert_with(|| own.clone());
+        let common = of_kinds.entry(class.kind).or_insert_with(|| own.clone());
         if common.as_ref().map(Explanation::text) != own.as_ref().map(Explanation::text) {
             *common = None;
         }
     }
     for (index, (alert, texts)) in alerts.into_iter().enumerate() {
-        let explanation = match places.get(index).filter(|place| !place.is_example) {
-            Some(place) => &of_kinds[&place.kind],
+        let explanation = match classes.get(index).filter(|class| !class.is_example) {
+            Some(class) => &of_kinds[&class.kind],
             None => &explanation(alert),
         };
         if let Some(explanation) = explanation {
@@ -271,9 +271,9 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
         return merged.map(|(alert, _, merged)| (alert.clone(), merged.clone())).collect();
     }
     let mut cases = Vec::from_iter(merged.map(|(alert, own, merged)| {
-        crowd::Case::new(evidence.replica_of(alert), Symptom::of(alert), own, merged)
+        shared_series::Case::new(evidence.replica_of(alert), Symptom::of(alert), own, merged)
     }));
-    crowd::complete(evidence, &shown, &mut cases);
+    shared_series::complete(evidence, &shown, &mut cases);
     let alerts = explained.iter().map(|(alert, _)| Labels::clone(alert));
     alerts.zip(cases.into_iter().map(|case| case.finding)).collect()
 }

@@ -1,7 +1,7 @@
 //! Chooses the groups to diagnose when many have alerts, so that one cause costs as one.
 //!
 //! Groups are *alike* if they have the same alerts, from the same nodes and about the same peers. A few
-//! examples of each likeness are diagnosed. If those agree, the others get their diagnosis. A group with
+//! examples of each set of alike groups are diagnosed. If those agree, the others get their diagnosis. A group with
 //! a second fault has another alert, and so is its own example.
 
 use foldhash::fast::RandomState;
@@ -10,24 +10,24 @@ use tachometer_query::{Labels, SharedLabel};
 
 /// The most groups with alerts that are all diagnosed.
 const FEW_GROUPS: usize = 24;
-/// The number of examples of each likeness.
+/// The number of examples of each set of alike groups.
 const EXAMPLES: usize = 3;
 
 /// An alert among those of many groups.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Place {
+pub(crate) struct AlertClass {
     /// The same for the corresponding alerts of groups that are alike.
     pub kind: (usize, u64),
     pub is_example: bool,
 }
 
-/// Returns the place of each of the `alerts`, unless they are few. The label `divider` tells their groups
+/// Returns the class of each of the `alerts`, unless they are few. The label `divider` tells their groups
 /// apart. A group that `is_selected` already is preferred, because the queries are bound to it.
-pub(crate) fn places(
+pub(crate) fn classify(
     alerts: &[&Labels],
     divider: &str,
     is_selected: impl Fn(&str) -> bool,
-) -> Option<Vec<Place>> {
+) -> Option<Vec<AlertClass>> {
     let mut numbers = HashMap::with_capacity_and_hasher(alerts.len(), RandomState::default());
     let mut groups: Vec<(&str, Vec<u64>)> = Vec::new();
     let of_alerts = Vec::from_iter(alerts.iter().map(|alert| {
@@ -48,17 +48,17 @@ pub(crate) fn places(
 
     let (preferred, others): (Vec<_>, Vec<_>) =
         (0..groups.len()).partition(|it| is_selected(groups[*it].0));
-    // The first group of each likeness, and the number of its groups so far.
-    let mut likenesses = HashMap::with_hasher(RandomState::default());
+    // The first group of each set of alike groups, and the number of its groups so far.
+    let mut sets = HashMap::with_hasher(RandomState::default());
     let mut of_groups = vec![(0, false); groups.len()];
     for number in preferred.into_iter().chain(others) {
-        let (first, count) = likenesses.entry(&groups[number].1).or_insert((number, 0));
+        let (first, count) = sets.entry(&groups[number].1).or_insert((number, 0));
         *count += 1;
         of_groups[number] = (*first, *count <= EXAMPLES);
     }
-    let place = |(number, kind): (usize, u64)| {
+    let class = |(number, kind): (usize, u64)| {
         let (first, is_example) = of_groups[number];
-        Place { kind: (first, kind), is_example }
+        AlertClass { kind: (first, kind), is_example }
     };
-    Some(of_alerts.into_iter().map(place).collect())
+    Some(of_alerts.into_iter().map(class).collect())
 }

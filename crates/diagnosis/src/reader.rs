@@ -5,10 +5,10 @@
 //! bound to their series from one evaluation to the next.
 
 use crate::evidence::Evidence;
-use crate::examples::{self, Place};
-use crate::pace::Pace;
+use crate::examples::{self, AlertClass};
+use crate::interval::Interval;
 use crate::roster::roles::{ROLE_SERIES, Roles};
-use crate::roster::{RELAYS, Relays, Roster, memory};
+use crate::roster::{RELAYS, Relays, Roster, absent};
 use crate::{Samples, unchecked};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -34,7 +34,7 @@ pub(crate) const IDENTITIES: &str = "raft_node_info == 1";
 const RUNNING: &str = "raft_node_info == 1 unless ignoring (node, exported_node) raft_running == 0";
 
 /// Returns the queries that a diagnosis runs on a process's own history.
-pub fn all_queries() -> Result<Vec<Query>, QueryError> {
+pub fn evidence_queries() -> Result<Vec<Query>, QueryError> {
     let mut queries = vec![Query::parse(IDENTITIES)?];
     let run = &mut |text: &str| {
         queries.push(Query::parse(text)?);
@@ -49,7 +49,7 @@ pub fn all_queries() -> Result<Vec<Query>, QueryError> {
 
 /// Runs a query that is too rare to stay bound to its series.
 pub(crate) fn run_once(reading: &Reading<'_>, text: &str) -> Result<Samples, QueryError> {
-    let query = Pace::default().parse(text)?;
+    let query = Interval::default().parse(text)?;
     Ok(finite_floats(query.instant(reading.source, reading.now_ms, reading.settings)?.into()))
 }
 
@@ -69,7 +69,7 @@ pub(crate) struct Reader {
     /// Whether the history has no room for some series that the diagnosis reads.
     pub lacks_series: bool,
     /// When the scrape interval was measured.
-    paced_ms: Option<i64>,
+    interval_ms: Option<i64>,
     /// When `roster` was computed.
     roster_ms: Option<i64>,
     /// Identifies the series from which `roster` was computed.
@@ -128,7 +128,7 @@ impl Reader {
             && self.absent_ms.is_some_and(|ms| reading.now_ms.abs_diff(ms) < RECHECK_MS);
         let mut absent = self.absent.clone();
         if !is_known {
-            absent = memory::absent(&mut |text| self.of_all.run(reading, text))?;
+            absent = absent::replicas(&mut |text| self.of_all.run(reading, text))?;
             self.absent_ms = Some(reading.now_ms);
         }
         let is_due = self.roster_ms.is_none_or(|ms| {
@@ -155,8 +155,8 @@ impl Reader {
             self.reviewed_for = (roster.roles.clone(), latency);
         }
         let ages = unchecked::late::ages(&mut |text| self.of_review.run(reading, text))?;
-        let pace = if ages.is_empty() { Pace::default() } else { self.pace(reading)? };
-        let late = unchecked::late::sentence(&ages, pace);
+        let interval = if ages.is_empty() { Interval::default() } else { self.interval(reading)? };
+        let late = unchecked::late::sentence(&ages, interval);
         unchecked::all(&roster, latency, late, &mut |text| self.of_review.run(reading, text))
     }
 
@@ -166,22 +166,23 @@ impl Reader {
     }
 
     /// Returns how often the nodes are scraped, and measures that if it is due.
-    pub fn pace(&mut self, reading: &Reading<'_>) -> Result<Pace, QueryError> {
+    pub fn interval(&mut self, reading: &Reading<'_>) -> Result<Interval, QueryError> {
         let now_ms = reading.now_ms;
-        if self.paced_ms.is_none_or(|ms| now_ms.abs_diff(ms) >= RECHECK_MS)
-            && let Some(pace) = Pace::measure(&self.roster, &mut |text| run_once(reading, text))?
+        if self.interval_ms.is_none_or(|ms| now_ms.abs_diff(ms) >= RECHECK_MS)
+            && let Some(interval) =
+                Interval::measure(&self.roster, &mut |text| run_once(reading, text))?
         {
-            self.paced_ms = Some(now_ms);
-            self.of_all.follow(pace);
-            self.of_alerting.follow(pace);
+            self.interval_ms = Some(now_ms);
+            self.of_all.set_interval(interval);
+            self.of_alerting.set_interval(interval);
         }
-        Ok(self.of_all.pace)
+        Ok(self.of_all.interval)
     }
 
     /// Chooses examples among the `alerts` of many groups. The [roster](Self::read_roster) must be up to date.
-    pub(crate) fn places(&self, alerts: &[&Labels]) -> Option<Vec<Place>> {
+    pub(crate) fn classify(&self, alerts: &[&Labels]) -> Option<Vec<AlertClass>> {
         let (name, _) = self.roster.dividing_label.as_ref()?;
-        examples::places(alerts, name, |group| self.alerting.contains_key(group))
+        examples::classify(alerts, name, |group| self.alerting.contains_key(group))
     }
 
     /// Returns the limits for the latency that the rules expect.
@@ -206,14 +207,14 @@ impl Reader {
     ) -> Result<Evidence, QueryError> {
         let now_ms = reading.now_ms;
         self.last_read_ms = now_ms;
-        let pace = self.pace(reading)?;
+        let interval = self.interval(reading)?;
         let limits = match expected_latency {
             Some(latency) => Latencies::expecting(latency),
             None => self.limits(reading)?,
         };
         let relays = Relays::new(&self.of_all.run(reading, RELAYS)?);
         let mut evidence = Evidence::new(self.roster.clone(), relays, limits);
-        evidence.pace = pace;
+        evidence.interval = interval;
         evidence.read_targets(&self.absent, &mut |text| self.of_all.run(reading, text))?;
         if evidence.processes.is_empty() {
             return Ok(evidence);
@@ -253,7 +254,7 @@ impl Reader {
     pub(crate) fn release_if_unused(&mut self, now_ms: i64) {
         if now_ms.abs_diff(self.last_read_ms) > LINGER_MS {
             (self.alerting, self.of_all, self.of_alerting) = Default::default();
-            self.paced_ms = None;
+            self.interval_ms = None;
             self.last_read_ms = now_ms;
         }
     }
@@ -270,12 +271,12 @@ struct Queries {
     by_text: HashMap<String, (Query, BindingSlot)>,
     /// A matcher that is added to every selector.
     restriction: Option<Matcher>,
-    pace: Pace,
+    interval: Interval,
 }
 
 impl Queries {
-    fn follow(&mut self, pace: Pace) {
-        if std::mem::replace(&mut self.pace, pace) != pace {
+    fn set_interval(&mut self, interval: Interval) {
+        if std::mem::replace(&mut self.interval, interval) != interval {
             self.by_text.clear();
         }
     }
@@ -285,7 +286,7 @@ impl Queries {
             matcher.map(|matcher| (matcher.name(), matcher.value()))
         }
         if key(restriction.as_ref()) != key(self.restriction.as_ref()) {
-            *self = Queries { by_text: HashMap::new(), restriction, pace: self.pace };
+            *self = Queries { by_text: HashMap::new(), restriction, interval: self.interval };
         }
     }
 
@@ -299,7 +300,7 @@ impl Queries {
         let (query, slot) = match self.by_text.get_mut(text) {
             Some(known) => known,
             None => {
-                let parsed = (self.pace.parse(text)?, BindingSlot::default());
+                let parsed = (self.interval.parse(text)?, BindingSlot::default());
                 self.by_text.entry(text.to_owned()).or_insert(parsed)
             }
         };

@@ -28,7 +28,7 @@ fn suffering_shares(
     run: Run<'_>,
 ) -> Result<Samples, QueryError> {
     // As in the rules, a window has at least four samples.
-    let window = format!("{}s", seconds.max(4 * evidence.pace.interval as u64));
+    let window = format!("{}s", seconds.max(4 * evidence.interval.seconds as u64));
     let nodes = evidence.roster.roles.nodes();
     let mut shares = Vec::new();
     for requests in groups_and_canaries(&window) {

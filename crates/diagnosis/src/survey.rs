@@ -2,16 +2,16 @@
 
 use crate::annotate::Diagnosis;
 use crate::checks::chain::ChainFindings;
-use crate::checks::crowd::{self, Case};
 use crate::checks::group::GroupFindings;
 use crate::checks::node::of_process;
+use crate::checks::shared_series::{self, Case};
 use crate::checks::symptom::Symptom;
 use crate::evidence::{Evidence, Replica};
 use crate::finding::facts::facts;
 use crate::finding::fault::{Strength, duration, percent};
 use crate::finding::{Finding, merge};
 use crate::reader::{Reader, run_once};
-use crate::roster::memory::{MEMORY_HOURS, discontinuities, vanished};
+use crate::roster::absent::{MEMORY_HOURS, discontinuities, vanished};
 use crate::{served, unchecked};
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -134,7 +134,7 @@ pub fn survey(
     let voters = evidence
         .replicas
         .iter()
-        .filter(|it| it.chain.is_some() || !(it.is_outsider || it.is_learner));
+        .filter(|it| it.chain.is_some() || !(it.is_non_member || it.is_learner));
     for process in evidence.processes.values().filter(|process| process.is_absent()) {
         if !voters.clone().any(|replica| process.may_know(replica)) {
             findings.extend(of_process(evidence, process, None).map(|finding| (finding, None)));
@@ -145,9 +145,13 @@ pub fn survey(
             doubts.insert((*doubt).to_owned());
         }
     }
-    let late = unchecked::late::sentence(&unchecked::late::ages(run)?, evidence.pace);
+    let late = unchecked::late::sentence(&unchecked::late::ages(run)?, evidence.interval);
     doubts.extend(late.clone());
-    doubts.extend(unchecked::late::of_old_values(&roster.roles.clusters(), evidence.pace, run)?);
+    doubts.extend(unchecked::late::of_old_values(
+        &roster.roles.clusters(),
+        evidence.interval,
+        run,
+    )?);
     let unchecked = unchecked::all(roster, evidence.limits.request, late, run)?;
 
     let shown = merge(evidence, &mut findings.iter().map(|(finding, _)| finding));
@@ -161,13 +165,13 @@ pub fn survey(
         };
         cases.push(Case::new(origin, symptom, finding, &shown[&finding.subject()]));
     }
-    crowd::complete(evidence, &shown, &mut cases);
+    shared_series::complete(evidence, &shown, &mut cases);
     let mut rows: Vec<_> =
         cases.iter().zip(&findings).map(|(case, (_, group))| (&case.finding, *group)).collect();
     let mut seen = HashSet::new();
     rows.retain(|(finding, _)| seen.insert(finding.subject()));
     sort::sort_by_key(&mut rows, |(finding, _)| Reverse(finding.strength));
-    let (replicas, groups) = evidence.census();
+    let (replicas, groups) = evidence.count_replicas_and_groups();
     Ok(Survey {
         replicas,
         groups,
@@ -181,11 +185,12 @@ pub fn survey(
 fn of_group(found: &GroupFindings<'_>) -> Vec<Finding> {
     // A member that has lost its log takes itself for a newcomer, but its leader knows better.
     let lag = |id: &str| Some(found.serving?.followers.get(id)?.lag);
-    let is_outsider = |id: &str| {
-        found.replicas.get(id).is_some_and(|replica| replica.is_outsider)
+    let is_non_member = |id: &str| {
+        found.replicas.get(id).is_some_and(|replica| replica.is_non_member)
             && lag(id).is_none_or(|lag| lag < TIME_TO_JOIN)
     };
-    let faulty = found.faulty.iter().filter(|(id, _)| !is_outsider(id)).map(|(_, finding)| finding);
+    let faulty =
+        found.faulty.iter().filter(|(id, _)| !is_non_member(id)).map(|(_, finding)| finding);
     let explanations = found.replicas.values().flat_map(|replica| {
         found.symptoms(replica).filter_map(|symptom| found.explain(symptom, replica))
     });
@@ -195,7 +200,7 @@ fn of_group(found: &GroupFindings<'_>) -> Vec<Finding> {
 
 /// Returns why a group without faults is not known to be healthy.
 fn doubt(found: &GroupFindings<'_>) -> Option<String> {
-    let mut members = found.replicas.values().filter(|replica| !replica.is_outsider).peekable();
+    let mut members = found.replicas.values().filter(|replica| !replica.is_non_member).peekable();
     if members.peek().is_none() {
         let text = "No visible node of a group is a member of it: they wait to be added, have been \
                     removed, or have lost their logs.";
@@ -223,7 +228,7 @@ fn old_samples<'a>(
     nodes: impl Iterator<Item = &'a Replica>,
 ) -> Option<String> {
     let age = nodes.map(|replica| evidence.age(replica)).fold(0.0, f64::max);
-    (age > OLDEST_SAMPLE.max(2.0 * evidence.pace.interval))
+    (age > OLDEST_SAMPLE.max(2.0 * evidence.interval.seconds))
         .then(|| format!("The newest samples of a node are {} old.", duration(age)))
 }
 

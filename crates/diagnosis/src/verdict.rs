@@ -70,7 +70,7 @@ impl Verdict {
 
     /// Returns how often the nodes are scraped, in seconds, or 0 if that is unknown.
     pub fn scrape_interval(&mut self, reading: &Reading<'_>) -> Result<f64, QueryError> {
-        Ok(self.reader.pace(reading)?.interval)
+        Ok(self.reader.interval(reading)?.seconds)
     }
 
     /// Returns the roles of labels, both given and inferred.

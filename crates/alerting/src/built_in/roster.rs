@@ -5,7 +5,7 @@
 
 use tachometer_catalogue::labels::GROUP_LABELS;
 use tachometer_catalogue::raft::NodeState;
-use tachometer_diagnosis::{KNOWN, MEMORY_HOURS, Roles};
+use tachometer_diagnosis::{KNOWN_NODES, MEMORY_HOURS, Roles};
 
 /// Is 1 for each of those that had a vote in the last membership that it has reported.
 const VOTER: &str = "raft:node_known:voter";
@@ -34,7 +34,7 @@ pub(super) fn rules(scraper: Scraper) -> String {
     let (cluster, nodes) = (Roles::default().clusters().join(", "), Roles::default().nodes());
     let groups = GROUP_LABELS.join(", ");
     let (node, group) = (format!("{cluster}, instance"), format!("{cluster}, {groups}"));
-    let known = format!("({KNOWN} > 0)");
+    let known = format!("({KNOWN_NODES} > 0)");
     // Only these labels are on both `up` and the series, because a node may set the others itself.
     let target = "on (job, instance)";
     // The replicas that run without a vote, and so miss no quorum.
@@ -45,7 +45,7 @@ pub(super) fn rules(scraper: Scraper) -> String {
     );
     // The range bridges a restart of the scraper.
     let range = if scraper == Scraper::Fleet { "10m" } else { "1h" };
-    let earlier = format!("last_over_time({KNOWN}[{range}])");
+    let earlier = format!("last_over_time({KNOWN_NODES}[{range}])");
     let (is_kept, sign_of_life) = match scraper {
         Scraper::Prometheus => {
             let seconds = MEMORY_HOURS * 3_600;
@@ -91,7 +91,7 @@ pub(super) fn rules(scraper: Scraper) -> String {
     // successor must be a new series that is already remembered, with a later time.
     let relabelled = format!(
         "{earlier} > 0 unless {seen} and {earlier} < on (job, instance, {groups}) group_left () \
-         max by (job, instance, {groups}) ({earlier} unless {KNOWN} offset 5m > 0) unless on ({node}) up == 0"
+         max by (job, instance, {groups}) ({earlier} unless {KNOWN_NODES} offset 5m > 0) unless on ({node}) up == 0"
     );
     // This finds a node that died just before these rules were loaded.
     let lately = format!(
@@ -143,7 +143,7 @@ groups:
     expr: {unregistered}
   - record: {REMOVED}
     expr: 0 * ({removed} or {relabelled})
-  - record: {KNOWN}
+  - record: {KNOWN_NODES}
     expr: >-
       time() * {seen} unless {target} {LINKS_ETCD} or {REMOVED} or {earlier} > 0 and {is_kept}
       or time() * ({lately})
@@ -154,7 +154,7 @@ groups:
   - record: {BYSTANDER}
     expr: {uncounted} or {LINKS_ETCD}
   - record: {GROUP_GONE}
-    expr: group by ({group}) ({known} unless {KNOWN}{{{ungrouped}}}) unless on ({group}) {started}
+    expr: group by ({group}) ({known} unless {KNOWN_NODES}{{{ungrouped}}}) unless on ({group}) {started}
   - record: {TARGETS_GONE}
     expr: {labelled}{node_down}
   - alert: RaftClusterDown

@@ -84,8 +84,9 @@ impl Evidence {
         let failed = recent(|window| writes("error", window));
         self.of_batches(run, &failed, |batches, rate| batches.failed_writes = rate)?;
         let longest = quantile_in(1.0, APPLIES, "[1m]");
-        let calm = format!("{longest} <= {limit} and {} > {IDLE_RATE}", entries("1m"));
-        let earlier = |value: String| format!("last_over_time(({value} and {calm})[10m:10s])");
+        let while_fast = format!("{longest} <= {limit} and {} > {IDLE_RATE}", entries("1m"));
+        let earlier =
+            |value: String| format!("last_over_time(({value} and {while_fast})[10m:10s])");
         // A rate over the whole minute is too low if the load began within it.
         self.of_batches(run, &earlier(recent(entries)), |batches, rate| {
             batches.earlier_entries.rate = rate
@@ -126,8 +127,8 @@ impl Evidence {
     fn all_loaded(&self, group: usize) -> Option<Vec<&Replica>> {
         let runs = |it: &&Replica| {
             !(it.is_stopped
-                || it.is_outsider
-                || self.is_lost(it)
+                || it.is_non_member
+                || self.is_unscraped(it)
                 || self.has_dropped_out(group, it))
         };
         let members: Vec<_> = self.members(group).filter(runs).collect();

@@ -3,7 +3,7 @@
 
 use super::node;
 use super::symptom::topic_of;
-use crate::evidence::{Evidence, Replica, Sight};
+use crate::evidence::{ChainStatus, Evidence, Replica};
 use crate::finding::cause::{ABSENT, CPU, DISK, NETWORK, PAUSED, SAFETY, STATE_MACHINE, UNKNOWN};
 use crate::finding::chain::{Fault, Halt, Reason, Symptom};
 use crate::finding::fault::Strength::{Gone, Recovered, Slow, Stuck};
@@ -21,9 +21,9 @@ const THIRD: f64 = 1.0 / 3.0 - 1e-9;
 pub(crate) struct ChainFindings<'a> {
     evidence: &'a Evidence,
     /// The visible nodes that run, those that hear the most first.
-    observers: Vec<(&'a Replica, &'a Sight)>,
-    /// Those of them that are not held up. The others may not have read what was sent to them.
-    witnesses: Vec<(&'a Replica, &'a Sight)>,
+    observers: Vec<(&'a Replica, &'a ChainStatus)>,
+    /// Those of them that are not [impaired](impairs). The others may not have read what was sent to them.
+    unimpaired: Vec<(&'a Replica, &'a ChainStatus)>,
     faults: SortedMap<&'a str, Fault>,
     /// The same faults in words, once all are weighed.
     faulty: SortedMap<&'a str, Finding>,
@@ -33,7 +33,7 @@ pub(crate) struct ChainFindings<'a> {
 }
 
 /// Whether a cause within a node keeps it from handling its messages in time.
-fn holds_up(reason: &Reason) -> bool {
+fn impairs(reason: &Reason) -> bool {
     let is_slowness = [DISK, STATE_MACHINE, CPU, PAUSED].contains(&reason.cause());
     reason.strength() >= Stuck || (is_slowness && reason.strength() >= Slow)
 }
@@ -43,13 +43,13 @@ impl<'a> ChainFindings<'a> {
     pub fn new(evidence: &'a Evidence, group: usize) -> Option<ChainFindings<'a>> {
         let visible = evidence.members(group).filter_map(|it| Some((it, it.chain.as_deref()?)));
         let (any, _) = visible.clone().next()?;
-        let runs = |(it, _): &(&Replica, _)| !it.is_stopped && !evidence.is_lost(it);
+        let runs = |(it, _): &(&Replica, _)| !it.is_stopped && !evidence.is_unscraped(it);
         let mut observers: Vec<_> = visible.clone().filter(runs).collect();
-        let heard = |sight: &Sight| sight.heard_power.unwrap_or(THIRD);
+        let heard = |status: &ChainStatus| status.heard_power.unwrap_or(THIRD);
         sort::sort_by(&mut observers, |a, b| heard(b.1).total_cmp(&heard(a.1)));
 
-        let violation = visible.clone().find_map(|(it, sight)| {
-            let (id, kind) = (&it.id, sight.violation.as_ref()?);
+        let violation = visible.clone().find_map(|(it, status)| {
+            let (id, kind) = (&it.id, status.violation.as_ref()?);
             let text = format!("Safety was violated: validator {id} has proof of a {kind}.");
             Some(Finding::of_chain(it, SAFETY, text).with_strength(Gone))
         });
@@ -63,16 +63,16 @@ impl<'a> ChainFindings<'a> {
         let mut found = ChainFindings {
             evidence,
             observers,
-            witnesses: Vec::new(),
+            unimpaired: Vec::new(),
             faults: SortedMap::new(),
             faulty: SortedMap::new(),
             halt: None,
             slow_network,
             violation,
         };
-        for &(replica, sight) in &found.observers {
-            if !found.reason_within(replica, sight).as_ref().is_some_and(holds_up) {
-                found.witnesses.push((replica, sight));
+        for &(replica, status) in &found.observers {
+            if !found.reason_within(replica, status).as_ref().is_some_and(impairs) {
+                found.unimpaired.push((replica, status));
             }
         }
 
@@ -84,12 +84,12 @@ impl<'a> ChainFindings<'a> {
                 }
             }
         }
-        for (replica, sight) in visible {
-            if let Some(fault) = found.of_visible(replica, sight) {
+        for (replica, status) in visible {
+            if let Some(fault) = found.of_visible(replica, status) {
                 found.faults.insert(replica.id.as_str(), fault);
             }
         }
-        found.add_accused(any);
+        found.add_reported(any);
         found.faulty = found.faults.iter().map(|(name, fault)| (*name, fault.finding())).collect();
         found.halt = found.find_halt();
         Some(found)
@@ -97,17 +97,17 @@ impl<'a> ChainFindings<'a> {
 
     /// Whether a visible node is known to commit.
     pub fn commits(&self) -> bool {
-        self.observers.iter().any(|(_, sight)| sight.stalled == Some(0.0))
+        self.observers.iter().any(|(_, status)| status.stalled == Some(0.0))
     }
 
     /// Returns what is wrong with a node's process, loop, disk or state machine.
-    fn reason_within(&self, replica: &Replica, sight: &Sight) -> Option<Reason> {
+    fn reason_within(&self, replica: &Replica, status: &ChainStatus) -> Option<Reason> {
         let reason = node::judge_replica(self.evidence, replica).map(Reason::OfNode);
         if reason.as_ref().is_some_and(|reason| reason.strength() >= Slow) {
             return reason;
         }
         // A node that is seen alone has no peers from which its waits could stand out.
-        let is_failing = sight.stalled_for().is_some() || sight.own > Conduct::Misbehaves;
+        let is_failing = status.stalled_for().is_some() || status.own > Conduct::Misbehaves;
         if is_failing
             && self.observers.len() == 1
             && let Some(how) = self.evidence.process_of(replica).and_then(node::starvation)
@@ -118,48 +118,48 @@ impl<'a> ChainFindings<'a> {
     }
 
     /// Returns what a node's own series show to be wrong with it.
-    fn of_visible(&self, replica: &Replica, sight: &Sight) -> Option<Fault> {
+    fn of_visible(&self, replica: &Replica, status: &ChainStatus) -> Option<Fault> {
         let node = Node::of(self.evidence, replica);
-        if replica.is_stopped && replica.failure == 0 && !self.evidence.is_lost(replica) {
+        if replica.is_stopped && replica.failure == 0 && !self.evidence.is_unscraped(replica) {
             return Some(Fault { node, reason: Reason::Stopped, symptom: None });
         }
-        let within = self.reason_within(replica, sight);
-        let symptom = self.symptom(sight, within.as_ref().is_some_and(holds_up));
+        let within = self.reason_within(replica, status);
+        let symptom = self.symptom(status, within.as_ref().is_some_and(impairs));
         let reason = match within {
             Some(reason) if reason.strength() >= Slow => Some(reason),
-            weak => self.network_fault(replica, sight).or(weak),
+            weak => self.network_fault(replica, status).or(weak),
         };
         let (reason, symptom) = match (reason, symptom) {
             (Some(reason), _) if reason.strength() == Gone => (reason, None),
             (reason, Some(symptom)) => (reason.unwrap_or(Reason::Unknown), Some(symptom)),
             (Some(reason), None) if reason.strength() >= Slow => (reason, None),
-            (weak, None) => (sight.full_storage.map(Reason::FullStorage).or(weak)?, None),
+            (weak, None) => (status.full_storage.map(Reason::FullStorage).or(weak)?, None),
         };
         Some(Fault { node, reason, symptom })
     }
 
-    fn symptom(&self, sight: &Sight, is_held_up: bool) -> Option<Symptom> {
+    fn symptom(&self, status: &ChainStatus, is_impaired: bool) -> Option<Symptom> {
         // Otherwise, the lack of commits is the chain's.
-        if let Some(age) = sight.stalled_for()
-            && (self.commits() || sight.is_cut_off() || is_held_up)
+        if let Some(age) = status.stalled_for()
+            && (self.commits() || status.is_cut_off() || is_impaired)
         {
             return Some(Symptom::Stalled(age));
         }
-        if sight.is_unseated {
-            return Some(Symptom::Unseated);
+        if status.has_lost_power {
+            return Some(Symptom::LostPower);
         }
-        if let Some(behind) = self.behind(sight) {
+        if let Some(behind) = self.behind(status) {
             return Some(behind);
         }
-        (sight.own > Conduct::Misbehaves).then_some(Symptom::Misses(sight.own))
+        (status.own > Conduct::Misbehaves).then_some(Symptom::Misses(status.own))
     }
 
     /// Returns how far a validator is behind a visible peer, if that is too far.
-    fn behind(&self, sight: &Sight) -> Option<Symptom> {
-        if sight.own == Conduct::Outside {
+    fn behind(&self, status: &ChainStatus) -> Option<Symptom> {
+        if status.own == Conduct::Outside {
             return None;
         }
-        let own = sight.height?;
+        let own = status.height?;
         for (peer, ahead) in &self.observers {
             if ahead.earlier_height.is_some_and(|earlier| earlier - own > limits::BEHIND_BLOCKS) {
                 return Some(Symptom::Behind {
@@ -171,12 +171,12 @@ impl<'a> ChainFindings<'a> {
         None
     }
 
-    fn network_fault(&self, replica: &Replica, sight: &Sight) -> Option<Reason> {
-        let is_missed = self.witnesses.iter().any(|(_, peer)| peer.misses_votes_of(&replica.id));
-        if sight.is_cut_off() {
-            let is_stalled = sight.stalled_for().is_some();
+    fn network_fault(&self, replica: &Replica, status: &ChainStatus) -> Option<Reason> {
+        let is_missed = self.unimpaired.iter().any(|(_, peer)| peer.misses_votes_of(&replica.id));
+        if status.is_cut_off() {
+            let is_stalled = status.stalled_for().is_some();
             // A node that catches up gets its blocks, and meets nobody in its old views.
-            if !is_stalled && self.behind(sight).is_some() {
+            if !is_stalled && self.behind(status).is_some() {
                 return None;
             }
             if is_missed || (is_stalled && self.commits()) {
@@ -186,41 +186,41 @@ impl<'a> ChainFindings<'a> {
                 return None;
             }
             // One lost connection is far likelier than many failures, unless those can be seen.
-            let power = sight.heard_power?;
+            let power = status.heard_power?;
             if power == 0.0 && self.faults.values().all(|fault| fault.strength() < Stuck) {
                 return Some(Reason::HearsNobody);
             }
             return Some(Reason::HearsFew(power));
         }
-        if is_missed && sight.own == Conduct::MissesProposals {
+        if is_missed && status.own == Conduct::MissesProposals {
             return Some(Reason::Unheard);
         }
         if self.slow_network.is_some() {
             return None;
         }
-        sight.slow_round_trip.map(Reason::SlowRoundTrips)
+        status.slow_round_trip.map(Reason::SlowRoundTrips)
     }
 
     /// Adds the validators that others report, unless their own series say more.
-    fn add_accused(&mut self, any: &Replica) {
-        let mut accusations = Vec::new();
+    fn add_reported(&mut self, any: &Replica) {
+        let mut reports = Vec::new();
         // A proof holds whatever the state of the node that has it.
-        for &(_, sight) in &self.observers {
-            for (name, kind) in &sight.misbehaviors {
-                accusations.push((name.as_str(), Reason::Byzantine(kind.clone())));
+        for &(_, status) in &self.observers {
+            for (name, kind) in &status.misbehaviors {
+                reports.push((name.as_str(), Reason::Byzantine(kind.clone())));
             }
         }
-        for &(_, sight) in &self.witnesses {
-            if sight.is_cut_off() {
+        for &(_, status) in &self.unimpaired {
+            if status.is_cut_off() {
                 continue;
             }
-            for (name, &conduct) in &sight.absent {
-                let power = sight.powers.get(name).copied().unwrap_or_default();
-                let reason = Reason::Absent { conduct, power, spare_power: sight.spare_power };
-                accusations.push((name.as_str(), reason));
+            for (name, &conduct) in &status.absent {
+                let power = status.powers.get(name).copied().unwrap_or_default();
+                let reason = Reason::Absent { conduct, power, spare_power: status.spare_power };
+                reports.push((name.as_str(), reason));
             }
         }
-        for (name, reason) in accusations {
+        for (name, reason) in reports {
             if self.faults.get(name).is_none_or(|fault| fault.strength() < Slow) {
                 let visible = self.evidence.members(any.group).find(|it| it.id == name);
                 let instance = visible.map_or("", |it| &it.instance);
@@ -234,30 +234,30 @@ impl<'a> ChainFindings<'a> {
         if self.commits() {
             return None;
         }
-        let ages = self.observers.iter().filter_map(|(_, sight)| sight.stalled_for());
+        let ages = self.observers.iter().filter_map(|(_, status)| status.stalled_for());
         let age = ages.reduce(f64::min)?;
-        let Some((replica, sight)) = first_stalled(&self.witnesses) else {
-            // The chain may well go on without the nodes that are held up.
+        let Some((replica, status)) = first_stalled(&self.unimpaired) else {
+            // The chain may well go on without the nodes that are impaired.
             let (replica, _) = first_stalled(&self.observers)?;
             return self.faulty.get(&*replica.id).cloned();
         };
         // So it may without the only visible node, if that is cut off.
-        if sight.is_cut_off()
+        if status.is_cut_off()
             && self.observers.len() == 1
-            && self.silent(sight).is_none()
+            && self.silent(status).is_none()
             && let Some(own) = self.faulty.get(&*replica.id)
         {
             return Some(own.clone());
         }
-        Some(self.reason_for_halt(sight).finding(replica, age))
+        Some(self.reason_for_halt(status).finding(replica, age))
     }
 
     /// Returns the validators that do not vote with their powers, if the chain cannot do without them.
-    fn silent<'s>(&self, sight: &'s Sight) -> Option<Vec<(&'s str, f64)>> {
+    fn silent<'s>(&self, status: &'s ChainStatus) -> Option<Vec<(&'s str, f64)>> {
         let mut silent = Vec::new();
-        for (name, power) in &sight.powers {
+        for (name, power) in &status.powers {
             let is_out = self.faults.get(name.as_str()).is_some_and(|it| it.strength() >= Stuck);
-            if is_out || (!sight.is_cut_off() && sight.misses_votes_of(name)) {
+            if is_out || (!status.is_cut_off() && status.misses_votes_of(name)) {
                 silent.push((name.as_str(), *power));
             }
         }
@@ -265,12 +265,12 @@ impl<'a> ChainFindings<'a> {
         (power >= THIRD).then_some(silent)
     }
 
-    fn reason_for_halt<'s>(&self, sight: &'s Sight) -> Halt<'s> {
-        if let Some(silent) = self.silent(sight) {
+    fn reason_for_halt<'s>(&self, status: &'s ChainStatus) -> Halt<'s> {
+        if let Some(silent) = self.silent(status) {
             return Halt::Silent(silent);
         }
-        for (name, power) in &sight.powers {
-            let is_blocked = self.witnesses.iter().any(|(_, peer)| {
+        for (name, power) in &status.powers {
+            let is_blocked = self.unimpaired.iter().any(|(_, peer)| {
                 peer.stalled_for().is_some()
                     && peer.absent.get(name) == Some(&Conduct::BlocksCommits)
             });
@@ -278,20 +278,20 @@ impl<'a> ChainFindings<'a> {
                 return Halt::Blocked(name, *power);
             }
         }
-        if sight.is_cut_off() {
+        if status.is_cut_off() {
             return Halt::Partition;
         }
-        sight.slow_round_trip.map_or(Halt::Unknown, Halt::SlowRoundTrips)
+        status.slow_round_trip.map_or(Halt::Unknown, Halt::SlowRoundTrips)
     }
 
-    /// Returns the fault of a node that misses the validator `name` while it is held up itself.
-    fn held_up_accuser(&self, name: &str) -> Option<&Finding> {
-        let is_witness = |id: &str| self.witnesses.iter().any(|(witness, _)| witness.id == id);
-        let (accuser, _) = self
-            .observers
-            .iter()
-            .find(|(replica, sight)| sight.absent.contains_key(name) && !is_witness(&replica.id))?;
-        self.faulty.get(&*accuser.id)
+    /// Returns the fault of a node that misses the validator `name` while it is impaired itself.
+    fn impaired_reporter(&self, name: &str) -> Option<&Finding> {
+        let is_unimpaired =
+            |id: &str| self.unimpaired.iter().any(|(observer, _)| observer.id == id);
+        let (reporter, _) = self.observers.iter().find(|(replica, status)| {
+            status.absent.contains_key(name) && !is_unimpaired(&replica.id)
+        })?;
+        self.faulty.get(&*reporter.id)
     }
 
     /// Whether the sentence about the halt says all that `finding` does.
@@ -321,14 +321,14 @@ impl<'a> ChainFindings<'a> {
         let own = self.faulty.get(&*origin.id);
         let own_network = own.filter(|it| it.cause == NETWORK);
         let absent = || {
-            let names = self.observers.iter().flat_map(|(_, sight)| sight.absent.keys());
+            let names = self.observers.iter().flat_map(|(_, status)| status.absent.keys());
             names.filter_map(|name| self.faulty.get(&**name)).max_by_key(|it| it.strength)
         };
         let is_shared = matches!(alert.get("component"), Some("consensus" | "network"));
         let finding = match (topic_of(alert)?, alert.get("validator"), alert.get("peer")) {
             (Topic::Clients, ..) => return Some(self.explain_clients(origin)),
             (Topic::Safety, ..) => self.violation.as_ref(),
-            (_, Some(name), _) => self.faulty.get(name).or_else(|| self.held_up_accuser(name)),
+            (_, Some(name), _) => self.faulty.get(name).or_else(|| self.impaired_reporter(name)),
             (_, _, Some(name)) => own_network.or(self.faulty.get(name)).or(network),
             (Topic::Absence, ..) => halt.or(own_network).or_else(absent).or(network),
             (Topic::Chain, ..) if is_shared => {
@@ -341,6 +341,8 @@ impl<'a> ChainFindings<'a> {
 }
 
 /// Returns the first of `nodes` whose commit is overdue.
-fn first_stalled<'a>(nodes: &[(&'a Replica, &'a Sight)]) -> Option<(&'a Replica, &'a Sight)> {
-    nodes.iter().copied().find(|(_, sight)| sight.stalled_for().is_some())
+fn first_stalled<'a>(
+    nodes: &[(&'a Replica, &'a ChainStatus)],
+) -> Option<(&'a Replica, &'a ChainStatus)> {
+    nodes.iter().copied().find(|(_, status)| status.stalled_for().is_some())
 }

@@ -2,7 +2,7 @@
 //!
 //! What a [node](super::node) shows about itself comes first, then elections and overload, which make
 //! healthy nodes look slow or silent. What a leader reports about its links counts only
-//! if it is not itself at fault or held up.
+//! if it is not itself at fault or impaired.
 
 use super::node::{of_process, of_replica, starvation, waits_for};
 use crate::evidence::{
@@ -30,7 +30,7 @@ const SATURATED_SHARE: f64 = 0.5;
 /// The CPUs that a loop uses if it computes all the time.
 const SATURATED_CPUS: f64 = 0.8;
 /// In a queue that does not drain, the median write takes at least this share of the 99th percentile.
-const STANDING_SHARE: f64 = 0.1;
+const STANDING_QUEUE_SHARE: f64 = 0.1;
 /// A node that commits fewer entries per second is stuck rather than busy.
 const LEAST_COMMIT_RATE: f64 = 1.0;
 
@@ -44,7 +44,7 @@ pub(crate) struct GroupFindings<'a> {
     pub evidence: &'a Evidence,
     pub replicas: SortedMap<&'a str, &'a Replica>,
     /// The remainders of the members that have not promoted this group.
-    pub stand_ins: SortedMap<&'a str, &'a Replica>,
+    pub peer_remainders: SortedMap<&'a str, &'a Replica>,
     /// The leader that serves the group.
     pub serving: Option<&'a Replica>,
     /// The findings by the ID of the faulty node.
@@ -60,9 +60,9 @@ impl<'a> GroupFindings<'a> {
         let members = evidence.members(group);
         let replicas: SortedMap<_, _> =
             members.clone().map(|replica| (&*replica.id, replica)).collect();
-        let stand_ins = evidence.stand_ins(group);
+        let peer_remainders = evidence.peer_remainders(group);
         let mut faulty: SortedMap<&str, Finding> =
-            (members.clone().chain(stand_ins.values().copied()))
+            (members.clone().chain(peer_remainders.values().copied()))
                 .filter_map(|replica| Some((&*replica.id, of_replica(evidence, replica)?)))
                 .collect();
 
@@ -93,7 +93,7 @@ impl<'a> GroupFindings<'a> {
         let mut findings = GroupFindings {
             evidence,
             replicas,
-            stand_ins,
+            peer_remainders,
             serving,
             faulty,
             unattributed: None,
@@ -124,14 +124,14 @@ impl<'a> GroupFindings<'a> {
         }
         let leaders = members.filter(|replica| serving.is_none_or(|it| std::ptr::eq(it, *replica)));
         for leader in leaders.filter(|leader| leader.loop_silence.is_none_or(|it| it <= SILENCE)) {
-            let is_held_up = is_disturbed
+            let is_impaired = is_disturbed
                 || findings.has_current_fault(leader)
                 || findings.blame_starved_ends(leader);
-            if !is_held_up {
-                findings.weigh_accusations(leader);
-            } else if leader.is_serving && !findings.is_deaf(leader) {
+            if !is_impaired {
+                findings.judge_links(leader);
+            } else if leader.is_serving && !findings.may_miss_responses(leader) {
                 // A slow leader makes its followers look slow, but it hears from its quorum.
-                findings.accuse_silent(leader);
+                findings.judge_silent_followers(leader);
             }
         }
         if findings.unattributed.as_ref().is_none_or(|it| it.cause == UNKNOWN) {
@@ -146,7 +146,7 @@ impl<'a> GroupFindings<'a> {
 
     /// Returns the replica with this ID, or else the remainder of its node.
     fn peer(&self, id: &str) -> Option<&'a Replica> {
-        self.replicas.get(id).or(self.stand_ins.get(id)).copied()
+        self.replicas.get(id).or(self.peer_remainders.get(id)).copied()
     }
 
     /// Finds elections that follow each other although no node is at fault.
@@ -155,7 +155,7 @@ impl<'a> GroupFindings<'a> {
             return None;
         }
         let voters: Vec<_> =
-            self.replicas.values().filter(|replica| !replica.is_outsider).collect();
+            self.replicas.values().filter(|replica| !replica.is_non_member).collect();
         // Pauses that move with the lead are spread over the nodes, so that none need stand out.
         let processes = voters.iter().filter_map(|voter| self.evidence.process_of(voter));
         let paused: f64 = processes.map(|process| process.paused_in_minute).sum();
@@ -173,7 +173,7 @@ impl<'a> GroupFindings<'a> {
             let is_failing = replica.quorum_absent > TIME_TO_SHOW && !replica.reaches.is_empty();
             if is_failing { replica.elections } else { 0.0 }
         });
-        let pace = self.evidence.pace;
+        let interval = self.evidence.interval;
         // Each restart may have cost an election.
         let limit = LEADER_CHANGES + self.faulty.len() as f64;
         // A process that restarts has a finding of its own.
@@ -183,16 +183,16 @@ impl<'a> GroupFindings<'a> {
         if changes > limit && CHANGES_PER_STOP * stops >= changes {
             return Some(Finding::of_group(
                 voters[0],
-                GroupFault::NodesKeepStopping { stops, pace },
+                GroupFault::NodesKeepStopping { stops, interval },
             ));
         }
         let elections = if changes > limit {
-            Elections::Won(changes, pace)
+            Elections::Won(changes, interval)
         } else if failures > limit
             && self.serving.is_none()
             && voters.len() as f64 >= voters[0].voters
         {
-            Elections::Failed(failures, pace)
+            Elections::Failed(failures, interval)
         } else {
             return None;
         };
@@ -234,7 +234,8 @@ impl GroupFindings<'_> {
 
     /// Finds the members that serve another membership, while their leader serves and waits for them.
     fn find_split_brain(&mut self) {
-        let serves = |it: &&Replica| it.is_serving && !it.is_outsider && !self.evidence.is_lost(it);
+        let serves =
+            |it: &&Replica| it.is_serving && !it.is_non_member && !self.evidence.is_unscraped(it);
         let leaders: Vec<_> = self.replicas.values().copied().filter(serves).collect();
         for (&leader, &rival) in leaders.iter().flat_map(|a| leaders.iter().map(move |b| (a, b))) {
             // The rival's sample must be from the time of its silence, not from an earlier membership.
@@ -312,9 +313,9 @@ impl GroupFindings<'_> {
         }
         // Clients that retry at once can make nearly all writes fail within seconds of any outage. The
         // busy time is then from before it, and went into writes that succeeded.
-        let is_in_vain = |it: &Replica| it.writes.median == 0.0 || it.writes.slow > 0.0;
+        let is_wasted = |it: &Replica| it.writes.median == 0.0 || it.writes.slow > 0.0;
         let failing = replicas.filter(|it| {
-            times_out(it) && is_in_vain(it) && it.commits_per_second >= LEAST_COMMIT_RATE
+            times_out(it) && is_wasted(it) && it.commits_per_second >= LEAST_COMMIT_RATE
         });
         let busiest = failing.max_by(|a, b| busy_share(a).total_cmp(&busy_share(b)))?;
         if busy_share(busiest) <= SATURATED_SHARE {
@@ -335,8 +336,9 @@ impl GroupFindings<'_> {
         let stage = dominant(writes.stages.iter());
         // Without ticks, a wait for the followers looks like one for the loop.
         let is_waiting = stage == Some("waiting") && leader.loop_silence.is_some();
-        let is_standing = writes.slow > 0.0 && writes.median > STANDING_SHARE * writes.slow;
-        let is_queued = is_standing && (is_waiting || stage == Some("apply"));
+        let has_standing_queue =
+            writes.slow > 0.0 && writes.median > STANDING_QUEUE_SHARE * writes.slow;
+        let is_queued = has_standing_queue && (is_waiting || stage == Some("apply"));
         if is_at_fault(&leader.id)
             || leader.stall().is_some()
             || leader.commits_per_second < LEAST_COMMIT_RATE
@@ -370,7 +372,7 @@ impl GroupFindings<'_> {
     }
 }
 
-/// An observer that is held up accuses nobody. What a leader measures on a link includes the time that
+/// An impaired leader's reports blame no follower. What a leader measures on a link includes the time that
 /// both ends spend waiting for their own CPU, storage or loop, so those come before the network.
 impl<'a> GroupFindings<'a> {
     fn has_current_fault(&self, replica: &Replica) -> bool {
@@ -378,14 +380,14 @@ impl<'a> GroupFindings<'a> {
     }
 
     /// Whether a fault of its own may be why `leader` hears from no follower.
-    fn is_deaf(&self, leader: &Replica) -> bool {
+    fn may_miss_responses(&self, leader: &Replica) -> bool {
         self.has_current_fault(leader)
             && !leader.followers.is_empty()
             && leader.followers.values().all(|follower| follower.is_silent())
     }
 
     /// Whether a stall of `leader` that has just ended can account for its trouble with the follower `id`.
-    fn was_held_up(&self, leader: &Replica, id: &str) -> bool {
+    fn had_own_stall(&self, leader: &Replica, id: &str) -> bool {
         let longest = leader.appends.longest.max(leader.applies.longest);
         let is_steadily_slow =
             leader.followers[id].steady_round_trip > self.evidence.limits.round_trip;
@@ -453,7 +455,7 @@ impl<'a> GroupFindings<'a> {
         if self
             .replicas
             .keys()
-            .chain(self.stand_ins.keys())
+            .chain(self.peer_remainders.keys())
             .any(|id| self.starvation_of(id).is_none())
         {
             return None;
@@ -490,8 +492,9 @@ impl<'a> GroupFindings<'a> {
 
     /// Whether `replica` is seen to have run well during the problem that `leader` has with it.
     fn is_seen_running(&self, replica: &Replica, leader: &Replica, follower: &Follower) -> bool {
-        let was_lost = self.evidence.process_of(replica).is_some_and(|process| process.was_lost);
-        if replica.was_stuck(leader) || was_lost || self.has_just_started(replica, leader) {
+        let was_unscraped =
+            self.evidence.process_of(replica).is_some_and(|process| process.was_unscraped);
+        if replica.was_stuck(leader) || was_unscraped || self.has_just_started(replica, leader) {
             return false;
         }
         if replica.counts.as_ref().is_some_and(|counts| counts.may_hide_fault(follower)) {
@@ -546,7 +549,7 @@ impl<'a> GroupFindings<'a> {
 
     /// Finds the replicas that have had no quorum for `seconds`, although `leader` serves the group.
     fn find_isolated(&mut self, leader: &Replica, seconds: f64) {
-        if self.is_deaf(leader) {
+        if self.may_miss_responses(leader) {
             return;
         }
         for (id, replica) in &self.replicas {
@@ -592,28 +595,28 @@ impl<'a> GroupFindings<'a> {
         Some(Finding::of_group(leader, fault))
     }
 
-    fn accuse_silent(&mut self, leader: &'a Replica) {
+    fn judge_silent_followers(&mut self, leader: &'a Replica) {
         for (id, _) in leader.followers.iter().filter(|(_, follower)| follower.is_silent()) {
             if !self.faulty.contains_key(id.as_str()) {
-                self.accuse(leader, id);
+                self.judge_follower(leader, id);
             }
         }
     }
 
     /// Explains the problems that `leader` has with followers that are not known to be faulty.
-    fn weigh_accusations(&mut self, leader: &'a Replica) {
+    fn judge_links(&mut self, leader: &'a Replica) {
         let unexplained =
             leader.followers.keys().filter(|id| !self.faulty.contains_key(id.as_str()));
-        let (accused, unaffected): (Vec<_>, Vec<_>) =
+        let (troubled, unaffected): (Vec<_>, Vec<_>) =
             unexplained.map(String::as_str).partition(|id| self.link_problem(leader, id).is_some());
         // The leader's own link is suspect if it reaches no follower well, or too few for a quorum.
         let is_leader_suspect = if leader.is_serving {
-            unaffected.is_empty() && accused.len() > 1
+            unaffected.is_empty() && troubled.len() > 1
         } else {
-            accused.len() > unaffected.len() && !self.faulty.values().any(|it| it.cause == NETWORK)
+            troubled.len() > unaffected.len() && !self.faulty.values().any(|it| it.cause == NETWORK)
         };
         if is_leader_suspect {
-            return self.suspect_leader(leader, &accused, unaffected.is_empty());
+            return self.suspect_leader(leader, &troubled, unaffected.is_empty());
         }
         let (lagging, current): (Vec<_>, Vec<_>) =
             unaffected.into_iter().partition(|id| leader.followers[*id].lag > 0.0);
@@ -621,27 +624,27 @@ impl<'a> GroupFindings<'a> {
             let known = Unexplained::FollowersBehind { leader: leader.id.clone() };
             self.unattributed = Some(Finding::unexplained(leader, known));
         } else {
-            lagging.into_iter().for_each(|id| self.accuse(leader, id));
+            lagging.into_iter().for_each(|id| self.judge_follower(leader, id));
         }
-        accused.into_iter().for_each(|id| self.accuse(leader, id));
+        troubled.into_iter().for_each(|id| self.judge_follower(leader, id));
     }
 
-    fn suspect_leader(&mut self, leader: &'a Replica, accused: &[&str], are_all: bool) {
-        let Some(problem) = self.link_problem(leader, accused[0]) else { return };
-        let followers = Vec::from_iter(accused.iter().map(|&id| id.to_owned()));
+    fn suspect_leader(&mut self, leader: &'a Replica, troubled: &[&str], are_all: bool) {
+        let Some(problem) = self.link_problem(leader, troubled[0]) else { return };
+        let followers = Vec::from_iter(troubled.iter().map(|&id| id.to_owned()));
         let is_running = |&id: &&str| {
             let replica = self.peer(id);
             replica
                 .is_some_and(|replica| self.is_seen_running(replica, leader, &leader.followers[id]))
         };
         let has_leader = |id: &&str| self.peer(id).is_some_and(|it| it.quorum_absent == 0.0);
-        let fault = if !accused.iter().all(is_running) {
+        let fault = if !troubled.iter().all(is_running) {
             GroupFault::TroubleReaching { leader: leader.id.clone(), followers }
-        } else if accused.iter().all(|id| self.was_held_up(leader, id)) {
+        } else if troubled.iter().all(|id| self.had_own_stall(leader, id)) {
             GroupFault::TroubleAfterStall { leader: leader.id.clone(), followers }
         } else if are_all && leader.is_serving && leader.has_only_slow_links {
             GroupFault::AlwaysSlowLinks(problem)
-        } else if are_all && accused.len() > 1 && accused.iter().all(has_leader) {
+        } else if are_all && troubled.len() > 1 && troubled.iter().all(has_leader) {
             // Followers that could not reach each other either would be without a leader.
             let fault = NodeFault::BadLinksToFollowers { followers, problem };
             self.faulty.insert(&leader.id, Node::of(self.evidence, leader).finding(fault));
@@ -653,7 +656,7 @@ impl<'a> GroupFindings<'a> {
     }
 
     /// Adds the finding about a follower that `leader` has a problem with.
-    fn accuse(&mut self, leader: &'a Replica, id: &'a str) {
+    fn judge_follower(&mut self, leader: &'a Replica, id: &'a str) {
         let replica = self.peer(id);
         let follower = &leader.followers[id];
         let running = replica.filter(|replica| self.is_seen_running(replica, leader, follower));
@@ -676,7 +679,7 @@ impl<'a> GroupFindings<'a> {
             (None, ..) if follower.needs_snapshot => NodeFault::NeedsSnapshot {
                 lag: follower.lag,
                 failed_transfers: leader.failed_snapshots,
-                pace: self.evidence.pace,
+                interval: self.evidence.interval,
             },
             (None, ..) => NodeFault::Behind(follower.lag),
             (Some(problem), None, Some(running)) => NodeFault::BadLink {

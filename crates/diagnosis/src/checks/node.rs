@@ -51,7 +51,7 @@ const CHECKS: [Check; 14] = [
     Check::Replica(is_slower_than_peers),
     Check::Process(was_down),
     Check::Process(was_paused),
-    Check::Process(was_lost),
+    Check::Process(was_unscraped),
 ];
 
 /// Returns what a replica's own series, and those of its process, show to be wrong with it.
@@ -123,10 +123,10 @@ fn cannot_be_scraped(evidence: &Evidence, process: &Process, id: &str) -> Option
             .is_some_and(|it| !it.is_silent() && (it.round_trip > 0.0 || !other.has_new_leader));
         let is_heard = is_heard || other.counts.as_ref().is_some_and(|counts| counts.hears(id));
         // A replica of another cluster may have a visible peer with the same ID.
-        let is_own = |peer: &Replica| peer.id == id && !evidence.is_lost(peer);
+        let is_own = |peer: &Replica| peer.id == id && !evidence.is_unscraped(peer);
         (is_heard || (other.follows(id) && other.id != id && !other.is_learner))
             && process.may_know(other)
-            && !evidence.is_lost(other)
+            && !evidence.is_unscraped(other)
             && !evidence.members(other.group).any(is_own)
     };
     let age = process.age;
@@ -232,7 +232,7 @@ fn was_paused(evidence: &Evidence, process: &Process) -> Option<NodeFault> {
 }
 
 fn keeps_restarting(evidence: &Evidence, process: &Process) -> Option<NodeFault> {
-    let fault = NodeFault::Restarts { count: process.restarts, pace: evidence.pace };
+    let fault = NodeFault::Restarts { count: process.restarts, interval: evidence.interval };
     process.keeps_restarting().then_some(fault)
 }
 
@@ -241,8 +241,8 @@ fn was_down(_: &Evidence, process: &Process) -> Option<NodeFault> {
     (process.was_down && process.paused_in_minute <= PAUSED_SHARE).then_some(NodeFault::WasDown)
 }
 
-fn was_lost(_: &Evidence, process: &Process) -> Option<NodeFault> {
-    process.was_lost.then_some(NodeFault::WasUnscraped)
+fn was_unscraped(_: &Evidence, process: &Process) -> Option<NodeFault> {
+    process.was_unscraped.then_some(NodeFault::WasUnscraped)
 }
 
 fn has_stuck_loop(_: &Evidence, replica: &Replica) -> Option<NodeFault> {

@@ -250,7 +250,7 @@ impl GroupFindings<'_> {
 
     fn explain_missing_leader(&self, origin: &Replica) -> Option<Finding> {
         let is_silent = |replica: &&Replica| replica.loop_silence.is_some_and(|it| it > SILENCE);
-        let fault = if self.replicas.values().all(|it| it.is_outsider && it.is_empty) {
+        let fault = if self.replicas.values().all(|it| it.is_non_member && it.is_empty) {
             GroupFault::Unexplained(Unexplained::NoLogs)
         } else if self.replicas.values().all(is_silent) {
             GroupFault::SilentLoops
@@ -287,7 +287,7 @@ impl GroupFindings<'_> {
             // A follower that is down holds no request up.
             let is_steady = leader.leader_changes == 0.0 && self.fault_of_quorum(leader).is_none();
             let is_tolerated = |it: &Finding| {
-                is_steady && [DOWN, RESTARTS].contains(&it.cause) || self.is_slight(it)
+                is_steady && [DOWN, RESTARTS].contains(&it.cause) || self.is_harmless(it)
             };
             // The page outlasts the suffering, and a steady group must not be said to lack progress.
             let is_vague = |finding: &Finding| {
@@ -298,11 +298,12 @@ impl GroupFindings<'_> {
         }
         // The group tolerates the faults of its other nodes, once the election that they cost is over and
         // no request still waits for the old leader.
-        let is_in_transit =
+        let is_failing_over =
             leader.has_new_leader || leader.leader_changes > 0.0 && !late.is_empty();
         let own = [&leader].into_iter().chain(affected).filter_map(|it| self.faulty.get(&*it.id));
-        let mut suspects = own.chain(of_group.as_ref().filter(|_| is_in_transit));
-        if let Some(finding) = suspects.find(|it| it.strength != Undecided && !self.is_slight(it)) {
+        let mut suspects = own.chain(of_group.as_ref().filter(|_| is_failing_over));
+        if let Some(finding) = suspects.find(|it| it.strength != Undecided && !self.is_harmless(it))
+        {
             return Some(finding.clone());
         }
         if let Some(stalls) = self.stalls_of_all(leader) {
@@ -319,7 +320,7 @@ impl GroupFindings<'_> {
     }
 
     /// Storage that is only slower than that of its peers makes no request fail or late.
-    fn is_slight(&self, finding: &Finding) -> bool {
+    fn is_harmless(&self, finding: &Finding) -> bool {
         let replica = finding.node.as_ref().and_then(|node| self.replicas.get(&*node.id));
         finding.strength == Slow
             && [DISK, STATE_MACHINE].contains(&finding.cause)

@@ -4,7 +4,7 @@
 pub(crate) mod queries;
 
 use crate::Samples;
-use crate::pace::Pace;
+use crate::interval::Interval;
 use crate::roster::{Relays, Roster, id_of, values};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
@@ -45,7 +45,7 @@ pub(crate) struct Replica {
     /// The age of its newest sample. Use [`Evidence::age`].
     pub sample_age: f64,
     /// What it sees of its chain, if it is a node of one.
-    pub chain: Option<Box<Sight>>,
+    pub chain: Option<Box<ChainStatus>>,
     /// The counts of its node's groups, if it is their remainder.
     pub counts: Option<Box<Counts>>,
     /// The name of its group, if it is promoted from a remainder.
@@ -58,7 +58,7 @@ pub(crate) struct Replica {
     /// Whether it has started in the last seconds, in a process that ran before.
     pub has_started_late: bool,
     /// Whether it waits to be added to its group, or has been removed.
-    pub is_outsider: bool,
+    pub is_non_member: bool,
     pub voters: f64,
     /// The value of `raft_failure_cause`.
     pub failure: u8,
@@ -195,17 +195,17 @@ pub(crate) struct Follower {
     pub quorum_wait: f64,
 }
 
-/// What one node sees. Times are in seconds, and powers are shares of the total.
+/// What one node sees of its BFT chain. Times are in seconds, and powers are shares of the total.
 #[derive(Debug, Default)]
-pub(crate) struct Sight {
+pub(crate) struct ChainStatus {
     pub own: Conduct,
     /// Whether it had voting power, and has lost it.
-    pub is_unseated: bool,
+    pub has_lost_power: bool,
     /// The age of the last commit if the next is overdue, and 0 if the node is known to commit.
     pub stalled: Option<f64>,
     /// The highest of its recent heights, once it has committed.
     pub height: Option<f64>,
-    /// Its height [a while ago](tachometer_catalogue::hotstuff2::limits::BEHIND_WINDOW), unless that was higher than now.
+    /// Its height one `BEHIND_WINDOW` ago, unless that was higher than now.
     pub earlier_height: Option<f64>,
     pub spare_power: Option<f64>,
     /// The power that it has heard from in a view that has just failed.
@@ -223,7 +223,7 @@ pub(crate) struct Sight {
     pub full_storage: Option<f64>,
 }
 
-impl Sight {
+impl ChainStatus {
     pub fn stalled_for(&self) -> Option<f64> {
         self.stalled.filter(|age| *age > 0.0)
     }
@@ -307,7 +307,7 @@ pub(crate) struct Process {
     /// Whether it was down or has restarted in the last seconds.
     pub was_down: bool,
     /// Whether several of its last scrapes failed.
-    pub was_lost: bool,
+    pub was_unscraped: bool,
     /// Its restarts in the last two minutes.
     pub restarts: f64,
     /// The seconds since a fleet last scraped it.
@@ -331,7 +331,7 @@ pub(crate) struct Process {
 pub(crate) struct Evidence {
     pub limits: Latencies,
     /// Stretches the windows, so that a "minute" here can be several.
-    pub pace: Pace,
+    pub interval: Interval,
     /// The replicas of the groups that have alerts, and possibly others.
     pub replicas: Vec<Replica>,
     /// The indices of the replicas in each group.
@@ -429,7 +429,7 @@ impl Evidence {
         let (replicas, groups, processes, unidentified, by_labels) = Default::default();
         let mut evidence = Evidence {
             limits,
-            pace: Pace::default(),
+            interval: Interval::default(),
             replicas,
             groups,
             processes,
@@ -481,7 +481,7 @@ impl Evidence {
     }
 
     /// Whether the last scrape of a replica's process failed.
-    pub fn is_lost(&self, replica: &Replica) -> bool {
+    pub fn is_unscraped(&self, replica: &Replica) -> bool {
         self.process_of(replica).is_some_and(|process| process.failure.is_some())
     }
 
@@ -571,22 +571,22 @@ impl Evidence {
     }
 
     /// Returns the remainders of the known members of `group` that have not promoted it.
-    pub fn stand_ins(&self, group: usize) -> SortedMap<&str, &Replica> {
-        let mut stand_ins = SortedMap::new();
+    pub fn peer_remainders(&self, group: usize) -> SortedMap<&str, &Replica> {
+        let mut peer_remainders = SortedMap::new();
         for replica in self.members(group).filter(|replica| replica.promoted.is_some()) {
             for id in replica.members.iter().chain(replica.followers.keys()) {
                 if self.members(group).all(|member| member.id != *id)
                     && let Some((remainder, _)) = self.remainder(&replica.cluster, id)
                 {
-                    stand_ins.insert(id.as_str(), remainder);
+                    peer_remainders.insert(id.as_str(), remainder);
                 }
             }
         }
-        stand_ins
+        peer_remainders
     }
 
     /// Returns the number of visible replicas, and the least number of groups that they form.
-    pub fn census(&self) -> (usize, usize) {
+    pub fn count_replicas_and_groups(&self) -> (usize, usize) {
         let (mut replicas, mut groups) = (0.0, 0.0);
         for group in 0..self.groups.len() {
             let (mut shares, mut most) = (0.0, 0.0);

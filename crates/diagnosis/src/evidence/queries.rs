@@ -1,8 +1,8 @@
 //! The PromQL queries that fill in the [`Evidence`].
 
 use super::{
-    Counts, Evidence, Follower, Operations, Process, Replica, Requests, SILENCE, ScrapeFailure,
-    Sight, TIME_TO_SHOW, label,
+    ChainStatus, Counts, Evidence, Follower, Operations, Process, Replica, Requests, SILENCE,
+    ScrapeFailure, TIME_TO_SHOW, label,
 };
 use crate::latency::guarded_comparison;
 use crate::roster::{id_of, values};
@@ -130,7 +130,7 @@ impl Evidence {
     }
 
     pub fn read_replicas(&mut self, run: Run<'_>) -> Result<(), QueryError> {
-        self.read_standing(run)?;
+        self.read_raft_state(run)?;
         self.read_storage(run)?;
         self.read_chains(run)?;
         self.read_requests(run)?;
@@ -237,10 +237,10 @@ impl Evidence {
             process.sample_age = value
         })?;
         let failed = lately_above("fleet_target_failed_scrapes", 1.0);
-        self.of_target(run, &failed, |process, _| process.was_lost = true)?;
+        self.of_target(run, &failed, |process, _| process.was_unscraped = true)?;
         let mut read = |query: &str, set: fn(&mut Process, f64)| self.of_process(run, query, set);
         read("count_over_time(up[50s]) - sum_over_time(up[50s]) > 1", |process, _| {
-            process.was_lost = true
+            process.was_unscraped = true
         })?;
         // A process that has kept its start time was not down, whatever became of its scrapes. Nor was one
         // that was first scraped after a pause.
@@ -279,7 +279,7 @@ impl Evidence {
     }
 
     /// Reads whether each replica runs, and its place in its group.
-    fn read_standing(&mut self, run: Run<'_>) -> Result<(), QueryError> {
+    fn read_raft_state(&mut self, run: Run<'_>) -> Result<(), QueryError> {
         let mut read =
             |query: &str, set: fn(&mut Replica, &Labels, f64)| self.of_replica(run, query, set);
         read("time() - timestamp(raft_node_info)", |replica, _, value| replica.sample_age = value)?;
@@ -293,7 +293,7 @@ impl Evidence {
             ),
             |replica, _, _| replica.has_started_late = true,
         )?;
-        read("raft_member == 0", |replica, _, _| replica.is_outsider = true)?;
+        read("raft_member == 0", |replica, _, _| replica.is_non_member = true)?;
         read("raft_cluster_size", |replica, _, value| replica.voters = value)?;
         read("raft_failure_cause > 0", |replica, _, value| replica.failure = value as u8)?;
         read("raft_serving == 1", |replica, _, _| replica.is_serving = true)?;
@@ -431,23 +431,24 @@ impl Evidence {
 
     fn read_chains(&mut self, run: Run<'_>) -> Result<(), QueryError> {
         self.of_replica(run, "hotstuff_own_state", |replica, _, value| {
-            replica.chain = Some(Box::new(Sight { own: Conduct::of(value), ..Sight::default() }));
+            replica.chain =
+                Some(Box::new(ChainStatus { own: Conduct::of(value), ..ChainStatus::default() }));
         })?;
         // Without any replicas, the caller wants to learn all queries.
         if !self.replicas.is_empty() && self.replicas.iter().all(|it| it.chain.is_none()) {
             return Ok(());
         }
         self.of_replica(run, "hotstuff_own_timeout_seconds > 0", |replica, _, timeout| {
-            excuse_storage(replica, timeout)
+            apply_view_limits(replica, timeout)
         })?;
         let slow = SLOW_ROUND_TRIP_RATIO * self.limits.request;
-        let mut read = |query: &str, set: fn(&mut Sight, &Labels, f64)| {
+        let mut read = |query: &str, set: fn(&mut ChainStatus, &Labels, f64)| {
             self.of_replica(run, query, |replica, labels, value| {
-                replica.chain.iter_mut().for_each(|sight| set(sight, labels, value));
+                replica.chain.iter_mut().for_each(|status| set(status, labels, value));
             })
         };
         read("hotstuff_own_power_ratio == 0", |it, _, _| {
-            it.is_unseated = it.own == Conduct::DoesNotVote
+            it.has_lost_power = it.own == Conduct::DoesNotVote
         })?;
         read("hotstuff_stalled_seconds", |it, _, value| it.stalled = Some(value))?;
         let (height, window) = ("hotstuff_committed_height", limits::BEHIND_WINDOW);
@@ -660,7 +661,7 @@ impl Evidence {
 }
 
 /// Forgets the writes and executions that are slow for a Raft client, but not for views with this `timeout`.
-fn excuse_storage(replica: &mut Replica, timeout: f64) {
+fn apply_view_limits(replica: &mut Replica, timeout: f64) {
     for (name, operations, limit) in [
         ("log_write", &mut replica.appends, limits::write(timeout)),
         ("apply", &mut replica.applies, limits::execution(timeout)),

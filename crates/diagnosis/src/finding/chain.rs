@@ -108,7 +108,7 @@ impl Reason {
 pub(crate) enum Symptom {
     /// Its last commit has this age.
     Stalled(f64),
-    Unseated,
+    LostPower,
     /// It lacks this many blocks that a peer has.
     Behind {
         blocks: f64,
@@ -121,7 +121,7 @@ impl Symptom {
     fn predicate(&self) -> String {
         match self {
             Symptom::Stalled(age) => format!("has committed nothing for {}", duration(*age)),
-            Symptom::Unseated => "has lost its seat among the validators".to_owned(),
+            Symptom::LostPower => "has lost its seat among the validators".to_owned(),
             Symptom::Behind { blocks, peer } => {
                 format!("is {blocks:.0} blocks behind validator {peer}")
             }

@@ -2,8 +2,8 @@
 
 use super::fault::{duration, percent};
 use super::{Finding, Node};
-use crate::evidence::{Evidence, Operations, Process, Replica, Sight, Work, dominant};
-use crate::pace::Pace;
+use crate::evidence::{ChainStatus, Evidence, Operations, Process, Replica, Work, dominant};
+use crate::interval::Interval;
 use tachometer_support::sorted_map::SortedMap;
 
 /// The most replicas whose measurements are listed for one finding.
@@ -18,14 +18,14 @@ pub(crate) fn facts(evidence: &Evidence, finding: &Finding, group: Option<usize>
     let process = finding.node.as_ref().filter(is_visible).and_then(|node| {
         let facts = of_process(
             evidence.processes.get(&(node.instance.clone(), finding.cluster.clone()))?,
-            evidence.pace,
+            evidence.interval,
         );
         (!facts.is_empty()).then(|| format!("process of node {}: {}", node.id, facts.join(", ")))
     });
     let replicas = group.into_iter().flat_map(|group| evidence.members(group));
     let count = replicas.clone().count();
     let lines = replicas.take(MAX_REPLICAS).map(|replica| {
-        let facts = of_replica(replica, evidence.pace).join(", ");
+        let facts = of_replica(replica, evidence.interval).join(", ");
         let colon = if facts.is_empty() { "" } else { ": " };
         format!("node {}, {} ago{colon}{facts}", replica.id, duration(evidence.age(replica)))
     });
@@ -51,10 +51,10 @@ fn work(verb: &str, work: Work) -> Option<String> {
     })
 }
 
-fn of_process(process: &Process, pace: Pace) -> Vec<String> {
+fn of_process(process: &Process, interval: Interval) -> Vec<String> {
     let facts = [
         process.failure.map(|_| "its last scrape failed".to_owned()),
-        fact(process.restarts, |count| format!("{count} restarts in {}", pace.minutes(2))),
+        fact(process.restarts, |count| format!("{count} restarts in {}", interval.minutes(2))),
         fact(process.paused, |share| format!("paused for {} of the time", percent(share))),
         fact(process.cpu, |time| format!("runs {} per second", duration(time))),
         fact(process.cpu_wait, |time| format!("waits {} per second for a CPU", duration(time))),
@@ -63,7 +63,7 @@ fn of_process(process: &Process, pace: Pace) -> Vec<String> {
     facts.into_iter().flatten().collect()
 }
 
-fn of_replica(replica: &Replica, pace: Pace) -> Vec<String> {
+fn of_replica(replica: &Replica, interval: Interval) -> Vec<String> {
     let operations = |name: &str, operations: &Operations| {
         let slow = fact(operations.slow, |time| format!(" (p99 {})", duration(time)));
         fact(operations.median, |time| {
@@ -77,7 +77,7 @@ fn of_replica(replica: &Replica, pace: Pace) -> Vec<String> {
             .filter(|_| replica.is_serving),
         fact(replica.quorum_absent, |time| format!("no quorum for {}", duration(time))),
         fact(replica.leader_changes, |count| {
-            format!("{count} leader changes in the last {}", pace.minutes(1))
+            format!("{count} leader changes in the last {}", interval.minutes(1))
         }),
         replica.loop_silence.map(|time| format!("loop last ran {} before", duration(time))),
         operations("append", &replica.appends),
@@ -111,16 +111,16 @@ fn of_replica(replica: &Replica, pace: Pace) -> Vec<String> {
             format!("{} of requests to node {id} fail", percent(share))
         })
     });
-    let chain = replica.chain.iter().flat_map(|sight| of_chain(sight));
+    let chain = replica.chain.iter().flat_map(|status| of_chain(status));
     chain.chain(own.into_iter().flatten()).chain(stalled).chain(followers).chain(errors).collect()
 }
 
-fn of_chain(sight: &Sight) -> impl Iterator<Item = String> {
+fn of_chain(status: &ChainStatus) -> impl Iterator<Item = String> {
     let facts = [
-        Some(sight.own.text().to_owned()),
-        sight.stalled_for().map(|age| format!("no commit for {}", duration(age))),
-        sight.heard_power.map(|power| format!("hears {} of the power", percent(power))),
-        sight.spare_power.map(|power| format!("spare power {}", percent(power))),
+        Some(status.own.text().to_owned()),
+        status.stalled_for().map(|age| format!("no commit for {}", duration(age))),
+        status.heard_power.map(|power| format!("hears {} of the power", percent(power))),
+        status.spare_power.map(|power| format!("spare power {}", percent(power))),
     ];
     facts.into_iter().flatten()
 }

@@ -6,7 +6,7 @@ use super::cause::{
     STATE_MACHINE, STUCK_LOOP, UNKNOWN,
 };
 use crate::evidence::{ScrapeFailure, Work};
-use crate::pace::Pace;
+use crate::interval::Interval;
 use std::fmt::{self, Display, Formatter};
 
 const DISK_OR_STATE_MACHINE: &str =
@@ -68,7 +68,7 @@ pub(crate) enum NodeFault {
     // What the scrapes and the series of its process show. An `age` is 0 if it is unknown.
     Unscraped { failure: ScrapeFailure, age: f64 },
     UnscrapedButHeard { age: f64 },
-    Restarts { count: f64, pace: Pace },
+    Restarts { count: f64, interval: Interval },
     Starved(Starvation),
     Paused { share: f64 },
     WasStarved(f64),
@@ -105,7 +105,7 @@ pub(crate) enum NodeFault {
     HadSilentLoop,
     NotKeepingUp { leader: String, problem: LinkProblem, is_visible: bool },
     Behind(f64),
-    NeedsSnapshot { lag: f64, failed_transfers: f64, pace: Pace },
+    NeedsSnapshot { lag: f64, failed_transfers: f64, interval: Interval },
 }
 
 impl Storage {
@@ -179,10 +179,10 @@ impl Display for NodeFault {
             Self::UnscrapedButHeard { age } => {
                 write!(f, "{}, but its peers have not missed it", unscraped(*age))
             }
-            Self::Restarts { count, pace } => write!(
+            Self::Restarts { count, interval } => write!(
                 f,
                 "keeps restarting: it has done so at least {count} times in {}",
-                pace.minutes(2)
+                interval.minutes(2)
             ),
             Self::Starved(how) => write!(f, "is starved of CPU: {how}"),
             Self::Paused { share } => write!(
@@ -306,12 +306,12 @@ impl Display for NodeFault {
                 "is {} behind its leader, and needs a snapshot to catch up",
                 duration(*lag)
             ),
-            Self::NeedsSnapshot { lag, failed_transfers, pace } => write!(
+            Self::NeedsSnapshot { lag, failed_transfers, interval } => write!(
                 f,
                 "is {} behind its leader, and needs a snapshot, but {failed_transfers} \
                  transfers have failed in the last {}",
                 duration(*lag),
-                pace.minutes(1)
+                interval.minutes(1)
             ),
         }
     }
@@ -432,7 +432,7 @@ impl Display for Running {
 #[derive(Clone, Debug)]
 pub(crate) enum GroupFault {
     // It has no steady leader.
-    NodesKeepStopping { stops: f64, pace: Pace },
+    NodesKeepStopping { stops: f64, interval: Interval },
     Elections { elections: Elections, lost_appends: f64 },
     UnseenMembers { members: Vec<String>, targets: Vec<String>, all_refuse: bool },
     SilentLoops,
@@ -459,8 +459,8 @@ pub(crate) enum GroupFault {
 /// The elections of the last minute.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Elections {
-    Won(f64, Pace),
-    Failed(f64, Pace),
+    Won(f64, Interval),
+    Failed(f64, Interval),
 }
 
 /// What shows that a leader can take no more.
@@ -560,11 +560,11 @@ impl GroupFault {
 impl Display for GroupFault {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NodesKeepStopping { stops, pace } => write!(
+            Self::NodesKeepStopping { stops, interval } => write!(
                 f,
                 "The group keeps losing its leader: its Raft nodes have stopped {stops} times \
                  in the last {}, while their processes ran on.",
-                pace.minutes(1)
+                interval.minutes(1)
             ),
             Self::Elections { elections, lost_appends: 0.0 } => write!(
                 f,
@@ -746,14 +746,18 @@ impl Display for Unexplained {
 impl Display for Elections {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Won(count, pace) => {
-                write!(f, "its leader has changed {count} times in the last {}", pace.minutes(1))
+            Self::Won(count, interval) => {
+                write!(
+                    f,
+                    "its leader has changed {count} times in the last {}",
+                    interval.minutes(1)
+                )
             }
-            Self::Failed(count, pace) => write!(
+            Self::Failed(count, interval) => write!(
                 f,
                 "its nodes reach each other, but have begun {count} elections each in the \
                  last {} without a winner",
-                pace.minutes(1)
+                interval.minutes(1)
             ),
         }
     }

@@ -205,7 +205,7 @@ pub(crate) fn merge(
     /// The nodes of a cluster with their findings, and the number of voters in its largest group.
     type Nodes<'a> = (BTreeMap<Vec<String>, Option<&'a Finding>>, f64);
     let mut clusters: HashMap<&[String], Nodes<'_>> = HashMap::new();
-    for replica in evidence.replicas.iter().filter(|replica| !replica.is_outsider) {
+    for replica in evidence.replicas.iter().filter(|replica| !replica.is_non_member) {
         let (nodes, voters) = clusters.entry(&replica.cluster).or_default();
         nodes.insert(Node::of(evidence, replica).key, None);
         *voters = voters.max(replica.voters);
@@ -223,9 +223,9 @@ pub(crate) fn merge(
         let first = nodes.values().flatten().min_by_key(|it| it.strength == Strength::Recovered);
         let Some(&first) = first else { continue };
         // Nodes that have each stopped one of their groups are not all down.
-        let is_firm = |it: &Finding| it.strength != Strength::Undecided || it.cause == UNKNOWN;
+        let is_decided = |it: &Finding| it.strength != Strength::Undecided || it.cause == UNKNOWN;
         let is_same = |other: &Option<&Finding>| {
-            other.is_some_and(|it| it.cause == first.cause && is_firm(it))
+            other.is_some_and(|it| it.cause == first.cause && is_decided(it))
         };
         // A dead process may belong to replicas that were not read, or that have other labels.
         let is_complete = if voters > 0.0 {

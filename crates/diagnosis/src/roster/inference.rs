@@ -15,7 +15,7 @@ use tachometer_support::sorted_map::SortedMap;
 const MAX_SEARCHES: usize = 32;
 
 /// The labels of nodes that are places, which can also hold a whole cluster.
-const PLACES: [&str; 4] = ["zone", "az", "availability_zone", "rack"];
+const FAILURE_DOMAINS: [&str; 4] = ["zone", "az", "availability_zone", "rack"];
 
 type Key<'a> = Vec<(&'a str, &'a str)>;
 
@@ -64,8 +64,9 @@ impl<'a> Inference<'a> {
 
     /// Whether memberships beyond those in `states` can change the result.
     pub fn needs_memberships(&self, roles: &Roles, states: &Samples) -> bool {
-        let may_divide =
-            |name| PLACES.contains(&name) && Self::are_disjoint(roles, name, states).is_none();
+        let may_divide = |name| {
+            FAILURE_DOMAINS.contains(&name) && Self::are_disjoint(roles, name, states).is_none()
+        };
         self.replicas.iter().any(|it| id_of(it) != id_of(self.replicas[0]))
             && self.varying().into_iter().any(|name| !roles.is_node(name) || may_divide(name))
     }
@@ -97,7 +98,7 @@ impl<'a> Inference<'a> {
         let usual = usual.filter(|name| self.given.leaves_open(name));
         let mut roles = self.given.clone().with(usual.map(|name| (name, "node")));
         let varying = self.varying();
-        for place in PLACES.into_iter().filter(|name| self.given.leaves_open(name)) {
+        for place in FAILURE_DOMAINS.into_iter().filter(|name| self.given.leaves_open(name)) {
             let divided = roles.clone().with([(place, "cluster")]);
             let holds_clusters = || {
                 self.repeated_ids(&roles) > 1

@@ -1,10 +1,10 @@
 //! Who should be there? The clusters, groups and nodes, for the rules, the fleet and the diagnosis.
 //!
 //! [`roles`] say which labels tell them apart. The operator can give those, and [`inference`] finds the
-//! others. By [`memory`], a node is expected until there is evidence of its removal.
+//! others. By [`absent`], a node is expected until there is evidence of its removal.
 
+pub(crate) mod absent;
 mod inference;
-pub(crate) mod memory;
 pub(crate) mod roles;
 
 pub(crate) use roles::{id_of, is_identity};

@@ -1,7 +1,7 @@
 //! Samples that are too old to say anything about the present. Either they arrive late, or their
 //! nodes push them and have died.
 
-use crate::pace::{Pace, SHORTEST_INTERVAL};
+use crate::interval::{Interval, SHORTEST_INTERVAL};
 use crate::{Run, Samples};
 use tachometer_catalogue::pushgateway::{self, MAX_PUSH_AGE, NODE};
 use tachometer_query::QueryError;
@@ -14,16 +14,16 @@ fn age_limit(interval: f64) -> f64 {
     LATE_INTERVALS * interval
 }
 
-/// Returns the age in seconds of the newest sample of each replica that is late at some pace.
+/// Returns the age in seconds of the newest sample of each replica that is late at some interval.
 pub(crate) fn ages(run: Run<'_>) -> Result<Samples, QueryError> {
     run(&format!("time() - timestamp(raft_commit_index) >= {}", age_limit(SHORTEST_INTERVAL)))
 }
 
-/// Says so if some of the [`ages`] are late at this `pace`.
-pub(crate) fn sentence(ages: &Samples, pace: Pace) -> Option<String> {
-    let limit = age_limit(pace.interval);
+/// Says so if some of the [`ages`] are late at this `interval`.
+pub(crate) fn sentence(ages: &Samples, interval: Interval) -> Option<String> {
+    let limit = age_limit(interval.seconds);
     let count = ages.iter().filter(|(_, age)| *age >= limit).count();
-    if count == 0 || pace.interval == 0.0 {
+    if count == 0 || interval.seconds == 0.0 {
         return None;
     }
     let noun = if count == 1 { "replica" } else { "replicas" };
@@ -33,15 +33,15 @@ pub(crate) fn sentence(ages: &Samples, pace: Pace) -> Option<String> {
     ))
 }
 
-/// Says so if old values would pass for health at this `pace`: those of a late canary, and those of a replica
+/// Says so if old values would pass for health at this `interval`: those of a late canary, and those of a replica
 /// that a Pushgateway repeats. `cluster` has the labels that identify a cluster.
 pub(crate) fn of_old_values(
     cluster: &[String],
-    pace: Pace,
+    interval: Interval,
     run: Run<'_>,
 ) -> Result<Vec<String>, QueryError> {
-    let canary_limit = age_limit(pace.interval.max(SHORTEST_INTERVAL));
-    let push_limit = MAX_PUSH_AGE.as_secs_f64().max(age_limit(pace.interval));
+    let canary_limit = age_limit(interval.seconds.max(SHORTEST_INTERVAL));
+    let push_limit = MAX_PUSH_AGE.as_secs_f64().max(age_limit(interval.seconds));
     let age = r#"time() - timestamp(canary_requests_total{canary!=""})"#;
     let dead = format!("time() - push_time_seconds > {push_limit}");
     // Most servers have neither, and so get only this request.

@@ -88,7 +88,7 @@ pub(crate) fn all(
     sentences.extend(missing(0, run)?);
     if has_services(run)? {
         sentences.extend(of_services(run)?);
-        sentences.extend(unvisited(&roster.roles.nodes(), run)?);
+        sentences.extend(ceased_routes(&roster.roles.nodes(), run)?);
     }
     sentences.extend(of_groups(roster, latency, run)?);
     sentences.extend(late);
@@ -161,7 +161,7 @@ fn of_groups(roster: &Roster, latency: f64, run: Run<'_>) -> Result<Vec<String>,
     for (groups, gap) in gaps {
         sentences.extend(in_groups(count(&groups, run)?, gap));
     }
-    sentences.extend(unanswered(roster, run)?);
+    sentences.extend(ceased_requests(roster, run)?);
     Ok(sentences)
 }
 
@@ -263,7 +263,7 @@ fn missing_inputs(
 
 /// Returns sentences about the groups that have a leader and no canary, and whose nodes answer no request. Either
 /// the clients have left, or they cannot get through.
-fn unanswered(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, QueryError> {
+fn ceased_requests(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, QueryError> {
     let nodes = roster.roles.nodes();
     let of_group = |results| Traffic {
         counters: format!("raft_requests_total{{result=~\"{results}\"}}"),
@@ -431,7 +431,7 @@ fn of_services(run: Run<'_>) -> Result<Vec<String>, QueryError> {
 }
 
 /// Returns sentences about the services that have no canary, and whose routes get no more requests.
-fn unvisited(nodes: &str, run: Run<'_>) -> Result<Vec<String>, QueryError> {
+fn ceased_routes(nodes: &str, run: Run<'_>) -> Result<Vec<String>, QueryError> {
     let gap = format!("steady requests have ceased on all nodes, and {ADD_CANARY}");
     let mut sentences = Vec::new();
     for (counter, service) in COUNTERS {

@@ -84,7 +84,7 @@ fn by_other_groups<'a>(
 ) -> Option<&'a Finding> {
     let origin = case.origin.filter(|it| it.promoted.is_some() && case.finding.cause == UNKNOWN)?;
     let has_lost_touch = origin.quorum_absent > 0.0 || matches!(case.symptom, Symptom::Peer(_));
-    if !has_lost_touch || evidence.stand_ins(origin.group).is_empty() {
+    if !has_lost_touch || evidence.peer_remainders(origin.group).is_empty() {
         return None;
     }
     let own = shown.get(&Subject::Node(Node::of(evidence, origin).key));

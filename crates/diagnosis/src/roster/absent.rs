@@ -8,7 +8,7 @@ use tachometer_query::{Labels, QueryError};
 
 /// Has a series for each replica that should be there, with the time at which it was last seen. A last
 /// value of 0 means that it was removed.
-pub const KNOWN: &str = "raft:node_known:timestamp_seconds";
+pub const KNOWN_NODES: &str = "raft:node_known:timestamp_seconds";
 
 /// How long a node is remembered after it has left service discovery, because it may have been
 /// removed on purpose. A node is remembered for as long as it is a target.
@@ -16,14 +16,15 @@ pub const MEMORY_HOURS: u64 = 24;
 
 /// Returns the last identities of the replicas on the targets that have none now, unless they were removed.
 /// This needs none of the rules.
-pub(crate) fn absent(run: Run<'_>) -> Result<Vec<Labels>, QueryError> {
+pub(crate) fn replicas(run: Run<'_>) -> Result<Vec<Labels>, QueryError> {
     let earlier = format!("last_over_time(raft_node_info[{MEMORY_HOURS}h])");
     let mut absent = Vec::new();
     for (up, target) in [("up", "on (instance, job)"), ("fleet_target_up", "on (instance)")] {
         let bare = format!("({up} == 0 or {up} unless {target} raft_node_info)");
         if !run(&format!("count({bare})"))?.is_empty() {
-            let removed =
-                format!("max by (instance, job) (last_over_time({KNOWN}[{MEMORY_HOURS}h])) == 0");
+            let removed = format!(
+                "max by (instance, job) (last_over_time({KNOWN_NODES}[{MEMORY_HOURS}h])) == 0"
+            );
             absent
                 .extend(run(&format!("{earlier} and {target} {bare} unless {target} {removed}"))?);
         }
@@ -36,7 +37,8 @@ pub(crate) fn absent(run: Run<'_>) -> Result<Vec<Labels>, QueryError> {
 pub(crate) fn vanished(roles: &Roles, run: Run<'_>) -> Result<Vec<Labels>, QueryError> {
     let (nodes, cluster, groups) =
         (roles.nodes(), roles.clusters().join(", "), GROUP_LABELS.join(", "));
-    let grouped = GROUP_LABELS.map(|name| format!("{KNOWN}{{{name}!=\"\"}} > 0")).join(" or ");
+    let grouped =
+        GROUP_LABELS.map(|name| format!("{KNOWN_NODES}{{{name}!=\"\"}} > 0")).join(" or ");
     let mut vanished = run(&format!(
         "group by ({cluster}, {groups}) ({grouped}) unless on ({cluster}, {groups}) raft_commit_index"
     ))?;

@@ -27,14 +27,14 @@ pub fn is_of_diagnosis(query: &Query) -> bool {
 
 /// How often the nodes are scraped.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(crate) struct Pace {
-    /// In whole seconds, or 0 if unknown. See also [`SHORTEST_INTERVAL`].
-    pub interval: f64,
+pub(crate) struct Interval {
+    /// A whole number, or 0 if unknown. See also [`SHORTEST_INTERVAL`].
+    pub seconds: f64,
 }
 
-impl Pace {
-    /// Returns the pace of the slowest node, unless none has had two scrapes in a row lately.
-    pub fn measure(roster: &Roster, run: Run<'_>) -> Result<Option<Pace>, QueryError> {
+impl Interval {
+    /// Returns the interval of the slowest node, unless none has had two scrapes in a row lately.
+    pub fn measure(roster: &Roster, run: Run<'_>) -> Result<Option<Interval>, QueryError> {
         let mut series = "raft_node_info".to_owned();
         if let Some(labels) = roster.identities.get(MAX_MEASURED_REPLICAS) {
             let name = roster.dividing_label.as_ref().map_or("instance", |(name, _)| name);
@@ -43,12 +43,12 @@ impl Pace {
         }
         let gaps = format!("timestamp({series}) - timestamp({series} offset 5s) > 0");
         let found = run(&format!("max(quantile_over_time(0.25, ({gaps})[5m:5s]))"))?;
-        Ok(found.first().map(|(_, seconds)| Pace { interval: seconds.round() }))
+        Ok(found.first().map(|(_, gap)| Interval { seconds: gap.round() }))
     }
 
     /// Returns the factor by which windows are stretched.
     fn stretch(self) -> f64 {
-        (self.interval / WRITTEN_FOR).max(1.0)
+        (self.seconds / WRITTEN_FOR).max(1.0)
     }
 
     /// Returns the words for what a window of `count` minutes becomes, as in "the last minute".
@@ -61,7 +61,7 @@ impl Pace {
 
     /// Parses a query of the diagnosis, and stretches its windows.
     pub fn parse(self, text: &str) -> Result<Query, QueryError> {
-        if self.interval <= WRITTEN_FOR {
+        if self.seconds <= WRITTEN_FOR {
             return Query::parse(&format!("{text}{COMMENT}"));
         }
         let mut root = Query::parse(text)?.root().clone();
