@@ -227,12 +227,12 @@ impl Reader {
                 self.alerting.insert(labels.get(name).unwrap_or_default().to_owned(), now_ms);
             }
             self.alerting.retain(|_, seen_ms| now_ms.abs_diff(*seen_ms) <= LINGER_MS);
-            // Any group can show that a process that is not scraped still takes part. A source that
-            // evaluates queries itself must get them as they are. Promoted groups are few.
-            let has_failure = evidence.processes.values().any(|process| process.failure.is_some());
-            let needs_all = (has_failure && !are_examples)
-                || reading.source.evaluates()
-                || self.roster.has_remainder();
+            // Any group can show that a process that is not scraped still takes part.
+            let needs_peers =
+                !are_examples && evidence.processes.values().any(|it| it.failure.is_some());
+            // A source that evaluates queries itself must get them as they are. Promoted groups are few.
+            let needs_all =
+                needs_peers || reading.source.evaluates() || self.roster.has_remainder();
             if !needs_all && !self.alerting.is_empty() && 2 * self.alerting.len() <= *value_count {
                 selected = Some(any_of(name, sort::inserted(self.alerting.keys().cloned())));
             }

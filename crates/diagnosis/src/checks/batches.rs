@@ -125,13 +125,10 @@ impl Evidence {
 
     /// Returns the working members of a group, if each is busy or has slow batches.
     fn all_loaded(&self, group: usize) -> Option<Vec<&Replica>> {
-        let runs = |it: &&Replica| {
-            !(it.is_stopped
-                || it.is_non_member
-                || self.is_unscraped(it)
-                || self.has_dropped_out(group, it))
-        };
-        let members: Vec<_> = self.members(group).filter(runs).collect();
+        // Whatever the load, it does not reach these members, or their series do not show it.
+        let is_out = |it: &Replica| it.is_stopped || it.is_non_member || self.is_unscraped(it);
+        let works = |it: &&Replica| !is_out(it) && !self.has_dropped_out(group, it);
+        let members: Vec<_> = self.members(group).filter(works).collect();
         // A follower that sees only itself may be catching up.
         let is_group = members.len() > 1 || members.iter().any(|it| it.follows(&it.id));
         let are_loaded = members.iter().all(|member| member.batches.entries.time_each > 0.0);

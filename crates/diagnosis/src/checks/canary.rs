@@ -44,11 +44,9 @@ impl GroupFindings<'_> {
         let reports_harm = |replica: &&Replica| {
             replica.failed_requests > ERROR_SHARE || replica.late_requests > 0.0
         };
-        self.is_saturated
-            || leader.leader_changes > 0.0
-            || self.symptoms(leader).next().is_some()
-            || self.fault_of_quorum(leader).is_some()
-            || self.replicas.values().any(reports_harm)
+        let has_symptom = leader.leader_changes > 0.0 || self.symptoms(leader).next().is_some();
+        let delays_all = self.is_saturated || self.fault_of_quorum(leader).is_some();
+        has_symptom || delays_all || self.replicas.values().any(reports_harm)
     }
 
     /// Whether only followers are visible, and they are in touch with their leader.

@@ -139,10 +139,9 @@ impl<'a> ChainFindings<'a> {
     }
 
     fn symptom(&self, status: &ChainStatus, is_impaired: bool) -> Option<Symptom> {
-        // Otherwise, the lack of commits is the chain's.
-        if let Some(age) = status.stalled_for()
-            && (self.commits() || status.is_cut_off() || is_impaired)
-        {
+        // A stall is the chain's, unless others commit or this node has a reason of its own.
+        let is_own_stall = self.commits() || status.is_cut_off() || is_impaired;
+        if is_own_stall && let Some(age) = status.stalled_for() {
             return Some(Symptom::Stalled(age));
         }
         if status.has_lost_power {
@@ -242,8 +241,8 @@ impl<'a> ChainFindings<'a> {
             return self.faulty.get(&*replica.id).cloned();
         };
         // So it may without the only visible node, if that is cut off.
-        if status.is_cut_off()
-            && self.observers.len() == 1
+        let is_isolated = status.is_cut_off() && self.observers.len() == 1;
+        if is_isolated
             && self.silent(status).is_none()
             && let Some(own) = self.faulty.get(&*replica.id)
         {

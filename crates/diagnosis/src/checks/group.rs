@@ -76,9 +76,9 @@ impl<'a> GroupFindings<'a> {
         for process in lost {
             let is_known = |(peer, id): &(&Replica, &str)| {
                 let is_followed = process.keeps_restarting() && peer.follows(id);
-                (peer.followers.contains_key(*id) || peer.members.contains(*id) || is_followed)
-                    && !replicas.contains_key(id)
-                    && process.may_know(peer)
+                let is_listed = peer.followers.contains_key(*id) || peer.members.contains(*id);
+                // IDs recur in other groups, and a visible replica with this one was judged above.
+                (is_listed || is_followed) && process.may_know(peer) && !replicas.contains_key(id)
             };
             let ids = |peer| process.ids.iter().map(move |id| (peer, id.as_str()));
             let member = members.clone().flat_map(ids).find(is_known);
@@ -273,11 +273,12 @@ impl GroupFindings<'_> {
     fn large_batches(&mut self, group: usize) -> Option<Finding> {
         let finding = self.evidence.large_batches(group)?;
         self.faulty.retain(|id, it| {
-            it.strength == Gone
-                || (it.strength != Recovered && it.cause != STATE_MACHINE)
-                || self.replicas.get(id).is_some_and(|it| {
-                    it.stalled.contains_key("apply") && self.evidence.has_dropped_out(group, it)
-                })
+            let is_mimicked = it.strength == Recovered || it.cause == STATE_MACHINE;
+            let hangs = |it: &&Replica| {
+                it.stalled.contains_key("apply") && self.evidence.has_dropped_out(group, it)
+            };
+            // No batch explains a node that is gone, or one that has dropped out in an apply.
+            !is_mimicked || it.strength == Gone || self.replicas.get(id).is_some_and(hangs)
         });
         Some(finding)
     }
@@ -339,12 +340,13 @@ impl GroupFindings<'_> {
         let has_standing_queue =
             writes.slow > 0.0 && writes.median > STANDING_QUEUE_SHARE * writes.slow;
         let is_queued = has_standing_queue && (is_waiting || stage == Some("apply"));
-        if is_at_fault(&leader.id)
+        let is_backed_up = is_queued || times_out(leader);
+        let is_committing = leader.commits_per_second >= LEAST_COMMIT_RATE;
+        // Writes also queue behind a faulty node, or behind one long operation, under any load.
+        let has_other_cause = is_at_fault(&leader.id)
             || leader.stall().is_some()
-            || leader.commits_per_second < LEAST_COMMIT_RATE
-            || !(is_queued || times_out(leader))
-            || leader.followers.keys().any(|id| is_at_fault(id) && waits_for(leader, id, 0.0))
-        {
+            || leader.followers.keys().any(|id| is_at_fault(id) && waits_for(leader, id, 0.0));
+        if !is_backed_up || !is_committing || has_other_cause {
             return None;
         }
         let storage = busy_share(leader);
@@ -504,9 +506,10 @@ impl<'a> GroupFindings<'a> {
             // It responds, so it runs. Its disk or its process may be what delays the responses.
             let is_newer = self.time_into(replica, leader, 0.0) >= 0.0;
             let is_slow = follower.round_trip > self.evidence.limits.round_trip;
-            let is_shown =
-                is_newer || if is_slow { follower.was_slow } else { follower.silence < JUST_HEARD };
-            return is_shown && !replica.has_unseen_work;
+            // An older sample of it counts only if it cannot have missed the start of the problem.
+            let may_be_older =
+                if is_slow { follower.was_slow } else { follower.silence < JUST_HEARD };
+            return (is_newer || may_be_older) && !replica.has_unseen_work;
         }
         let time = self.time_into(replica, leader, follower.silence);
         match replica.loop_silence {
@@ -514,9 +517,10 @@ impl<'a> GroupFindings<'a> {
             // Its node counts a stall only once that has lasted.
             None if replica.counts.is_some() => time > SILENCE + TIME_TO_SHOW,
             None => {
+                // Nothing times its loop, so only what it does shows that it runs.
                 let has_timed_out = replica.quorum_absent > 0.0 && replica.followers.is_empty();
-                time > TIME_TO_SHOW
-                    && (has_timed_out || replica.hears_leader && time > LONG_ABSENCE)
+                let keeps_receiving = replica.hears_leader && time > LONG_ABSENCE;
+                time > TIME_TO_SHOW && (has_timed_out || keeps_receiving)
             }
         }
     }

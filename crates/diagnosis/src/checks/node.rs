@@ -4,7 +4,7 @@
 //! fault comes before those that it can mimic.
 
 use crate::evidence::queries::FREQUENT_SHARE;
-use crate::evidence::{Evidence, Operations, Process, Replica, ScrapeFailure, mean};
+use crate::evidence::{Evidence, Follower, Operations, Process, Replica, ScrapeFailure, mean};
 use crate::finding::fault::{NodeFault, Starvation, Storage, Strength};
 use crate::finding::{Finding, Node};
 use tachometer_catalogue::thresholds::{
@@ -115,20 +115,6 @@ fn cannot_be_scraped(evidence: &Evidence, process: &Process, id: &str) -> Option
         return Some(NodeFault::NotRunning);
     }
     let failure = process.failure?;
-    let is_noticed = |other: &Replica| {
-        // A new leader counts the silence from its election.
-        let is_heard = other
-            .followers
-            .get(id)
-            .is_some_and(|it| !it.is_silent() && (it.round_trip > 0.0 || !other.has_new_leader));
-        let is_heard = is_heard || other.counts.as_ref().is_some_and(|counts| counts.hears(id));
-        // A replica of another cluster may have a visible peer with the same ID.
-        let is_own = |peer: &Replica| peer.id == id && !evidence.is_unscraped(peer);
-        (is_heard || (other.follows(id) && other.id != id && !other.is_learner))
-            && process.may_know(other)
-            && !evidence.is_unscraped(other)
-            && !evidence.members(other.group).any(is_own)
-    };
     let age = process.age;
     let reason = match failure {
         ScrapeFailure::Refused if age < LONGEST_RESTART => keeps_restarting(evidence, process),
@@ -137,11 +123,27 @@ fn cannot_be_scraped(evidence: &Evidence, process: &Process, id: &str) -> Option
     };
     if reason.is_some() {
         reason
-    } else if evidence.replicas.iter().any(is_noticed) {
+    } else if evidence.replicas.iter().any(|it| is_in_touch(evidence, it, process, id)) {
         Some(NodeFault::UnscrapedButHeard { age })
     } else {
         Some(NodeFault::Unscraped { failure, age })
     }
+}
+
+/// Whether `observer` still hears the node `id` of `process`, so that only its scrapes fail.
+fn is_in_touch(evidence: &Evidence, observer: &Replica, process: &Process, id: &str) -> bool {
+    // A new leader counts the silence from its election, so only a round trip proves a response.
+    let responds =
+        |it: &Follower| !it.is_silent() && (it.round_trip > 0.0 || !observer.has_new_leader);
+    let hears_follower = observer.followers.get(id).is_some_and(responds)
+        || observer.counts.as_ref().is_some_and(|counts| counts.hears(id));
+    // A leader names itself, and a learner keeps naming a dead leader.
+    let hears_leader = observer.follows(id) && observer.id != id && !observer.is_learner;
+    // The series of an observer outlast its own first failed scrapes.
+    let is_heard = (hears_follower || hears_leader) && !evidence.is_unscraped(observer);
+    // A replica of another cluster may have a visible peer with the same ID.
+    let is_namesake = |peer: &Replica| peer.id == id && !evidence.is_unscraped(peer);
+    is_heard && process.may_know(observer) && !evidence.members(observer.group).any(is_namesake)
 }
 
 fn has_stopped(evidence: &Evidence, replica: &Replica) -> Option<NodeFault> {

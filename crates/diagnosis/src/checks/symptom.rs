@@ -322,10 +322,11 @@ impl GroupFindings<'_> {
     /// Storage that is only slower than that of its peers makes no request fail or late.
     fn is_harmless(&self, finding: &Finding) -> bool {
         let replica = finding.node.as_ref().and_then(|node| self.replicas.get(&*node.id));
-        finding.strength == Slow
-            && [DISK, STATE_MACHINE].contains(&finding.cause)
-            && replica.is_none_or(|it| {
-                it.appends.slow == 0.0 && it.applies.slow == 0.0 && it.stalled.is_empty()
-            })
+        let is_slow_storage =
+            finding.strength == Slow && [DISK, STATE_MACHINE].contains(&finding.cause);
+        let is_within_limits = |it: &&Replica| {
+            it.appends.slow == 0.0 && it.applies.slow == 0.0 && it.stalled.is_empty()
+        };
+        is_slow_storage && replica.is_none_or(is_within_limits)
     }
 }

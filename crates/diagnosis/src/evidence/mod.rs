@@ -383,10 +383,10 @@ impl Process {
 
     /// Whether this process may have had a replica in the group of `peer`.
     pub fn may_know(&self, peer: &Replica) -> bool {
+        // Its groups may be unknown, and a remainder stands for any group that peers have promoted.
+        let may_be_any = self.groups.is_empty() || (self.had_remainder && peer.promoted.is_some());
         may_be_equal(&self.cluster, &peer.cluster)
-            && (self.groups.is_empty()
-                || self.groups.contains(&peer.group_key)
-                || self.had_remainder && peer.promoted.is_some())
+            && (may_be_any || self.groups.contains(&peer.group_key))
     }
 }
 

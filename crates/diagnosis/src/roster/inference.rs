@@ -67,8 +67,10 @@ impl<'a> Inference<'a> {
         let may_divide = |name| {
             FAILURE_DOMAINS.contains(&name) && Self::are_disjoint(roles, name, states).is_none()
         };
-        self.replicas.iter().any(|it| id_of(it) != id_of(self.replicas[0]))
-            && self.varying().into_iter().any(|name| !roles.is_node(name) || may_divide(name))
+        // Replicas with the same ID are never joined, whatever they list.
+        let has_several_ids = self.replicas.iter().any(|it| id_of(it) != id_of(self.replicas[0]));
+        let is_open = |name| !roles.is_node(name) || may_divide(name);
+        has_several_ids && self.varying().into_iter().any(is_open)
     }
 
     /// Whether the memberships in the `place`s of a group share no ID, or `None` if no group has
