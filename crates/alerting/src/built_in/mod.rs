@@ -138,6 +138,7 @@ pub fn fix_roles(files: &mut Vec<RuleFile>, roles: &BTreeMap<String, String>) {
     record_roles(files, roles);
 }
 
+/// Returns the roles that the operator has given.
 pub(crate) fn given_roles(groups: &[GroupState]) -> Roles {
     Roles::default().with(recorded_roles(groups))
 }

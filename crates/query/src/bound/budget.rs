@@ -35,7 +35,7 @@ impl Clone for BindingSlot {
     }
 }
 
-/// Keeps the bindings of all rules within [`MAX_BINDING_BYTES`] and the memory budget.
+/// Keeps the bindings of all rules within `MAX_BINDING_BYTES` and the memory budget.
 #[derive(Debug, Default)]
 pub struct BindingBudget {
     /// The share of the process's memory budget that the bindings may use.
