@@ -16,12 +16,11 @@ use alerting::Alerting;
 use error::{in_section, invalid_setting};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
-use tachometer_adapters::canary::Canary;
 use tachometer_alerting::health::Health;
 use tachometer_alerting::notify::Notifier;
 use tachometer_alerting::rules::status::evaluator;
 use tachometer_alerting::rules::{RuleFile, RuleManager};
-use tachometer_config::Config;
+use tachometer_config::{Canaries, Config};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::{Engine, Error, ManualClock};
@@ -44,7 +43,7 @@ const EARLY_DROP_WINDOW: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 #[must_use = "monitoring stops when this is dropped; bind it to a variable such as `_metrics`"]
 pub struct Monitor {
-    canaries: Mutex<Vec<Canary>>,
+    canaries: Mutex<Canaries>,
     listener: Option<Listener>,
     #[cfg(feature = "source")]
     sources: Option<tachometer_source::Sources>,
@@ -189,7 +188,7 @@ impl Monitor {
     }
 
     /// Closes the listener, takes a final snapshot, and flushes the history, the rules,
-    /// notifications and push targets.
+    /// notifications and push targets. Kills the running commands of canaries and sources.
     ///
     /// Returns `true` only if everything was delivered: no push or notification was dropped or
     /// refused since the start, none is still queued, and the history and the rule state were
@@ -204,7 +203,7 @@ impl Monitor {
             if let Some(listener) = &self.listener {
                 listener.stop();
             }
-            self.canaries.lock().clear();
+            self.canaries.lock().stop();
             let timeout =
                 self.config.push.flush_within.0.saturating_add(DEFAULT_NOTIFY_FLUSH_LIMIT);
             let started = Instant::now();

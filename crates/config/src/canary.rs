@@ -3,6 +3,9 @@
 #[cfg(feature = "canary")]
 mod start;
 
+#[cfg(feature = "canary")]
+pub use start::Canaries;
+
 use super::check::Inputs;
 use super::connection::ConnectionKeys;
 use super::error::KeyError;

@@ -108,6 +108,9 @@ mod worst;
 
 #[doc(hidden)]
 pub use backend_flags::BackendFlags;
+#[cfg(feature = "canary")]
+#[doc(hidden)]
+pub use canary::Canaries;
 pub use engine::{Barrier, EngineConfig, ProcessConfig};
 pub use error::ConfigError;
 pub use health::{HealthConfig, HealthLevel};

@@ -3,8 +3,13 @@
 #[cfg(unix)]
 #[allow(unsafe_code)]
 mod child;
+mod kill_switch;
+#[cfg(unix)]
+mod orphans;
 #[cfg(unix)]
 mod process;
+
+pub use kill_switch::KillSwitch;
 
 use super::{Mapping, PageFormat, PollLimits, Samples, Source, SourceError, format};
 #[cfg(unix)]
@@ -18,12 +23,12 @@ use tachometer_engine::Error;
 const UNIX_ONLY: &str = "commands run in Unix process groups, which this system does not have; serve the output over HTTP instead";
 
 #[cfg(not(unix))]
-fn run(_: &std::path::Path, _: &[OsString], _: &PollLimits) -> Result<Vec<u8>, SourceError> {
+fn run(_: &mut CommandSource, _: &PollLimits) -> Result<Vec<u8>, SourceError> {
     Err(SourceError::failed(UNIX_ONLY))
 }
 
 #[cfg(not(unix))]
-fn run_to_exit(_: &std::path::Path, _: &[OsString], _: Duration) -> Result<(), SourceError> {
+fn run_to_exit(_: &mut CommandSource, _: Duration) -> Result<(), SourceError> {
     Err(SourceError::failed(UNIX_ONLY))
 }
 
@@ -33,9 +38,13 @@ fn run_to_exit(_: &std::path::Path, _: &[OsString], _: Duration) -> Result<(), S
 /// Each poll starts the program directly, without a shell, as the leader of a new process group.
 /// The program inherits this process's environment, and its standard input is empty.
 ///
-/// If the program times out or exceeds the byte limit, its whole process group is killed. Processes
-/// that have left the group keep running. If the program exits with an error, the poll fails
-/// regardless of its output, and the error message includes the last line of its standard error.
+/// If the program times out or exceeds the byte limit, its whole process group is killed. So it is
+/// if the source is removed, or its [`Sources`](super::Sources) or engine is shut down, during a
+/// poll. Processes that have left the group, or that outlive a complete poll, keep running. If the
+/// application inherits them, as process 1 of a container does, a later poll reaps them.
+///
+/// If the program exits with an error, the poll fails regardless of its output, and the error
+/// message includes the last line of its standard error.
 /// The application must not ignore `SIGCHLD`, because the system then discards the exit status and
 /// every poll fails.
 ///
@@ -47,11 +56,14 @@ fn run_to_exit(_: &std::path::Path, _: &[OsString], _: Duration) -> Result<(), S
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Debug)]
+#[cfg_attr(not(unix), allow(dead_code, reason = "no command runs"))]
 pub struct CommandSource {
     name: String,
     program: PathBuf,
     arguments: Vec<OsString>,
     output: Output,
+    #[cfg(unix)]
+    orphans: orphans::Orphans,
 }
 
 /// How the program's output is parsed.
@@ -84,9 +96,14 @@ impl CommandSource {
             );
             return Err(Error::InvalidSetting { setting: "command", reason });
         }
-        let arguments = arguments.into_iter().map(Into::into).collect();
-        let output = Output::Metrics(PageFormat::Text);
-        Ok(CommandSource { name: name.into(), program, arguments, output })
+        Ok(CommandSource {
+            name: name.into(),
+            program,
+            arguments: arguments.into_iter().map(Into::into).collect(),
+            output: Output::Metrics(PageFormat::Text),
+            #[cfg(unix)]
+            orphans: orphans::Orphans::default(),
+        })
     }
 
     /// Parses the output in the given format.
@@ -110,7 +127,7 @@ impl Source for CommandSource {
     }
 
     fn poll(&mut self, limits: &PollLimits) -> Result<Samples, SourceError> {
-        let stdout = run(&self.program, &self.arguments, limits)?;
+        let stdout = run(self, limits)?;
         match &self.output {
             Output::Metrics(format) => format::parse(*format, &stdout, Some(limits)),
             Output::Mapped(mapping) => mapping.read_with_limits(&stdout, Some(limits)),
@@ -124,6 +141,6 @@ impl Source for CommandSource {
 /// # Errors
 ///
 /// Returns an error unless the program exits with 0 within `timeout`.
-pub fn run_command(command: &CommandSource, timeout: Duration) -> Result<(), SourceError> {
-    run_to_exit(&command.program, &command.arguments, timeout)
+pub fn run_command(command: &mut CommandSource, timeout: Duration) -> Result<(), SourceError> {
+    run_to_exit(command, timeout)
 }

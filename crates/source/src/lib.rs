@@ -3,7 +3,7 @@
 //! Applications use `tachometer::source`, which has the overview. That module does not re-export
 //! these items:
 //!
-//! - [`check_settings`] and [`run_command`], which are for `tachometer-config`;
+//! - [`check_settings`], [`run_command`] and [`KillSwitch`], which are for `tachometer-config`;
 //! - [`unreported_sources`], which is for `tacho fleet`;
 //! - [`self_monitoring_declarations`], which is for the metrics reference.
 
@@ -33,7 +33,7 @@ mod status;
 #[doc(hidden)]
 pub mod steps;
 
-pub use command::{CommandSource, run_command};
+pub use command::{CommandSource, KillSwitch, run_command};
 pub use error::SourceError;
 pub use format::PageFormat;
 pub use host::HostSource;

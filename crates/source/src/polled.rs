@@ -8,7 +8,7 @@
 
 use super::metrics::{RECEIVER_PANIC_REASON, SourceMetrics, Sources};
 use super::series::{LeftOutReason, LeftOutSeries, SourceSeries};
-use super::{PollSettings, Samples, Source, SourceError, SourceStatus};
+use super::{KillSwitch, PollSettings, Samples, Source, SourceError, SourceStatus};
 use std::time::Duration;
 use tachometer_engine::diagnostics::{Condition, Level, Part};
 use tachometer_engine::runtime::EngineHandle;
@@ -21,6 +21,8 @@ pub(super) struct PolledSource {
     pub(super) settings: PollSettings,
     /// Locked for the duration of a poll.
     pub(super) source: Mutex<Box<dyn Source>>,
+    /// Controls the commands that the source runs. It is tripped once polling has stopped.
+    pub(super) kill_switch: KillSwitch,
     state: Mutex<State>,
 }
 
@@ -32,7 +34,7 @@ struct State {
     started_at: Option<Moment>,
     /// Whether the poll in progress has already been reported as timed out.
     has_timed_out: bool,
-    /// Whether the source was removed. Later results are discarded.
+    /// Whether the source was removed or its engine was shut down. Later results are discarded.
     is_removed: bool,
     /// When the last successful poll started.
     last_success: Option<Moment>,
@@ -107,7 +109,13 @@ impl PolledSource {
                 .then(|| engine.condition(Part::Source, format!("source {name:?} has recovered"))),
             ..State::default()
         };
-        PolledSource { name, settings, source: Mutex::new(source), state: Mutex::new(state) }
+        PolledSource {
+            name,
+            settings,
+            source: Mutex::new(source),
+            kill_switch: KillSwitch::default(),
+            state: Mutex::new(state),
+        }
     }
 
     /// When the next poll is due, on the engine's monotonic clock.
@@ -256,6 +264,11 @@ impl PolledSource {
         state.is_removed = true;
         state.condition = None;
         state.end_series()
+    }
+
+    /// Begins no more polls, and discards the result of the one in progress. The series remain.
+    pub(super) fn stop_polling(&self) {
+        self.state.lock().is_removed = true;
     }
 
     pub(super) fn status(&self, now: Duration) -> SourceStatus {

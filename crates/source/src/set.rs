@@ -4,15 +4,15 @@
 
 use super::metrics;
 use super::polled::{CompletedPoll, PolledSource};
-use super::{PollSettings, Polled, Receiver, Source, SourceError, SourceStatus};
+use super::{KillSwitch, PollSettings, Polled, Receiver, Source, SourceError, SourceStatus};
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_engine::adapter::add_weak_collector;
 use tachometer_engine::external::needs_scrape_times;
-use tachometer_engine::runtime::{EngineExt as _, EngineHandle, register_self_metrics};
-use tachometer_engine::{Engine, Error, Moment, Registry};
+use tachometer_engine::runtime::{EngineExt as _, EngineHandle, Subscriber, register_self_metrics};
+use tachometer_engine::{Engine, Error, Moment, Registry, Snapshot};
 use tachometer_net::caller::Caller;
 use tachometer_support::limits::{MAX_SOURCE_NAME_BYTES, MAX_SOURCES};
 use tachometer_support::sync::Mutex;
@@ -20,7 +20,7 @@ use tachometer_support::sync::Mutex;
 /// A set of sources that are polled concurrently. See the [module documentation](super).
 ///
 /// Clones share the same set. When the last clone is dropped, polling stops and the sources' series
-/// end.
+/// end. [`Engine::shutdown`] also stops the polling. Either kills the commands that are running.
 #[derive(Clone)]
 #[must_use = "polling stops when the last clone is dropped"]
 pub struct Sources {
@@ -116,6 +116,8 @@ impl SourcesBuilder {
             sources.add(source, settings)?;
         }
         add_weak_collector(engine.registry(), &shared, SourceSet::before_snapshot);
+        let subscriber = Arc::downgrade(&shared);
+        shared.engine.subscribe_without_increases(subscriber);
         Ok(sources)
     }
 }
@@ -179,7 +181,10 @@ impl Sources {
             return Ok(());
         }
         let set = shared.clone();
-        let poll = move || set.engine.if_alive().map(|_| set.poll_if_due(&entry));
+        let poll = move || {
+            let is_wanted = set.engine.if_alive().is_some() && !entry.kill_switch.is_tripped();
+            is_wanted.then(|| set.poll_if_due(&entry))
+        };
         match Caller::start("tachometer-source", "start a source's thread", poll) {
             Ok(poller) => self.guard.pollers.lock().push((name, poller)),
             Err(error) => {
@@ -193,7 +198,7 @@ impl Sources {
     /// Stops polling a source and ends its series. Returns `false` if there is no source with that
     /// name.
     ///
-    /// The result of a poll in progress is discarded.
+    /// The result of a poll in progress is discarded, and its command is killed.
     pub fn remove(&self, name: &str) -> bool {
         if self.shared.engine.is_inherited() {
             return false;
@@ -203,6 +208,7 @@ impl Sources {
         let entry = entries.remove(index);
         drop(entries);
         self.shared.end_series(&entry);
+        KillSwitch::trip([&entry.kill_switch]);
         let mut pollers = self.guard.pollers.lock();
         let index = pollers.iter().position(|(source_name, _)| source_name == name);
         let poller = index.map(|index| pollers.swap_remove(index));
@@ -291,7 +297,8 @@ impl SourceSet {
     fn finish_poll(&self, entry: &PolledSource, source: &mut dyn Source) {
         self.schedule_watchdog(entry);
         let limits = entry.settings.limits;
-        let result = catch_unwind(AssertUnwindSafe(|| source.poll(&limits)));
+        let poll = || entry.kill_switch.control(|| source.poll(&limits));
+        let result = catch_unwind(AssertUnwindSafe(poll));
         let result = result.unwrap_or(Err(SourceError::Panicked));
         let completed = entry.finish_poll(self.engine.now(), result, self.engine.is_manual());
         self.schedule_watchdog(entry);
@@ -324,6 +331,16 @@ impl SourceSet {
             }
         }
         delay
+    }
+
+    /// Stops polling all sources, and kills their commands.
+    fn stop_polling(&self) {
+        let entries = self.entries();
+        // This comes first, so that a killed command is not reported as a failure.
+        for entry in &entries {
+            entry.stop_polling();
+        }
+        KillSwitch::trip(entries.iter().map(|entry| &entry.kill_switch));
     }
 
     /// Ends the series of a source that is removed.
@@ -405,6 +422,16 @@ impl SourceSet {
     }
 }
 
+/// A program may exit right after [`Engine::shutdown`], without dropping its sources.
+impl Subscriber for SourceSet {
+    fn published(&self, _: &Snapshot) {}
+
+    fn finish(&self, _: Duration) -> bool {
+        self.stop_polling();
+        true
+    }
+}
+
 /// The longest that a thread sleeps before it checks whether the engine still exists.
 const MAX_SLEEP: Duration = Duration::from_secs(3_600);
 /// How long after a deadline the watchdog wakes. A check at exactly the deadline would be too
@@ -422,6 +449,7 @@ impl Drop for StopGuard {
         for entry in self.shared.entries() {
             self.shared.end_series(&entry);
         }
+        self.shared.stop_polling();
         if let Some(watchdog) = self.shared.watchdog.get() {
             watchdog.stop();
         }

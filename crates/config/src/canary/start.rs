@@ -11,21 +11,52 @@ use tachometer_engine::{Error, Registry};
 use tachometer_net::client::{Failover, Method};
 use tachometer_net::settings::Settings;
 use tachometer_net::url::Url;
+#[cfg(feature = "source")]
+use tachometer_source::KillSwitch;
 
 const MIN_DEFAULT_TIMEOUT: Duration = Duration::from_secs(1);
 
 type Attempt = Box<dyn FnMut() -> Result<(), String> + Send>;
 
+/// The configured canaries. Dropping this stops them. It is not part of the public API.
+#[derive(Debug, Default)]
+pub struct Canaries {
+    running: Vec<Canary>,
+    #[cfg(feature = "source")]
+    kill_switch: KillSwitch,
+}
+
+impl Canaries {
+    /// Stops the canaries and kills their commands. This does not wait for an HTTP request.
+    pub fn stop(&mut self) {
+        // This comes first, so that a killed command is not reported as a failure.
+        self.running.clear();
+        #[cfg(feature = "source")]
+        KillSwitch::trip([&self.kill_switch]);
+    }
+}
+
+impl Drop for Canaries {
+    fn drop(&mut self) {
+        self.stop();
+    }
+}
+
 impl SharedConfig {
     /// Starts a canary for each `[canary.NAME]`. This is for the monitor, and is not part of the public API.
     #[doc(hidden)]
-    pub fn start_canaries(&self, registry: &Registry) -> Result<Vec<Canary>, Error> {
-        let mut canaries = Vec::new();
+    pub fn start_canaries(&self, registry: &Registry) -> Result<Canaries, Error> {
+        let mut canaries = Canaries::default();
         for (name, section) in &self.canaries {
             let (builder, attempt) = section
                 .instantiate(name, self.expected_latency, Inputs::Read)
                 .map_err(|error| error.into_setting_error("canary"))?;
-            canaries.push(builder.start(&registry.scope(&section.labels)?, attempt)?);
+            #[cfg(feature = "source")]
+            let attempt = {
+                let (kill_switch, mut attempt) = (canaries.kill_switch.clone(), attempt);
+                move || kill_switch.control(&mut attempt)
+            };
+            canaries.running.push(builder.start(&registry.scope(&section.labels)?, attempt)?);
         }
         Ok(canaries)
     }
@@ -81,12 +112,12 @@ impl CanaryConfig {
 #[cfg(feature = "source")]
 fn command(program: &str, arguments: &[String], timeout: Duration) -> Result<Attempt, Error> {
     use tachometer_source::{CommandSource, SourceError, run_command};
-    let command = CommandSource::new("canary", program, arguments)?;
+    let mut command = CommandSource::new("canary", program, arguments)?;
     let describe = |error| match error {
         SourceError::TimedOut { limit } => format!("the command was killed after {limit:?}"),
         other => other.to_string(),
     };
-    Ok(Box::new(move || run_command(&command, timeout).map_err(describe)))
+    Ok(Box::new(move || run_command(&mut command, timeout).map_err(describe)))
 }
 
 #[cfg(not(feature = "source"))]

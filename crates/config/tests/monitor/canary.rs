@@ -207,3 +207,27 @@ fn a_command_is_judged_by_its_exit_status_within_its_timeout() {
         assert_eq!(watched.count(other), Some(0), "{script}");
     }
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn commands_end_with_their_monitor() {
+    for section in ["[canary.write]\ntimeout", "[sources.backup]\ntype = 'command'\ntime_limit"] {
+        for is_dropped in [false, true] {
+            let file = crate::config_file("commands", "");
+            let script = format!("echo $$ >{file:?}; exec sleep 600");
+            let text = format!("{section} = '1h'\ncommand = ['/bin/sh', '-c', '{script}']");
+            let (config, shared) = Config::parse_all(&text).unwrap();
+            let builder = Monitor::builder().registry(&Registry::new()).config(config, shared);
+            let monitor = builder.process_metrics(false).start_without_listener().unwrap();
+            let read = || std::fs::read_to_string(&file).unwrap();
+            wait_until("the command to start", || read().ends_with('\n'));
+            if is_dropped {
+                drop(monitor);
+            } else {
+                assert!(monitor.stop());
+            }
+            let process = format!("/proc/{}", read().trim());
+            assert!(!std::path::Path::new(&process).exists(), "{section} {is_dropped}");
+        }
+    }
+}

@@ -1,4 +1,4 @@
-//! Starts a child process with no blocked signals.
+//! Starts a child process with no blocked signals, and queries processes.
 //!
 //! Sources run on threads that block asynchronous signals, and `std::process::Command` passes the
 //! thread's signal mask on to the child. Resetting the mask in `pre_exec` would make `Command` use
@@ -15,6 +15,9 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
 use std::process::ExitStatus;
 
+/// The flag's value on Linux. Older versions of the `libc` crate lack it.
+const POSIX_SPAWN_SETSID: libc::c_short = 0x80;
+
 /// A running program, which leads its own process group.
 pub(super) struct Child {
     pub(super) id: Pid,
@@ -23,8 +26,13 @@ pub(super) struct Child {
 }
 
 impl Child {
-    /// Starts the program at this absolute path, with an empty standard input.
-    pub(super) fn spawn(program: &Path, arguments: &[OsString]) -> io::Result<Child> {
+    /// Starts the program at this absolute path, with an empty standard input. With
+    /// `leads_session`, which is only for Linux, it also gets its own session.
+    pub(super) fn spawn(
+        program: &Path,
+        arguments: &[OsString],
+        leads_session: bool,
+    ) -> io::Result<Child> {
         let arguments = [program.as_os_str()].into_iter().chain(arguments.iter().map(|arg| &**arg));
         let arguments = c_strings(arguments)?;
         let variables = c_strings(std::env::vars_os().map(|(mut name, value)| {
@@ -62,12 +70,17 @@ impl Child {
             // default action, which other programs expect.
             libc::sigaddset(&mut signals, libc::SIGPIPE);
             check(libc::posix_spawnattr_setsigdefault(attributes, &signals))?;
-            // Group 0 makes the child the leader of a new process group.
-            check(libc::posix_spawnattr_setpgroup(attributes, 0))?;
-            let flags = libc::POSIX_SPAWN_SETSIGMASK
-                | libc::POSIX_SPAWN_SETSIGDEF
-                | libc::POSIX_SPAWN_SETPGROUP;
-            check(libc::posix_spawnattr_setflags(attributes, flags as _))?;
+            let flags =
+                (libc::POSIX_SPAWN_SETSIGMASK | libc::POSIX_SPAWN_SETSIGDEF) as libc::c_short;
+            // A new session includes a new group. Before version 2.26, glibc refuses the flag.
+            let has_session = leads_session
+                && libc::posix_spawnattr_setflags(attributes, flags | POSIX_SPAWN_SETSID) == 0;
+            if !has_session {
+                // Group 0 makes the child the leader of a new process group.
+                check(libc::posix_spawnattr_setpgroup(attributes, 0))?;
+                let flags = flags | libc::POSIX_SPAWN_SETPGROUP as libc::c_short;
+                check(libc::posix_spawnattr_setflags(attributes, flags))?;
+            }
 
             let (argv, envp) = (pointers(&arguments), pointers(&variables));
             let file = arguments[0].as_ptr();
@@ -84,27 +97,9 @@ impl Child {
         Ok(Child { id, stdout: Some(stdout), stderr: Some(stderr) })
     }
 
-    /// Returns `true` if the child has been reaped. If the application ignores `SIGCHLD`, the
-    /// system reaps the child as soon as it exits.
-    pub(super) fn is_reaped(&self) -> bool {
-        self.peek().is_none()
-    }
-
-    /// Returns `true` if the child has exited, without reaping it.
-    pub(super) fn has_exited(&self) -> bool {
-        self.peek().is_none_or(|info| info.si_signo != 0)
-    }
-
-    /// Returns the child's state, which is all zeros while it runs, or `None` if it has been reaped.
-    fn peek(&self) -> Option<libc::siginfo_t> {
-        let id = self.id.as_raw_nonzero().get() as libc::id_t;
-        let options = libc::WEXITED | libc::WNOHANG | libc::WNOWAIT;
-        // `WNOWAIT` queries the child without reaping it. The call fails if the child is gone.
-        // SAFETY: all zeros are a valid `siginfo_t`, and `info` is valid for writes.
-        unsafe {
-            let mut info: libc::siginfo_t = std::mem::zeroed();
-            (libc::waitid(libc::P_PID, id, &mut info, options) == 0).then_some(info)
-        }
+    /// Returns `true` until the child has exited. This does not reap it.
+    pub(super) fn is_running(&self) -> bool {
+        state_of(self.id) == State::Running
     }
 
     /// Reaps the child if it has exited. Its ID must not be used after that.
@@ -112,6 +107,45 @@ impl Child {
         let exited = waitpid(Some(self.id), WaitOptions::NOHANG)?;
         Ok(exited.map(|(_, status)| ExitStatus::from_raw(status.as_raw())))
     }
+}
+
+/// What a process ID refers to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum State {
+    Running,
+    /// A child that has exited, and keeps its ID until it is reaped.
+    Exited,
+    /// This includes a child that has been reaped. If the application ignores `SIGCHLD`, the system
+    /// reaps a child as soon as it exits.
+    NotOurChild,
+}
+
+/// Returns the state of a process, without reaping it.
+pub(super) fn state_of(id: Pid) -> State {
+    let id = id.as_raw_nonzero().get() as libc::id_t;
+    let options = libc::WEXITED | libc::WNOHANG | libc::WNOWAIT;
+    // SAFETY: all zeros are a valid `siginfo_t`, and `info` is valid for writes.
+    unsafe {
+        let mut info: libc::siginfo_t = std::mem::zeroed();
+        match libc::waitid(libc::P_PID, id, &mut info, options) {
+            0 if info.si_signo == 0 => State::Running,
+            0 => State::Exited,
+            _ => State::NotOurChild,
+        }
+    }
+}
+
+/// Returns the session of a process. Unlike `rustix`, this allows for the ID 0, which stands for a
+/// session that began outside the container.
+pub(super) fn session_of(id: Pid) -> Option<Pid> {
+    // SAFETY: `getsid` takes no pointers.
+    Pid::from_raw(unsafe { libc::getsid(id.as_raw_nonzero().get()) }.max(0))
+}
+
+/// Like [`session_of`], for the process group.
+pub(super) fn group_of(id: Pid) -> Option<Pid> {
+    // SAFETY: `getpgid` takes no pointers.
+    Pid::from_raw(unsafe { libc::getpgid(id.as_raw_nonzero().get()) }.max(0))
 }
 
 /// When dropped, calls the destructor (the second field) of an initialized C structure (the first

@@ -1,13 +1,14 @@
 //! Runs a program in its own process group, within a timeout and a limit on its output.
 
-use super::child::Child;
+use super::CommandSource;
+use super::child::{Child, State, state_of};
+use super::kill_switch::Running;
+use super::orphans::{Orphans, inherits_orphans};
 use crate::{PollLimits, SourceError};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::{Signal, kill_process_group};
-use std::ffi::OsString;
-use std::io::{PipeReader, Read};
+use std::io::{self, PipeReader, Read};
 use std::os::fd::{AsFd as _, BorrowedFd};
-use std::path::Path;
 use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 use tachometer_net::client::sanitize_message;
@@ -15,59 +16,103 @@ use tachometer_support::limits::MAX_SOURCE_MESSAGE_BYTES;
 
 /// Runs a program, and returns its output.
 pub(super) fn run(
-    program: &Path,
-    arguments: &[OsString],
+    command: &mut CommandSource,
     limits: &PollLimits,
 ) -> Result<Vec<u8>, SourceError> {
-    let deadline = Instant::now().checked_add(limits.time);
-    let mut child = spawn(program, arguments)?;
-    let output = read_output(&mut child, limits, deadline);
-    let (stdout, stderr_tail) = output.inspect_err(|_| kill_group(&mut child))?;
-    check_exit(&mut child, limits.time, deadline, &stderr_tail)?;
+    let watch = Watch::begin(limits.time)?;
+    let mut child = spawn(command)?;
+    let mut output = read_output(&mut child, limits.bytes, &watch);
+    while output.is_ok() && child.is_running() {
+        output = watch.check().and(output);
+        std::thread::sleep(WAIT_INTERVAL);
+    }
+    // A source may leave work in the background, such as refreshing a cache for its next poll.
+    let kills_group = output.is_err();
+    let status = end(child, kills_group, &mut command.orphans);
+    let (stdout, stderr_tail) = output?;
+    check_status(status, &stderr_tail)?;
     Ok(stdout)
 }
 
 /// Runs a program until it exits, whether or not its output has ended, and discards that output.
-pub(super) fn run_to_exit(
-    program: &Path,
-    arguments: &[OsString],
-    limit: Duration,
-) -> Result<(), SourceError> {
-    let deadline = Instant::now().checked_add(limit);
-    let mut child = spawn(program, arguments)?;
-    let drained = drain_until_exit(&mut child, limit, deadline);
-    let stderr_tail = drained.inspect_err(|_| kill_group(&mut child))?;
-    // Otherwise the processes that each run leaves behind would pile up. See `kill_group`.
-    if !child.is_reaped() {
-        let _ = kill_process_group(child.id, Signal::KILL);
-    }
-    check_exit(&mut child, limit, deadline, &stderr_tail)
+pub(super) fn run_to_exit(command: &mut CommandSource, limit: Duration) -> Result<(), SourceError> {
+    let watch = Watch::begin(limit)?;
+    let mut child = spawn(command)?;
+    let drained = drain_until_exit(&mut child, &watch);
+    // Otherwise the processes that each run leaves behind would pile up.
+    let kills_group = true;
+    let status = end(child, kills_group, &mut command.orphans);
+    let stderr_tail = drained?;
+    check_status(status, &stderr_tail)
 }
 
-fn spawn(program: &Path, arguments: &[OsString]) -> Result<Child, SourceError> {
-    Child::spawn(program, arguments).map_err(|error| {
-        let program = program.display();
+/// Decides when a run is cut short. It must be kept until the command has been reaped.
+struct Watch {
+    start: Instant,
+    limit: Duration,
+    running: Running,
+}
+
+impl Watch {
+    fn begin(limit: Duration) -> Result<Watch, SourceError> {
+        let watch = Watch { start: Instant::now(), limit, running: Running::begin() };
+        watch.check()?;
+        Ok(watch)
+    }
+
+    /// Returns the time after which to check again, or the reason why the run must end.
+    fn check(&self) -> Result<Duration, SourceError> {
+        if self.running.must_end() {
+            return Err(SourceError::failed("the command was stopped with its monitor"));
+        }
+        let remaining = self.limit.saturating_sub(self.start.elapsed());
+        if remaining.is_zero() {
+            return Err(SourceError::TimedOut { limit: self.limit });
+        }
+        Ok(remaining.min(STOP_CHECK_INTERVAL))
+    }
+}
+
+fn spawn(command: &CommandSource) -> Result<Child, SourceError> {
+    Child::spawn(&command.program, &command.arguments, inherits_orphans()).map_err(|error| {
+        let program = command.program.display();
         SourceError::Unreachable { reason: format!("{program} cannot be run: {error}") }
     })
 }
 
-/// Reaps the child. Returns an error unless it exits with 0 by the deadline.
-fn check_exit(
-    child: &mut Child,
-    limit: Duration,
-    deadline: Option<Instant>,
-    stderr_tail: &[u8],
-) -> Result<(), SourceError> {
-    let status = wait_for_exit(child, deadline).map_err(|error| {
+/// Reaps the child and what it has left to this process. Unless `kills_group` is set, the child must
+/// have exited.
+fn end(mut child: Child, kills_group: bool, orphans: &mut Orphans) -> io::Result<ExitStatus> {
+    // Until the child is reaped, its ID, which is also that of its group, cannot be reused.
+    if state_of(child.id) != State::NotOurChild {
+        let killed_group = kills_group.then_some(child.id);
+        if kills_group {
+            let _ = kill_process_group(child.id, Signal::KILL);
+        }
+        // A process in uninterruptible sleep does not die at once, so the wait needs a limit.
+        for _ in 0..MAX_EXIT_CHECKS {
+            let was_running = child.is_running();
+            orphans.reap(child.id);
+            if !was_running && !orphans.any_is_ending(killed_group) {
+                break;
+            }
+            std::thread::sleep(WAIT_INTERVAL);
+        }
+    }
+    child.try_wait()?.ok_or_else(|| {
+        orphans.add_leader(child.id);
+        io::ErrorKind::TimedOut.into()
+    })
+}
+
+/// Returns an error unless the command has exited with 0.
+fn check_status(status: io::Result<ExitStatus>, stderr_tail: &[u8]) -> Result<(), SourceError> {
+    let status = status.map_err(|error| {
         SourceError::failed(format!(
             "the command's exit status cannot be read: {error}; the application must not ignore \
              SIGCHLD, or reap processes that it did not start"
         ))
     })?;
-    let Some(status) = status else {
-        kill_group(child);
-        return Err(SourceError::TimedOut { limit });
-    };
     if !status.success() {
         let stderr_tail = String::from_utf8_lossy(stderr_tail);
         let line = stderr_tail.lines().rfind(|line| !line.trim().is_empty());
@@ -77,21 +122,12 @@ fn check_exit(
     Ok(())
 }
 
-/// Kills the child's process group, unless the child has already been reaped.
-fn kill_group(child: &mut Child) {
-    if child.is_reaped() {
-        return;
-    }
-    // The child has not been reaped, so its ID, which is also the group's, cannot have been reused.
-    let _ = kill_process_group(child.id, Signal::KILL);
-    // A process in uninterruptible sleep does not die at once, so the wait needs a timeout.
-    let _ = wait_for_exit(child, Instant::now().checked_add(KILL_TIMEOUT));
-}
-
-/// How long to wait for a killed command to exit.
-const KILL_TIMEOUT: Duration = Duration::from_secs(1);
+/// How many times to check whether a killed command has exited. After that, a later run reaps it.
+const MAX_EXIT_CHECKS: usize = 1_000;
 /// How often to check whether a command has exited.
 const WAIT_INTERVAL: Duration = Duration::from_millis(1);
+/// How often to check whether a command that prints nothing must be stopped.
+const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The size of one read from a pipe.
 const READ_BYTES: usize = 16 << 10;
@@ -103,8 +139,8 @@ const MAX_TRAILING_READS: usize = 16;
 /// Returns the command's whole stdout and the tail of its stderr.
 fn read_output(
     child: &mut Child,
-    limits: &PollLimits,
-    deadline: Option<Instant>,
+    max_bytes: usize,
+    watch: &Watch,
 ) -> Result<(Vec<u8>, Vec<u8>), SourceError> {
     let (mut stdout, mut stderr) = (child.stdout.take(), child.stderr.take());
     let (mut output, mut stderr_tail) = (Vec::new(), Vec::new());
@@ -113,14 +149,7 @@ fn read_output(
     // for more: a background process could keep writing to stderr forever.
     let mut reads_left = MAX_TRAILING_READS;
     while stdout.is_some() || (stderr.is_some() && reads_left > 0) {
-        let timeout = match (&stdout, deadline) {
-            (None, _) => Duration::ZERO,
-            (Some(_), None) => Duration::MAX,
-            (Some(_), Some(deadline)) => deadline.saturating_duration_since(Instant::now()),
-        };
-        if stdout.is_some() && timeout.is_zero() {
-            return Err(SourceError::TimedOut { limit: limits.time });
-        }
+        let timeout = if stdout.is_some() { watch.check()? } else { Duration::ZERO };
         let pipes =
             [stdout.as_ref().map(|pipe| pipe.as_fd()), stderr.as_ref().map(|pipe| pipe.as_fd())];
         let [stdout_ready, stderr_ready] = wait_for_pipes(pipes, timeout);
@@ -130,8 +159,8 @@ fn read_output(
         if stdout_ready && let Some(pipe) = &mut stdout {
             match pipe.read(&mut buffer).map_err(read_error)? {
                 0 => stdout = None,
-                len if output.len() + len > limits.bytes => {
-                    return Err(SourceError::TooLarge { limit: limits.bytes });
+                len if output.len() + len > max_bytes => {
+                    return Err(SourceError::TooLarge { limit: max_bytes });
                 }
                 len => output.extend_from_slice(&buffer[..len]),
             }
@@ -145,20 +174,13 @@ fn read_output(
 
 /// Reads both pipes until the child exits, so that it never blocks on them. Returns the tail of its
 /// stderr, and does not reap it.
-fn drain_until_exit(
-    child: &mut Child,
-    limit: Duration,
-    deadline: Option<Instant>,
-) -> Result<Vec<u8>, SourceError> {
+fn drain_until_exit(child: &mut Child, watch: &Watch) -> Result<Vec<u8>, SourceError> {
     let (mut stdout, mut stderr) = (child.stdout.take(), child.stderr.take());
     let (mut stdout_tail, mut stderr_tail) = (Vec::new(), Vec::new());
     let mut reads_left = MAX_TRAILING_READS;
     while reads_left > 0 {
-        let has_exited = child.has_exited();
-        if !has_exited && deadline.is_some_and(|deadline| Instant::now() >= deadline) {
-            return Err(SourceError::TimedOut { limit });
-        }
-        let timeout = if has_exited { Duration::ZERO } else { WAIT_INTERVAL };
+        let has_exited = !child.is_running();
+        let timeout = if has_exited { Duration::ZERO } else { watch.check()?.min(WAIT_INTERVAL) };
         let pipes =
             [stdout.as_ref().map(|pipe| pipe.as_fd()), stderr.as_ref().map(|pipe| pipe.as_fd())];
         let [stdout_ready, stderr_ready] = wait_for_pipes(pipes, timeout);
@@ -188,34 +210,17 @@ fn read_tail(pipe: &mut Option<PipeReader>, tail: &mut Vec<u8>) -> Result<(), So
     Ok(())
 }
 
-fn read_error(error: std::io::Error) -> SourceError {
+fn read_error(error: io::Error) -> SourceError {
     SourceError::failed(format!("its output cannot be read: {error}"))
 }
 
 /// Waits until one of `pipes` is ready (readable or closed), and returns which pipes are ready.
-/// Waits for at most `timeout` or one minute, whichever is shorter.
+/// Waits for at most `timeout`.
 fn wait_for_pipes(pipes: [Option<BorrowedFd<'_>>; 2], timeout: Duration) -> [bool; 2] {
-    let timeout = Timespec::try_from(timeout.min(Duration::from_secs(60))).expect("a minute fits");
+    let timeout = Timespec::try_from(timeout).expect("the timeout is short");
     let open = pipes.iter().flatten().map(|pipe| PollFd::from_borrowed_fd(*pipe, PollFlags::IN));
     let mut poll_fds: Vec<PollFd<'_>> = open.collect();
     let any_ready = poll(&mut poll_fds, Some(&timeout)).is_ok_and(|ready| ready > 0);
     let mut readiness = poll_fds.iter().map(|fd| any_ready && !fd.revents().is_empty());
     pipes.map(|pipe| pipe.is_some() && readiness.next() == Some(true))
-}
-
-/// Waits for the child to exit. Returns `None` if the deadline passes first, and an error if the
-/// child was reaped elsewhere.
-fn wait_for_exit(
-    child: &mut Child,
-    deadline: Option<Instant>,
-) -> std::io::Result<Option<ExitStatus>> {
-    loop {
-        if let Some(status) = child.try_wait()? {
-            return Ok(Some(status));
-        }
-        if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
-            return Ok(None);
-        }
-        std::thread::sleep(WAIT_INTERVAL);
-    }
 }

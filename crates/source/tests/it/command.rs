@@ -100,7 +100,7 @@ fn run_command_ends_at_the_exit_and_kills_what_is_left() {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR"));
     let file = folder.join(format!("run-command-{}", std::process::id()));
     let text = format!("sleep 3600 & echo $! > {}; echo no leader >&2; exit 3", file.display());
-    let error = tachometer_source::run_command(&script(&text), LONG_TIMEOUT).unwrap_err();
+    let error = tachometer_source::run_command(&mut script(&text), LONG_TIMEOUT).unwrap_err();
     assert!(error.to_string().ends_with("3: no leader"), "{error}");
     wait_for_end_of_sleep(&file);
 }

@@ -15,6 +15,8 @@ mod include;
 mod interrupted;
 mod mapping;
 mod mixed_formats;
+#[cfg(target_os = "linux")]
+mod processes;
 mod real;
 mod scraped;
 mod set;
