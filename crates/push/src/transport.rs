@@ -107,10 +107,10 @@ impl Transport {
         if !result.as_ref().is_ok_and(|response| response.as_answer().is_success())
             && let Some(dialer) = self.dialer()
         {
-            let timed_out = matches!(result, Err(Outcome::Failed { reason: Reason::Timeout, .. }));
-            // After a timeout, the dialer switches to another address. Prevent that if some
+            let has_failed = matches!(result, Err(Outcome::Failed { .. }));
+            // After a failure, the dialer switches to another address. Prevent that if some
             // datagrams were sent, so that the rest of the payload goes to the same address.
-            dialer.record_failure(timed_out && *datagram_bytes_sent == 0);
+            dialer.record_failure(has_failed && *datagram_bytes_sent == 0);
         }
         result
     }

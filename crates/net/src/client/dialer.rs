@@ -134,7 +134,8 @@ impl Dialer {
         self.resolver.addresses(deadline)
     }
 
-    /// Tries each address until a connection succeeds. This does not start TLS.
+    /// Tries each address until a connection succeeds, beginning with the one that last accepted
+    /// one. This does not start TLS.
     ///
     /// # Errors
     /// Returns an error if no address accepts the connection before the deadline.
@@ -147,7 +148,10 @@ impl Dialer {
             let divisor = if index + 1 < addresses.len() { 2 } else { 1 };
             let timeout = deadline.remaining().map(|remaining| remaining / divisor);
             match timeout.and_then(|timeout| TcpStream::connect_timeout(address, timeout)) {
-                Ok(stream) => return self.finish_connecting(stream, deadline),
+                Ok(stream) => {
+                    self.resolver.prefer(*address);
+                    return self.finish_connecting(stream, deadline);
+                }
                 Err(_) if deadline.remaining().is_err() => {
                     return Err(Failure::from_io(&ErrorKind::TimedOut.into(), "while connecting"));
                 }
@@ -194,9 +198,9 @@ impl Dialer {
     }
 
     /// Records a failed request. The next request resolves the hostname again and uses a new
-    /// connection. If the request `timed_out`, the next request also tries another address first.
-    pub fn record_failure(&self, timed_out: bool) {
-        self.resolver.invalidate(timed_out);
+    /// connection. If the server `is_at_fault`, the next request also tries another address first.
+    pub fn record_failure(&self, is_at_fault: bool) {
+        self.resolver.invalidate(is_at_fault);
         self.failure_count.fetch_add(1, Ordering::Relaxed);
     }
 

@@ -192,9 +192,8 @@ impl Client {
 
         let is_success = result.as_ref().is_ok_and(|response| response.status().is_success());
         if !is_success && let Some(dialer) = self.dialer() {
-            let timed_out =
-                result.as_ref().is_err_and(|failure| failure.kind == FailureKind::Timeout);
-            dialer.record_failure(timed_out);
+            let status = result.as_ref().ok().map(Response::status);
+            dialer.record_failure(status.is_none_or(|status| status.is_server_error()));
         }
         Ok(ClientResponse {
             response: result?,

@@ -37,14 +37,25 @@ struct State {
     expires_at: Option<Instant>,
     /// Whether a lookup is in progress.
     is_resolving: bool,
-    /// The index of the address to try first, modulo the number of addresses.
-    first_index: usize,
+    /// The address to try first. It is not an index, because each lookup may give another order.
+    preferred: Option<SocketAddr>,
+}
+
+impl State {
+    /// Returns the index of the preferred address in `addresses`, or 0 if it is not among them.
+    fn first_index(&self, addresses: &[SocketAddr]) -> usize {
+        addresses.iter().position(|&address| Some(address) == self.preferred).unwrap_or(0)
+    }
 }
 
 impl Resolver {
     pub(super) fn new(authority: Authority, lookup: Option<Arc<Lookup>>) -> Resolver {
-        let state =
-            State { result: Ok(Vec::new()), expires_at: None, is_resolving: false, first_index: 0 };
+        let state = State {
+            result: Ok(Vec::new()),
+            expires_at: None,
+            is_resolving: false,
+            preferred: None,
+        };
         Resolver { authority, lookup, state: Mailbox::new(state) }
     }
 
@@ -73,17 +84,25 @@ impl Resolver {
         if addresses.is_empty() {
             return Err(to_failure(&"it has no address"));
         }
-        let first_index = state.first_index % addresses.len();
+        let first_index = state.first_index(&addresses);
         addresses.rotate_left(first_index);
         Ok(addresses)
     }
 
-    /// Makes the next connection resolve the name again. After a timeout, that connection also
-    /// tries another address first, so that an unresponsive address does not hide the others.
-    pub(super) fn invalidate(&self, timed_out: bool) {
+    /// Makes later connections begin with `address`, so that they do not wait for a dead one.
+    pub(super) fn prefer(&self, address: SocketAddr) {
+        self.state.lock().preferred = Some(address);
+    }
+
+    /// Makes the next connection resolve the name again. With `moves_on`, that connection also
+    /// tries another address first, so that a broken server does not hide the others.
+    pub(super) fn invalidate(&self, moves_on: bool) {
         let mut state = self.state.lock();
         state.expires_at = None;
-        state.first_index += usize::from(timed_out);
+        if moves_on && let Ok(addresses) = &state.result {
+            let next = addresses.get(state.first_index(addresses) + 1).or(addresses.first());
+            state.preferred = next.copied();
+        }
     }
 
     /// Starts a thread that looks up the hostname and stores the result in `state`.

@@ -1,5 +1,9 @@
 //! Integration tests of `tachometer-net`.
 
+#[cfg(feature = "client")]
+mod addresses;
+#[cfg(feature = "client")]
+mod server;
 #[cfg(all(unix, feature = "client"))]
 mod unix_socket;
 mod url;
