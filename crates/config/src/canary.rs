@@ -23,7 +23,8 @@ const MIN_TIMEOUT: Span = Span(Duration::from_millis(1));
 const MAX_TIMEOUT: Span = Span(Duration::from_secs(3_600));
 const METHODS: [&str; 4] = ["GET", "POST", "PUT", "PATCH"];
 /// The other keys are about HTTP.
-const KEYS_OF_COMMANDS: [&str; 5] = ["command", "interval", "timeout", "latency", "labels"];
+const KEYS_OF_COMMANDS: [&str; 6] =
+    ["command", "expected_text", "interval", "timeout", "latency", "labels"];
 
 settings! {
     /// A `[canary.NAME]` section.
@@ -38,6 +39,8 @@ settings! {
         /// Instead of `urls`: the absolute path of a program that exits with 0 if it is served, and its
         /// arguments (feature `source`). It does not run in a shell.
         pub command: Vec<String>,
+        /// Text that the body of the response, or the command's standard output, must contain. It is not a pattern.
+        pub expected_text: Option<String>,
         /// The time between attempts, up to 5 s. The default is 500 ms.
         pub interval: Option<Span>,
         /// The timeout for each URL, or for the command. The default is twice the latency, and at least 1 s.
@@ -126,6 +129,10 @@ impl CanaryConfig {
         if self.method() == "GET" && self.body.is_some() {
             let reason = "a GET request has no body; remove it, or change `method`";
             return Err(KeyError::in_table(path, "body", reason));
+        }
+        if self.expected_text.as_deref() == Some("") {
+            let reason = "it is empty, so every response would pass; give some text, or remove it";
+            return Err(KeyError::in_table(path, "expected_text", reason));
         }
         if let Some(timeout) = self.timeout
             && !(MIN_TIMEOUT.0..=MAX_TIMEOUT.0).contains(&timeout.0)

@@ -28,7 +28,7 @@ fn run(_: &mut CommandSource, _: &PollLimits) -> Result<Vec<u8>, SourceError> {
 }
 
 #[cfg(not(unix))]
-fn run_to_exit(_: &mut CommandSource, _: Duration) -> Result<(), SourceError> {
+fn run_to_exit(_: &mut CommandSource, _: Duration, _: Option<&str>) -> Result<(), SourceError> {
     Err(SourceError::failed(UNIX_ONLY))
 }
 
@@ -140,7 +140,12 @@ impl Source for CommandSource {
 ///
 /// # Errors
 ///
-/// Returns an error unless the program exits with 0 within `timeout`.
-pub fn run_command(command: &mut CommandSource, timeout: Duration) -> Result<(), SourceError> {
-    run_to_exit(command, timeout)
+/// Returns an error unless the program exits with 0 within `timeout`, and its standard
+/// output contains `expected_text`.
+pub fn run_command(
+    command: &mut CommandSource,
+    timeout: Duration,
+    expected_text: Option<&str>,
+) -> Result<(), SourceError> {
+    run_to_exit(command, timeout, expected_text)
 }

@@ -79,8 +79,10 @@ impl CanaryConfig {
         let default_timeout = MIN_DEFAULT_TIMEOUT.max(2 * latency.unwrap_or_default());
         let timeout = self.timeout.map_or(default_timeout, |span| span.0);
         let attempt = match self.command.split_first() {
-            Some((program, arguments)) => command(program, arguments, timeout)
-                .map_err(|error| KeyError::for_setting(&path, error, &[]))?,
+            Some((program, arguments)) => {
+                command(program, arguments, timeout, self.expected_text.clone())
+                    .map_err(|error| KeyError::for_setting(&path, error, &[]))?
+            }
             None => self.request(&path, timeout, inputs)?,
         };
         Ok((builder, attempt))
@@ -100,7 +102,7 @@ impl CanaryConfig {
         let connection = self.connection().without_files_if_skipped(inputs);
         let settings = connection.apply(Settings::default(), inputs, path)?;
         let key_aliases = [("header", "headers"), ("url", "urls")];
-        let mut client = Failover::new(&urls, &settings)
+        let mut client = Failover::new(&urls, &settings, self.expected_text.clone())
             .map_err(|error| KeyError::for_setting(path, error, &key_aliases))?;
         let method = Method::try_from(self.method())
             .map_err(|error| KeyError::in_table(path, "method", error.to_string()))?;
@@ -110,18 +112,25 @@ impl CanaryConfig {
 }
 
 #[cfg(feature = "source")]
-fn command(program: &str, arguments: &[String], timeout: Duration) -> Result<Attempt, Error> {
+fn command(
+    program: &str,
+    arguments: &[String],
+    timeout: Duration,
+    expected_text: Option<String>,
+) -> Result<Attempt, Error> {
     use tachometer_source::{CommandSource, SourceError, run_command};
     let mut command = CommandSource::new("canary", program, arguments)?;
     let describe = |error| match error {
         SourceError::TimedOut { limit } => format!("the command was killed after {limit:?}"),
         other => other.to_string(),
     };
-    Ok(Box::new(move || run_command(&mut command, timeout).map_err(describe)))
+    Ok(Box::new(move || {
+        run_command(&mut command, timeout, expected_text.as_deref()).map_err(describe)
+    }))
 }
 
 #[cfg(not(feature = "source"))]
-fn command(_: &str, _: &[String], _: Duration) -> Result<Attempt, Error> {
+fn command(_: &str, _: &[String], _: Duration, _: Option<String>) -> Result<Attempt, Error> {
     let reason = "build the program with the `source` or `full` feature of tachometer".to_owned();
     Err(Error::InvalidSetting { setting: "command", reason })
 }

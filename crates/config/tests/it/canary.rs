@@ -14,6 +14,7 @@ fn a_bad_setting_is_refused_with_its_key_and_a_remedy() {
         (with_url("command = ['/bin/true']"), ".urls", "remove one of them"),
         (with_url("method = 'put'"), ".method", "GET, POST, PUT"),
         (with_url("method = 'GET'\nbody = 'x'"), ".body", "change `method`"),
+        (with_url("expected_text = ''"), ".expected_text", "give some text"),
         (with_url("interval = '0s'"), ".interval", "1ms to 5s"),
         (with_url("interval = '1m'"), ".interval", "1ms to 5s"),
         (with_url("latency = '0s'"), ".latency", "to 60s"),

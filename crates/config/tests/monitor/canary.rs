@@ -231,3 +231,21 @@ fn commands_end_with_their_monitor() {
         }
     }
 }
+
+#[test]
+fn the_expected_text_decides_for_urls_and_commands() {
+    let node = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
+        send_text(stream, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nalive");
+    });
+    for request in [
+        urls(&[&node]),
+        #[cfg(unix)]
+        "command = ['/bin/echo', 'alive']\n".to_owned(),
+    ] {
+        for (text, result, other) in [("live", "ok", "error"), ("dead", "error", "ok")] {
+            let watched = Watched::with_keys(&format!("{request}expected_text = '{text}'"));
+            watched.wait_for_more(result);
+            assert_eq!(watched.count(other), Some(0), "{request}{text}");
+        }
+    }
+}

@@ -3,6 +3,8 @@
 #[cfg(feature = "client")]
 mod addresses;
 #[cfg(feature = "client")]
+mod failover;
+#[cfg(feature = "client")]
 mod server;
 #[cfg(all(unix, feature = "client"))]
 mod unix_socket;

@@ -34,16 +34,26 @@ pub(super) fn run(
     Ok(stdout)
 }
 
-/// Runs a program until it exits, whether or not its output has ended, and discards that output.
-pub(super) fn run_to_exit(command: &mut CommandSource, limit: Duration) -> Result<(), SourceError> {
+/// Runs a program until it exits, whether or not its output has ended, and searches that output
+/// for `expected_text`.
+pub(super) fn run_to_exit(
+    command: &mut CommandSource,
+    limit: Duration,
+    expected_text: Option<&str>,
+) -> Result<(), SourceError> {
     let watch = Watch::begin(limit)?;
     let mut child = spawn(command)?;
-    let drained = drain_until_exit(&mut child, &watch);
+    let drained = drain_until_exit(&mut child, expected_text, &watch);
     // Otherwise the processes that each run leaves behind would pile up.
     let kills_group = true;
     let status = end(child, kills_group, &mut command.orphans);
-    let stderr_tail = drained?;
-    check_status(status, &stderr_tail)
+    let (lacks_text, stderr_tail) = drained?;
+    check_status(status, &stderr_tail)?;
+    if lacks_text {
+        let reason = "the command exited with 0, but its standard output lacks `expected_text`";
+        return Err(SourceError::failed(reason));
+    }
+    Ok(())
 }
 
 /// Decides when a run is cut short. It must be kept until the command has been reaped.
@@ -132,9 +142,9 @@ const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// The size of one read from a pipe.
 const READ_BYTES: usize = 16 << 10;
 
-/// The maximum number of reads of stderr after stdout has closed or the command has exited. This is
-/// enough to drain a full pipe, which holds 64 KiB by default on Linux.
-const MAX_TRAILING_READS: usize = 16;
+/// The maximum number of reads after stdout has closed or the command has exited. This is
+/// enough to drain a full pipe, which on Linux holds 64 KiB, or 1 MiB with the largest pages.
+const MAX_TRAILING_READS: usize = 64;
 
 /// Returns the command's whole stdout and the tail of its stderr.
 fn read_output(
@@ -166,17 +176,22 @@ fn read_output(
             }
         }
         if stderr_ready {
-            read_tail(&mut stderr, &mut stderr_tail)?;
+            read_stderr(&mut stderr, &mut stderr_tail)?;
         }
     }
     Ok((output, stderr_tail))
 }
 
-/// Reads both pipes until the child exits, so that it never blocks on them. Returns the tail of its
-/// stderr, and does not reap it.
-fn drain_until_exit(child: &mut Child, watch: &Watch) -> Result<Vec<u8>, SourceError> {
+/// Reads both pipes until the child exits, so that it never blocks on them. Returns whether its
+/// stdout lacks `expected_text`, and the tail of its stderr. Does not reap it.
+fn drain_until_exit(
+    child: &mut Child,
+    expected_text: Option<&str>,
+    watch: &Watch,
+) -> Result<(bool, Vec<u8>), SourceError> {
     let (mut stdout, mut stderr) = (child.stdout.take(), child.stderr.take());
     let (mut stdout_tail, mut stderr_tail) = (Vec::new(), Vec::new());
+    let mut missing_text = expected_text;
     let mut reads_left = MAX_TRAILING_READS;
     while reads_left > 0 {
         let has_exited = !child.is_running();
@@ -185,29 +200,43 @@ fn drain_until_exit(child: &mut Child, watch: &Watch) -> Result<Vec<u8>, SourceE
             [stdout.as_ref().map(|pipe| pipe.as_fd()), stderr.as_ref().map(|pipe| pipe.as_fd())];
         let [stdout_ready, stderr_ready] = wait_for_pipes(pipes, timeout);
         if stdout_ready {
-            read_tail(&mut stdout, &mut stdout_tail)?;
+            read_once(&mut stdout, &mut stdout_tail)?;
+            missing_text.take_if(|text| {
+                stdout_tail.utf8_chunks().any(|chunk| chunk.valid().contains(*text))
+            });
+            // The text may begin in this read and end in the next.
+            keep_last(&mut stdout_tail, missing_text.map_or(0, str::len));
         }
         if stderr_ready {
-            read_tail(&mut stderr, &mut stderr_tail)?;
+            read_stderr(&mut stderr, &mut stderr_tail)?;
         }
         if has_exited {
-            reads_left = if stderr_ready { reads_left - 1 } else { 0 };
+            reads_left = if stdout_ready || stderr_ready { reads_left - 1 } else { 0 };
         }
     }
-    Ok(stderr_tail)
+    Ok((missing_text.is_some(), stderr_tail))
 }
 
-/// Reads once from `pipe` into `tail`, and closes the pipe at its end.
-fn read_tail(pipe: &mut Option<PipeReader>, tail: &mut Vec<u8>) -> Result<(), SourceError> {
+/// Reads once, and keeps only the end, because an error quotes only the last non-blank line.
+fn read_stderr(pipe: &mut Option<PipeReader>, tail: &mut Vec<u8>) -> Result<(), SourceError> {
+    read_once(pipe, tail)?;
+    keep_last(tail, 2 * MAX_SOURCE_MESSAGE_BYTES);
+    Ok(())
+}
+
+/// Appends one read from `pipe` to `bytes`, and closes the pipe at its end.
+fn read_once(pipe: &mut Option<PipeReader>, bytes: &mut Vec<u8>) -> Result<(), SourceError> {
     let Some(reader) = pipe.as_mut() else { return Ok(()) };
     let mut buffer = [0; READ_BYTES];
     match reader.read(&mut buffer).map_err(read_error)? {
         0 => *pipe = None,
-        len => tail.extend_from_slice(&buffer[..len]),
+        len => bytes.extend_from_slice(&buffer[..len]),
     }
-    // Keep only the end, because an error quotes only the last non-blank line.
-    tail.drain(..tail.len().saturating_sub(2 * MAX_SOURCE_MESSAGE_BYTES));
     Ok(())
+}
+
+fn keep_last(bytes: &mut Vec<u8>, count: usize) {
+    bytes.drain(..bytes.len().saturating_sub(count));
 }
 
 fn read_error(error: io::Error) -> SourceError {

@@ -100,9 +100,28 @@ fn run_command_ends_at_the_exit_and_kills_what_is_left() {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR"));
     let file = folder.join(format!("run-command-{}", std::process::id()));
     let text = format!("sleep 3600 & echo $! > {}; echo no leader >&2; exit 3", file.display());
-    let error = tachometer_source::run_command(&mut script(&text), LONG_TIMEOUT).unwrap_err();
+    let error = tachometer_source::run_command(&mut script(&text), LONG_TIMEOUT, None).unwrap_err();
     assert!(error.to_string().ends_with("3: no leader"), "{error}");
     wait_for_end_of_sleep(&file);
+}
+
+#[test]
+fn run_command_finds_the_expected_text_anywhere_in_the_output() {
+    let run = |text| tachometer_source::run_command(&mut script(text), LONG_TIMEOUT, Some("café"));
+    for text in [
+        "echo un café",
+        // The first read ends within a character.
+        r"printf '\377caf\303'; sleep 0.1; printf '\251'",
+        "head -c 3000000 /dev/zero; echo café",
+        "echo café; head -c 3000000 /dev/zero",
+    ] {
+        assert_eq!(run(text), Ok(()), "{text}");
+    }
+    for text in ["true", "echo hunter2", "echo café >&2", "printf caf; sleep 0.1; echo fé"] {
+        let expected = "the command exited with 0, but its standard output lacks `expected_text`";
+        assert_eq!(run(text).unwrap_err().to_string(), expected, "{text}");
+    }
+    assert!(run("echo café; exit 3").unwrap_err().to_string().ends_with(": 3"));
 }
 
 #[test]

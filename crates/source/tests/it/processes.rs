@@ -85,12 +85,12 @@ fn killed_processes_are_reaped() {
         for text in ["sleep 600 | grep -q OK", "(sh -c 'sleep 600 & wait' & wait) & wait"] {
             let mut command = script(text);
             let error = SourceError::TimedOut { limit: timeout };
-            assert_eq!(run_command(&mut command, timeout).unwrap_err(), error);
+            assert_eq!(run_command(&mut command, timeout, None).unwrap_err(), error);
             assert_eq!(left(), 0, "{text}");
             assert_eq!(command.poll(&limits(timeout)).unwrap_err(), error);
             assert_eq!(left(), 0, "{text}");
         }
-        run_command(&mut script("sleep 600 | cat & (true &)"), NEVER).unwrap();
+        run_command(&mut script("sleep 600 | cat & (true &)"), NEVER, None).unwrap();
         assert_eq!(left(), 0);
     });
 }
@@ -108,7 +108,7 @@ fn a_process_that_outlives_its_run_is_reaped_by_a_later_one() {
             ));
             let mut run = || {
                 if is_canary {
-                    run_command(&mut command, NEVER).unwrap();
+                    run_command(&mut command, NEVER, None).unwrap();
                 } else {
                     command.poll(&limits(NEVER)).unwrap();
                 }
@@ -162,13 +162,13 @@ fn a_kill_switch_ends_only_its_own_commands() {
     let (switch, file) = (KillSwitch::default(), new_file("switch"));
     let mut command = script(&format!("echo $$ >{file:?}; sleep 600"));
     std::thread::scope(|scope| {
-        let run = scope.spawn(|| switch.control(|| run_command(&mut command, NEVER)));
+        let run = scope.spawn(|| switch.control(|| run_command(&mut command, NEVER, None)));
         let id = take_id(&file);
         KillSwitch::trip([&switch]);
         assert!(!is_child(id));
         assert!(run.join().unwrap().is_err());
     });
-    assert!(switch.control(|| run_command(&mut command, NEVER)).is_err());
+    assert!(switch.control(|| run_command(&mut command, NEVER, None)).is_err());
     assert!(!file.exists(), "no further command starts");
-    run_command(&mut script("true"), NEVER).unwrap();
+    run_command(&mut script("true"), NEVER, None).unwrap();
 }
