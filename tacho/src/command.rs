@@ -34,7 +34,7 @@ pub fn run(command: &Command) -> anyhow::Result<ExitCode> {
         Command::Artifact(command) => terminal::print(&artifact::run(command)?),
         Command::Config(ConfigCommand::Example) => terminal::print(EXAMPLE),
         Command::Config(ConfigCommand::Check { file }) => {
-            let (_, description) = Config::check_file(file)
+            let description = Config::check_file_and_programs(file)
                 .map_err(|error| anyhow!("{}", query::annotate_file_errors(&error.to_string())))?;
             terminal::print(&format!("{} is valid\n{description}", file.display()))
         }

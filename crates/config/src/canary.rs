@@ -16,6 +16,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 use tachometer_engine::Kind;
 use tachometer_engine::naming::checked_labels;
+use tachometer_net::secret::shown_program;
 
 /// Each canary has two threads.
 const MAX_CANARIES: usize = 100;
@@ -158,7 +159,7 @@ impl CanaryConfig {
 
     pub(super) fn summary(&self, name: &str) -> String {
         if let Some(program) = self.command.first() {
-            return format!("canary {name}: runs {program}");
+            return format!("canary {name}: runs {}", shown_program(program.as_ref()));
         }
         let origins: Vec<_> = self.urls.iter().map(TargetUrl::origin).collect();
         format!("canary {name}: {} at {}", self.method(), origins.join(", "))

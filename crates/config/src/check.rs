@@ -1,9 +1,11 @@
 //! Validates a configuration. `tacho config check` and `tachometer::start` share these checks, so
-//! they accept the same files.
+//! they accept the same files, except that only the former refuses a missing program.
 
 use super::error::KeyError;
 use super::schema::Table as _;
 use super::{Config, ConfigError, SharedConfig};
+use std::path::Path;
+use tachometer_net::secret::shown_program;
 use tachometer_support::limits::{MAX_NOTIFY_ENDPOINTS, MAX_PUSH_TARGETS, MAX_SOURCES};
 
 /// Whether to read the secrets and files that a configuration refers to.
@@ -62,6 +64,28 @@ impl Config {
         self.check_sections(Inputs::Read)
     }
 
+    /// Returns an error for each command whose program cannot be run. That does not prevent startup,
+    /// because the program may be installed later, and each failed run is reported.
+    pub(super) fn program_errors(&self, shared: &SharedConfig) -> Vec<KeyError> {
+        let sources = self.sources.iter().map(|(name, source)| ("sources", name, &source.command));
+        let canaries =
+            shared.canaries.iter().map(|(name, canary)| ("canary", name, &canary.command));
+        let mut errors = Vec::new();
+        for (section, name, command) in sources.chain(canaries) {
+            if let Some(program) = command.first().map(Path::new)
+                && let Err(problem) = check_program(program)
+            {
+                let reason = format!(
+                    "{} cannot be run: {problem}; give the path of an executable file, and each \
+                     argument as a separate item",
+                    shown_program(program)
+                );
+                errors.push(KeyError::at(&[section, name, "command"], reason));
+            }
+        }
+        errors
+    }
+
     /// Validates each section on its own, and the number of handlers, sources and targets.
     pub(super) fn check_sections(&self, inputs: Inputs) -> Result<(), KeyError> {
         self.process.check()?;
@@ -97,4 +121,16 @@ impl Config {
         }
         Ok(())
     }
+}
+
+fn check_program(program: &Path) -> Result<(), String> {
+    let metadata = program.metadata().map_err(|error| error.to_string())?;
+    if !metadata.is_file() {
+        return Err("it is not a file".to_owned());
+    }
+    #[cfg(unix)]
+    if std::os::unix::fs::MetadataExt::mode(&metadata) & 0o111 == 0 {
+        return Err("it has no execute permission".to_owned());
+    }
+    Ok(())
 }

@@ -19,6 +19,20 @@ struct LoadedConfig {
     shared: SharedConfig,
     /// The names of the environment variables that overrode a key.
     variables: Vec<String>,
+    /// The commands that cannot be run. They are checked only with [`Inputs::Read`].
+    program_errors: Vec<ConfigError>,
+}
+
+impl LoadedConfig {
+    fn description(&self) -> String {
+        let mut description = self.config.describe(&self.shared, &self.variables);
+        #[cfg(all(feature = "history", feature = "rules"))]
+        description.push_str(&self.config.rule_warnings());
+        for error in &self.program_errors {
+            description += &format!("warning: {}\n", error.reason);
+        }
+        description
+    }
 }
 
 impl Config {
@@ -74,17 +88,26 @@ impl Config {
     /// environment. Returns the configuration and a description of what it would do.
     ///
     /// Use this to check a configuration before starting a process with it. Secrets are resolved
-    /// and referenced files are read, but the description includes the contents of neither.
+    /// and referenced files are read, but the description includes the contents of neither. It has
+    /// a warning for each command whose program cannot be run.
     ///
     /// # Errors
     /// See [`Config::load_checked`].
     pub fn check_file(path: impl AsRef<Path>) -> Result<(Config, String), ConfigError> {
-        let LoadedConfig { config, shared, variables } =
-            load(Some(path.as_ref()), None, None, Inputs::Read)?;
-        let description = config.describe(&shared, &variables);
-        #[cfg(all(feature = "history", feature = "rules"))]
-        let description = description + &config.rule_warnings();
-        Ok((config, description))
+        let loaded = load(Some(path.as_ref()), None, None, Inputs::Read)?;
+        let description = loaded.description();
+        Ok((loaded.config, description))
+    }
+
+    /// Like [`Config::check_file`], but a program that cannot be run is an error. This is for
+    /// `tacho config check`, and is not part of the public API.
+    #[doc(hidden)]
+    pub fn check_file_and_programs(path: &Path) -> Result<String, ConfigError> {
+        let loaded = load(Some(path), None, None, Inputs::Read)?;
+        match loaded.program_errors.first() {
+            Some(error) => Err(error.clone()),
+            None => Ok(loaded.description()),
+        }
     }
 
     /// Like [`Config::load_all`], but also runs the checks of [`Config::check_for_startup`].
@@ -129,7 +152,7 @@ impl Config {
         environment: impl IntoIterator<Item = (K, V)>,
     ) -> Result<(Config, Vec<String>), ConfigError> {
         let environment = environment.into_iter().map(|(key, value)| (key.into(), value.into()));
-        let LoadedConfig { config, shared, variables } =
+        let LoadedConfig { config, shared, variables, .. } =
             parse(text, None, None, None, &overriding_variables(environment))?;
         Ok((discard_shared((config, shared)), variables))
     }
@@ -170,11 +193,14 @@ fn load(
     let text = path.map(read).transpose().map_err(in_file)?.unwrap_or_default();
     let variables = overriding_variables(std::env::vars_os());
     // An error without a position comes from an environment variable, not from the file.
-    let loaded = parse(&text, path.and_then(Path::parent), address, flags, &variables)
+    let mut loaded = parse(&text, path.and_then(Path::parent), address, flags, &variables)
         .map_err(|error| if error.place.is_some() { in_file(error) } else { error })?;
     if inputs == Inputs::Read {
         let result = loaded.config.check_startup_requirements(&loaded.shared);
         result.map_err(|error| in_file(error.with_position_in(&text)))?;
+        for error in loaded.config.program_errors(&loaded.shared) {
+            loaded.program_errors.push(in_file(error.with_position_in(&text)));
+        }
     }
     Ok(loaded)
 }
@@ -224,7 +250,7 @@ fn parse(
     result.map_err(|error| attribute_error(error, &overrides, text))?;
     super::lost_keys::note_loaded(&config);
     let variables = overrides.into_iter().map(|variable| variable.name).collect();
-    Ok(LoadedConfig { config, shared, variables })
+    Ok(LoadedConfig { config, shared, variables, program_errors: Vec::new() })
 }
 
 /// Reads and decodes the file at `path`, which may have at most [`MAX_CONFIG_BYTES`].

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use tachometer_engine::Error;
+use tachometer_net::secret::shown_program;
 #[cfg(feature = "source")]
 use tachometer_source::{
     CommandSource, HostSource, JsonSource, Mapping, MetricMapping, PageFormat, PageSource,
@@ -157,7 +158,7 @@ impl SourceConfig {
         let kind = self.kind.map_or("none", SourceType::name);
         let location = match (&self.url, self.command.first()) {
             (Some(url), _) => format!(" at {}", url.origin()),
-            (None, Some(program)) => format!(" {program}"),
+            (None, Some(program)) => format!(" {}", shown_program(program.as_ref())),
             (None, None) => String::new(),
         };
         let interval =

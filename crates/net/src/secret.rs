@@ -100,6 +100,16 @@ pub fn read_secret(path: &Path) -> Result<String, String> {
     Ok(decoded(&bytes)?.trim_end().to_owned())
 }
 
+/// Returns the first item of a command for a message. Unless a file has that name, the item may be a
+/// whole command line with a password, so only the start that looks like a path is shown.
+pub fn shown_program(program: &Path) -> String {
+    let text = program.to_string_lossy();
+    match text.find(|c: char| !c.is_alphanumeric() && !"/._-+".contains(c)) {
+        Some(end) if !program.exists() => format!("{}…", &text[..end]),
+        _ => text.into_owned(),
+    }
+}
+
 /// The secrets of a request, to be removed from the server's response before it is logged.
 #[derive(Clone, Debug, Default)]
 pub struct Redactor(Vec<Secret>);

@@ -18,6 +18,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 use tachometer_engine::Error;
+use tachometer_net::secret::shown_program;
 
 /// The error message on systems other than Unix.
 const UNIX_ONLY: &str = "commands run in Unix process groups, which this system does not have; serve the output over HTTP instead";
@@ -91,6 +92,7 @@ impl CommandSource {
         }
         let program = program.into();
         if !program.is_absolute() {
+            let program = shown_program(&program);
             let reason = format!(
                 "{program:?} is not an absolute path; give the program's full path and each argument separately, because no shell is used"
             );

@@ -279,6 +279,11 @@ fn a_configuration_is_checked_printed_and_used() {
     assert!(!output.status.success());
     assert!(err.contains("engine.toml, line 2, column 1: unknown field `intervall`"), "{err}");
 
+    std::fs::write(&file, "[canary.a]\ncommand = ['/bin/echo -p hunter2']")
+        .expect("the file is written");
+    let (output, _, err) = self::output(with_file("config check"));
+    assert!(!output.status.success() && err.contains("/bin/echo… cannot be run"), "{err}");
+
     let settings = "[engine]\ninterval = \"1h\"\n[listener]\nenabled = false\n";
     std::fs::write(&file, settings).expect("the file is written");
     let line = "raft --clients 8 --log memory --for 1500ms --json --config";

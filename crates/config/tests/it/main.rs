@@ -2,6 +2,8 @@
 
 mod budget;
 mod canary;
+#[cfg(unix)]
+mod commands;
 mod connections;
 mod environment;
 mod filter;

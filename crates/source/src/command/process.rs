@@ -12,6 +12,7 @@ use std::os::fd::{AsFd as _, BorrowedFd};
 use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 use tachometer_net::client::sanitize_message;
+use tachometer_net::secret::shown_program;
 use tachometer_support::limits::MAX_SOURCE_MESSAGE_BYTES;
 
 /// Runs a program, and returns its output.
@@ -85,7 +86,7 @@ impl Watch {
 
 fn spawn(command: &CommandSource) -> Result<Child, SourceError> {
     Child::spawn(&command.program, &command.arguments, inherits_orphans()).map_err(|error| {
-        let program = command.program.display();
+        let program = shown_program(&command.program);
         SourceError::Unreachable { reason: format!("{program} cannot be run: {error}") }
     })
 }

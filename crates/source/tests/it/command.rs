@@ -66,6 +66,9 @@ fn errors_describe_the_failure() {
         matches!(&error, SourceError::Unreachable { reason } if reason.contains("/no/such")),
         "{error}"
     );
+    let mut line = CommandSource::new("line", "/bin/echo -p hunter2", no_arguments).unwrap();
+    let error = line.poll(&limits).unwrap_err().to_string();
+    assert!(error.starts_with("/bin/echo… cannot be run"), "{error}");
     for relative in ["", "echo", "./echo"] {
         let error = CommandSource::new("r", relative, no_arguments).unwrap_err().to_string();
         assert!(error.contains("absolute"), "{error}");
