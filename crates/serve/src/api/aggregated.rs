@@ -27,10 +27,16 @@ use group::Group;
 use page::Page;
 use std::collections::{BTreeMap, HashSet};
 use tachometer_query::bound::any_of;
+use tachometer_query::spelling::nearest;
 use tachometer_query::{
     Content, Labels, MatchOp, Matcher, QueryError, Request, Series, Source, is_label_name, is_stale,
 };
 use tachometer_support::limits::DEFAULT_AGGREGATION_WINDOW;
+
+/// The parameters other than filters.
+const OPTIONS: [&str; 4] = ["window", "by", "stat", "time"];
+/// An unknown parameter whose first word resembles one of these is meant as a filter.
+const FILTER_WORDS: [&str; 5] = ["name", "label", "match", "metric", "filter"];
 
 /// A generous estimate of the memory that a selected series needs, without its samples.
 const SERIES_BYTES: usize = 2 << 10;
@@ -73,7 +79,8 @@ pub(super) fn render(
     let from_ms =
         to_ms.saturating_sub(window_ms).saturating_add(i64::from(request.settings().left_open));
 
-    let matchers = filter_matchers(form)?;
+    let (filter, ignored) = read_filter(form)?;
+    let matchers = matchers_of(filter)?;
     let mut aggregation = Aggregation {
         request,
         from_ms,
@@ -85,7 +92,7 @@ pub(super) fn render(
         groups: BTreeMap::new(),
         group_bytes: 0,
         floats: Vec::new(),
-        page: Page::new(window_ms, as_label),
+        page: Page::new(window_ms, as_label, &ignored),
     };
 
     // Leave half of the memory for the statistics.
@@ -100,12 +107,29 @@ pub(super) fn render(
     Ok(aggregation.page.into_body(request)?)
 }
 
-/// Returns the matchers for the parameters `name[]` and `label[NAME]`.
-fn filter_matchers(form: &Form) -> Result<Vec<Matcher>, ApiError> {
+/// Returns the filter that `name[]` and `label[NAME]` form, and the names of unknown parameters.
+///
+/// An unknown parameter is an error only if it is a misspelt filter, because a proxy may add its own.
+fn read_filter(form: &Form) -> Result<(Filter, Vec<&str>), ApiError> {
     let mut filter = Filter::default();
+    let mut ignored = Vec::new();
     for (key, value) in form.pairs() {
-        filter.add(key, value).map_err(ApiError::bad_data)?;
+        if OPTIONS.contains(&key) || filter.add(key, value).map_err(ApiError::bad_data)? {
+            continue;
+        }
+        let first_word = key.split(|c: char| !c.is_alphabetic()).find(|word| !word.is_empty());
+        if first_word.is_some_and(|word| nearest(word, FILTER_WORDS).is_some()) {
+            return Err(ApiError::bad_data(format!(
+                "unknown parameter {}; the filters are name[]=NAME and label[NAME]=VALUE",
+                excerpt(key)
+            )));
+        }
+        ignored.push(key);
     }
+    Ok((filter, ignored))
+}
+
+fn matchers_of(filter: Filter) -> Result<Vec<Matcher>, ApiError> {
     let mut matchers = Vec::new();
     for (label, values) in filter.into_conditions() {
         matchers.push(match values.first() {

@@ -59,10 +59,32 @@ fn filters_select_by_name_and_label() {
     ] {
         assert_eq!(averages(&aggregated(&responder, parameters)), expected, "{parameters}");
     }
-    for parameters in ["name[]=", "label[]=a"] {
+    for parameters in [
+        "name[]=",
+        "label[]=a",
+        "name=a",
+        "names[]=a",
+        "nmae[]=a",
+        "NAME[]=a",
+        "name[0]=a",
+        "__name__=a",
+        "labels[node]=1",
+        "lable[node]=1",
+        "label[node=1",
+        "label.node=1",
+        "match[]=a",
+        "metric=a",
+    ] {
         let response = responder.respond("GET", &format!("/metrics/aggregated?{parameters}"), []);
         assert_eq!(response.status(), 400, "{parameters}");
     }
+    let unfiltered = aggregated(&responder, "window=5m&stat=suffix&by=&time=");
+    assert!(unfiltered.starts_with("# HELP"), "{unfiltered}");
+    for name in ["query", "_", "access_token", "namespace", "extra_filters[]", "timeout", "windw"] {
+        let expected = format!("# The unknown parameter {name:?} was ignored.\n{unfiltered}");
+        assert_eq!(aggregated(&responder, &format!("{name}=hunter2")), expected);
+    }
+    assert!(aggregated(&responder, "a%0Ab").starts_with(r#"# The unknown parameter "a\nb""#));
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Holds the statistics of a response, and writes them as text.
 
 use super::group::STATISTICS;
+use crate::api::excerpt;
 use crate::api::serialize::{escape_label, number};
 use crate::reply::Body;
 use std::collections::BTreeMap;
@@ -14,6 +15,8 @@ const MAX_BUFFERED_BYTES: usize = 4 << 20;
 const PART_ROWS: usize = 512;
 
 pub(super) struct Page {
+    /// The lines before the first metric.
+    comments: String,
     /// The rows of each metric, by its name.
     metrics: BTreeMap<String, Vec<Row>>,
     window_ms: i64,
@@ -39,8 +42,12 @@ struct Part {
 }
 
 impl Page {
-    pub(super) fn new(window_ms: i64, as_label: bool) -> Page {
-        Page { metrics: BTreeMap::new(), window_ms, as_label, bytes: 0 }
+    pub(super) fn new(window_ms: i64, as_label: bool, ignored_parameters: &[&str]) -> Page {
+        let mut comments = String::new();
+        for name in ignored_parameters {
+            let _ = writeln!(comments, "# The unknown parameter {} was ignored.", excerpt(name));
+        }
+        Page { comments, metrics: BTreeMap::new(), window_ms, as_label, bytes: 0 }
     }
 
     pub(super) fn bytes(&self) -> usize {
@@ -61,8 +68,8 @@ impl Page {
     /// Returns the body of the response, and the bytes of memory that it holds until it is sent.
     pub(super) fn into_body(self, request: &Request) -> Result<(Body, usize), QueryError> {
         let parts = self.parts();
-        let mut text = String::new();
-        let mut length = 0;
+        let mut text = self.comments.clone();
+        let mut length = text.len();
         for part in &parts {
             request.check()?;
             let (previous_len, previous_capacity) = (text.len(), text.capacity());
@@ -78,12 +85,16 @@ impl Page {
         }
 
         let bytes = self.bytes;
+        let comments = (!self.comments.is_empty()).then(|| self.comments.clone().into_bytes());
         let chunks = parts.into_iter().filter_map(move |part| {
             let mut chunk = String::new();
             self.write(&part, &mut chunk);
             if chunk.is_empty() { None } else { Some(chunk.into_bytes()) }
         });
-        Ok((Body::Streaming { length, chunks: Box::new(chunks) }, bytes))
+        Ok((
+            Body::Streaming { length, chunks: Box::new(comments.into_iter().chain(chunks)) },
+            bytes,
+        ))
     }
 
     /// Lists the parts of the text in order.
