@@ -322,6 +322,14 @@ impl PusherBuilder {
                 log_message(Level::Info, format!("push target {name:?} is turned off by {cause}"));
                 continue;
             }
+            if target.group_lacks_instance(&labels) {
+                let message = format!(
+                    "push target {name:?}: the engine's `instance` label is not in the Pushgateway's \
+                     grouping key, so the processes of this job overwrite each other; set `instance` \
+                     in the target's `grouping` too, and delete the job's old group"
+                );
+                log_message(Level::Warn, message);
+            }
             let target = target.validate(&name)?;
             let transport = target.create_transport(self.lookup.clone())?;
             let mut spool = Spool::new(target.settings.spool);

@@ -222,6 +222,9 @@ impl Target {
     /// Creates a target that pushes the Prometheus text format to the Pushgateway at `url`, such as
     /// `http://host:9091`. Each push uses `PUT` to replace the metrics in the group for `job`.
     ///
+    /// Processes that share a job overwrite each other unless each has its own
+    /// [`grouping`](Target::grouping). The engine's labels are not part of the grouping key.
+    ///
     /// While the gateway is unavailable, only the latest payload is kept, regardless of the
     /// [spool](Target::spool) size, because it supersedes all earlier ones.
     pub fn pushgateway(url: impl Into<String>, job: impl Into<String>) -> Target {
@@ -383,6 +386,19 @@ impl Target {
             _ => return self.mark_unsupported("datagram_bytes", "this target has no datagrams"),
         }
         self
+    }
+
+    /// Returns `true` if the series identify their process by `instance`, but the Pushgateway group
+    /// has only a job.
+    ///
+    /// The label cannot simply be added to the key. The gateway keeps the group of an earlier run,
+    /// and refuses the same series in another group.
+    pub(super) fn group_lacks_instance(&self, engine_labels: &[(String, String)]) -> bool {
+        let Address::Url(_, UrlKind::GroupingKey(GroupingKey(key))) = &self.address else {
+            return false;
+        };
+        engine_labels.iter().any(|(name, value)| name == "instance" && !value.is_empty())
+            && key.iter().all(|(name, _)| name == "job")
     }
 
     /// Validates the settings of the target called `name`, without reading any file.

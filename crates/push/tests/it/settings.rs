@@ -104,3 +104,26 @@ fn messages_contain_no_secrets() {
     assert!(output.contains("401") && !output.contains("hunter"), "{output}");
     assert_eq!(server.requests()[0].header("Authorization"), Some("Bearer hunter2"));
 }
+
+#[test]
+fn a_pushgateway_group_without_the_engines_instance_is_reported() {
+    let Some(log) = test_support::process::isolated_stderr(|| {
+        let gateway = FakeServer::always_ok("127.0.0.1:0");
+        let target = || Target::pushgateway(format!("http://{}", gateway.address), "db");
+        for label in ["instance", "cluster"] {
+            let engine = tachometer::Engine::builder().registry(&tachometer::Registry::new());
+            let engine = engine.label(label, "n1").start().unwrap();
+            let pusher = Pusher::builder(&engine)
+                .target(label, target())
+                .target("own group", target().grouping("instance", "n1"))
+                .target("other key", target().grouping("node", "n1"))
+                .target("other kind", text_target(gateway.url()));
+            let _pusher = pusher.start().unwrap();
+            engine.shutdown(WAIT_TIMEOUT);
+        }
+    }) else {
+        return;
+    };
+    let warnings = Vec::from_iter(log.lines().filter(|line| line.contains("overwrite each other")));
+    assert!(matches!(warnings[..], [line] if line.contains("target \"instance\"")), "{log}");
+}
