@@ -38,7 +38,8 @@ pub(super) fn row(
     let integers = cutter.counts(slot).and_then(|counts| {
         HistogramSnapshot::new(definition.precision, Unit::None, counts.clone()).to_billionths(unit)
     });
-    if let Some(integers) = integers.filter(|integers| !integers.is_empty()) {
+    if let Some(mut integers) = integers.filter(|integers| !integers.is_empty()) {
+        integers.set_time_unit(&definition.name);
         let merged = histogram.merge(&integers);
         debug_assert!(merged.is_ok(), "both have the same precision and unit");
     }

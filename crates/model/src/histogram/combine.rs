@@ -120,6 +120,7 @@ impl HistogramSnapshot {
         // If the series recorded its first duration between the snapshots, it switched to a finer
         // unit. Convert `earlier` to that unit before subtracting.
         let converted = earlier.to_billionths(self.unit);
+        let converted = converted.map(|it| HistogramSnapshot { scale: self.scale, ..it });
         let (added, earlier) = if let Some(converted) = &converted
             && converted.precision == self.precision
             && let Some(added) = self.counts.since(&converted.counts)
