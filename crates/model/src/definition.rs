@@ -6,7 +6,7 @@
 //! <https://prometheus.io/docs/specs/om/open_metrics_spec/>).
 
 pub use crate::kind::{Kind, add_scalars, is_counter, is_cumulative, is_gauge, is_histogram};
-pub use crate::unit::{UNITS, Unit};
+pub use crate::unit::{UNITS, Unit, time_unit};
 
 use crate::error::Error;
 use crate::limits::{MAX_ADAPTER_BUCKETS, MAX_BUCKETS, MAX_HELP_BYTES};

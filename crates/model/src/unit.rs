@@ -1,5 +1,7 @@
 //! The units of recorded values, and the suffixes that stand for them in metric names.
 
+use std::time::Duration;
+
 /// The unit of recorded values. Exporters convert to the base unit: nanoseconds are exported as
 /// seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -58,6 +60,17 @@ pub(crate) const TIME_UNITS: [(&[&str], u128); 6] = [
     (&["hours"], 3_600 * NANOS_PER_SECOND),
     (&["days"], 86_400 * NANOS_PER_SECOND),
 ];
+
+/// Returns the length of the exported unit of a metric, if `unit` or else its name states a unit of
+/// time.
+pub fn time_unit(name: &str, unit: Unit) -> Option<Duration> {
+    let suffix = unit.suffix().unwrap_or_else(|| unit_suffix(name));
+    if ["ns", "nanos", "nanoseconds"].contains(&suffix) {
+        return Some(Duration::from_nanos(1));
+    }
+    let (_, nanos) = TIME_UNITS.iter().find(|(names, _)| names.contains(&suffix))?;
+    Some(Duration::from_nanos(*nanos as u64))
+}
 
 /// Returns the last word of a metric's name before any `_total`, which is where a unit belongs.
 pub(crate) fn unit_suffix(name: &str) -> &str {
